@@ -1,27 +1,28 @@
 /** aria2 takes its secret as the first parameter of each JSON-RPC call. */
 import { type Call, send } from '../harness/calls.ts';
-import { behindFront, createUnit } from '../harness/front.ts';
+import { behindFront, startUnit } from '../harness/front.ts';
 import type { Member } from '../harness/member.ts';
-import { readRecipe } from '../harness/recipe.ts';
 
 const NO_PEERS = 'enable-dht=false\nenable-dht6=false\nbt-enable-lpd=false\n';
 const METHODS = ['aria2.getVersion', 'aria2.getGlobalStat'];
 const BOTH_RESULTS = /enabledFeatures.*numActive/;
+const REFUSAL = /"message":"Unauthorized"/;
 
 const rpc = (method: string, parameter: unknown) => ({ jsonrpc: '2.0', id: method, method, params: [parameter] });
 
 function post(bodyOf: (token: string) => unknown, expects: RegExp): Call {
-  return (caller) => send(caller, '/jsonrpc', { body: JSON.stringify(bodyOf(`token:${caller.secret}`)), expects });
+  return (caller) =>
+    send(caller, '/jsonrpc', { body: JSON.stringify(bodyOf(`token:${caller.secret}`)), expects, refusal: REFUSAL });
 }
 
 export const aria2: Member = behindFront({
   name: 'aria2',
   packages: ['aria2'],
   port: 6_800,
-  async install(host) {
-    host.write('/etc/aria2.conf.tmpl', readRecipe('aria2', 'text') + NO_PEERS);
-    await createUnit(host, 'aria2');
-  },
+  install: (host, secret) =>
+    startUnit(host, 'aria2', '/usr/bin/aria2c --conf-path=/etc/aria2.conf', {
+      '/etc/aria2.conf': `enable-rpc=true\nrpc-listen-all=true\nrpc-secret=${secret}\n${NO_PEERS}`,
+    }),
   calls: {
     single: post((token) => rpc('aria2.getVersion', token), /enabledFeatures/),
     batch: post((token) => METHODS.map((method) => rpc(method, token)), BOTH_RESULTS),

@@ -1,10 +1,11 @@
 /** Everything that the operator does between joining and having the shop's three secrets on a schedule. */
 import { parse, parseDocument } from 'yaml';
+import { judgeUnwrapped, readCommandLines } from '../harness/connect-front.ts';
 import type { Host } from '../harness/hosts.ts';
 import { readCommands, readRecipe, withLifetime } from '../harness/recipe.ts';
 import type { Site } from '../harness/site.ts';
 import { LIFETIME_S } from '../harness/users.ts';
-import { untilReady } from './deploy.ts';
+import { services, untilReady } from './deploy.ts';
 
 /** The names that the import proposes. */
 export const DATABASE = 'shop-database';
@@ -19,6 +20,7 @@ type Action = readonly [what: string, act: () => Promise<unknown>];
 /** Each connection watches its program for a while, so a short run connects the services side by side, as from three terminals. */
 export async function adopt(site: Site, isShort: boolean): Promise<void> {
   const sinceMs = Date.now();
+  const commandLines = await readCommandLines(site, 'web');
   let actions = 0;
   const perform = ([what, act]: Action): Promise<unknown> => {
     actions += 1;
@@ -29,7 +31,13 @@ export async function adopt(site: Site, isShort: boolean): Promise<void> {
   const connections = readCommands('django', 2).map((line) => connect(site, line));
   if (isShort) await Promise.all(connections.map(perform));
   else for (const action of connections) await perform(action);
-  await untilReady(site, sinceMs);
+  // Only a wrapper needs a restart.
+  await untilReady(
+    site,
+    sinceMs,
+    services.filter(({ name }) => name === 'api'),
+  );
+  await judgeUnwrapped(site, 'web', commandLines);
   const { secrets } = parse(await site.control.run('rollcall export'));
   const scheduled = [DATABASE, CACHE, SESSION_KEY].filter((name) => secrets[name]?.policy?.every !== undefined);
   site.report({

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import type { Host } from '../harness/hosts.ts';
 import { readJournal } from '../harness/journal.ts';
+import { readRecipe } from '../harness/recipe.ts';
 import type { ProgramEvent } from '../harness/restarts.ts';
 import type { Site } from '../harness/site.ts';
 
@@ -36,7 +37,7 @@ export async function deploy(site: Site): Promise<void> {
         installRelease(host, service);
         host.copy(file(`${service.name}.service`), `/etc/systemd/system/${service.name}.service`);
       }
-      host.write('/etc/shop.env', `${variables}\n${NEWER_DJANGO}\n`);
+      host.write('/etc/shop.env', `${variables}\n${readRecipe('django', 'text')}${NEWER_DJANGO}\n`);
       await host.run(
         `chmod 600 /etc/shop.env; chmod -R a+rX /srv; systemctl start ${services.map(({ name }) => name).join(' ')}`,
       );
@@ -45,9 +46,9 @@ export async function deploy(site: Site): Promise<void> {
   await untilReady(site, 0);
 }
 
-/** Waits until each program has started since that time. */
-export async function untilReady(site: Site, sinceMs: number): Promise<void> {
-  for (const service of services)
+/** Waits until each of these programs has started since that time. */
+export async function untilReady(site: Site, sinceMs: number, chosen: readonly Service[] = services): Promise<void> {
+  for (const service of chosen)
     await site.until(`${service.name} is ready on each host`, async () => {
       const starts = (await readEvents(site, service)).filter(({ atMs, versions }) => atMs >= sinceMs && versions);
       return site.hosts.every(({ name }) => starts.some(({ host }) => host === name));

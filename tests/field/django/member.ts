@@ -1,5 +1,6 @@
 /** Django under gunicorn with a Celery worker, PostgreSQL and Redis, on three hosts behind nginx. */
 import { sleep } from '../../e2e/harness/wait-until.ts';
+import { removeFronts } from '../harness/connect-front.ts';
 import { readJournal } from '../harness/journal.ts';
 import type { Member } from '../harness/member.ts';
 import { countRestarts } from '../harness/restarts.ts';
@@ -52,6 +53,8 @@ export const django: Member = {
       isMet: calls.length === 0,
     });
     if (!isShort) for (const service of services) await breakRelease(site, service);
+    const removal = judgeRequests('web', await underShoppers(() => removeFronts(site, 'web')));
+    site.report({ ...removal, measure: `${removal.measure}, while removing`, requests: undefined });
     // Last, because the hub rightly reports these logins.
     const acceptedAfter = await tryFirstLogins(site);
     site.report({

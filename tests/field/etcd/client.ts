@@ -23,6 +23,7 @@ export function callEtcd(
   const options = { deadline: Date.now() + GIVE_UP_MS };
   return new Promise((resolve, reject) => {
     connect(caller).makeUnaryRequest(path, encode, decode, request, metadata, options, (error, answer) => {
+      if (caller.hangsUp) hangUp(caller);
       if (error === null) resolve(JSON.stringify(answer));
       else reject(error.code === status.UNAUTHENTICATED ? new Refused(error.message) : error);
     });
@@ -30,8 +31,19 @@ export function callEtcd(
 }
 
 function connect({ name, target }: Caller): Client {
-  const options = { 'grpc.primary_user_agent': name, 'grpc.enable_retries': 0, 'grpc.enable_http_proxy': 0 };
+  const options = {
+    'grpc.primary_user_agent': name,
+    'grpc.enable_retries': 0,
+    'grpc.enable_http_proxy': 0,
+    // The shared pool would keep the connection of a closed client.
+    'grpc.use_local_subchannel_pool': 1,
+  };
   const client = clients.get(`${name} ${target}`) ?? new Client(target, credentials.createInsecure(), options);
   clients.set(`${name} ${target}`, client);
   return client;
+}
+
+function hangUp({ name, target }: Caller): void {
+  clients.get(`${name} ${target}`)?.close();
+  clients.delete(`${name} ${target}`);
 }

@@ -5,6 +5,14 @@ import type { Member } from '../harness/member.ts';
 
 const LOGIN = { name: 'root', password: 'the-password-of-root' };
 const USER = `${LOGIN.name}:${LOGIN.password}`;
+const KEY_FILE = '/etc/etcd/jwt.key';
+
+const settingsOf = (host: string): string => `ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379
+ETCD_ADVERTISE_CLIENT_URLS=http://${host}:2379
+ETCD_LISTEN_PEER_URLS=http://127.0.0.1:2380
+ETCD_AUTH_TOKEN=jwt,sign-method=HS256,priv-key=${KEY_FILE}
+ETCD_BCRYPT_COST=4
+`;
 
 /** For each target. etcd accepts only claims with the revision of its user list. */
 const claims = new Map<string, object>();
@@ -14,13 +22,15 @@ export const etcd: Member = behindFront({
   packages: ['etcd-server', 'etcd-client'],
   port: 2_379,
   use: '--use signs --lifetime 10s',
-  install: (host) =>
-    host.run(`printf '{{send}}' > /etc/etcd-key.tmpl
-      printf 'ETCD_LISTEN_PEER_URLS=http://127.0.0.1:2380\\nETCD_BCRYPT_COST=4\\n' >> /etc/default/etcd
+  async install(host, secret) {
+    await host.run('mkdir -p /etc/etcd');
+    host.write(KEY_FILE, secret);
+    host.write('/etc/default/etcd', settingsOf(host.name));
+    await host.run(`chown etcd: ${KEY_FILE}; chmod 600 ${KEY_FILE}
       systemctl start etcd
       export ETCDCTL_ENDPOINTS=127.0.0.1:2379
-      etcdctl put greeting hello; etcdctl user add ${USER}; etcdctl auth enable
-      systemctl stop etcd`),
+      etcdctl put greeting hello; etcdctl user add ${USER}; etcdctl auth enable`);
+  },
   async seed(caller) {
     const { callEtcd } = await import('./client.ts');
     const { token } = JSON.parse(await callEtcd(caller, 'Auth', 'Authenticate', LOGIN)) as { token: string };

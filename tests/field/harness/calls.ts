@@ -1,4 +1,4 @@
-/** Single requests to a program behind `rollcall run --listen`. None is retried. */
+/** Single requests to a program behind a front. None is retried. */
 import { createHmac } from 'node:crypto';
 
 export interface Caller {
@@ -7,6 +7,8 @@ export interface Caller {
   /** The program's address and port. */
   readonly target: string;
   readonly secret: string;
+  /** It ends its connection after this call. */
+  readonly hangsUp?: boolean;
 }
 
 /** Resolves with the answer if the program did the work. */
@@ -21,18 +23,25 @@ export interface HttpRequest {
   readonly body?: string;
   /** Matches the headers and body of an answer that only the program can give. */
   readonly expects: RegExp;
+  /** Matches the body with which the program refuses a credential, if its status does not say so. */
+  readonly refusal?: RegExp;
 }
 
 /** Longer than Rollcall holds a request. */
 export const GIVE_UP_MS = 120_000;
 
 /** Returns the headers on one line, and then the body. Connections are reused. */
-export async function send({ name, target }: Caller, path: string, request: HttpRequest): Promise<string> {
-  const { body = null, method = body === null ? 'GET' : 'POST', headers, expects } = request;
+export async function send({ name, target, hangsUp }: Caller, path: string, request: HttpRequest): Promise<string> {
+  const { body = null, method = body === null ? 'GET' : 'POST', headers, expects, refusal } = request;
   const response = await fetch(`http://${target}${path}`, {
     method,
     body,
-    headers: { 'user-agent': name, ...(body !== null && { 'content-type': 'application/json' }), ...headers },
+    headers: {
+      'user-agent': name,
+      ...(hangsUp && { connection: 'close' }),
+      ...(body !== null && { 'content-type': 'application/json' }),
+      ...headers,
+    },
     redirect: 'manual',
     signal: AbortSignal.timeout(GIVE_UP_MS),
   });
@@ -41,7 +50,7 @@ export async function send({ name, target }: Caller, path: string, request: Http
   if (response.ok && expects.test(answer)) return answer;
   const problem = `status ${response.status}: ${text.slice(0, 200)}`;
   const isRefused = [401, 403].includes(response.status) || response.headers.get('location')?.startsWith('/login?');
-  throw isRefused ? new Refused(problem) : new Error(problem);
+  throw isRefused || refusal?.test(text) ? new Refused(problem) : new Error(problem);
 }
 
 export function bearer(token: string): Record<string, string> {

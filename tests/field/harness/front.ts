@@ -1,11 +1,13 @@
-/** The story of each program that knows one secret, and runs on two hosts behind `rollcall run --listen`. */
+/** The story of each program that knows one secret, and gets a front on two hosts with `service connect --listen`. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Call, type Caller, Refused } from './calls.ts';
+import { connectFronts, removeFronts } from './connect-front.ts';
 import type { Host } from './hosts.ts';
 import type { Member } from './member.ts';
-import { readRecipe } from './recipe.ts';
+import { readCommands } from './recipe.ts';
 import { rotateOnSchedules, untilDone, untilStopped } from './rotations.ts';
 import type { Site } from './site.ts';
 
@@ -15,8 +17,8 @@ export interface Program extends Pick<Member, 'packages' | 'condaPackages'> {
   readonly port: number;
   /** Further flags of `secret import`. */
   readonly use?: string;
-  /** Sets the program up as its manual says, and leaves a stopped unit. */
-  readonly install: (host: Host, site: Site) => Promise<unknown>;
+  /** Sets the program up as its manual says, with that secret, and starts its unit. */
+  readonly install: (host: Host, secret: string, site: Site) => Promise<unknown>;
   /** Fills the running program with data. */
   readonly seed?: (caller: Caller, site: Site) => Promise<unknown>;
   /** Each way to use the secret. Each gets a caller that reads a token file, and a forgotten one with a copy. */
@@ -34,29 +36,42 @@ export interface Front {
   readonly targets: readonly string[];
   /** What the token file has now. */
   readonly secret: () => string;
-  /** Calls each host until the last rotation is done, and reports the failures. */
+  /** Calls each host until this part of the story ends, and reports the failures. */
   readonly keepCalling: (name: string, call: Call, pauseMs?: number) => void;
 }
 
+interface Callers extends Front {
+  /** While `work` runs, each caller ends its connection after each call, as its restart would once. */
+  readonly reconnecting: (work: () => Promise<unknown>) => Promise<void>;
+}
+
 const PAUSE_MS = 250;
+/** Before and after a command, so that it meets busy connections, and a late failure counts too. */
+const MARGIN_MS = 2_000;
 
 export function behindFront(program: Program): Member {
   return { ...program, hosts: ['app-1', 'app-2'], run: (site, isShort) => run(program, site, isShort) };
 }
 
-/** For a program whose package has no unit. The recipe adds the command. */
-export async function createUnit(host: Host, name: string): Promise<void> {
-  host.write(`/etc/systemd/system/${name}.service`, `[Service]\nUser=${name}\nWorkingDirectory=~\n`);
+/** For a program whose package has no unit. Its user owns `files`, which have the secret. */
+export async function startUnit(host: Host, name: string, command: string, files: Record<string, string>) {
+  const settings = `User=${name}\nWorkingDirectory=~\nExecStart=${command}\nRestart=on-failure`;
+  host.write(`/etc/systemd/system/${name}.service`, `[Service]\n${settings}\n`);
   await host.run(`useradd --system --create-home --home-dir /var/lib/${name} ${name}`);
+  for (const [path, text] of Object.entries(files)) {
+    await host.run(`runuser -u ${name} -- mkdir -p ${dirname(path)}`);
+    host.write(path, text);
+    await host.run(`chown ${name}: ${path}; chmod 600 ${path}`);
+  }
+  await host.run(`systemctl start ${name}`);
 }
 
 async function run(program: Program, site: Site, isShort: boolean): Promise<void> {
   const first = randomBytes(24).toString('hex');
   await deploy(program, site, first);
-  const { stop, ...front } = createFront(program, site);
-  for (const target of front.targets)
-    await program.seed?.({ name: Object.keys(program.calls)[0] ?? '', target, secret: first }, site);
   site.say(`deployed ${program.name}`);
+  await underCallers(program, site, 'while connecting', (callers) => connect(program, callers));
+  const { stop, ...front } = createCallers(program, site);
   const finish = await program.accompany?.(front);
   try {
     for (const [name, call] of Object.entries({ ...program.calls, ...program.others })) front.keepCalling(name, call);
@@ -71,41 +86,67 @@ async function run(program: Program, site: Site, isShort: boolean): Promise<void
     await stop();
   }
   await finish?.();
-  await judgeVersion(program, front, 'first', first, 'refused');
-  await judgeVersion(program, front, 'last', front.secret(), 'accepted');
+  await judgeVersion(program, front, 'The first version, at the front', first, 'refused');
+  await judgeVersion(program, front, 'The last version, at the front', front.secret(), 'accepted');
+  await underCallers(program, site, 'while removing', () => removeFronts(site, program.name));
+  await judgeVersion(program, front, 'The first version, without the front', first, 'refused');
+  await judgeVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
 }
 
-async function deploy({ name, port, use = '', install }: Program, site: Site, secret: string): Promise<void> {
+async function deploy(program: Program, site: Site, secret: string): Promise<void> {
+  const { name, port, use = '', calls, install, seed } = program;
+  const start = async (host: Host): Promise<void> => {
+    await install(host, secret, site);
+    await site.eventually(host, `bash -c ': < /dev/tcp/${host.address}/${port}'`);
+    await seed?.({ name: Object.keys(calls)[0] ?? '', target: `${host.address}:${port}`, secret }, site);
+  };
+  await Promise.all(site.hosts.map(start));
   site.control.write('/root/secret', secret);
   await site.control.run(`rollcall secret import ${name} --file secret ${use}; rm secret
     rollcall service add callers --secret ${name} --send-only
     rollcall secret policy ${name} --unattended`);
-  const start = async (host: Host): Promise<void> => {
-    await install(host, site);
-    await host.run(`user=$(systemctl show --value -p User ${name})
-      if [ -n "$user" ]; then rollcall run --secret ${name} --listen :${port} --grant "$user"; fi
-      mkdir -p /etc/systemd/system/${name}.service.d`);
-    host.write(`/etc/systemd/system/${name}.service.d/override.conf`, readRecipe(name, 'ini'));
-    await host.run(`systemctl daemon-reload; systemctl start ${name}`);
-    await site.eventually(host, `rollcall service check port-${port}`);
-  };
-  await Promise.all(site.hosts.map(start));
 }
 
-function createFront({ port }: Program, site: Site): Front & { readonly stop: () => Promise<void> } {
+/** The callers keep their connections, unless the command warns of those. */
+async function connect({ name }: Program, { site, reconnecting }: Callers): Promise<void> {
+  const [command = ''] = readCommands(name, 0);
+  const check = () => Promise.all(site.hosts.map((host) => site.eventually(host, `rollcall service check ${name}`)));
+  await ((await connectFronts(site, name, command)) ? reconnecting(check) : check());
+}
+
+async function underCallers(program: Program, site: Site, when: string, work: (callers: Callers) => Promise<void>) {
+  const { stop, ...callers } = createCallers(program, site, `, ${when}`);
+  try {
+    for (const [name, call] of Object.entries({ ...program.calls, ...program.others })) callers.keepCalling(name, call);
+    await sleep(MARGIN_MS);
+    await work(callers);
+    await sleep(MARGIN_MS);
+  } finally {
+    await stop();
+  }
+}
+
+function createCallers({ port }: Program, site: Site, when = ''): Callers & { readonly stop: () => Promise<void> } {
   const targets = site.hosts.map(({ address }) => `${address}:${port}`);
   const secret = (): string => readFileSync(`/proc/${site.control.pid}/root/etc/rollcall/tokens/callers/send`, 'utf8');
   const ending = new AbortController();
   const callers = new Map<string, Promise<boolean[][]>>();
+  let hangsUp = false;
+  const reconnecting: Callers['reconnecting'] = async (work) => {
+    hangsUp = true;
+    await work();
+    hangsUp = false;
+  };
   const keepCalling: Front['keepCalling'] = (name, call, pauseMs = PAUSE_MS) => {
     const repeat = async (target: string): Promise<boolean[]> => {
       const results: boolean[] = [];
       while (!ending.signal.aborted) {
         try {
-          await call({ name, target, secret: secret() });
+          await call({ name, target, secret: secret(), hangsUp });
           results.push(true);
         } catch (error) {
-          if (results.at(-1) !== false) site.say(`${name} failed at ${target}: ${String(error)}`);
+          const { cause = '' } = error as Error;
+          if (results.at(-1) !== false) site.say(`${name} failed at ${target}: ${String(error)} ${String(cause)}`);
           results.push(false);
         }
         await sleep(pauseMs);
@@ -122,7 +163,7 @@ function createFront({ port }: Program, site: Site): Front & { readonly stop: ()
       const isMet = failed === 0 && results.length > 0;
       const requests = { failed, sent: results.length };
       site.report({
-        measure: `Failed calls of ${name}`,
+        measure: `Failed calls of ${name}${when}`,
         result: `${failed} of ${results.length}`,
         bound: '0',
         isMet,
@@ -130,7 +171,7 @@ function createFront({ port }: Program, site: Site): Front & { readonly stop: ()
       });
     }
   };
-  return { site, targets, secret, keepCalling, stop };
+  return { site, targets, secret, keepCalling, reconnecting, stop };
 }
 
 /** Each forgotten caller keeps the first version until the rotation has named it. No answer may give it the new one. */
@@ -171,7 +212,7 @@ async function judgePlan({ name, drops = {} }: Program, site: Site): Promise<voi
 async function judgeVersion(
   { calls }: Program,
   { site, targets }: Front,
-  which: string,
+  measure: string,
   secret: string,
   bound: string,
 ) {
@@ -184,5 +225,5 @@ async function judgeVersion(
     Object.values(calls).flatMap((call) => targets.map((target) => judge(call, target))),
   );
   const result = [...new Set(results)].join(', ');
-  site.report({ measure: `The ${which} version, at the end`, result, bound, isMet: result === bound });
+  site.report({ measure, result, bound, isMet: result === bound });
 }

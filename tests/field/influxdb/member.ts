@@ -8,7 +8,6 @@ const QUERY = '/query?db=site&q=SELECT+count(value)+FROM+load';
 const COUNT = /"columns":\["time","count"\]/;
 const SETTINGS = `INFLUXDB_REPORTING_DISABLED=true
 INFLUXDB_BIND_ADDRESS=127.0.0.1:8088
-INFLUXDB_HTTP_AUTH_ENABLED=true
 INFLUXDB_HTTP_LOG_ENABLED=false
 INFLUXDB_DATA_QUERY_LOG_ENABLED=false
 `;
@@ -24,12 +23,13 @@ export const influxdb: Member = behindFront({
   name: 'influxdb',
   packages: ['influxdb'],
   port: 8_086,
-  async install(host, { eventually }) {
+  async install(host, secret, { eventually }) {
     const query = `curl -fsS -u admin:${PASSWORD} 127.0.0.1:8086/query --data-urlencode`;
     host.write('/etc/default/influxdb', SETTINGS);
-    await host.run('systemctl start influxdb');
+    await host.run(`sed -i '/^\\[http\\]/a auth-enabled = true\\nshared-secret = "${secret}"' /etc/influxdb/influxdb.conf
+      systemctl start influxdb`);
     await eventually(host, `${query} "q=CREATE USER admin WITH PASSWORD '${PASSWORD}' WITH ALL PRIVILEGES"`);
-    await host.run(`${query} 'q=CREATE DATABASE site'; systemctl stop influxdb`);
+    await host.run(`${query} 'q=CREATE DATABASE site'`);
   },
   seed: write,
   calls: {

@@ -1,6 +1,7 @@
 /** Meilisearch has a master key, and API keys that it derives from that key. */
 import { bearer, type Caller, Refused, send } from '../harness/calls.ts';
-import { behindFront, createUnit, type Front } from '../harness/front.ts';
+import { frontOf } from '../harness/connect-front.ts';
+import { behindFront, type Front, startUnit } from '../harness/front.ts';
 import { readJournal } from '../harness/journal.ts';
 import type { Member } from '../harness/member.ts';
 import { countDone, untilStopped } from '../harness/rotations.ts';
@@ -8,12 +9,21 @@ import type { Site } from '../harness/site.ts';
 
 const SEARCH = '/indexes/books/search';
 
+const configOf = (key: string): string => `env = "production"
+master_key = "${key}"
+http_addr = "0.0.0.0:7700"
+no_analytics = true
+`;
+
 export const meilisearch: Member = behindFront({
   name: 'meilisearch',
   packages: [],
   condaPackages: ['meilisearch=1.5.1'],
   port: 7_700,
-  install: (host) => createUnit(host, 'meilisearch'),
+  install: (host, secret) =>
+    startUnit(host, 'meilisearch', '/usr/local/bin/meilisearch --config-file-path /etc/meilisearch.toml', {
+      '/etc/meilisearch.toml': configOf(secret),
+    }),
   async seed(caller, { until }) {
     const body = '[{"id":1,"title":"Moby Dick"}]';
     await send(caller, '/indexes/books/documents', { headers: bearer(caller.secret), body, expects: /enqueued/ });
@@ -43,8 +53,7 @@ async function fetchSearchKey(target: string, secret: string): Promise<string> {
 
 async function judgeDrop(site: Site): Promise<void> {
   await untilStopped(site, 'meilisearch', 'callers_dropped');
-  const lines = await readJournal(site.hosts, 'meilisearch');
-  // Meilisearch's access log has the name too.
+  const lines = await readJournal(site.hosts, frontOf('meilisearch'));
   const isMet = lines.some(({ text }) => /run_callers_dropped.*storefront|^\s*cause.*storefront/.test(text));
   site.report({ measure: 'The log names the dropped caller', result: isMet ? 'yes' : 'no', bound: 'yes', isMet });
 }

@@ -1,29 +1,39 @@
 /** Prometheus scrapes node_exporter on two hosts. The exporter knows one bcrypt hash for each user. */
+import { randomBytes } from 'node:crypto';
+import { connectFronts, removeFronts } from '../harness/connect-front.ts';
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
-import { readRecipe } from '../harness/recipe.ts';
+import { readCommands, readRecipe } from '../harness/recipe.ts';
 import { rotateOnSchedules } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
 
 const RECIPE = 'node_exporter';
 const UNIT = 'prometheus-node-exporter';
+const WEB_CONFIG = '/etc/prometheus/web.yml';
 const PASSWORD_FILE = '/etc/rollcall/tokens/prometheus/send';
 /** A scrape must end within its interval. Several jobs give each host a scrape a second, without so short a timeout. */
 const JOBS = 5;
 
 export const nodeExporter: Member = {
   recipe: RECIPE,
-  packages: ['prometheus', UNIT],
+  // The unit's ExecReload needs the `kill` of procps.
+  packages: ['prometheus', UNIT, 'apache2-utils', 'procps'],
   hosts: ['node-1', 'node-2'],
   async run(site, isShort) {
-    await deploy(site);
+    const first = randomBytes(24).toString('hex');
+    await deploy(site, first);
     site.say('deployed Prometheus and the exporters');
-    const first = await site.control.run(`cat ${PASSWORD_FILE}`);
+    await connect(site);
     await rotateOnSchedules(site, ['fleet-token'], isShort ? 1 : 3);
+    await untilScraped(site);
+    const calls = site.calls().length;
+    const last = await site.control.run(`cat ${PASSWORD_FILE}`);
+    await judgePassword(site, 'The first password, at the front', first, '401');
+    await judgePassword(site, 'The last password, at the front', last, '200');
+    await removeFronts(site, UNIT);
     await untilScraped(site);
     const scrapes = await query(site, 'sum(count_over_time(up[1d]))');
     const failed = await query(site, 'sum(count_over_time(up[1d]) - sum_over_time(up[1d]))');
-    const calls = site.calls().length;
     site.report(
       {
         measure: 'Failed scrapes',
@@ -34,24 +44,29 @@ export const nodeExporter: Member = {
       },
       { measure: 'Notifications of a problem', result: `${calls}`, bound: '0', isMet: calls === 0 },
     );
-    await judgePassword(site, 'The first password', first, '401');
-    await judgePassword(site, 'The last password', await site.control.run(`cat ${PASSWORD_FILE}`), '200');
+    // Here only the hash decides.
+    await judgePassword(site, 'The first password, without the front', first, '401');
+    await judgePassword(site, 'The last password, without the front', last, '200');
   },
 };
 
-async function deploy(site: Site): Promise<void> {
+async function deploy(site: Site, password: string): Promise<void> {
   const { control, hosts } = site;
-  await control.run(`rollcall secret create fleet-token; ${readRecipe('prometheus', 'sh')}`);
   for (const host of hosts) {
-    host.write('/etc/prometheus/web.yml.tmpl', readRecipe(RECIPE, 'yaml'));
-    await host.run(`mkdir /etc/systemd/system/${UNIT}.service.d`);
-    host.write(`/etc/systemd/system/${UNIT}.service.d/override.conf`, readRecipe(RECIPE, 'ini'));
     // The other collectors would read the hardware of the machine that runs the test.
-    host.write(`/etc/default/${UNIT}`, 'ARGS="--collector.disable-defaults --collector.time"\n');
-    await host.run(`${readRecipe(RECIPE, 'sh')}
-      chmod -R a+rX /etc/prometheus; systemctl daemon-reload; systemctl start ${UNIT}`);
-    await site.eventually(host, 'rollcall service check');
+    host.write(
+      `/etc/default/${UNIT}`,
+      `ARGS="--web.config.file=${WEB_CONFIG} --collector.disable-defaults --collector.time"\n`,
+    );
+    host.write('/root/password', password);
+    const hash = await host.run(`htpasswd -niBC 10 '' < password | tr -d ':\\n'; rm password`);
+    host.write(WEB_CONFIG, `basic_auth_users:\n  prometheus: ${hash}\n`);
+    await host.run(`chmod -R a+rX /etc/prometheus; systemctl start ${UNIT}`);
+    await site.eventually(host, 'curl -sS 127.0.0.1:9100');
   }
+  control.write('/root/password', password);
+  await control.run(`rollcall secret import fleet-token --file password; rm password
+    ${readRecipe('prometheus', 'sh')}`);
   const jobs = Array.from({ length: JOBS }, (_, at) => ({
     job_name: `node-${at}`,
     scrape_interval: `${JOBS}s`,
@@ -59,8 +74,19 @@ async function deploy(site: Site): Promise<void> {
     static_configs: [{ targets: hosts.map(({ name }) => `${name}:9100`) }],
   }));
   control.write('/etc/prometheus/prometheus.yml', JSON.stringify({ scrape_configs: jobs }));
-  await control.run('systemctl start prometheus');
-  await site.eventually(control, 'curl -fsS 127.0.0.1:9090/-/ready');
+  await restartPrometheus(site);
+}
+
+async function connect(site: Site): Promise<void> {
+  const [command = ''] = readCommands(RECIPE, 0);
+  // Prometheus keeps its connections for good.
+  if (await connectFronts(site, UNIT, command)) await restartPrometheus(site);
+  for (const host of site.hosts) await site.eventually(host, 'rollcall service check');
+}
+
+async function restartPrometheus(site: Site): Promise<void> {
+  await site.control.run('systemctl restart prometheus');
+  await site.eventually(site.control, 'curl -fsS 127.0.0.1:9090/-/ready');
   await untilScraped(site);
 }
 
@@ -75,14 +101,10 @@ async function query({ control }: Site, expression: string): Promise<number> {
   return Number(JSON.parse(answer).data.result[0]?.value[1]);
 }
 
-/** Asks Rollcall's port, and the exporter's own, where only the hash decides. */
-async function judgePassword(site: Site, what: string, password: string, status: string): Promise<void> {
+async function judgePassword(site: Site, measure: string, password: string, status: string): Promise<void> {
   const ask = (host: Host): Promise<string> =>
-    host.run(`own=$(journalctl -u ${UNIT} -o cat | sed -n 's/.*"Listening on" address=//p' | tail -n 1)
-      for address in 127.0.0.1:9100 "$own"; do
-        curl -sS -o /dev/null -w '%{http_code}\\n' -u 'prometheus:${password}' "$address/metrics"
-      done`);
-  const answers = (await Promise.all(site.hosts.map(ask))).flatMap((lines) => lines.split('\n'));
+    host.run(`curl -sS -o /dev/null -w '%{http_code}' -u 'prometheus:${password}' 127.0.0.1:9100/metrics`);
+  const answers = await Promise.all(site.hosts.map(ask));
   const isMet = answers.every((answer) => answer === status);
-  site.report({ measure: `${what}, at each port`, result: answers.join(' '), bound: status, isMet });
+  site.report({ measure, result: answers.join(' '), bound: status, isMet });
 }

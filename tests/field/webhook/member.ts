@@ -3,13 +3,25 @@ import { createHmac, randomUUID } from 'node:crypto';
 import { send } from '../harness/calls.ts';
 import { behindFront } from '../harness/front.ts';
 import type { Member } from '../harness/member.ts';
-import { readRecipe } from '../harness/recipe.ts';
+
+const hooksOf = (secret: string): string => `- id: deploy
+  execute-command: /bin/true
+  response-message: deploying
+  trigger-rule:
+    match:
+      type: payload-hmac-sha256
+      secret: ${secret}
+      parameter: { source: header, name: X-Hub-Signature-256 }
+`;
 
 export const webhook: Member = behindFront({
   name: 'webhook',
   packages: ['webhook'],
   port: 9_000,
-  install: async (host) => host.write('/etc/webhook.conf', readRecipe('webhook', 'yaml')),
+  async install(host, secret) {
+    host.write('/etc/webhook.conf', hooksOf(secret));
+    await host.run('systemctl start webhook');
+  },
   calls: {
     push(caller) {
       // The signature covers the indentation too, and the body spans many packets.
@@ -19,6 +31,7 @@ export const webhook: Member = behindFront({
         body,
         headers: { 'x-hub-signature-256': signature },
         expects: /^deploying$/m,
+        refusal: /^Error occurred while evaluating hook rules/,
       });
     },
   },
