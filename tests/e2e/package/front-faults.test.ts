@@ -47,7 +47,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
     await host.run('rollcall rotation start shared --auto all');
     await host.eventually('rollcall rotation status shared | grep -e front_stopped -e run_not_running');
     await host.run('systemctl start rollcall-front-shared');
-    await host.eventually("rollcall rotation status shared | grep ': done'");
+    await host.finish('shared');
     expect([await host.ask('shared'), await host.ask('shared', first('shared'))]).toEqual(['200', '401']);
   });
 
@@ -69,7 +69,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
       await host.run(`printf %s ${stored} > /srv/stored-8002; rollcall rotation start shared --auto all`);
       await host.eventually('test ! -e /srv/stored-8002');
       await host.eventually('rollcall rotation status shared | grep 401');
-      await host.eventually("rollcall rotation status shared | grep ': done'");
+      await host.finish('shared');
     });
     expect(outcomes).toBe(ALL_SERVED);
   });
@@ -92,7 +92,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
       await host.run('echo broken > /etc/nginx/conf.d/other.conf; rollcall rotation start nginx --auto all');
       await host.eventually("rollcall rotation status nginx | tr -s ' \\n' ' ' | grep 'did not follow a reload'");
       await host.run('rm /etc/nginx/conf.d/other.conf');
-      await host.eventually("rollcall rotation status nginx | grep ': done'");
+      await host.finish('nginx');
     });
     expect([outcomes, await host.invocationOf('nginx')]).toEqual([ALL_SERVED, run]);
   });

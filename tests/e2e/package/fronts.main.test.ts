@@ -88,7 +88,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     await host.eventually('rollcall rotation status shared | grep front_bypassed');
     expect(await host.run('sleep 5; cat /etc/shared.token')).toBe(first('shared'));
     await host.run('systemctl stop early');
-    await host.eventually("rollcall rotation status shared | grep ': done'");
+    await host.finish('shared');
     expect([await host.ask('shared'), await host.ask('shared', first('shared'))]).toEqual(['200', '401']);
   });
 

@@ -107,7 +107,12 @@ export class Host {
   async rotate(name: Server): Promise<void> {
     await this.eventually(`! rollcall service list | grep '^${name} .*bypassed'`);
     await this.run(`rollcall rotation start ${name} --auto all`);
-    await this.eventually(`rollcall rotation status ${name} | grep ': done'`);
+    await this.finish(name);
+  }
+
+  /** A failure shows the last status. */
+  async finish(name: Server): Promise<void> {
+    await this.eventually(`s=$(rollcall rotation status ${name}); echo "$s"; echo "$s" | grep -q ': done'`);
   }
 
   invocationOf(unit: string): Promise<string> {
