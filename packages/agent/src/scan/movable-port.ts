@@ -1,4 +1,4 @@
-/** Predicts whether `service connect --listen` finds the port of a unit, which it must move. */
+/** Predicts whether `service connect --listen` finds the port of a unit. Where it can have no front, a wrapper must move that port. */
 
 const FOR_CALLERS = /^[\w.-]*(?:advertise|public|external|peer|upstream)/i;
 const OWN_HOST = /^(?:|\*|0|0\.0\.0\.0|::|\[::\]|localhost|127\.[\d.]+|\[?::1\]?)$/;

@@ -2,6 +2,7 @@ import { isPortMovable } from '@rollcall/agent/internal/readers';
 import type { ScanAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { movePort } from '../units/move-port.ts';
+import { chooseFixes } from './copy-fixes.ts';
 import { formatScan } from './scan.ts';
 import { plainStyle } from './style.ts';
 
@@ -50,6 +51,21 @@ it.each<[object, string[], boolean?]>([
     commands,
   );
   expect(lines.join()).toContain('On a, b');
+});
+
+it.each<[object, RegExp, boolean?]>([
+  [unit, /^Connect the unit\. --listen refuses/],
+  [older, /^Connect the unit, which restarts it once\./],
+  [fixed, /in HTTP requests, add --listen :80\. --listen refuses .* --header NAME/],
+  [{ ...fixed, addresses: ['127.0.0.1:53', '127.0.0.1:80', ':80'] }, /add --listen 127.0.0.1:53 or --listen :80\./],
+  [{ ...fixed, secrets: ['a', 'api'] }, /add --listen :80, and --secret api --secret a\./],
+  [{ ...fixed, addresses: ['--yes'] }, /add --listen ADDRESS\./],
+  [{ ...fixed, addresses: ['127.0.0.1:80', '[::1]:80'] }, /add --hold 127.0.0.1:80, unless/, false],
+  [{ ...fixed, addresses: [] }, /^Connect the unit\.$/],
+  [older, /^Connect the unit\.$/, false],
+])('advises the flags that the host can serve: %j', (reader, text, isToken = true) => {
+  const copies = [{ version: 1, place: '/a', readers: [reader] }] as unknown as Parameters<typeof chooseFixes>[1];
+  expect(chooseFixes({ secret: 'api', isToken }, copies)[0]?.text).toMatch(text);
 });
 
 it.each<[string[], string[], boolean]>([

@@ -30,11 +30,14 @@ interface Program extends Reader {
 }
 
 const CONNECT = 'rollcall service connect';
+const ADDRESS = /^[\da-f.:[\]]+$/;
 const RUNNING_JOB: Fix = { text: 'A running cron job keeps its token. Wait until it has ended.', commands: [] };
 const IF_SHARED =
   'If it also has a login page or other keys, add --share-port, and a --ready-path that needs the token.';
 const IF_CHECKER =
   'A server that checks the token in requests also needs --listen: see docs/guides/connect-a-service.md.';
+const IF_ELSEWHERE =
+  'Unless requests have the token in the header X-Node-Token, add its place, such as --header NAME or --basic-user USER.';
 const LISTEN_REFUSES = '--listen refuses requests without the token';
 
 const IF_BINARY =
@@ -155,19 +158,33 @@ function fixProgram({ secret }: Secret, program: Program, ofUnits: readonly stri
 
 function fixUnit(secret: string, unit: string, program: Program): Fix {
   const { opened, portFlag, canMovePort, addresses = [], secrets = [] } = program;
-  // An older agent does not say whether the port can move.
-  const address = (canMovePort ?? true) ? wordOf(addresses.join(' '), /^[\da-f.:[\]]+$/, '') : '';
+  // An older agent does not say whether the port can move. Its host has no fronts, and wraps every unit.
+  const hasFronts = canMovePort !== undefined;
   const connect = [CONNECT, unit, ...opened].join(' ');
-  if (portFlag !== '--listen') return { text: 'Connect the unit.', commands: [connect] };
-  if (address === '') return { text: `Connect the unit. ${IF_CHECKER}`, commands: [connect] };
   // --listen checks the first secret, and --secret leaves out those that it does not name.
-  const named = secrets.length > 1 ? [...new Set([secret, ...secrets])] : [];
-  return {
-    text: `Connect the unit, which restarts it once. ${LISTEN_REFUSES}, so leave it out if the program only sends the token. ${IF_SHARED}`,
-    commands: [
-      [connect, '--listen', address, ...named.map((one) => `--secret ${wordOf(one, /^\w/, 'NAME')}`)].join(' '),
-    ],
-  };
+  const named = portFlag === '--listen' && secrets.length > 1 ? [...new Set([secret, ...secrets])] : [];
+  const secretFlags = named.map((one) => ` --secret ${wordOf(one, /^\w/, 'NAME')}`).join('');
+  // Only with a port that can move does the command also work where the kernel cannot divert it.
+  const address = (canMovePort ?? true) ? wordOf(addresses.join(' '), ADDRESS, '') : '';
+  if (portFlag === '--listen' && address !== '')
+    return {
+      text: `Connect the unit${hasFronts ? '' : ', which restarts it once'}. ${LISTEN_REFUSES}, so leave it out if the program only sends the token. ${IF_ELSEWHERE} ${IF_SHARED}`,
+      commands: [`${connect} --listen ${address}${secretFlags}`],
+    };
+  if (portFlag === undefined || !hasFronts)
+    return { text: `Connect the unit.${portFlag === '--listen' ? ` ${IF_CHECKER}` : ''}`, commands: [connect] };
+  const flags = oneForEachPort(addresses).map((one) => `${portFlag} ${wordOf(one, ADDRESS, 'ADDRESS')}`);
+  const advice =
+    portFlag === '--hold'
+      ? `To keep new connections waiting while it restarts, add ${flags.join(' or ')}, unless it has --listen.`
+      : `If it checks the token in HTTP requests, add ${flags.join(' or ')}${secretFlags && `, and${secretFlags}`}. ${LISTEN_REFUSES}. ${IF_ELSEWHERE} ${IF_SHARED}`;
+  return { text: `Connect the unit. ${advice}`, commands: [connect] };
+}
+
+/** A front takes all addresses of a port, and must be given `:PORT` if that is among them. */
+function oneForEachPort(addresses: readonly string[]): string[] {
+  const byPort = Map.groupBy(addresses, (address) => address.slice(address.lastIndexOf(':')));
+  return [...byPort].flatMap(([port, same]) => (same.includes(port) ? port : same.slice(0, 1)));
 }
 
 /** On a host before 0.6, `service connect UNIT` refuses such a unit. */

@@ -228,7 +228,7 @@ const copyReader = Type.Object({
   clue: Type.Optional(word()),
   /** It keeps running with what it has read, and Rollcall does not give it a new version. Only on hosts with systemd. */
   isUnconnected: Type.Optional(Type.Boolean()),
-  /** For a unit: whether `service connect --listen` can move its port. Absent before 0.6, whose connect wraps every unit. */
+  /** For a unit: whether a wrapper can move its port, so that `--listen` also works without a front. Absent before 0.6, whose connect wraps every unit. */
   canMovePort: Type.Optional(Type.Boolean()),
   /** The managed file that it has read, and that nothing makes it read again. */
   file: Type.Optional(sentence(limits.placeCharacters)),
