@@ -31,10 +31,20 @@ export async function readDropIns(
   const directory = dropInDirectoryOf(configFile);
   const names = (await context.io.configFiles.list(directory)).filter(isDropInName);
   if (names.length === 0) return [];
-  const paths = names.sort().map((name) => join(directory, name));
   const { uid } = await statOf(context, configFile);
-  await Promise.all([directory, ...paths].map((path) => assertTrusted(context, path, uid)));
-  return Promise.all(paths.map(async (path) => (await readConfigSource(context, path)) as ConfigSource));
+  await assertTrusted(context, directory, uid);
+  const read = async (name: string): Promise<ConfigSource[]> => {
+    const path = join(directory, name);
+    try {
+      await assertTrusted(context, path, uid);
+      return [(await readConfigSource(context, path)) as ConfigSource];
+    } catch (error) {
+      // `service remove` may have deleted it since the listing.
+      if ((await context.io.configFiles.list(directory)).includes(name)) throw error;
+      return [];
+    }
+  };
+  return (await Promise.all(names.sort().map(read))).flat();
 }
 
 function statOf({ io }: Pick<Context, 'io'>, path: string): Promise<FileStat> {
