@@ -12,6 +12,8 @@ import { type FoundVersion, findVersion } from './find-version.ts';
 /** After a reload, old and new workers answer side by side for a moment. */
 const RELOAD_ROUNDS = 10;
 const ROUND_MS = 50;
+/** Requests are held meanwhile, and the agent takes a reload without a proof for ignored. So a slow server gets fewer rounds. */
+const SLOW = { rounds: 3, ms: 3_000 } as const;
 
 export class TokenCheck {
   tokens: Tokens | undefined;
@@ -55,9 +57,10 @@ export class TokenCheck {
         known.filter((other) => other !== likely),
       );
     let found = await ask();
+    const firstMs = performance.now();
     for (let round = 1; isReload; round += 1) {
       if (found?.isProven !== true || found.token.version !== told) return undefined;
-      if (round === RELOAD_ROUNDS) break;
+      if (round === RELOAD_ROUNDS || (round >= SLOW.rounds && performance.now() - firstMs >= SLOW.ms)) break;
       found = await sleep(ROUND_MS).then(ask);
     }
     this.#last = found?.token ?? this.#last;
