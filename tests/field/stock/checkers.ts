@@ -3,6 +3,11 @@ import { checks, type Program } from './program.ts';
 
 const STATUS = "curl -sS -m 20 -o /dev/null -w '%{http_code}'";
 
+/** Any answer over UDP will do. The query asks for the SOA record of the root. */
+const ASK_DNS = `python3 -c 'import socket
+wire = socket.socket(type=socket.SOCK_DGRAM); wire.settimeout(20); wire.connect(("127.0.0.1", 53))
+wire.send(bytes.fromhex("abcd 0000 0001 0000 0000 0000 00 0006 0001")); assert wire.recv(512).hex().startswith("abcd")'`;
+
 export const checkers: readonly Program[] = [
   {
     name: 'dovecot',
@@ -18,6 +23,11 @@ service doveadm {
 }
 END`,
     uses: checks(`${STATUS} -u "doveadm:$VALUE" 127.0.0.1:8082/doveadm/v1`, /^200$/, /^401$/),
+    port: {
+      flag: '--listen 127.0.0.1:8082',
+      more: '--basic-user doveadm --ready-path /doveadm/v1',
+      calls: 'http http://127.0.0.1:8082/doveadm/v1 $TOKEN_FILE doveadm:',
+    },
     transient: /doveadm|stats|auth/,
   },
   {
@@ -32,6 +42,13 @@ api=yes
 api-key=$VALUE
 END`,
     uses: checks(`${STATUS} -H "X-API-Key: $VALUE" 127.0.0.1:8081/api/v1/servers`, /^200$/, /^401$/),
+    port: {
+      flag: '--listen 127.0.0.1:8081',
+      // Its statistics and /metrics need no key.
+      more: '--header X-API-Key --share-port --ready-path /api/v1/servers',
+      calls: 'http http://127.0.0.1:8081/api/v1/servers $TOKEN_FILE X-API-Key',
+      otherSocket: ASK_DNS,
+    },
   },
   {
     name: 'zabbix-agent',

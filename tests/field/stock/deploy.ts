@@ -14,7 +14,8 @@ export async function deploy({ control, web }: Bench, programs: readonly Program
     echo 'host all all ${control.address}/24 scram-sha-256' >> pg_hba.conf
     systemctl start postgresql@15-main
     echo "${logins.join(' ')}" | runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1`);
-  web.copy(join(import.meta.dirname, 'files/host-daemon'), '/usr/local/bin/host-daemon');
+  for (const name of ['host-daemon', 'keep-calling'])
+    web.copy(join(import.meta.dirname, 'files', name), `/usr/local/bin/${name}`);
   for (const [{ setup }, value] of values) await web.run(`VALUE=${value} RECORDER=${control.address}\n${setup}`);
   await web.run('systemctl daemon-reload');
   for (const { unit, start = unit && `systemctl enable --now ${unit}` } of programs) if (start) await web.run(start);

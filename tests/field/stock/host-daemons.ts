@@ -1,6 +1,6 @@
-/** Two daemons of ours with `KillMode=process`, whose children stand for virtual machines. */
+/** Three daemons of ours with `KillMode=process`, whose children stand for virtual machines. */
 import type { Host } from '../harness/hosts.ts';
-import { checks, type Program, sends } from './program.ts';
+import { checks, type Port, type Program, sends } from './program.ts';
 import { HTTP_PORT } from './recorder.ts';
 
 function hostDaemon(name: string, address: string, uses: Program['uses']): Program {
@@ -17,14 +17,17 @@ END`;
   return { name, unit: `${name}.service`, setup, uses };
 }
 
-/** The second checks its token, so the scan advises `--listen`, and the wrapper restarts it. */
+/** It checks its token, and has its address in an argument, so the scan prints `--listen`. */
+function hostApi(name: string, address: string, port: Omit<Port, 'flag'>): Program {
+  const ask = `curl -sS -m 20 -w '%{http_code}' -H "X-Node-Token: $VALUE" ${address}`;
+  return { ...hostDaemon(name, address, checks(ask, /^200$/, /401$/)), port: { flag: `--listen ${address}`, ...port } };
+}
+
+/** systemd restarts the first two, and a wrapper the third. */
 export const hostDaemons: readonly Program[] = [
   hostDaemon('host-daemon', '', sends('true')),
-  hostDaemon(
-    'host-api',
-    '127.0.0.1:8050',
-    checks(`curl -sS -m 20 -w '%{http_code}' -H "X-Node-Token: $VALUE" 127.0.0.1:8050`, /^200$/, /401$/),
-  ),
+  hostApi('host-api', '127.0.0.1:8050', { calls: 'http http://127.0.0.1:8050/ $TOKEN_FILE X-Node-Token' }),
+  hostApi('host-wrapped', '127.0.0.1:8051', { more: '--to 127.0.0.1:8052' }),
 ];
 
 /** Each start of the daemon adds a guest. */

@@ -1,14 +1,16 @@
-/** Nineteen programs as Debian ships them, and two host daemons. Each is connected by the printed commands, and then asked for its value. */
+/** Nineteen programs as Debian ships them, and three host daemons. Each is connected by the printed commands, and then asked for its value. */
 import { randomBytes } from 'node:crypto';
 import { NotYet } from '../../e2e/harness/wait-until.ts';
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
 import type { Row, Site } from '../harness/site.ts';
+import { Callers } from './callers.ts';
 import { checkers } from './checkers.ts';
 import { type Conduct, compare, watchUnit } from './conduct.ts';
 import { deploy } from './deploy.ts';
 import { countGuests, hostDaemons } from './host-daemons.ts';
 import { Operator, Refusal } from './operator.ts';
+import { hasFront, judgePort, readUnit, removeFront } from './ports.ts';
 import type { Bench, Program } from './program.ts';
 import { startRecorder } from './recorder.ts';
 import { senders } from './senders.ts';
@@ -100,25 +102,42 @@ async function judge(trial: Trial, controls: ReadonlyMap<string, Conduct>, isSho
     const commands = operator.followed.map((command) => command.replace('rollcall service ', '')).join('; ');
     return { kind, rows: [{ measure: program.name, result, bound: commands || 'no command', isMet }, ...more] };
   };
+  await using callers = new Callers(site, bench.web, program);
   try {
+    const before = await readUnit(bench.web, program);
     await operator.import(first);
+    await callers.start();
     await operator.connect();
-    let hasNew = false;
+    let [hasNew, current] = [false, ''];
+    const usesOnlyNew = async (): Promise<boolean> =>
+      !(await uses(trial, first).catch(() => true)) && (await uses(trial, current).catch(() => false));
     const conduct = await watchUnit(bench.web, program, async () => {
       for (let round = 0; round < rotations; round += 1) await operator.rotate();
-      const current = await readCurrent(bench.web, program);
+      // The question to a pool ends its sessions at the database.
+      await callers.stop();
+      current = await readCurrent(bench.web, program);
       // Last, so that the program has the same processes as after the question to its control.
-      hasNew = !(await uses(trial, first).catch(() => true)) && (await uses(trial, current).catch(() => false));
+      hasNew = await usesOnlyNew();
     });
-    if (!hasNew) return outcome('falsely done', 'done, without the new value', false);
     const more = hasGuests ? [await judgeGuests(trial, rotations)] : judgeConduct(program, conduct, controls);
+    more.push(...(await judgePort(bench.web, program, before)));
+    if (hasNew && hasFront(program)) {
+      more.push(await callers.during(() => removeFront(bench.web, program, operator)));
+      // Until now, the front has answered for the server.
+      hasNew = await usesOnlyNew();
+    }
+    more.push(...(await callers.judge()));
+    if (!hasNew) return outcome('falsely done', 'done, without the new value', false, ...more);
     return outcome('rotated', 'has the new value', true, ...more);
   } catch (error) {
-    if (!(error instanceof Refusal)) return outcome('failed', String(error).split('\n')[0] ?? '', false);
+    if (!(error instanceof Refusal)) {
+      site.say(String(error));
+      return outcome('failed', String(error).split('\n')[0] ?? '', false);
+    }
     const hasRemedy = /^ *(?:hint|fix|next)\b|`rollcall |^ +rollcall /im.test(error.message);
     const serves = await uses(trial, first).catch(() => false);
     const result = `refused ${hasRemedy ? 'with' : 'without'} a remedy, and ${serves ? 'keeps' : 'has lost'} its value`;
-    return outcome('refused', result, hasRemedy && serves && !hasGuests);
+    return outcome('refused', result, hasRemedy && serves && !hasGuests && program.port === undefined);
   }
 }
 

@@ -1,4 +1,4 @@
-/** An operator who imports a secret, and from then on changes the host only with commands that Rollcall has printed. */
+/** An operator who imports a secret, and from then on changes the host only with commands that Rollcall has printed, and a server's own flags. */
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Host } from '../harness/hosts.ts';
@@ -14,10 +14,14 @@ const ROTATION_MS = 900_000;
 /** A rotation can be blocked briefly, as between a write and the scan that follows it. */
 const STOPPED_MS = 90_000;
 const CONNECT = /^ *(rollcall service connect .*)/gm;
+const UNDO = /rollcall service remove .*/;
 
 export class Operator {
-  /** The printed commands that it has run. */
+  /** The commands that it has run to connect the program. */
   readonly followed: string[] = [];
+  /** The printed commands as they were printed. */
+  readonly #seen = new Set<string>();
+  #undo: string | undefined;
   readonly #site: Site;
   readonly #bench: Bench;
   readonly #program: Program;
@@ -30,14 +34,15 @@ export class Operator {
 
   /** The copy of the value is in /run, which no scan searches. */
   async import(value: string): Promise<void> {
-    const [{ control, web }, { name, login, length }] = [this.#bench, this.#program];
+    const [{ control, web }, { name, login, length, port }] = [this.#bench, this.#program];
     const text = login ? `postgresql://${login}:${value}@${control.address}:5432/${login}` : value;
     await control.run(`umask 077; echo '${login ? 'DATABASE_URL=' : ''}${text}' > /run/copy-of-${name}`);
     const source = login ? `--env-file /run/copy-of-${name} --variable DATABASE_URL` : `--file /run/copy-of-${name}`;
     if (login) await this.#type(control, `rollcall agent issuer-setup ${name} ${source} --yes`);
     const flags = login ? ' --issuer control' : length ? ' --weak' : '';
     await this.#type(control, `rollcall secret import ${name} ${source} --used-by ${web.name}${flags}`);
-    if (!login) await this.#type(control, `rollcall rotation accept ${name} no_service --for all --reason 'No front'`);
+    if (!login && port === undefined)
+      await this.#type(control, `rollcall rotation accept ${name} no_service --for all --reason 'No front'`);
     await control.run(`rm /run/copy-of-${name}`);
   }
 
@@ -72,15 +77,30 @@ export class Operator {
     if (end !== 'done') throw new Refusal(end.refusal);
   }
 
+  /** Runs the command that `service connect` has printed for that. */
+  async disconnect(): Promise<void> {
+    if (this.#undo === undefined) throw new Error('No command was printed to undo the connection.');
+    await this.#type(this.#bench.web, this.#undo);
+  }
+
   /** Returns whether the output had a new command. */
   async #follow(output: string): Promise<boolean> {
     const printed = new Set([...output.matchAll(CONNECT)].map(([, command = '']) => command));
-    const commands = [...printed].filter((command) => !this.followed.includes(command));
+    const commands = [...printed].filter((command) => !this.#seen.has(command));
     for (const command of commands) {
-      this.followed.push(command);
-      await this.#type(this.#bench.web, `${command} --yes`);
+      this.#seen.add(command);
+      const whole = this.#withPort(command, output);
+      this.followed.push(whole);
+      this.#undo = UNDO.exec(await this.#type(this.#bench.web, `${whole} --yes`))?.[0];
     }
     return commands.length > 0;
+  }
+
+  #withPort(command: string, advice: string): string {
+    const { unit, port } = this.#program;
+    if (port === undefined || !command.includes(` ${unit}`)) return command;
+    if (!advice.replaceAll(/\s+/g, ' ').includes(port.flag)) throw new Error(`Rollcall did not advise ${port.flag}.`);
+    return [command, command.includes(port.flag) ? [] : port.flag, port.more ?? []].flat().join(' ');
   }
 
   /** A command that only looks has status 3 if it finds something to do. */

@@ -12,6 +12,18 @@ export interface Bench {
 /** Resolves to whether the program uses `value`. Rejects if it gives no answer. */
 export type Question = (bench: Bench, name: string, value: string) => Promise<boolean>;
 
+/** How Rollcall stands before a server. */
+export interface Port {
+  /** `--listen` or `--hold` with an address, which the scan must print or advise. */
+  readonly flag: string;
+  /** What the program's manual implies. With `--to`, the server gets a wrapper, and otherwise a front. */
+  readonly more?: string;
+  /** The arguments of `keep-calling` after its log. `$TOKEN_FILE` has the version that callers send. */
+  readonly calls?: string;
+  /** A script that succeeds if the server answers at a socket that Rollcall must leave alone. */
+  readonly otherSocket?: string;
+}
+
 export interface Program {
   /** Also that of its secret. */
   readonly name: string;
@@ -29,6 +41,7 @@ export interface Program {
   readonly caller?: string;
   /** The secret is the password of this PostgreSQL user, who owns a database of the same name. */
   readonly login?: string;
+  readonly port?: Port;
   /** Processes that it starts on demand. */
   readonly transient?: RegExp;
 }

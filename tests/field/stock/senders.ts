@@ -6,6 +6,8 @@ const RECORDER = `$RECORDER:${HTTP_PORT}`;
 const GET = 'curl -fsS -m 20';
 const SCRAPE = `${GET} 127.0.0.1:9187/metrics | grep -x 'pg_up 1'`;
 const QUERY = "PGPASSWORD=of-the-client timeout 30 psql -XAtw -h /run/postgresql -p 6432 -U shop -c 'select 1'";
+/** Debian's `psql` is a Perl script that takes longer than the query. */
+const PSQL = '/usr/lib/postgresql/15/bin/psql';
 
 /** Prints the password in the next VRRP advertisement. */
 const READ_VRRP = `python3 -c 'import socket
@@ -187,6 +189,11 @@ END`,
 echo '"shop" "of-the-client"' > /etc/pgbouncer/userlist.txt`,
     caller: QUERY,
     uses: logsIn('pool', QUERY),
+    port: {
+      flag: '--hold 127.0.0.1:6432',
+      calls: `run env PGPASSWORD=of-the-client ${PSQL} -XAtw -h 127.0.0.1 -p 6432 -U shop -c 'select 1'`,
+      otherSocket: QUERY,
+    },
   },
   {
     name: 'docker-registry',
