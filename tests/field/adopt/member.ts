@@ -47,6 +47,12 @@ export const adopt: Member = {
   },
 };
 
+async function hasFront(host: Host): Promise<boolean> {
+  const state = await host.run('systemctl show -P ActiveState rollcall-front-node-daemon');
+  const command = await host.run('xargs -0 < "/proc/$(systemctl show -P MainPID node-daemon)/cmdline"');
+  return state === 'active' && command === '/usr/bin/python3 /usr/local/bin/node-daemon --port 8080';
+}
+
 async function adoptAndLeave(site: Site, withUnits: Host, withCron: Host): Promise<void> {
   const all = [site.control, ...site.hosts];
   let original = '';
@@ -55,7 +61,9 @@ async function adoptAndLeave(site: Site, withUnits: Host, withCron: Host): Promi
   });
   const expected = envFileOf(readToken(site.control));
   const again = await withCron.run('rollcall service connect node-daemon /etc/node.env --listen :8080');
+  const fronted = await Promise.all(all.map(hasFront));
   site.report(
+    holds('Each daemon has a front, and its own command and port', fronted.every(Boolean)),
     { measure: 'Actions until the rotation is done', result: `${length}`, bound: 'at most 10', isMet: length <= 10 },
     holds('A repeated command changes nothing', again.includes('already connected')),
     holds('Arguments are as before, with the new token', (await readArguments(site, withUnits)) === original),

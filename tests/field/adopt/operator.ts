@@ -3,6 +3,7 @@ import type { Host } from '../harness/hosts.ts';
 import { readCommands } from '../harness/recipe.ts';
 import { untilDone } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
+import { holds } from './other-units.ts';
 
 export const RECIPE = 'A plain daemon';
 export const SECRET = 'fleet-token';
@@ -36,12 +37,12 @@ export async function adoptAndRotate(
   await act(all, `${printed(scan, connectUnit)} --yes`);
   await whenConnected();
   const started = await act([control], `rollcall rotation start ${SECRET} --auto`);
-  // A daemon that takes only a port cannot move to loopback.
-  await act([control], printed(started, 'rollcall rotation accept').replace('TEXT', 'firewall'));
+  // The daemon has no second port at which callers could bypass its front.
+  site.report(holds('The rotation asks to accept no risk', !started.includes('rollcall rotation accept')));
   await untilStatus('observe is blocked');
   await untilStatus('/etc/cron.d/report');
   await act([withCron], printed(scan, connectJob));
-  await untilStatus('observe can end');
+  await untilStatus('observe has no blockers');
   await act([control], `rollcall rotation advance ${SECRET}`);
   await untilDone(site, SECRET, 1);
   return actions;

@@ -1,4 +1,4 @@
-/** The units of `units.sh`, and one that cannot start under Rollcall. */
+/** The units of `units.sh`, and commands that fail and must undo themselves. */
 import type { Host } from '../harness/hosts.ts';
 import type { Row, Site } from '../harness/site.ts';
 import { file, readToken } from './deploy.ts';
@@ -46,15 +46,22 @@ export async function readArguments({ eventually }: Site, host: Host): Promise<s
 }
 
 export function listSetup(host: Host): Promise<string> {
-  return host.run(
-    "find /etc/systemd/system /etc/rollcall -path '*/tokens/*' -o -path '*.d/*rollcall*' -o -path '*/agent.d/*'",
-  );
+  return host.run(`find /etc/systemd/system /etc/rollcall /sys/fs/bpf \\
+      -path '*/tokens/*' -o -path '*.d/*rollcall*' -o -path '*/agent.d/*' -o -name 'rollcall-front-*'
+    getent passwd | grep 'Rollcall front' || true`);
 }
 
 export async function connectBroken({ report }: Site, host: Host): Promise<void> {
+  const fail = async (flags: string): Promise<string> => {
+    const output = await host.run(`! rollcall service connect node-daemon /etc/node.env --listen :8080 ${flags} 2>&1`);
+    await host.run('. /etc/node.env; curl -fsS -H "X-Node-Token: $NODE_TOKEN" localhost:8080');
+    return output;
+  };
+  const ofFront = await fail('--header X-Other --yes');
+  report(holds('A front with the wrong header is undone', ofFront.includes('front_failed')));
+  // Only a wrapper reads that folder from within the unit.
   await host.run(`echo InaccessiblePaths=/etc/rollcall >> /etc/systemd/system/node-daemon.service
     systemctl daemon-reload`);
-  const output = await host.run('! rollcall service connect node-daemon /etc/node.env --listen :8080 --yes 2>&1');
-  await host.run('. /etc/node.env; curl -fsS -H "X-Node-Token: $NODE_TOKEN" localhost:8080');
-  report(holds('A unit that does not come up runs as before', output.includes('unit_change_undone')));
+  const ofWrapper = await fail('--to 127.0.0.1:8081 --yes');
+  report(holds('A unit that does not come up runs as before', ofWrapper.includes('unit_change_undone')));
 }
