@@ -6,12 +6,12 @@ import { TokenCheck } from './token-check.ts';
 
 const token = { version: 2, token: 'new' };
 
-/** Resolves to how often the server was asked with its token. */
+/** Resolves to the number of rounds, each of which ends with a wrong token. */
 async function proveReload(answerMs: number): Promise<number> {
   let asked = 0;
   const server = createServer(({ headers }, response) => {
     const isRight = headers['x-node-token'] === token.token;
-    if (isRight) asked += 1;
+    if (!isRight) asked += 1;
     setTimeout(() => response.writeHead(isRight ? 200 : 401).end(), isRight ? answerMs : 0);
   }).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
@@ -27,7 +27,6 @@ async function proveReload(answerMs: number): Promise<number> {
 
 it('asks a slow server fewer times to prove its reload', { timeout: 30_000 }, async () => {
   const [quick, slow] = await Promise.all([proveReload(0), proveReload(1_500)]);
-  // Three rounds, and each sends the token twice.
-  expect(slow).toBe(6);
+  expect(slow).toBe(3);
   expect(quick).toBeGreaterThan(slow);
 });
