@@ -69,6 +69,8 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
       await host.run(`printf %s ${stored} > /srv/stored-8002; rollcall rotation start shared --auto all`);
       await host.eventually('test ! -e /srv/stored-8002');
       await host.eventually('rollcall rotation status shared | grep 401');
+      // This caller has used the old version, and would hold the rotation.
+      expect(await host.ask('shared')).toBe('200');
       await host.finish('shared');
     });
     expect(outcomes).toBe(ALL_SERVED);

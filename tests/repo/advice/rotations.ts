@@ -208,6 +208,11 @@ export const rotations: Ledger = {
   run_version_retired: wrapped('%s: the program is restarted'),
   run_restart_failed: wrapped('%s: the program is restarted'),
   run_token_refused: testsIn(RUN, false)('is not ready while a daemon reads another variable'),
+  run_front_bypassed: {
+    file: 'tests/e2e/package/fronts.main.test.ts',
+    title: 'changes nothing if the server refuses its token, and stops a rotation for a connection that passes it by',
+    traffic: false,
+  },
   run_backend_exposed: wrapperGaps,
   run_backend_unknown: wrapperGaps,
   run_token_misplaced: wrapperGaps,

@@ -67,9 +67,9 @@ function hasUser(name: string): Promise<boolean> {
 }
 
 async function changeUsers(program: string, args: readonly string[]): Promise<void> {
-  await run(program, args, { env }).catch(({ stderr }: { stderr?: string }) => {
+  await run(program, args, { env }).catch((error: unknown) => {
     throw new RollcallError('front_failed', {
-      cause: stderr?.trim() || `${program} did not start.`,
+      cause: (error as { stderr?: string }).stderr?.trim() || `${program} did not start.`,
       hint: `The front needs a user of its own. Repair ${program}, and repeat the command.`,
     });
   });

@@ -1,18 +1,24 @@
 /** Starts a front and proves that it works with its server, and removes one. Neither closes the port. */
 import { basename, dirname } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
-import { needsRestart } from '@rollcall/core/internal/units';
+import { needsRestart, parseProperties } from '@rollcall/core/internal/units';
 import { type FrontPlan, type FrontState, type Order, pinsOf, sendOrder } from '@rollcall/run/internal/fronts';
+import { deleteTokenFiles } from '../run/delete-token-files.ts';
+import type { WantedSecret } from '../run/read-options.ts';
 import { register } from '../run/register.ts';
 import { removeService } from '../services/change-service.ts';
 import { type Checked, checkServices } from '../services/check-services.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { reread } from '../services/managed-files.ts';
-import { deleteTokenFiles } from '../units/delete-token-files.ts';
-import { readProperties } from '../units/read-unit.ts';
 import type { Context } from '../verb.ts';
 import { formatGuard, formatPlan, formatUnit, guards, pathsOf } from './front-files.ts';
-import type { FrontChange } from './plan-front.ts';
+
+export interface FrontChange {
+  readonly from: FrontPlan | undefined;
+  readonly to: FrontPlan;
+  /** The secret that it checks. */
+  readonly wanted: WantedSecret | undefined;
+}
 
 const POLL_MS = 200;
 const READY_MS = 60_000;
@@ -56,9 +62,10 @@ export async function startFront(
   // The new front then has a trial, which would open a port that the former one guards.
   if (from !== undefined && !guards(from)) await endDiversion(context, from);
   await applyPlan(context, setup, to);
-  const isRunning = needsRestart(await readProperties(context, to.unit));
+  const show = async () => parseProperties(await machine.systemctl(['show'], to.unit));
+  const isRunning = needsRestart(await show());
   const { isProven = false } = isRunning ? await awaitServing(context, to, renew) : {};
-  if (isRunning) await nameOwnConnections(context, to);
+  if (isRunning) await nameOwnConnections(context, to, (await show())['ControlGroup'] ?? '');
   if (guards(to)) await putGuard(context, setup, to, isProven);
   if (!isRunning || wanted?.service === undefined) return { isProven, isBypassed: false };
   const isBypassed = ({ check }: Checked): boolean => check.problem?.code === 'run_front_bypassed';
@@ -137,9 +144,8 @@ async function awaitServing(context: Context, plan: FrontPlan, renew?: () => Pro
 }
 
 /** Such a connection, as etcd has for its HTTP gateway, would hold every switch until somebody restarts the server. */
-async function nameOwnConnections(context: Context, { unit, front, ports }: FrontPlan): Promise<void> {
-  const { ControlGroup = '' } = await readProperties(context, unit);
-  const found = await Promise.all(ports.map(({ port }) => context.io.machine.listOwnConnections(ControlGroup, port)));
+async function nameOwnConnections(context: Context, { front, ports }: FrontPlan, group: string): Promise<void> {
+  const found = await Promise.all(ports.map(({ port }) => context.io.machine.listOwnConnections(group, port)));
   await sendOrder(front, {
     step: 'serve',
     invocation: '',

@@ -1,9 +1,8 @@
 /** What `service connect` says about a front, before and after it sets one up. */
 import { REVOKED_JWTS } from '@rollcall/core/wording';
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
-import type { Started } from './change-front.ts';
+import type { FrontChange, Started } from './change-front.ts';
 import { guards } from './front-files.ts';
-import type { FrontChange } from './plan-front.ts';
 
 export function portsOf({ ports }: FrontPlan): string {
   return `port ${ports.map(({ port }) => port).join(' and ')}`;

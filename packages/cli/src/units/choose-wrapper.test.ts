@@ -32,6 +32,8 @@ it.each<Case>([
   {},
   { options: { secret: ['app'], name: 'web', maxUnavailable: '2' }, variables: [] },
   { options: { secret: ['KEY=app'] } },
+  { options: { hold: [':80'], drainTimeout: '5s' } },
+  { options: { listen: [':80'] }, from: { isWrapped: false } },
   { list: 'present', options: { verify: 'true' } },
   { list: 'missing', Type: 'forking' },
   { list: 'missing', from: { isWrapped: false } },
@@ -43,8 +45,10 @@ it.each<Case>([
 });
 
 it.each<[Case, string]>([
-  [{ options: { hold: [':80'] } }, '--hold'],
-  [{ options: { listen: [':80'] }, from: { isWrapped: false } }, '--listen'],
+  [{ options: { hold: [':80'], to: [':81'] } }, '--to'],
+  [{ options: { listen: [':80'], tlsIdentity: '/web' }, from: { isWrapped: false } }, '--tls-identity'],
+  [{ options: { drainTimeout: '5s' } }, '--drain-timeout'],
+  [{ options: { listen: [':80'] }, from: listening }, 'already'],
   [{ options: { secret: ['other'] } }, 'no file of the unit has other'],
   [{ options: { secret: ['TOKEN=app'] } }, 'no variable TOKEN'],
   [{ list: 'missing' }, 'add the line OLD_KEYS= to /etc/a.env'],
@@ -55,7 +59,7 @@ it.each<[Case, string]>([
 });
 
 it.each<Case>([
-  { options: { unwrap: true, hold: [':80'] } },
+  { options: { unwrap: true, hold: [':80'] }, from: wrappedFor('app') },
   { options: { unwrap: true }, from: listening },
   { options: { unwrap: true }, from: wrappedFor('app'), list: 'missing' },
   { options: { unwrap: true }, from: wrappedFor('TOKEN=app') },

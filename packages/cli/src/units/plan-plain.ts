@@ -3,7 +3,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { isJob, needsRestart } from '@rollcall/core/internal/units';
 import { readAgentConfig } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
-import type { FrontChange } from '../fronts/plan-front.ts';
+import type { FrontChange } from '../fronts/change-front.ts';
 import { readKeyCommands, readSecrets, readService, readTimeout } from '../run/read-options.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';

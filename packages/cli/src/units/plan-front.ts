@@ -1,21 +1,15 @@
 /** Works out the front that --listen or --hold gives a unit, or why there can be none. Changes nothing. */
 import { isJob, needsRestart } from '@rollcall/core/internal/units';
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
-import { readSecrets, readTimeout, type WantedSecret } from '../run/read-options.ts';
+import type { FrontChange } from '../fronts/change-front.ts';
+import { namesOf, readFront } from '../fronts/front-files.ts';
+import { findPortObstacle, findUnitObstacle, routesOf, type WantedPort } from '../fronts/judge-ports.ts';
+import { readSecrets, readTimeout } from '../run/read-options.ts';
 import { readHold, readProxy } from '../run/read-ports.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
-import type { UnitSurvey } from '../units/plan-files.ts';
-import { assertNameFree, withDefaults } from '../units/plan-unit.ts';
 import type { Context } from '../verb.ts';
-import { namesOf, readFront } from './front-files.ts';
-import { findPortObstacle, findUnitObstacle, routesOf, type WantedPort } from './judge-ports.ts';
-
-export interface FrontChange {
-  readonly from: FrontPlan | undefined;
-  readonly to: FrontPlan;
-  /** The secret that it checks. */
-  readonly wanted: WantedSecret | undefined;
-}
+import type { UnitSurvey } from './plan-files.ts';
+import { assertNameFree, withDefaults } from './plan-unit.ts';
 
 /** Stands for the address of a moved port, which a front beside the program does not have. */
 const NO_MOVE = ['{port}'];

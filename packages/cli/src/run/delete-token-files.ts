@@ -1,8 +1,9 @@
 /** The agent leaves the token file of a removed grant, which would be a stray copy. */
-import { TLS_SUFFIX } from '../run/register.ts';
+
 import { type AgentSetup, tokenFilesOf } from '../services/local-agent.ts';
 import { reread } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
+import { TLS_SUFFIX } from './register.ts';
 
 export async function deleteTokenFiles(context: Context, setup: AgentSetup, grants: readonly string[]): Promise<void> {
   const [{ io }, { home }] = [context, setup];
