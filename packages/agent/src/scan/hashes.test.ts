@@ -20,6 +20,7 @@ function search(content: string, place = '/etc/web.yml', tokens = [token]): { ki
 it.each([
   [`prom:${SALTED.replace('$2b', '$2y')}`, '1 bcrypt'],
   [SALTED.replaceAll('$', () => '$$'), '1 bcrypt'],
+  [`report:$apr1$ab$tAS7GZ4v9/GgvOUZdv1kW0`, '1 apr1'],
   [`user app on #${DIGEST}`, '1 sha256'],
   [DIGEST.toUpperCase(), '1 sha256'],
 ])('finds a hash: %#', (content, kind) => {

@@ -1,27 +1,31 @@
-/** Finds bcrypt and SHA-256 hashes of tokens, within the limits that keep a hub from testing guesses of a password. */
+/** Finds bcrypt, apr1 and SHA-256 hashes of tokens, within the limits that keep a hub from testing guesses of a password. */
 import { hash } from 'node:crypto';
 import {
+  APR1,
   BCRYPT,
-  BCRYPT_MAX_BYTES,
+  type HashKind,
   hasSystemPasswords,
   isHashable,
+  kindOfHash,
+  priceOfHash,
+  renewHash,
   SHA256,
 } from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
-import { compareSync } from 'bcryptjs';
+import { hashSync } from 'bcryptjs';
 import type { SearchedToken } from './search.ts';
 
 export interface FoundHash {
   readonly token: SearchedToken;
   readonly place: string;
-  readonly hash: 'bcrypt' | 'sha256';
+  readonly hash: HashKind;
   /** How often the file has it. */
   readonly times: number;
 }
 
 export interface HashSearch {
   add(place: string, content: Buffer): void;
-  /** Makes the slow comparisons. `unchecked` counts the bcrypt hashes for which the budget did not suffice. */
+  /** Makes the slow comparisons. `unchecked` counts the salted hashes for which the budget did not suffice. */
   finish(isOver: () => boolean): { readonly found: readonly FoundHash[]; readonly unchecked: number };
 }
 
@@ -35,7 +39,7 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
   const tokens = all.filter(({ text, isLogin }) => !isLogin && isHashable({ secret: text, user: '' }));
   const byDigest = new Map(tokens.flatMap((token) => digestsOf(token.text).map((digest) => [digest, token])));
   const found = new Map<string, FoundHash[]>();
-  /** For each bcrypt hash, how often each file has it. */
+  /** For each salted hash, how often each file has it. */
   const salted = new Map<string, Map<string, number>>();
   let dropped = 0;
 
@@ -51,6 +55,7 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
       const normalize = ([spelled, cost]: RegExpExecArray): string =>
         `$2a$${cost}$${spelled.slice(spelled.lastIndexOf('$') + 1)}`;
       for (const [one, { length }] of Map.groupBy(text.matchAll(BCRYPT), normalize)) keep(one, place, length);
+      for (const [one, { length }] of Map.groupBy(text.match(APR1) ?? [], String)) keep(one, place, length);
       const hashed = text.match(SHA256)?.flatMap((digest) => byDigest.get(digest) ?? []) ?? [];
       if (hashed.length === 0 || OWN_CONTENT.test(text)) return;
       const byToken = [...Map.groupBy(hashed, (token) => token)];
@@ -82,14 +87,14 @@ function compareSalted(
   // A rotation is about to end the outgoing versions, so they come first.
   for (const token of ['outgoing', 'sent', 'disabled'].flatMap((use) => tokens.filter((one) => one.use === use))) {
     for (const [text, places] of open) {
-      const price = Math.max(1, 2 ** (Number(text.slice(4, 6)) - 10));
+      const price = priceOfHash(text);
       if (price > budget || isOver()) {
         unchecked.add(text);
         continue;
       }
       budget -= price;
-      if (!compareSync(token.text.slice(0, BCRYPT_MAX_BYTES), text)) continue;
-      found.push(...[...places].map(([place, times]) => ({ token, place, hash: 'bcrypt' as const, times })));
+      if (renewHash(text, token.text, hashSync) !== text) continue;
+      found.push(...[...places].map(([place, times]) => ({ token, place, hash: kindOfHash(text), times })));
       open.delete(text);
     }
   }

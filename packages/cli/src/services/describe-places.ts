@@ -10,7 +10,7 @@ export function describeCopy(secret: string, copy: JudgedCopy): string {
 function describeVerdict(secret: string, { verdict, doubt, isList, value, line, userLine, hash }: JudgedCopy): string {
   if (verdict === 'skipped') return 'stays as it is';
   if (verdict === 'undecided') return `stays for now, because ${doubt}`;
-  if (hash) return `gets a ${hash === 'bcrypt' ? 'bcrypt' : 'SHA-256'} hash of ${secret}`;
+  if (hash) return `gets ${{ bcrypt: 'a bcrypt', apr1: 'an apr1', sha256: 'a SHA-256' }[hash]} hash of ${secret}`;
   if (isList) return `gets the other version of ${secret}, and keeps its own keys`;
   if (userLine !== undefined) return `gets ${secret}, with its user${userLine === line ? '' : ` in line ${userLine}`}`;
   return `gets ${secret}${value.user === '' ? '' : ' (no user found, so a rotation that changes the user will stop)'}`;

@@ -110,7 +110,8 @@ export async function planForSecrets(
     if (!hasPlace(proposal)) assertLeftOut(path, proposal, entry !== undefined);
     found.set(one.secret, proposal);
   }
-  const hint = 'Check the path, and that `rollcall agent status` lists the secret. A hash must be bcrypt or SHA-256.';
+  const hint =
+    'Check the path, and that `rollcall agent status` lists the secret. A hash must be bcrypt, apr1 or SHA-256.';
   if (found.size === 0) throw new RollcallError('managed_file_no_copy', { file: path, hint });
   const managed = entriesOf(setup, path).map(({ secret }) => secret);
   const placed = [...found].filter(([, proposal]) => hasPlace(proposal));

@@ -6,15 +6,19 @@ export * from '../managed-files/doubts.ts';
 export * from '../managed-files/file-kind.ts';
 export { digestOf, type Earlier, findEarlier, isDistinct } from '../managed-files/find-words.ts';
 export {
+  APR1,
   BCRYPT,
-  BCRYPT_MAX_BYTES,
   type Bcrypt,
+  type HashKind,
   type HashSearch,
   hasSystemPasswords,
   isHashable,
+  kindOfHash,
   mayBeKey,
   nameOfHash,
   namesHash,
+  priceOfHash,
+  renewHash,
   SHA256,
 } from '../managed-files/hashes.ts';
 export * from '../managed-files/lost-keys.ts';

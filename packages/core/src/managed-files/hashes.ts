@@ -1,23 +1,24 @@
 /**
- * Recognizes and renews the bcrypt and SHA-256 hashes of a secret. The hub chooses the values, and could pass off guesses of a
- * password as versions. So only long values count, the passwords of system accounts are never tested, and bcrypt has a budget.
+ * Recognizes and renews the bcrypt, apr1 and SHA-256 hashes of a secret. The hub chooses the values, and could pass off guesses of a
+ * password as versions. So only long values count, the passwords of system accounts are never tested, and salted hashes have a budget.
  */
 import { hash } from 'node:crypto';
 import { limits } from '../limits.ts';
 import type { Assignment } from '../seal/assignment.ts';
+import { apr1Checksum } from './apr1.ts';
 import { digestOf, type Earlier } from './find-words.ts';
 import type { Span } from './layers.ts';
 import { settingAt } from './names.ts';
 import type { Value } from './value.ts';
 
-export type HashKind = 'bcrypt' | 'sha256';
+export type HashKind = 'bcrypt' | 'apr1' | 'sha256';
 
 /** `salt` is the start of a hash, such as `$2a$10$` with 22 characters. It should remember its results. */
 export type Bcrypt = (value: string, salt: string) => string;
 
 export interface HashSearch {
   readonly bcrypt: Bcrypt;
-  /** The bcrypt hashes with these names are tested first. */
+  /** The salted hashes with these names are tested first. */
   readonly names: readonly string[];
   /** Whether those with other names are tested at all. */
   readonly isOpen: boolean;
@@ -32,9 +33,10 @@ export interface FoundHash extends Span {
 /** bcrypt repeats a password with a NUL after it, so a long value with NULs could stand for a short password. */
 const VISIBLE = /^[!-~]+$/;
 export const BCRYPT_MAX_BYTES = 72;
-const [SALT_CHARACTERS, CHECKSUM_CHARACTERS] = [22, 31];
+const [SALT_CHARACTERS, CHECKSUM_CHARACTERS, APR1_CHARACTERS] = [22, 31, 22];
 /** Compose doubles each `$`, and shells escape it. In a shadow file, the fields of password aging follow. */
 export const BCRYPT: RegExp = /\$2[aby][$\\]?\$(0[4-9]|[12]\d)[$\\]?\$[./A-Za-z\d]{53}(?!:\d*:\d*:)/g;
+export const APR1: RegExp = /\$apr1[$\\]?\$([./A-Za-z\d]{1,8})[$\\]?\$[./A-Za-z\d]{22}(?![./A-Za-z\d]|:\d*:\d*:)/g;
 export const SHA256: RegExp = /(?<![A-Za-z\d])(?:[\da-f]{64}|[\dA-F]{64})(?![A-Za-z\d])/g;
 const SYSTEM_PASSWORDS = /\/(?:g?shadow|opasswd)\b[^/]*$/;
 /** No other name has parentheses, so the place of a hash never gets the value itself. */
@@ -80,7 +82,7 @@ export function findHashes(
     const setting = nameOfHash(settingAt(text, index));
     return names.some((name) => name.endsWith(setting));
   };
-  const salted = [...text.matchAll(BCRYPT)];
+  const salted = [...text.matchAll(BCRYPT), ...text.matchAll(APR1)];
   const tested = [...new Set([...salted.filter(isNamed), ...(isOpen ? salted : [])]), ...text.matchAll(SHA256)];
   for (const match of tested)
     if (known.has(earlierOfHash(match[0]).digest)) found.set(match, { secret: match[0], user: '' });
@@ -88,26 +90,31 @@ export function findHashes(
   let budget: number = limits.bcryptComparisons;
   for (const value of usable)
     for (const match of tested) {
-      const [spelled, cost] = match;
-      const price = cost === undefined ? 0 : priceOf(cost);
+      const [spelled] = match;
+      const price = priceOfHash(spelled);
       if (found.has(match) || price > budget) continue;
       budget -= price;
       if (renewHash(spelled, value.secret, bcrypt) === spelled) found.set(match, value);
     }
   return [...found]
-    .map(([{ 0: spelled, 1: cost, index: from }, value]): FoundHash => {
-      return { from, to: from + spelled.length, kind: cost === undefined ? 'sha256' : 'bcrypt', value };
+    .map(([{ 0: spelled, index: from }, value]): FoundHash => {
+      return { from, to: from + spelled.length, kind: kindOfHash(spelled), value };
     })
     .sort((a, b) => a.from - b.from);
 }
 
-/** Each further cost doubles the work. */
-function priceOf(cost: string): number {
-  return Math.max(1, 2 ** (Number(cost) - 10));
+export function kindOfHash(spelled: string): HashKind {
+  return spelled.startsWith('$apr1') ? 'apr1' : spelled.startsWith('$') ? 'bcrypt' : 'sha256';
+}
+
+/** How much of the budget one comparison takes. Each further cost of bcrypt doubles the work. */
+export function priceOfHash(spelled: string): number {
+  if (kindOfHash(spelled) !== 'bcrypt') return Number(kindOfHash(spelled) === 'apr1');
+  return Math.max(1, 2 ** (Number(/\d\d/.exec(spelled)?.[0]) - 10));
 }
 
 /**
- * A hash of `secret` in the spelling of this one. bcrypt keeps its prefix, cost and salt. So each pass, also after a restart
+ * A hash of `secret` in the spelling of this one. A salted one keeps its prefix, cost and salt. So each pass, also after a restart
  * or a rollback, gives a version the same bytes, and no state is needed for that.
  */
 export function renewHash(spelled: string, secret: string, bcrypt: Bcrypt): string {
@@ -115,6 +122,8 @@ export function renewHash(spelled: string, secret: string, bcrypt: Bcrypt): stri
     const digest = hash('sha256', secret);
     return /[A-F]/.test(spelled) ? digest.toUpperCase() : digest;
   }
+  const [apr1] = spelled.matchAll(APR1);
+  if (apr1 !== undefined) return spelled.slice(0, -APR1_CHARACTERS) + apr1Checksum(secret, apr1[1] ?? '');
   const kept = spelled.slice(0, -CHECKSUM_CHARACTERS);
   const salt = `$2a$${/\d\d/.exec(kept)?.[0]}$${kept.slice(-SALT_CHARACTERS)}`;
   return kept + bcrypt(secret.slice(0, BCRYPT_MAX_BYTES), salt).slice(-CHECKSUM_CHARACTERS);

@@ -246,7 +246,7 @@ export const tokenCopy = Type.Object({
   place: sentence(limits.placeCharacters),
   /** Set for a process that has the token in its environment or arguments, or from a managed file. */
   pid: Type.Optional(count(1)),
-  /** Only in `hashes`: `bcrypt` or `sha256`. */
+  /** Only in `hashes`: `bcrypt`, `apr1` or `sha256`. */
   hash: Type.Optional(word()),
   /** Only in `hashes`: how many hashes of this version the file has, if several. */
   times: Type.Optional(count(1)),

@@ -45,7 +45,7 @@ export function showUnconnected(
  */
 function hasEveryHash({ hashes = [], covered }: ScanReport, copy: Found['copy'], accepted: readonly number[]): boolean {
   // A bcrypt hash beyond the budget may be a further one of this version.
-  if (copy.hash === undefined || (copy.hash === 'bcrypt' && covered?.uncheckedHashes !== undefined)) return false;
+  if (copy.hash === undefined || (copy.hash !== 'sha256' && covered?.uncheckedHashes !== undefined)) return false;
   const enough = hashes.filter(
     ({ secret, place, times = 1 }) => secret === copy.secret && place === copy.place && times >= (copy.times ?? 1),
   );
