@@ -41,7 +41,7 @@ export function judgeReload(restart: Restart, look: RestartLook): RestartVerdict
   const { facts, front, nowMs } = look;
   if (facts.invocation !== restart.from || !hasProcess(facts) || facts.state === 'stopping')
     return judgeRestart({ ...restart, reloads: undefined }, look);
-  const [{ holding = 0 } = {}] = Object.values(restart.reloads ?? {});
+  const holding = Object.values(restart.reloads ?? {})[0]?.holding;
   if (facts.isQueued) return { is: 'pending', restart };
   if (front?.serving !== restart.from || front.version !== holding || front.isProven !== true)
     return nowMs - restart.askedAtMs > RELOAD_MS ? { is: 'ignored' } : { is: 'pending', restart };

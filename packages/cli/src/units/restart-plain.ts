@@ -43,5 +43,11 @@ export async function prepareRestart(
       restart = verdict.restart;
     }
   };
-  return () => restartAndJudge().finally(() => order('serve'));
+  return async () => {
+    try {
+      return await restartAndJudge();
+    } finally {
+      await order('serve');
+    }
+  };
 }

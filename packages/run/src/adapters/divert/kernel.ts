@@ -56,7 +56,10 @@ export function install({ routes, listeners, fates, pins }: Installation): Insta
       renameSync(`${pins}/next`, `${pins}/${name}`);
     }
   }
-  return { table, close: () => [slots, sockets, ...Object.values(links)].forEach((fd) => void closeSync(fd)) };
+  const close = (): void => {
+    for (const fd of [slots, sockets, ...Object.values(links)]) closeSync(fd);
+  };
+  return { table, close };
 }
 
 export function setFates(table: Buffer, { present, absent }: Fates): void {
