@@ -87,6 +87,15 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
     ]);
   });
 
+  it('lets an ExecStop that calls the held port end before the held requests do', async () => {
+    const stop = `ExecStop=sh -c 'curl -s 127.0.0.1:8003 && touch /run/has-called'`;
+    await host.run(`mkdir /etc/systemd/system/held.service.d; systemctl stop held
+      printf '%s\\n' '[Service]' "${stop}" TimeoutStopSec=80 > /etc/systemd/system/held.service.d/stop.conf
+      systemctl daemon-reload; systemctl start held; sleep 6; test ! -e /run/has-called`);
+    await host.rotate('held');
+    expect([await host.run('ls /run/has-called'), await host.ask('held')]).toEqual(['/run/has-called', '200']);
+  });
+
   it('does not restart a server whose reload has stopped working', async () => {
     await host.rotate('nginx');
     const run = await host.invocationOf('nginx');

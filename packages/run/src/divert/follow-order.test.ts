@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   afterSilence,
+  afterStall,
   fatesOf,
   findRefused,
   nextAction,
@@ -80,6 +81,17 @@ it('serves again when the agent falls silent, unless the restart has begun', () 
   ]);
   expect([after('restart', 20_000, 'b'), after('restart', 100_000, 'b')]).toEqual(['restart', 'serve']);
   expect(after('leave', 100_000)).toBe('leave');
+});
+
+it('gives a run its requests back if it stays for a third of their time', () => {
+  const after = (step: Order['step'], ms: number, isListening = true) =>
+    afterStall(order(step), ms, { invocation: 'a', isListening }, 90_000).step;
+  expect([after('restart', 31_000), after('reload', 31_000)]).toEqual(['serve', 'serve']);
+  expect([after('restart', 29_000), after('restart', 31_000, false), after('drain', 31_000)]).toEqual([
+    'restart',
+    'restart',
+    'drain',
+  ]);
 });
 
 it('lets neither the agent nor a command end a restart of the other', () => {

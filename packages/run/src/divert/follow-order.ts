@@ -86,6 +86,17 @@ export function afterSilence(
   return hasLapsed ? { ...order, step: 'serve' } : order;
 }
 
+/** A unit's ExecStop or ExecReload may be waiting for a held call of its own. So a run that stays gets its requests back. */
+export function afterStall(
+  order: Order,
+  lastedMs: number,
+  { invocation, isListening }: Pick<View, 'invocation' | 'isListening'>,
+  holdTimeoutMs: number,
+): Order {
+  const hasStayed = ['restart', 'reload'].includes(order.step) && isListening && invocation === order.invocation;
+  return hasStayed && lastedMs > holdTimeoutMs / 3 ? { ...order, step: 'serve' } : order;
+}
+
 export interface Standing {
   /** `guards`: the front may be the server's only check. */
   readonly role: 'holds' | 'shares' | 'guards';

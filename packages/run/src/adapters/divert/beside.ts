@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Action,
   afterSilence,
+  afterStall,
   type Fates,
   fatesOf,
   findRefused,
@@ -49,7 +50,8 @@ export class Beside {
   readonly #plan: FrontPlan;
   readonly #parts: Parts;
   readonly #startedAtMs = performance.now();
-  #order: { readonly given: Order; readonly atMs: number } | undefined;
+  /** `sinceMs` is when its step began. */
+  #order: { readonly given: Order; readonly atMs: number; readonly sinceMs: number } | undefined;
   #isTrial: boolean;
   #isStopping = false;
   #isListening = false;
@@ -73,7 +75,9 @@ export class Beside {
 
   follow(given: Order): FrontState {
     for (const port of this.#parts.ports) port.ownConnections = given.ownConnections ?? port.ownConnections;
-    if (replaces(given, this.#view().order)) this.#order = { given, atMs: performance.now() };
+    const [last, atMs] = [this.#order, performance.now()];
+    const sinceMs = last?.given.step === given.step ? last.sinceMs : atMs;
+    if (replaces(given, this.#view().order)) this.#order = { given, atMs, sinceMs };
     this.#setFates();
     const view = this.#view();
     const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(view)];
@@ -220,8 +224,9 @@ export class Beside {
 
   #view(): View {
     const server = { invocation: readInvocation(this.#plan.unit), isListening: this.#isListening };
-    const { given, atMs = 0 } = this.#order ?? {};
-    const order = given && afterSilence(given, performance.now() - atMs, server, this.#plan.holdTimeoutMs);
+    const [{ given, atMs = 0, sinceMs = 0 } = {}, { holdTimeoutMs }] = [this.#order, this.#plan];
+    const heard = given && afterSilence(given, performance.now() - atMs, server, holdTimeoutMs);
+    const order = heard && afterStall(heard, performance.now() - sinceMs, server, holdTimeoutMs);
     return { ...server, order, secret: this.#plan.check?.secret, served: this.#served };
   }
 
