@@ -1,5 +1,5 @@
 /** What `service connect` says about a front, before and after it sets one up. */
-import { REVOKED_JWTS } from '@rollcall/core/wording';
+import { REVOKED_JWTS } from '@rollcall/core/internal/plan-wording';
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
 import type { FrontChange, Started } from './change-front.ts';
 import { guards } from './front-files.ts';

@@ -1,2 +1,3 @@
+export { REVOKED_JWTS } from '../wording/jwt.ts';
 export * from '../wording/plan.ts';
 export * from '../wording/policy.ts';

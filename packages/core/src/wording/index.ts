@@ -5,7 +5,6 @@ export { formatAge, formatClock, formatInstant, formatSkew, formatSpan } from '.
 export { describeOutcome } from './audit-outcome.ts';
 export { explanations } from './explanations.ts';
 export { describeIssuer } from './issuer.ts';
-export { REVOKED_JWTS } from './jwt.ts';
 export { describeEnding, describeReverted, describeUnconfirmed } from './old-versions.ts';
 export { countOf, fingerprintStart } from './phrases.ts';
 export { printable } from './printable.ts';
