@@ -151,3 +151,14 @@ it.each([
   for (let port = 1; port <= 12; port += 1) await host.write(textOf(port), host.file, pauseMs).look();
   expect((await host.look()) !== undefined).toBe(isEdit);
 });
+
+it.each([
+  ['rollcall-front.conf', false],
+  ['override.conf', true],
+])('takes a new drop-in %s for an edit: %s', async (name, isEdit) => {
+  const host = new Host();
+  Object.assign(host, { dropIn: `${host.directory}/${name}` });
+  await host.look();
+  host.write('[Unit]\n', host.dropIn);
+  expect((await host.look()) !== undefined).toBe(isEdit);
+});

@@ -38,8 +38,8 @@ interface Watch {
 
 const UNIT_FILE = 'its unit file';
 const LOOK_MS = 1_000;
-/** `systemctl set-property` applies these at once. */
-const APPLIED = /\/system\.control\//;
+/** `systemctl set-property` applies the first kind at once. The second is the drop-in of a front, and nobody's edit. */
+const APPLIED = /\/system\.control\/|\/rollcall-front\.conf$/;
 
 export class EditWatch {
   readonly #ports: Ports;
