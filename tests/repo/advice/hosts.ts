@@ -58,6 +58,10 @@ export const hosts: Ledger = {
   many_paths_unreadable: scans('root, or narrower paths, end many_paths_unreadable'),
   many_copies: scans('lists the remaining copies once the listed ones are fixed, or the paths are narrower'),
   copy_found: rotation,
+  host_unconnected: inFile(
+    'packages/hub/src/secrets/scans/unconnected-hosts.test.ts',
+    false,
+  )('goes on once the host is connected, or unassigned'),
   reader_unconnected: inFile(
     'packages/hub/src/secrets/scans/unconnected-readers.test.ts',
     false,

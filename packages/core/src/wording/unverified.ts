@@ -21,6 +21,10 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
     'No program gets this secret from Rollcall, so none would learn its new version.',
     'Find its programs with `rollcall secret scan SECRET`, and connect each: `rollcall service connect UNIT`. Without a unit, use `rollcall run --secret SECRET --restart -- PROGRAM`.',
   ],
+  host_unconnected: [
+    'The secret is assigned here by name, but no program is connected, and the search has found no copy. One may be encrypted, hashed, or in a database.',
+    'Connect the program that uses it: `rollcall service connect UNIT`. If none does, run `rollcall secret unassign SECRET HOST` while no rotation runs.',
+  ],
   reader_unconnected: [
     'At the last search, these running programs were not connected, and would probably keep the old version: {place}.',
     'Run `rollcall secret scan SECRET`, and the commands that it prints. If a program does not use the secret, dismiss its copy. Then scan again.',

@@ -4,6 +4,7 @@ import { isWayBack } from '../model/legs.ts';
 import { type HostScan, isExcluded, type Participant, retiringVersion } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
 import { isEvicted } from '../model/registry.ts';
+import { hostOfParticipant } from './turnover.ts';
 
 export interface ReaderEvidence {
   readonly participants: readonly Participant[];
@@ -46,7 +47,7 @@ export function readersDueMs(rotation: Rotation): number {
 
 /** After accept, and for a key, a listed copy is a blocker, so only the other readers are items. */
 export function findReaderItems(rotation: Rotation, evidence: ReaderEvidence): ReaderItem[] {
-  const { phase, secret, excluded } = rotation;
+  const { phase, excluded } = rotation;
   if (!['accept', 'observe', 'reverting'].includes(phase)) return [];
   const left = new Set(excluded);
   const hosts = evidence.participants.filter(
@@ -54,7 +55,7 @@ export function findReaderItems(rotation: Rotation, evidence: ReaderEvidence): R
   );
   const counts = ({ version, isListed }: Reader): boolean =>
     version === retiringVersion(rotation) && (!isListed || (phase === 'accept' && evidence.isKey !== true));
-  const items = [...findNothingConnected(secret, evidence), ...hosts.flatMap((one) => ofHost(one, counts, evidence))];
+  const items = [...findNothingConnected(rotation, evidence), ...hosts.flatMap((one) => ofHost(one, counts, evidence))];
   return phase === 'accept' && !awaitsReaders(rotation) ? items.map((item) => ({ ...item, warning: URGENT })) : items;
 }
 
@@ -65,7 +66,7 @@ export function predictReaderItems(secret: string, evidence: ReaderEvidence): Re
     const isOpen = ({ name }: Reader): boolean => !services.includes(name.replace(/\.service$/, ''));
     return ofHost(host, isOpen, evidence);
   });
-  return [...findNothingConnected(secret, evidence), ...ofHosts];
+  return [...findNothingConnected({ secret, excluded: [] }, evidence), ...ofHosts];
 }
 
 function ofHost(host: Participant, counts: (reader: Reader) => boolean, { hasOldSetup }: ReaderEvidence): ReaderItem[] {
@@ -90,17 +91,30 @@ function describeReaders(readers: readonly Reader[]): string {
 }
 
 /**
- * A key has its own rule. Without systemd, a host may have the agent as a library, which needs no token file.
- * A listener checks a token, but no login.
+ * For a key, `key-items.ts` reports that nothing at all is connected. Without systemd, a host may have the agent as a
+ * library, which needs no token file. A listener checks a token, but no login.
  */
-function findNothingConnected(secret: string, { participants, isKey, hasOldSetup }: ReaderEvidence): ReaderItem[] {
+function findNothingConnected(
+  { secret, excluded }: Pick<Rotation, 'secret' | 'excluded'>,
+  { participants, isKey, hasOldSetup }: ReaderEvidence,
+): ReaderItem[] {
   const present = participants.filter((one) => !isEvicted(one) && !one.isReleased);
+  if (!present.some(({ seesUnits }) => seesUnits)) return [];
   const isIssuer = ({ id }: Participant): boolean => id.startsWith('issuer:');
-  const isIssued = present.some(isIssuer);
-  const isConnected = (one: Participant): boolean =>
+  const issuer = present.find(isIssuer);
+  const connected = present.filter((one) =>
     one.kind === 'host'
-      ? one.tokenFiles?.length !== 0 || (one.verifies === true && !isIssued)
-      : one.kind === 'service' && !isIssuer(one);
-  if (isKey || present.some(isConnected) || !present.some(({ seesUnits }) => seesUnits)) return [];
-  return [{ who: secret, code: 'no_program', warning: hasOldSetup ? OLD_SETUP : undefined }];
+      ? one.tokenFiles?.length !== 0 || (one.verifies === true && issuer === undefined)
+      : one.kind === 'service' && !isIssuer(one),
+  );
+  const warning = hasOldSetup ? OLD_SETUP : undefined;
+  if (connected.length === 0) return isKey ? [] : [{ who: secret, code: 'no_program', warning }];
+  const [left, users] = [new Set(excluded), new Set(connected.map(({ id }) => hostOfParticipant(id)))];
+  // What a search has found has its own item or blocker.
+  const isExplained = ({ id, scan }: Participant): boolean =>
+    users.has(id) || issuer?.id === `issuer:${id}` || Boolean(scan?.copies.length || scan?.unconnected?.length);
+  const named = present.filter(({ id, kind }) => kind === 'host' && !isExcluded(id, left));
+  return [...Map.groupBy(named, ({ namedAs }) => namedAs)].flatMap(([who, hosts]) =>
+    who === undefined || hosts.some(isExplained) ? [] : { who, code: 'host_unconnected', warning },
+  );
 }

@@ -79,6 +79,7 @@ const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['log_truncated', 'service'],
   ['pods_lost', 'service'],
   ['reader_unconnected', 'host'],
+  ['host_unconnected', 'host'],
   ['edit_pending', 'host'],
   ['coverage_unknown', 'host'],
   ['path_unreadable', 'host'],

@@ -63,6 +63,8 @@ export interface Participant extends RegisteredHost {
   readonly loginTest?: { readonly refusal?: string; readonly untested?: string } | undefined;
   /** Its agent can tell which of the running units read a file. */
   readonly seesUnits?: boolean | undefined;
+  /** With `seesUnits`: the host or pool that the operator has named as a user of the token. Absent for `all`. */
+  readonly namedAs?: string | undefined;
   /** The latest search of the host for copies of the token; `null`: none, or the hub does not know of it. */
   readonly scan: HostScan | null;
 }

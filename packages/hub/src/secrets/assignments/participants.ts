@@ -14,10 +14,12 @@ import { findMember, listMembers, readPool } from '../../fleet/pools/pool-rows.t
 export const ANY_HOST = '*';
 
 /** Which hosts and callers use a shared token. */
-interface Membership {
+export interface Membership {
   /** Includes hosts that are added later. */
   readonly hasEveryHost: boolean;
   has(host: string): boolean;
+  /** The participant that names this host: itself, or else its pool. `undefined` if only `all` includes it. */
+  nameOf(host: { readonly id: string; readonly pool: string | null }): string | undefined;
   /** As `caller:NAME`; sorted. */
   readonly callers: readonly string[];
   /** Whether this participant still has the token. For a group, one of its hosts is enough. */
@@ -33,7 +35,7 @@ export async function readMembership(db: Db, vault: Vault, secret: string): Prom
   const hosts = new Set(hasEveryHost ? [] : await hostsOf(db, vault, [...participants]));
   const has = (host: string) => hasEveryHost || participants.has(host) || hosts.has(host);
   const overlaps = (one: string) => (one === ANY_HOST ? participants.size > callers.length : has(one));
-  return { hasEveryHost, has, callers, overlaps };
+  return { hasEveryHost, has, nameOf: namesIn(participants), callers, overlaps };
 }
 
 /** Like `readMembership`, for a sample: it verifies only the rows that concern these hosts, and takes their pools from the cache. */
@@ -42,7 +44,7 @@ export async function readMembershipOf(
   vault: Vault,
   secret: string,
   hosts: readonly { readonly id: string; readonly pool: string | null }[],
-): Promise<Pick<Membership, 'has' | 'callers'>> {
+): Promise<Pick<Membership, 'has' | 'nameOf' | 'callers'>> {
   const pools = new Map(hosts.map(({ id, pool }) => [id, pool]));
   const participants = new Set<string>();
   for (const names of inBatches([ANY_HOST, ...pools.keys()])) {
@@ -56,7 +58,11 @@ export async function readMembershipOf(
     for (const row of rows) participants.add(openRow<ParticipantsTable>(vault, 'participants', row).participant);
   }
   const has = (host: string): boolean => includesHost(participants, host, pools.get(host) ?? null);
-  return { has, callers: [...participants].filter(isCaller).sort() };
+  return { has, nameOf: namesIn(participants), callers: [...participants].filter(isCaller).sort() };
+}
+
+function namesIn(participants: ReadonlySet<string>): Membership['nameOf'] {
+  return ({ id, pool }) => [id, ...(pool === null ? [] : [POOL_PREFIX + pool])].find((one) => participants.has(one));
 }
 
 /** Whether a host in this pool would have a token with these stored participants. */

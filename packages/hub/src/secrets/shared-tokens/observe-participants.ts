@@ -23,7 +23,7 @@ import type { HostEntry } from '../../fleet/registry/registry.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { type AssignmentEntry, assignmentOf } from '../assignments/assignment-entries.ts';
 import { isAheadOfRotation, lostSwitchOf } from '../assignments/hosts-ahead.ts';
-import { readMembership, readMembershipOf } from '../assignments/participants.ts';
+import { type Membership, readMembership, readMembershipOf } from '../assignments/participants.ts';
 import { REPLICA } from '../evidence/evidence.ts';
 import type { ReportedService, TokenFileReport } from '../evidence/host-reports.ts';
 import { observeRegistry, refusalOf } from '../master-key/observe-registry.ts';
@@ -60,7 +60,7 @@ export async function observeParticipants(
   const visitHost = (host: RegisteredHost, entry: HostEntry): void => {
     const held = assignmentOf(entry, secret);
     const revision = lostSwitchOf(hub, entry, rotation) ?? reportedRevisionOf(hub, entry, held);
-    const row = { host, entry, dismissed, held, revision };
+    const row = { host, entry, dismissed, held, revision, members };
     const isParticipant = members.has(host.id);
     if (!isParticipant && !mayStillSend(row)) return;
     const participant = toParticipant(hub, secret, rotation, row);
@@ -102,13 +102,14 @@ interface Row {
   readonly revision: number | undefined;
   /** Copies of the token that an operator has dismissed, on all hosts. */
   readonly dismissed: readonly DismissedCopy[];
+  readonly members: Pick<Membership, 'nameOf'>;
 }
 
 function toParticipant(
   hub: Using<'evidence'>,
   secret: string,
   rotation: Rotation | null,
-  { host, entry, held, revision, dismissed }: Row,
+  { host, entry, held, revision, dismissed, members }: Row,
 ): Participant {
   const assignment = held?.wanted;
   // A host with a damaged row may have a listener, so the phase does not end before the hub has probed it.
@@ -152,7 +153,7 @@ function toParticipant(
           )
       : null,
     loginTest: report.logins?.find((test) => test.secret === secret && test.version === running?.to),
-    ...(report.seesUnits && { seesUnits: true }),
+    ...(report.seesUnits && { seesUnits: true, namedAs: members.nameOf(entry) }),
     scan:
       scan === undefined
         ? null
