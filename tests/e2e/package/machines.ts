@@ -53,6 +53,9 @@ const DIVERTING = [
   '--system-call-filter=bpf pidfd_getfd',
 ];
 
+/** What runc needs as well. An engine's bridges and firewall rules stay in the network of the machine. */
+const CONTAINERS = '--system-call-filter=add_key keyctl';
+
 /** Boots a copy of `image` in `directory`, whose name becomes the host name. It shares the loopback interface of `peer`. */
 export async function bootMachine(image: string, directory: string, peer?: Machine): Promise<Machine> {
   await check('cp', ['-a', image, directory]);
@@ -69,6 +72,7 @@ export async function bootRoot(directory: string, peer?: Pick<Machine, 'pid'>): 
     '--link-journal=no',
     ...network,
     ...DIVERTING,
+    CONTAINERS,
     '-D',
     directory,
   ];

@@ -1,0 +1,82 @@
+/** Reads from the Docker engine of this host, through its socket. That needs root. Nothing here changes a container. */
+import { existsSync } from 'node:fs';
+import { get, type IncomingMessage } from 'node:http';
+import { type Container, labelsOf, parseComposeUnit } from '@rollcall/core/internal/units';
+
+const SOCKET = '/run/docker.sock';
+const PID_FILE = '/run/docker.pid';
+const ANSWER_MS = 30_000;
+const ANSWER_BYTES = 16 * 2 ** 20;
+const TAR_BLOCK = 512;
+
+/** A connection alone would make systemd start an engine that someone has stopped. */
+export function hasEngine(): boolean {
+  return existsSync(PID_FILE);
+}
+
+/** Resolves to `undefined` for what does not exist. Rejects if the engine does not run, or fails. */
+export async function openEngine(path: string, signal: AbortSignal): Promise<IncomingMessage | undefined> {
+  if (!hasEngine()) throw new Error('Docker does not run');
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get({ socketPath: SOCKET, path, signal, agent: false }, resolve).on('error', reject);
+  });
+  if (response.statusCode === 200) return response;
+  response.destroy();
+  if (response.statusCode === 404) return undefined;
+  throw new Error(`Docker has answered with status ${response.statusCode}`);
+}
+
+export async function readEngine(path: string, timeoutMs: number = ANSWER_MS): Promise<Buffer | undefined> {
+  const response = await openEngine(path, AbortSignal.timeout(timeoutMs));
+  if (response === undefined) return undefined;
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > ANSWER_BYTES) throw new Error('the answer of Docker is too long');
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** The engine is root's own, so its answers are not checked. */
+export async function askEngine<Answer>(path: string, timeoutMs?: number): Promise<Answer | undefined> {
+  const bytes = await readEngine(path, timeoutMs);
+  return bytes && (JSON.parse(bytes.toString()) as Answer);
+}
+
+export function filterQuery(filters: Readonly<Record<string, readonly string[]>>): string {
+  return `filters=${encodeURIComponent(JSON.stringify(filters))}`;
+}
+
+/** Stopped ones too, the newest first. `label` has texts like `NAME=VALUE`, which must all match. */
+export async function listContainers(label: readonly string[] = []): Promise<Container[]> {
+  const listed = await askEngine<Pick<Container, 'Id'>[]>(`/containers/json?all=1&${filterQuery({ label })}`);
+  if (listed === undefined) throw new Error('Docker does not list its containers');
+  const containers: Container[] = [];
+  for (const { Id } of listed) {
+    const container = await askEngine<Container>(`/containers/${Id}/json`);
+    if (container !== undefined) containers.push(container);
+  }
+  return containers;
+}
+
+/** `unit` is `compose:PROJECT/SERVICE`. */
+export async function listContainersOf(unit: string): Promise<Container[]> {
+  const service = parseComposeUnit(unit);
+  return service === undefined ? [] : listContainers(labelsOf(service));
+}
+
+/** A file as the container sees it, also while that is stopped. `undefined` unless it is a regular file. */
+export async function readContainerFile({ Id }: Container, path: string): Promise<Buffer | undefined> {
+  const tar = await readEngine(`/containers/${Id}/archive?path=${encodeURIComponent(path)}`);
+  for (let at = 0; tar !== undefined && at + TAR_BLOCK <= tar.length; ) {
+    const [size, type] = [Number.parseInt(tar.toString('latin1', at + 124, at + 136), 8), tar[at + 156]];
+    at += TAR_BLOCK;
+    if (type === '0'.charCodeAt(0)) return tar.subarray(at, at + size);
+    // Only a header with further attributes may come first.
+    if (type !== 'x'.charCodeAt(0)) return undefined;
+    at += Math.ceil(size / TAR_BLOCK) * TAR_BLOCK;
+  }
+  return undefined;
+}
