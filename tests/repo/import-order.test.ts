@@ -24,7 +24,7 @@ const layers = [
 /** The agent, from top to bottom, for values and types alike. */
 const agentLayers = [
   ['adapters'],
-  ['doctor', 'startup', 'upgrade', 'webhook'],
+  ['compose', 'doctor', 'startup', 'upgrade', 'webhook'],
   ['loop'],
   ['adoption', 'issuers', 'kubernetes', 'logins', 'managed-files', 'run', 'services', 'stores', 'units'],
   ['hub'],

@@ -2,6 +2,7 @@
  * Decides what happens next to a connected unit. A daemon has a file's version only if it has started since that file
  * last changed. Otherwise its files change in its turn, and systemd restarts it. If it does not come back, the files
  * return to the versions that worked, and it restarts with those. Behind a front, a reload can stand for a restart.
+ * A container also needs the version in its settings, even while it is stopped.
  */
 import { holdsOnly, versionIn } from '@rollcall/core/internal/run';
 import { judgeRestart, type RestartLook } from './judge-restart.ts';
@@ -15,6 +16,7 @@ import {
   type Restart,
   type UnitMemory,
 } from './unit-memory.ts';
+import type { Request } from './unit-ports.ts';
 import { findReloadable, isDrained, isHeld, judgeReload } from './use-front.ts';
 
 export interface Look extends RestartLook {
@@ -33,8 +35,7 @@ export interface Step {
   readonly awaits?: ByFile<number>;
   /** Its front, if it has one, must hold new requests. */
   readonly isDraining?: boolean;
-  /** For `systemctl`. `try-restart` leaves a unit alone that someone has just stopped. */
-  readonly request?: 'try-restart' | 'restart' | 'reload';
+  readonly request?: Request;
 }
 
 /** Each retry interrupts a program that works. */
@@ -44,7 +45,7 @@ const MAX_RETRY_MS = 3_600_000;
 export function followUnit(last: UnitMemory, look: Look): Step {
   const seen = byFile(look.files, ({ holding, writes }) => ({ holding, writes }));
   if (look.facts.isJob) return { memory: { seen, run: noteRun(last, look).run } };
-  const noted = { ...noteReloadEnd(noteRun(last, look), look), seen };
+  const noted = { ...noteReloadEnd(noteSettings(noteRun(last, look), look), look), seen };
   if (isReloading(last.restart) && isEndedByReload(look)) {
     const restart = { ...last.restart, reloads: undefined, readyAtMs: undefined };
     return { memory: { ...noted, restart }, request: 'restart' };
@@ -52,7 +53,37 @@ export function followUnit(last: UnitMemory, look: Look): Step {
   const memory = judge(last, noted, look);
   if (memory.restart !== undefined) return { memory };
   if (memory.failure?.isReturning) return goBack(memory, memory.failure, look);
+  // An obstacle must not keep a unit down that a restart has ended.
+  if (look.facts.obstacle !== undefined && memory.failure?.isDown !== true) return { memory };
+  if (memory.run === undefined && memory.failure === undefined) return renewStopped(memory, look);
   return mayRestart(memory, look) ? goForward(memory, look) : { memory };
+}
+
+/** What the settings of a container show replaces what its start suggests. */
+function noteSettings(memory: UnitMemory, { facts: { settings }, files }: Look): UnitMemory {
+  if (settings === undefined) return memory;
+  const isOutdated = ({ name }: UnitFile): boolean => settings.outdated.includes(name);
+  const has = byFile(files, (file) => (isOutdated(file) ? (memory.settings?.[file.name] ?? 0) : file.holding));
+  const { run } = memory;
+  const loadedOf = (file: UnitFile): FileStamp => {
+    const { name, holding, writes } = file;
+    if (isOutdated(file)) return { holding: has[name] || holding };
+    return (settings.unmounted.includes(name) ? undefined : run?.loaded[name]) ?? { holding, writes };
+  };
+  return {
+    ...memory,
+    settings: has,
+    run: run && { ...run, loaded: byFile(files, loadedOf) },
+    ...(settings.outdated.length === 0 && { renewedAtMs: undefined }),
+  };
+}
+
+/** Otherwise its next start would bring back the old version. It serves nobody, so it needs no turn. */
+function renewStopped(memory: UnitMemory, { facts, files, peers, nowMs }: Look): Step {
+  const outdated = files.filter(({ name }) => facts.settings?.outdated.includes(name));
+  const isSettled = !facts.isQueued && peers.length === 0 && outdated.every((one) => one.holding === one.wanted);
+  const isDue = outdated.length > 0 && nowMs - (memory.renewedAtMs ?? Number.NEGATIVE_INFINITY) >= RETRY_MS;
+  return isDue && isSettled ? { memory: { ...memory, renewedAtMs: nowMs }, request: 'renew' } : { memory };
 }
 
 function noteRun(memory: UnitMemory, { facts, files, startTimeoutMs }: Look): UnitMemory {

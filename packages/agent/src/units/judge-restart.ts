@@ -39,14 +39,20 @@ export function judgeRestart(restart: Restart, look: RestartLook): RestartVerdic
   if (facts.isQueued || facts.state === 'starting' || facts.state === 'stopping')
     return { is: 'pending', restart: { ...restart, to: isNew ? facts.invocation : restart.to } };
   if (!hasProcess(facts)) {
+    // An engine takes a container for one that a person has stopped, and does not start it at the boot.
+    if (facts.hasContainers && restart.isAfterBoot && !restart.to)
+      return { is: 'failed', cause: 'was cut off by a boot' };
     const isIdle = facts.state === 'inactive' && (facts.isOnDemand || (restart.isAfterBoot && !restart.to));
     return ending?.wasStopped || isIdle ? { is: 'stopped' } : failed('did not stay up');
   }
-  return isNew ? judgeRun(restart, look) : { is: 'failed', cause: 'was not restarted by systemd' };
+  return isNew
+    ? judgeRun(restart, look)
+    : { is: 'failed', cause: `was not restarted by ${facts.hasContainers ? 'Docker' : 'systemd'}` };
 }
 
 function judgeRun(restart: Restart, { facts, activity, front, startTimeoutMs, nowMs }: RestartLook): RestartVerdict {
   const { addresses } = restart.before.activity;
+  if (facts.isHealthy === false) return { is: 'failed', cause: 'failed its health check' };
   const isServed = front === undefined || front.serving === facts.invocation;
   if (isServed && front?.isWorse) return { is: 'failed', cause: 'answered 401 or 403' };
   const lack = findLack(restart.before.activity, activity) ?? (isServed ? undefined : 'did not answer in time');
@@ -56,7 +62,7 @@ function judgeRun(restart: Restart, { facts, activity, front, startTimeoutMs, no
   }
   const earlier = restart.to === facts.invocation ? restart.readyAtMs : undefined;
   const readyAtMs = lack === undefined ? (earlier ?? nowMs) : undefined;
-  const stayMs = addresses.length > 0 ? Math.min(LISTENING_MS, startTimeoutMs) : startTimeoutMs;
+  const stayMs = addresses.length > 0 || facts.isHealthy ? Math.min(LISTENING_MS, startTimeoutMs) : startTimeoutMs;
   return readyAtMs !== undefined && nowMs - readyAtMs >= stayMs
     ? { is: 'back', tookMs: Math.ceil(readyAtMs - restart.askedAtMs) }
     : { is: 'pending', restart: { ...restart, to: facts.invocation, readyAtMs } };

@@ -1,6 +1,7 @@
 /** Adds the connected units of a managed file to its state. The file is loaded once none of them is behind it. */
 import { hash } from 'node:crypto';
 import { DEFAULT_BUDGET, type ProgramState, type Reencryption } from '@rollcall/core/internal/run';
+import { isComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ProgramReport } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
@@ -53,17 +54,27 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   };
   const failure = daemons.find(({ memory }) => memory.failure)?.memory.failure;
   if (failure !== undefined) return unloaded(reported, { problem: 'run_restart_failed', cause: failure.cause });
+  const { config, facts } = daemons.find((one) => one.facts?.obstacle) ?? {};
+  if (facts?.obstacle)
+    return unloaded(reported, { ...facts.obstacle, cause: `${config?.unit}: ${facts.obstacle.cause}` });
   const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
   if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
   // A stopped unit may have started between the last look and a write.
-  const isPending = ({ memory }: Reader): boolean =>
+  const isPending = ({ memory, facts }: Reader): boolean =>
     memory.restart !== undefined ||
+    awaitsSettings(facts, file) ||
     memory.seen[file.name]?.writes !== file.writes ||
     (memory.run !== undefined && (file.holding !== file.wanted || !hasLoaded(memory, file)));
   if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
   if (file.isFought) return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
+}
+
+/** A rotation must not pass a phase before the containers were checked in it. */
+function awaitsSettings(facts: UnitFacts | undefined, { name, accepted }: UnitFile): boolean {
+  if (facts?.hasContainers !== true) return false;
+  return facts.settings?.accepted[name] !== accepted.join() || facts.settings.outdated.includes(name);
 }
 
 /** A job is never interrupted. One that began before the change may still use the old version, or encrypt with it. */
@@ -88,7 +99,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     service: config.name ?? file.name,
     state: stateOf(reader),
     isBehind: failure !== undefined || isBehind(memory, file),
-    handover: config.front === undefined || memory.needsClosedPort ? 'closes' : 'holds',
+    handover: config.front === undefined || memory.needsClosedPort || isComposeUnit(config.unit) ? 'closes' : 'holds',
     budget: config.maxUnavailable ?? DEFAULT_BUDGET,
     ...(restartMs !== undefined && { restartMs }),
     ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),
@@ -98,9 +109,9 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   };
 }
 
-function stateOf({ memory: { failure, restart, run, isCrashed }, isWriting }: Reader): ProgramState {
+function stateOf({ memory: { failure, restart, run, isCrashed }, facts, isWriting }: Reader): ProgramState {
   if (failure !== undefined) return 'failed';
   if (restart !== undefined || isWriting) return 'restarting';
-  if (run !== undefined) return run.hasStayedUp ? 'up' : 'starting';
+  if (run !== undefined) return run.hasStayedUp && facts?.isHealthy !== false ? 'up' : 'starting';
   return isCrashed ? 'crashed' : 'stopped';
 }

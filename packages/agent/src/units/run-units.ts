@@ -1,6 +1,7 @@
 /** Joins the connected units with their managed files: a file changes in the turn of a unit, and is loaded after its restart. */
 import type { TokenFileConfig } from '@rollcall/protocol';
-import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
+import { valuesOf } from '../managed-files/find-places.ts';
 import type { UnitNeeds } from '../managed-files/plan-file.ts';
 import { createWakeup, joinReports, wakingReport } from '../reports/reports.ts';
 import type { AgentState } from '../state/agent-state.ts';
@@ -9,6 +10,7 @@ import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
 import { programIdOf, withUnits } from './report-units.ts';
 import type { UnitFile } from './unit-facts.ts';
+import type { KnownFile } from './unit-ports.ts';
 import type { EditWatch } from './watch-edits.ts';
 import { type UnitPorts, WatchedUnit } from './watch-unit.ts';
 
@@ -17,7 +19,7 @@ export interface Units {
   readonly files: TokenFiles;
   readonly configure: (units: readonly UnitConfig[]) => void;
   readonly mayReencrypt: (orders: AgentState['reencrypt']) => void;
-  readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path'>) => UnitNeeds;
+  readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret'>) => UnitNeeds;
 }
 
 const LOOK_MS = 500;
@@ -32,9 +34,10 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
   let orders: AgentState['reencrypt'];
   let announced: string | undefined;
 
-  const readersOf = (path: string): WatchedUnit[] => units.filter(({ config }) => config.files.includes(path));
+  const readersOf = (file: Pick<TokenFileConfig, 'path' | 'secret'>): WatchedUnit[] =>
+    units.filter(({ config }) => unitReads(config, file));
   const listManaged = (): TokenFileState[] =>
-    files.states().filter(({ path, inPlace }) => inPlace && readersOf(path).length > 0);
+    files.states().filter((state) => state.inPlace && readersOf(state).length > 0);
   const acceptedOf = (secret: string): number[] => held.get(secret)?.accept.map(({ version }) => version) ?? [];
 
   function toUnitFile({ name, path, secret, inFile, problem, state }: TokenFileState): UnitFile | undefined {
@@ -47,19 +50,29 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     return { name, path, secret, holding, writes, wanted, accepted, isStuck, isFought, isUrgent };
   }
 
+  function know(file: UnitFile): KnownFile | undefined {
+    const { inFile, secret = '' } = files.states(file.name).find(({ name }) => name === file.name) ?? {};
+    const assignment = held.get(secret);
+    if (!assignment || inFile?.holding !== file.holding || inFile.writes !== (file.writes ?? inFile.writes))
+      return undefined;
+    const hasHash = inFile.found.copies.some(({ hash }) => hash !== undefined);
+    return { ...file, secret, values: valuesOf(assignment), hasHash };
+  }
+
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
     const { config } = unit;
-    const own = listManaged().filter(({ path }) => config.files.includes(path));
+    const own = listManaged().filter((state) => unitReads(config, state));
     // News must reach every file first, or the unit would restart twice.
     const isOutdated = ({ secret, revision }: TokenFileState) => revision !== (held.get(secret)?.revision ?? null);
     if (own.length === 0 || own.some(isOutdated)) return;
-    const peers = [...new Set(config.files.flatMap(readersOf))].filter((other) => other !== unit);
+    const peers = [...new Set(own.flatMap(readersOf))].filter((other) => other !== unit);
     await edits.resume(unit);
-    await unit.look({
+    const given = {
       files: own.flatMap((state) => toUnitFile(state) ?? []),
       hasTurn: grants.turns === 'ungranted' || grants.turns?.includes(programIdOf(config)) === true,
       peers: peers.flatMap(({ memory: { failure } }) => (failure ? { isReturning: failure.isReturning } : [])),
-    });
+    };
+    await unit.look(given, know);
     await edits.look(unit, files.states());
     if (config.verify === undefined) return;
     for (const [secret, same] of Map.groupBy(own, (state) => state.secret)) {
@@ -70,7 +83,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
   }
 
   function decorate(state: TokenFileState): TokenFileState {
-    const readers = state.inPlace ? readersOf(state.path) : [];
+    const readers = state.inPlace ? readersOf(state) : [];
     if (readers.length === 0) return state;
     return withUnits(
       state,
@@ -113,9 +126,9 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     mayReencrypt(next) {
       orders = next;
     },
-    needsOf: ({ name, path }) => ({
-      awaits: readersOf(path).flatMap(({ awaits }) => awaits?.[name] ?? []),
-      isRunning: readersOf(path).some(
+    needsOf: (file) => ({
+      awaits: readersOf(file).flatMap(({ awaits }) => awaits?.[file.name] ?? []),
+      isRunning: readersOf(file).some(
         ({ facts, memory }) => !facts || (!facts.isJob && (memory.run ?? memory.restart) !== undefined),
       ),
     }),

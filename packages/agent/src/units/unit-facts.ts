@@ -22,6 +22,27 @@ export interface UnitFacts {
   readonly canReload?: boolean;
   /** The files whose content a program gets only at its start. */
   readonly startFiles?: readonly string[];
+  /** The rest is only for a Compose service. */
+  readonly hasContainers?: boolean;
+  /** Absent without a health check. */
+  readonly isHealthy?: boolean;
+  readonly settings?: Settings | undefined;
+  readonly obstacle?: Obstacle | undefined;
+}
+
+/** A container keeps its settings through every restart, and shows them. So they need no inference. */
+export interface Settings {
+  /** By name: the files that reach it only through its settings, and those whose version the settings lack. */
+  readonly unmounted: readonly string[];
+  readonly outdated: readonly string[];
+  /** By file: the accepted versions at the last check. */
+  readonly accepted: Readonly<Record<string, string>>;
+}
+
+/** Why a restart would change more than secrets, or cannot change them. */
+export interface Obstacle {
+  readonly problem: 'compose_differs' | 'compose_data_at_risk' | 'compose_unusable';
+  readonly cause: string;
 }
 
 /** What shows that a program works, beyond the state of its unit. */

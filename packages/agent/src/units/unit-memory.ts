@@ -18,6 +18,10 @@ export interface UnitMemory {
   readonly ignoresReload?: boolean | undefined;
   /** It has started only with its port closed, so its front no longer holds requests. Some servers first call their port. */
   readonly needsClosedPort?: boolean | undefined;
+  /** What the settings of its containers had when they last agreed with the files. */
+  readonly settings?: ByFile<number> | undefined;
+  /** When the agent last asked to renew a stopped container, which has not happened yet. */
+  readonly renewedAtMs?: number | undefined;
 }
 
 export interface Run {
@@ -92,6 +96,7 @@ export function resume(
   const afterBoot = isSameBoot ? {} : { isReturning: false, isDown: false };
   return {
     ...rest,
+    renewedAtMs: undefined,
     restart: restart && {
       ...restart,
       ...(!isSameBoot && { isAfterBoot: true, to: undefined }),

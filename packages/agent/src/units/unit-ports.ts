@@ -1,7 +1,45 @@
-/** What the agent asks of systemd for its connected units. */
+/** What the agent asks of systemd and Compose for its connected units. */
+import type { Value } from '@rollcall/core/internal/managed-files';
 import type { Properties } from '@rollcall/core/internal/units';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import type { FrontState, Order } from '@rollcall/run/internal/fronts';
-import type { Activity, Ending } from './unit-facts.ts';
+import type { Activity, Ending, UnitFacts, UnitFile } from './unit-facts.ts';
+import type { UnitMemory } from './unit-memory.ts';
+
+/** `try-restart` leaves a unit alone that someone has just stopped. `renew` gives a stopped container its new settings. */
+export type Request = 'try-restart' | 'restart' | 'reload' | 'renew';
+
+/** A file with what finds its secret in a text. */
+export interface KnownFile extends UnitFile {
+  readonly secret: string;
+  readonly values: ReadonlyMap<number, Value>;
+  readonly hasHash: boolean;
+}
+
+export interface Question {
+  readonly config: UnitConfig;
+  readonly files: readonly KnownFile[];
+  readonly memory: UnitMemory;
+  readonly mayRestart: boolean;
+}
+
+/** One unit at one look. */
+export interface Sight {
+  readonly facts: UnitFacts;
+  readActivity(): Promise<Activity>;
+  /** `invocation` is the run that has ended. */
+  readEnding(invocation: string | undefined): Promise<Ending>;
+  /** Does not wait for the restart, which the next looks follow. */
+  request(verb: Request): Promise<void>;
+}
+
+/** What starts and stops a unit: systemd, or Compose. */
+export interface Supervisor {
+  /** Starts no process. The result changes when the unit starts or ends. */
+  glance(config: UnitConfig): Promise<string>;
+  /** Resolves to the reason if it cannot. */
+  show(question: Question): Promise<Sight | string>;
+}
 
 export interface KeyCommand {
   readonly unit: string;
@@ -26,7 +64,7 @@ export interface Systemd {
   /** `invocation` is the run that has ended. */
   readEnding(properties: Properties, invocation: string | undefined): Promise<Ending>;
   /** Does not wait for the restart, which the next looks follow. */
-  request(verb: 'try-restart' | 'restart' | 'reload', unit: string): Promise<void>;
+  request(verb: Exclude<Request, 'renew'>, unit: string): Promise<void>;
   /** `front` is its unit. Resolves to `undefined` if it does not answer. */
   orderFront(front: string, order: Order): Promise<FrontState | undefined>;
   modifiedAtMs(path: string): Promise<number | undefined>;

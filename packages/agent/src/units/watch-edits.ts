@@ -57,12 +57,14 @@ export class EditWatch {
   /** Call often, after each look at the unit. `managed` has all managed files of the host. */
   async look(unit: Unit, managed: readonly TokenFileState[]): Promise<void> {
     const [{ clock, systemd }, { config, memory, facts }] = [this.#ports, unit];
+    if (facts?.hasContainers && facts.settings === undefined) return;
     if (facts?.state !== 'running' || facts.isJob || memory.run === undefined) return;
     const watch = this.#watchOf(config.unit);
     const own = managed.filter(({ path }) => config.files.includes(path));
     const occasion = JSON.stringify([facts.invocation, own.map(({ revision }) => revision)]);
     if (occasion !== watch.shown?.occasion) {
-      const properties = await systemd.show(config.unit);
+      // Compose has its own check of the files that a container gets at its creation.
+      const properties = facts.hasContainers ? { InvocationID: facts.invocation } : await systemd.show(config.unit);
       if (properties?.['InvocationID'] !== facts.invocation) return;
       watch.shown = { occasion, properties };
     } else if (clock.monotonic() - (watch.lookedAtMs ?? 0) < LOOK_MS) return;
@@ -88,12 +90,12 @@ export class EditWatch {
   }
 
   async #sight(
-    { config, memory }: Unit,
+    { config, memory, facts }: Unit,
     properties: Properties,
     managed: readonly TokenFileState[],
   ): Promise<Map<string, Sighting | undefined>> {
     const { read, listOverrides } = this.#ports.edits;
-    const named = [...unitFilesOf(properties), ...(await listOverrides(config.unit))];
+    const named = [...unitFilesOf(properties), ...(facts?.hasContainers ? [] : await listOverrides(config.unit))];
     const found = await Promise.all([...new Set(named)].filter((path) => path && !APPLIED.test(path)).map(read));
     const byPath = new Map(found.flatMap((file) => (file ? [[file.path, file] as const] : [])));
     const definition = [...byPath.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
@@ -103,6 +105,7 @@ export class EditWatch {
     sightings.set(UNIT_FILE, ofUnit && { ...ofUnit, loads: {}, isUnread });
     for (const path of config.files.filter((one) => !byPath.has(one))) {
       const names = managed.filter((one) => one.path === path).map(({ name }) => name);
+      if (names.some((name) => facts?.settings?.unmounted.includes(name))) continue;
       const file = names.length === 0 ? undefined : await read(path);
       const seen = file && sightFiles([{ ...file, path }], managed);
       const loads = Object.entries(memory.run?.loaded ?? {})

@@ -7,16 +7,19 @@ import { type KeptRecord, keepRecord } from '../token-files/keep-record.ts';
 import type { RecordPorts } from '../token-files/token-file-record.ts';
 import { followUnit, type Look, RETRY_MS } from './follow-unit.ts';
 import { KeyCommands } from './key-commands.ts';
-import { factsOf, hasProcess, type UnitFacts, type UnitFile } from './unit-facts.ts';
+import { hasProcess, type UnitFacts, type UnitFile } from './unit-facts.ts';
 import { type ByFile, NEW_UNIT, resume, type UnitMemory } from './unit-memory.ts';
-import type { Systemd } from './unit-ports.ts';
+import type { KnownFile, Supervisor, Systemd } from './unit-ports.ts';
 import { orderOf } from './use-front.ts';
 
 export interface UnitPorts extends RecordPorts {
   readonly clock: Clock;
   readonly log: Log;
   readonly systemd: Systemd;
+  readonly supervisorOf: (unit: string) => Promise<Supervisor>;
 }
+
+type Given = Pick<Look, 'files' | 'hasTurn' | 'peers'>;
 
 interface Stored {
   readonly boot?: string | undefined;
@@ -56,23 +59,29 @@ export class WatchedUnit {
     return this.#record.update({ boot: undefined, memory: NEW_UNIT });
   }
 
-  async look(given: Pick<Look, 'files' | 'hasTurn' | 'peers'>): Promise<void> {
-    const { clock, systemd } = this.#ports;
-    const { unit, front: frontUnit, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = this.config;
+  /** `know` adds the values to a file, or returns `undefined` if that has changed since `given`. */
+  async look(given: Given, know: (file: UnitFile) => KnownFile | undefined): Promise<void> {
+    const [{ clock, systemd, supervisorOf }, { config }] = [this.#ports, this];
+    const { front: frontUnit, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = config;
     await this.#resume();
-    const input = JSON.stringify([given, await systemd.glance(unit), frontUnit && (await systemd.glance(frontUnit))]);
+    const supervisor = await supervisorOf(config.unit);
+    const glances = [await supervisor.glance(config), frontUnit && (await systemd.glance(frontUnit))];
+    const input = JSON.stringify([given, config, glances]);
     if (input === this.#last?.input && clock.monotonic() - this.#last.atMs < this.#pauseMs()) return;
     this.#last = { input, atMs: clock.monotonic() };
 
     const { run, restart, failure, isCrashed } = this.memory;
-    const properties = await systemd.show(unit);
-    this.problem = properties === undefined ? 'systemctl does not answer' : undefined;
-    if (properties === undefined) {
+    const mayRestart = given.hasTurn || given.files.some(({ isUrgent }) => isUrgent);
+    const files = given.files.flatMap((file) => know(file) ?? []);
+    const sight = await supervisor.show({ config, files, memory: this.memory, mayRestart });
+    this.problem = typeof sight === 'string' ? sight : undefined;
+    if (typeof sight === 'string') {
       [this.facts, this.awaits, this.isDraining] = [undefined, undefined, false];
       return;
     }
-    const facts = factsOf(properties, clock.now(), systemd.uptimeMs());
-    const mayRestart = given.hasTurn || given.files.some(({ isUrgent }) => isUrgent);
+    const { facts } = sight;
+    // Compose may have read a later content of the files.
+    if (facts.hasContainers && !given.files.every(know)) return;
     const needsActivity = hasProcess(facts) && (mayRestart || (restart ?? failure) !== undefined);
     const hasEnded = hasProcess(facts)
       ? restart !== undefined && facts.hasCrashed
@@ -89,8 +98,8 @@ export class WatchedUnit {
       lacksFront: this.lacksFront,
       files: await Promise.all(given.files.map((file) => this.#withAge(file))),
       facts,
-      activity: needsActivity ? await systemd.readActivity(properties) : undefined,
-      ending: hasEnded ? await systemd.readEnding(properties, restart?.to ?? run?.invocation) : undefined,
+      activity: needsActivity ? await sight.readActivity() : undefined,
+      ending: hasEnded ? await sight.readEnding(restart?.to ?? run?.invocation) : undefined,
       startTimeoutMs,
       nowMs: clock.monotonic(),
     });
@@ -100,7 +109,7 @@ export class WatchedUnit {
     // Recorded first, so that the next start of the agent still proves this restart.
     await this.#record.update({ boot: systemd.bootId(), memory: step.memory });
     if (front !== undefined) await order();
-    if (step.request !== undefined) await systemd.request(step.request, unit);
+    if (step.request !== undefined) await sight.request(step.request);
   }
 
   async #resume(): Promise<void> {
@@ -116,7 +125,8 @@ export class WatchedUnit {
     if (restart !== undefined || this.isDraining) return BUSY_MS.restarting;
     const isSettled = this.facts?.isQueued === false && this.facts.state !== 'stopping' && run?.hasStayedUp !== false;
     const isRetryDue = failure !== undefined && this.#ports.clock.monotonic() >= failure.retryAtMs;
-    return isSettled && !isRetryDue && !this.lacksFront ? SHOW_EVERY_MS : BUSY_MS.otherwise;
+    const isRenewing = run === undefined && Boolean(this.facts?.settings?.outdated.length) && !this.facts?.obstacle;
+    return isSettled && !isRetryDue && !isRenewing && !this.lacksFront ? SHOW_EVERY_MS : BUSY_MS.otherwise;
   }
 
   async #withAge(file: UnitFile): Promise<UnitFile> {

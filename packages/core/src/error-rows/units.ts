@@ -12,11 +12,16 @@ export const unitRows = {
   unit_change_undone: [409, 1, 'The change failed, and the unit is as it was before.', 'Fix the cause, and repeat the command. Its log has the details.'],
   unit_down: [500, 1, 'The unit has its previous configuration again, but DOES NOT WORK.', 'Read its log now, fix the cause, and restart it.'],
   key_still_needed: [409, 3, 'The program would lose a key that its data may need, so nothing was connected.', 'Re-encrypt its data as docs/reference/key-gate.md describes. If no data needs the key, add --drop-old-key.'],
-  unit_state_unknown: [500, 1, 'The agent cannot ask systemd about a connected unit, so it cannot tell which version that has.', 'Check that `systemctl show UNIT` works on this host, and that the agent runs as root.', 'retry'],
+  unit_state_unknown: [500, 1, 'The agent cannot ask systemd or Docker about a connected unit, so it cannot tell which version that has.', 'Check that `systemctl show UNIT` or `docker ps` works on this host, and that the agent runs as root.', 'retry'],
   unit_depends: [409, 2, 'A connected unit needs this file or grant.', 'Remove the unit instead: `rollcall service remove UNIT`.'],
   unit_rotating: [409, 3, 'A rotation is running, and without Rollcall the program would accept only one version.', 'Finish the rotation or roll it back. To remove the unit anyway, add --force to `rollcall service remove UNIT`.'],
   front_unsupported: [500, 1, 'The kernel does not let the front divert a port.', 'It needs Linux 5.9, cgroup v2 and /sys/fs/bpf. On a host without those, run `rollcall service remove UNIT`, and connect the unit again.'],
   front_failed: [409, 1, 'The front did not work with this server, so the unit is as before.', 'Read `journalctl -u "rollcall-front-*"`, correct the flags, and repeat the command.'],
   front_stopped: [409, 3, 'The front of a unit does not answer, so a restart would lose requests.', 'Read its journal, and start it with `systemctl start`.'],
   front_lost_port: [500, 1, 'New connections to the port no longer reach the front, which now installs its diversion again.', 'If this repeats, look for a NAT rule or another BPF program that takes this port.', 'retry'],
+  // --- Compose services
+  compose_unknown: [404, 2, 'Docker has no container of this Compose service.', 'Start it with `docker compose up -d`. Write its name as compose:PROJECT/SERVICE; `docker compose ls` lists the projects.'],
+  compose_differs: [409, 3, 'The files or the image of a Compose service differ from its container, and a rotation must not deploy that.', 'Deploy the change with `docker compose up -d`, or undo it. A variable of your shell must be in the file .env.'],
+  compose_data_at_risk: [409, 3, 'A container has data outside its volumes, which a new container would lack.', 'Move the data to a volume. If it may be lost, run `rollcall service connect UNIT --force` on its host.'],
+  compose_unusable: [409, 3, 'Rollcall cannot give this Compose service a new version.', 'Remove the cause. If the project has moved, or gets the secret from another file, repeat `rollcall service connect UNIT`.'],
 } as const;

@@ -1,6 +1,7 @@
 /** Reads from the Docker engine of this host, through its socket. That needs root. Nothing here changes a container. */
 import { existsSync } from 'node:fs';
-import { get, type IncomingMessage } from 'node:http';
+import { readFile } from 'node:fs/promises';
+import { type IncomingMessage, request } from 'node:http';
 import { type Container, labelsOf, parseComposeUnit } from '@rollcall/core/internal/units';
 
 const SOCKET = '/run/docker.sock';
@@ -8,6 +9,8 @@ const PID_FILE = '/run/docker.pid';
 const ANSWER_MS = 30_000;
 const ANSWER_BYTES = 16 * 2 ** 20;
 const TAR_BLOCK = 512;
+/** The bits of Go's `fs.ModeType`. */
+const NOT_REGULAR = 0x8f28_0000;
 
 /** A connection alone would make systemd start an engine that someone has stopped. */
 export function hasEngine(): boolean {
@@ -15,10 +18,14 @@ export function hasEngine(): boolean {
 }
 
 /** Resolves to `undefined` for what does not exist. Rejects if the engine does not run, or fails. */
-export async function openEngine(path: string, signal: AbortSignal): Promise<IncomingMessage | undefined> {
+export async function openEngine(
+  path: string,
+  signal: AbortSignal,
+  method: 'GET' | 'HEAD' = 'GET',
+): Promise<IncomingMessage | undefined> {
   if (!hasEngine()) throw new Error('Docker does not run');
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    get({ socketPath: SOCKET, path, signal, agent: false }, resolve).on('error', reject);
+    request({ socketPath: SOCKET, method, path, signal, agent: false }, resolve).on('error', reject).end();
   });
   if (response.statusCode === 200) return response;
   response.destroy();
@@ -65,6 +72,22 @@ export async function listContainers(label: readonly string[] = []): Promise<Con
 export async function listContainersOf(unit: string): Promise<Container[]> {
   const service = parseComposeUnit(unit);
   return service === undefined ? [] : listContainers(labelsOf(service));
+}
+
+/** As systemd shows that of a unit. Empty unless the container runs. */
+export async function readControlGroup({ State }: Container): Promise<string> {
+  const text = await readFile(`/proc/${State.Pid}/cgroup`, 'utf8').catch(() => '');
+  return (/^\d+:name=systemd:(\/.+)/m.exec(text) ?? /^0::(\/.+)/m.exec(text))?.[1] ?? '';
+}
+
+/** Whether the container has a regular file there that is not empty. */
+export async function isContainerData({ Id }: Container, path: string): Promise<boolean> {
+  const asked = `/containers/${Id}/archive?path=${encodeURIComponent(path)}`;
+  const response = await openEngine(asked, AbortSignal.timeout(ANSWER_MS), 'HEAD');
+  if (response === undefined) return false;
+  const header = Buffer.from(String(response.resume().headers['x-docker-container-path-stat']), 'base64');
+  const { size, mode } = JSON.parse(header.toString()) as Record<'size' | 'mode', number>;
+  return size > 0 && (mode & NOT_REGULAR) === 0;
 }
 
 /** A file as the container sees it, also while that is stopped. `undefined` unless it is a regular file. */

@@ -1,5 +1,6 @@
-/** The systemd units that read managed files. The agent restarts each one after its files have changed. */
+/** The systemd units and Compose services that read managed files. The agent restarts each one after its files have changed. */
 
+import { isComposeUnit, parseComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import { absolutePath, type ConfigKind, duration } from './config-kinds.ts';
 import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
@@ -7,12 +8,16 @@ import { reloadTable } from './reload-config.ts';
 import { nameKind } from './token-file-config.ts';
 
 export interface UnitConfig {
-  /** With the suffix `.service`. */
+  /** With the suffix `.service`, or `compose:PROJECT/SERVICE`. */
   readonly unit: string;
   /** Of the service. Without it, each managed file gives its own name, as for `restart_unit`. */
   readonly name?: string;
   /** The paths of managed files. */
   readonly files: readonly string[];
+  /** Those of their secrets that it uses. Without this, all. */
+  readonly secrets?: readonly string[];
+  /** The paths in a container that may be lost. */
+  readonly discards?: readonly string[];
   readonly maxUnavailable?: string;
   readonly startTimeoutMs?: number;
   /** Lines for the shell. A unit has both or neither. */
@@ -29,6 +34,16 @@ const service: ConfigKind<string> = {
   accepts: 'must be the full name of a service, for example web.service',
 };
 
+const unitKind: ConfigKind<string> = {
+  parse: (value) => (typeof value === 'string' && parseComposeUnit(value) ? value : service.parse(value)),
+  accepts: `${service.accepts}, or compose:PROJECT/SERVICE`,
+};
+
+const secrets: ConfigKind<readonly string[]> = {
+  parse: (value) => (Array.isArray(value) && value.length > 0 && value.every(nameKind.parse) ? value : undefined),
+  accepts: 'must be a list of names of secrets',
+};
+
 const files: ConfigKind<readonly string[]> = {
   parse: (value) =>
     Array.isArray(value) && value.length > 0 && value.length <= MAX_FILES && value.every(absolutePath.parse)
@@ -43,7 +58,13 @@ const script: ConfigKind<string> = {
 };
 
 const itemTable = {
-  unit: { key: 'unit', kind: service, about: 'The systemd service.', example: 'web.service', isRequired: true },
+  unit: {
+    key: 'unit',
+    kind: unitKind,
+    about: 'The systemd service, or compose:PROJECT/SERVICE.',
+    example: 'web.service',
+    isRequired: true,
+  },
   name: {
     key: 'name',
     kind: nameKind,
@@ -56,6 +77,20 @@ const itemTable = {
     about: 'The managed files from which the unit gets its secrets.',
     example: '[/etc/web.env]',
     isRequired: true,
+  },
+  secrets: {
+    key: 'secrets',
+    kind: secrets,
+    about: 'The secrets in those files that the unit uses; by default all.',
+    example: '[web-db]',
+    isAlternative: true,
+  },
+  discards: {
+    key: 'discards',
+    kind: files,
+    about: 'For a Compose service: the paths in its container whose data a rotation may discard.',
+    example: '[/var/log]',
+    isAlternative: true,
   },
   maxUnavailable: reloadTable.maxUnavailable,
   startTimeoutMs: {
@@ -90,13 +125,20 @@ const itemTable = {
 
 export const unitList: ConfigList<UnitConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
-  problemsOf: ({ reencrypt, verify }) =>
-    (reencrypt === undefined) === (verify === undefined)
+  problemsOf: ({ unit: name = '', reencrypt, verify }) => {
+    if (verify !== undefined && isComposeUnit(name))
+      return [{ name: 'verify', problem: 'is not for a Compose service' }];
+    return (reencrypt === undefined) === (verify === undefined)
       ? []
-      : [{ name: verify === undefined ? 'reencrypt' : 'verify', problem: 'set both reencrypt and verify' }],
+      : [{ name: verify === undefined ? 'reencrypt' : 'verify', problem: 'set both reencrypt and verify' }];
+  },
   build: (item) => item as UnitConfig,
   problemsOfAll: (units) => findRepeatedUnits([], units),
 });
+
+export function unitReads(config: UnitConfig, { path, secret }: Readonly<Record<'path' | 'secret', string>>): boolean {
+  return config.files.includes(path) && (config.secrets?.includes(secret) ?? true);
+}
 
 export function findRepeatedUnits(earlier: readonly UnitConfig[], added: readonly UnitConfig[]): ItemProblem[] {
   return added.flatMap(({ unit }, index) =>

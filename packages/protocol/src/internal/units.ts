@@ -1,1 +1,1 @@
-export { type UnitConfig, unitList } from '../config/unit-config.ts';
+export { type UnitConfig, unitList, unitReads } from '../config/unit-config.ts';

@@ -40,6 +40,7 @@ import { listWrappedUnits } from '../units/list-unhonored.ts';
 import { runAsUnit } from '../units/run-side-unit.ts';
 import { systemd } from '../units/systemd.ts';
 import type { Context, Part } from './context.ts';
+import { createSupervisors } from './supervisors.ts';
 
 /** The token files and services, which follow the configuration through a reload. Nothing runs yet. */
 export interface Dependents {
@@ -97,7 +98,12 @@ export async function openDependents({ options, place, lock, log, state }: Conte
   const managedPorts = { withFile, claimsOf, needsOfUnits };
   const destinations = createDestinations({ ...storePorts, ...managedPorts, openStore }, configured, assignments);
   const edits = new EditWatch({ ...storePorts, systemd, edits: systemEdits });
-  const units: Units = runUnits({ ...storePorts, systemd }, destinations, assignments, edits);
+  const units: Units = runUnits(
+    { ...storePorts, systemd, supervisorOf: createSupervisors(storePorts.clock) },
+    destinations,
+    assignments,
+    edits,
+  );
   units.configure(live.units ?? []);
   const runPorts = { ...createSystemRuns(() => live.scanProcesses), clock: createSystemClock() };
   const runs = withRuns(runPorts, units.files, configured, assignments);

@@ -1,0 +1,155 @@
+/** Implements the `Supervisor` port for Compose services. */
+import { stat } from 'node:fs/promises';
+import { type Container, composeFilesOf, isRunning, parseComposeUnit } from '@rollcall/core/internal/units';
+import type { Clock } from '@rollcall/core/ports';
+import { listContainersOf, readControlGroup } from '@rollcall/platforms/internal/docker';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { formatReplacingUnit, listSteps, type Target } from '../../compose/compose-commands.ts';
+import { containerEnding, containerFacts } from '../../compose/container-facts.ts';
+import type { Activity, Ending, Obstacle, UnitFacts } from '../../units/unit-facts.ts';
+import type { Question, Request, Sight, Supervisor } from '../../units/unit-ports.ts';
+import { systemd } from '../units/systemd.ts';
+import { findObstacle, listLayerData, type Reading, readService } from './check-service.ts';
+import { EngineEvents, wasAskedToStop } from './engine-events.ts';
+import { forgetReplacing, readReplacing, startReplacing } from './replace-containers.ts';
+import { findProgram } from './run-compose.ts';
+
+interface Checked {
+  /** All that the check has depended on, as far as the agent can see that without Compose. */
+  readonly occasion: string;
+  readonly atMs: number;
+  readonly reading: Reading | undefined;
+  readonly obstacle: Obstacle | undefined;
+}
+
+/** A project can have files that the agent does not watch. So a check grows old, except between rotations. */
+const CHECK_LASTS_MS = { beforeRestart: 2_000, otherwise: 30_000 } as const;
+const NAMED_PATHS = 3;
+
+export async function findTarget(unit: string): Promise<Target | undefined> {
+  const [service, [newest, ...rest]] = [parseComposeUnit(unit), await listContainersOf(unit)];
+  return service && newest && { ...service, containers: [newest, ...rest] };
+}
+
+export class Compose implements Supervisor {
+  readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
+  readonly #events = new EngineEvents();
+  /** By unit. */
+  readonly #checked = new Map<string, Checked>();
+  readonly #projectFiles = new Map<string, readonly string[]>();
+
+  constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
+    this.#clock = clock;
+  }
+
+  async glance({ unit, files }: UnitConfig): Promise<string> {
+    const paths = new Set([...files, ...(this.#projectFiles.get(unit) ?? [])]);
+    const stamps = [...paths].map(async (path) => (await stat(path).catch(() => undefined))?.ctimeMs);
+    return `${this.#events.glance(parseComposeUnit(unit)?.project ?? '')} ${(await Promise.all(stamps)).join()}`;
+  }
+
+  show(question: Question): Promise<Sight | string> {
+    return this.#show(question).catch(() => 'Docker does not answer');
+  }
+
+  async #show(question: Question): Promise<Sight> {
+    const { config, memory } = question;
+    // In this order, the containers are never older than the end of their replacement.
+    const replacing = await readReplacing(config.unit);
+    const target = await findTarget(config.unit);
+    const containers = target?.containers ?? [];
+    const occasion = { nowMs: this.#clock.now(), isQueued: replacing === 'running' };
+    const facts = containerFacts(containers, { ...occasion, invocation: memory.run?.invocation });
+    if (replacing === 'failed' && (facts.state === 'running' || !target)) await forgetReplacing(config.unit);
+    const checked = target && (await this.#check(target, question, facts));
+    return {
+      facts: { ...facts, ...(checked && describe(checked, question)) },
+      readActivity: () => readActivity(containers),
+      readEnding: async () => {
+        const ending = await readEnding(containers);
+        return replacing === 'failed' && target ? { wasStopped: false, exit: 'could not be started' } : ending;
+      },
+      request: async (verb) => target && replace(verb, target, checked?.reading, config, facts),
+    };
+  }
+
+  async #check(target: Target, question: Question, { isQueued }: UnitFacts): Promise<Checked> {
+    const { config, files, memory, mayRestart } = question;
+    const { directory, composeFiles, envFiles } = composeFilesOf(target.containers[0]);
+    this.#projectFiles.set(config.unit, [...composeFiles, ...envFiles, `${directory}/.env`]);
+    const [last, atMs] = [this.#checked.get(config.unit), this.#clock.monotonic()];
+    // Compose must not be asked about containers that it is replacing.
+    if (isQueued) return { occasion: '', atMs, reading: undefined, obstacle: undefined };
+    const isRestarting = memory.restart !== undefined;
+    const stamps = files.map(({ name, holding, writes, accepted }) => [name, holding, writes, accepted]);
+    const ids = target.containers.map(({ Id, State }) => [Id, State.Status]);
+    const occasion = JSON.stringify([config, stamps, ids, isRestarting || (await this.glance(config))]);
+    const isIdle = isRestarting || (last?.obstacle === undefined && files.every(({ accepted }) => accepted.length < 2));
+    const lastsMs = mayRestart && !isRestarting ? CHECK_LASTS_MS.beforeRestart : CHECK_LASTS_MS.otherwise;
+    if (last?.occasion === occasion && ((isIdle && !mayRestart) || isRestarting || atMs - last.atMs < lastsMs))
+      return last;
+    const checked = { ...(await check(target, question)), occasion, atMs: this.#clock.monotonic() };
+    this.#checked.set(config.unit, checked);
+    return checked;
+  }
+}
+
+async function check(target: Target, question: Question): Promise<Pick<Checked, 'reading' | 'obstacle'>> {
+  const { config, files, memory } = question;
+  const reading = await readService(target, files);
+  if ('problem' in reading) return { reading: undefined, obstacle: reading };
+  if (memory.restart !== undefined) return { reading, obstacle: undefined };
+  const obstacle = await findObstacle(target, files, reading);
+  const data = obstacle ? [] : await listLayerData(target, reading, config.discards ?? [], NAMED_PATHS);
+  return {
+    reading,
+    obstacle: data.length > 0 ? { problem: 'compose_data_at_risk', cause: `it has ${data.join(', ')}` } : obstacle,
+  };
+}
+
+function describe({ reading, obstacle }: Checked, { files }: Question): Pick<UnitFacts, 'settings' | 'obstacle'> {
+  const namesOf = (some: readonly { name: string }[]): string[] => some.map(({ name }) => name);
+  const accepted = Object.fromEntries(files.map((file) => [file.name, file.accepted.join()]));
+  return {
+    obstacle,
+    settings: reading && { unmounted: namesOf(reading.unmounted), outdated: namesOf(reading.outdated), accepted },
+  };
+}
+
+async function replace(
+  verb: Request,
+  target: Target,
+  reading: Reading | undefined,
+  { unit, front }: UnitConfig,
+  { stopMs }: UnitFacts,
+): Promise<void> {
+  // Someone may have started, stopped or removed the service while Compose was checking it.
+  const containers = await listContainersOf(unit);
+  const runs = containers.some(isRunning);
+  if (containers.length === 0 || (verb === 'renew' && runs) || (verb === 'try-restart' && !runs)) return;
+  const steps = listSteps(target, {
+    compose: reading?.outdated.length ? reading.project?.compose : undefined,
+    docker: (await findProgram('docker')) ?? '/usr/bin/docker',
+    starts: verb !== 'renew' || containers.some(({ State }) => State.Status === 'restarting'),
+    front,
+  });
+  await startReplacing(unit, formatReplacingUnit(target, steps, stopMs));
+}
+
+/** A new container may get another address, so only its ports count. */
+async function readActivity(containers: readonly Container[]): Promise<Activity> {
+  const all: Activity[] = [];
+  for (const one of containers.filter(isRunning))
+    all.push(await systemd.readActivity({ ControlGroup: await readControlGroup(one) }));
+  const ports = all.map(({ addresses }) => addresses.map((address) => address.slice(address.lastIndexOf(':'))));
+  return {
+    addresses: [...new Set(ports[0])].filter((port) => ports.every((some) => some.includes(port))),
+    hasProcesses: all.length > 0,
+  };
+}
+
+async function readEnding(containers: readonly Container[]): Promise<Ending> {
+  const stopped = new Set<string>();
+  for (const one of containers) if (await wasAskedToStop(one).catch(() => false)) stopped.add(one.Id);
+  return containerEnding(containers, stopped);
+}

@@ -1,0 +1,68 @@
+/** Finds Compose, and asks it about a service. Its messages may have secrets, so none of them leaves this file. */
+import { execFile } from 'node:child_process';
+import { composeFilesOf, isRunning } from '@rollcall/core/internal/units';
+import {
+  changesNothing,
+  environmentOf,
+  projectArguments,
+  type Target,
+  upArguments,
+} from '../../compose/compose-commands.ts';
+import { askForVariables, type ComposeConfig } from '../../compose/compose-config.ts';
+import { SYSTEM_PATH } from '../../token-files/reload-program.ts';
+import { findUnsafeProgram } from '../system/system-processes.ts';
+
+type Command = readonly string[];
+
+const LIMITS = { timeout: 60_000, killSignal: 'SIGKILL', maxBuffer: 16 * 2 ** 20 } as const;
+
+/** Only one that no other user can replace. */
+export async function findProgram(name: string): Promise<string | undefined> {
+  for (const path of SYSTEM_PATH.split(':').map((folder) => `${folder}/${name}`))
+    if ((await findUnsafeProgram(path)) === undefined) return path;
+  return undefined;
+}
+
+/** Some builds do not know their version, so this asks for what Rollcall needs. */
+export async function findCompose(target: Target): Promise<Command | undefined> {
+  for (const [name = '', ...rest] of [['docker', 'compose'], ['docker-compose']]) {
+    const path = await findProgram(name);
+    const help = path && (await run([path, ...rest, '--help'], target));
+    if (path && help && ['--dry-run', '--progress'].every((flag) => help.stdout.includes(flag))) return [path, ...rest];
+  }
+  return undefined;
+}
+
+/** `undefined` if Compose cannot read the project's files, or they lack the service. */
+export async function readConfig(compose: Command, target: Target): Promise<ComposeConfig | undefined> {
+  const read = async (extra?: string): Promise<ComposeConfig | undefined> => {
+    const files = [...composeFilesOf(target.containers[0]).composeFiles, ...(extra ? ['-'] : [])];
+    const command = [...compose, ...projectArguments(target, files), 'config', '--format', 'json', target.service];
+    const output = await run(command, target, extra);
+    return output && (JSON.parse(output.stdout) as ComposeConfig);
+  };
+  const config = await read();
+  const extra = config && askForVariables(config, target.service);
+  return extra === undefined ? config : read(extra);
+}
+
+/** Whether `up` would leave the containers alone if the project had this one file. */
+export async function isDeployed(compose: Command, target: Target, file: string): Promise<boolean> {
+  const command = [...compose, ...projectArguments(target, ['-']), '--dry-run', ...upArguments(target, '--no-start')];
+  const output = await run(command, target, file);
+  return output !== undefined && changesNothing(output.stdout + output.stderr, target.containers.some(isRunning));
+}
+
+function run(
+  [program = '', ...args]: Command,
+  target: Target,
+  input?: string,
+): Promise<Record<'stdout' | 'stderr', string> | undefined> {
+  return new Promise((resolve) => {
+    const options = { ...LIMITS, cwd: '/', env: environmentOf(target) };
+    const child = execFile(program, args, options, (error, stdout, stderr) =>
+      resolve(error ? undefined : { stdout, stderr }),
+    );
+    child.stdin?.on('error', () => undefined).end(input);
+  });
+}

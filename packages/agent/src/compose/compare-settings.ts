@@ -1,0 +1,90 @@
+/** Tells what a rotation has changed in a service's settings from what a person has. */
+import { hash } from 'node:crypto';
+import { APR1, BCRYPT, type Value } from '@rollcall/core/internal/managed-files';
+import { COPIED, MOUNTED } from './compose-config.ts';
+
+type Settings = ReadonlyMap<string, string>;
+
+export interface KnownSecret {
+  /** By version, the disabled ones too. */
+  readonly values: ReadonlyMap<number, Value>;
+  /** A file has a hash of it. */
+  readonly hasHash: boolean;
+}
+
+export interface Comparison<Secret> {
+  /** The secrets of which the container has another version than the files. */
+  readonly outdated: readonly Secret[];
+  /** The container's side of each setting that differs only in secrets. */
+  readonly formerSettings: Settings;
+  /** A file of `secrets` or `configs` differs in more than secrets. Compose itself does not notice that. */
+  readonly editedFile: string | undefined;
+}
+
+const BASE64 = /[A-Za-z\d+/]{16,}={0,2}/g;
+/** What remains of a list of keys, however long it is. */
+const LIST = /^[\s,"'[\]]*$/;
+
+export function compareSettings<Secret extends KnownSecret>(
+  wanted: Settings,
+  actual: Settings,
+  secrets: readonly Secret[],
+): Comparison<Secret> {
+  const differing = [...wanted].flatMap(([key, text]) => {
+    const former = actual.get(key);
+    return former === undefined || former === text ? [] : { key, text, former };
+  });
+  const shapeOf = (text: string): string => withoutSecrets(text, secrets).replace(LIST, '');
+  const { rotated = [], edited = [] } = Object.groupBy(differing, ({ text, former }) =>
+    shapeOf(text) === shapeOf(former) ? 'rotated' : 'edited',
+  );
+  const partsOf = (text: string, secret: Secret): string => listParts(text, [secret]).join('\0');
+  return {
+    outdated: secrets.filter((one) =>
+      differing.some(({ text, former }) => partsOf(text, one) !== partsOf(former, one)),
+    ),
+    formerSettings: new Map(rotated.map(({ key, former }) => [key, former])),
+    editedFile: edited.find(({ key }) => key.startsWith(COPIED) || key.startsWith(MOUNTED))?.key.replace(/^\w+\./, ''),
+  };
+}
+
+/** The versions whose secret part is in a setting. */
+export function versionsIn(settings: Settings, { values }: Pick<KnownSecret, 'values'>): number[] {
+  return [...values].flatMap(([version, { secret }]) => {
+    const only = [{ values: new Map([[version, { secret, user: '' }]]), hasHash: false }];
+    return [...settings.values()].some((text) => listParts(text, only).length > 0) ? version : [];
+  });
+}
+
+function withoutSecrets(text: string, secrets: readonly KnownSecret[]): string {
+  return decode(text, secrets).replaceAll(patternOf(secrets), '');
+}
+
+function listParts(text: string, secrets: readonly KnownSecret[]): string[] {
+  return decode(text, secrets).match(patternOf(secrets)) ?? [];
+}
+
+/** Undoes the encodings in which a managed file can have a secret, but only where that reveals one. */
+function decode(text: string, secrets: readonly KnownSecret[]): string {
+  const words = secrets.flatMap(({ values }) => [...values.values()].map(({ secret }) => secret));
+  const reveal = (encoded: string, plain: string): string =>
+    words.some((word) => plain.includes(word) && !encoded.includes(word)) ? plain : encoded;
+  const unescaped = text.replaceAll(/%([\da-f]{2})/gi, (_all, hex: string) => String.fromCodePoint(Number(`0x${hex}`)));
+  return reveal(text, unescaped).replaceAll(BASE64, (run) => reveal(run, Buffer.from(run, 'base64').toString()));
+}
+
+function patternOf(secrets: readonly KnownSecret[]): RegExp {
+  const values = secrets.flatMap((one) => [...one.values.values()]);
+  const longestFirst = (words: string[]): string[] =>
+    [...new Set(words.filter(Boolean))]
+      .sort((a, b) => b.length - a.length)
+      .map((word) => word.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+  const digests = values.map(({ secret }) => hash('sha256', secret));
+  const hashes = secrets.some(({ hasHash }) => hasHash) ? [BCRYPT.source, APR1.source] : [];
+  const forms = [
+    ...hashes,
+    ...longestFirst([...values.map(({ secret }) => secret), ...digests, ...digests.map((one) => one.toUpperCase())]),
+    ...longestFirst(values.map(({ user }) => user)).map((user) => `(?<![\\w-])${user}(?![\\w-])`),
+  ];
+  return new RegExp(forms.join('|') || '(?!)', 'g');
+}

@@ -1,0 +1,100 @@
+/** The commands with which Compose checks and replaces one service, and the unit that runs them. */
+import { hash } from 'node:crypto';
+import {
+  type ComposeService,
+  type Container,
+  composeFilesOf,
+  countReplicas,
+  formatCommand,
+  toWord,
+} from '@rollcall/core/internal/units';
+import { SYSTEM_PATH, SYSTEMCTL } from '../token-files/reload-program.ts';
+
+export interface Target extends ComposeService {
+  /** The newest first. */
+  readonly containers: readonly [Container, ...Container[]];
+}
+
+type Command = readonly string[];
+
+export interface Replacement {
+  /** Absent if the containers stay, and only restart. */
+  readonly compose: Command | undefined;
+  readonly docker: string;
+  readonly starts: boolean;
+  /** The unit of its front. */
+  readonly front: string | undefined;
+}
+
+/** Beyond the time that the containers may take to stop. */
+const SPARE_SECONDS = 600;
+const CHANGE = /\b(?:Recreate|Creating|Removing|Stopping|Pulling|Building)\b/;
+
+/** Root's own context may name another engine, and the project's `.env` may ask to remove other containers. */
+export function environmentOf({ containers }: Target): Record<string, string> {
+  return {
+    PATH: SYSTEM_PATH,
+    HOME: '/root',
+    PWD: composeFilesOf(containers[0]).directory,
+    DOCKER_HOST: 'unix:///run/docker.sock',
+    COMPOSE_REMOVE_ORPHANS: 'false',
+    COMPOSE_IGNORE_ORPHANS: 'true',
+  };
+}
+
+/** `files` replace those from which the containers were created. */
+export function projectArguments({ project, containers }: Target, files?: readonly string[]): string[] {
+  const { directory, composeFiles, envFiles } = composeFilesOf(containers[0]);
+  return [
+    ...['--project-name', project, '--project-directory', directory, '--ansi', 'never', '--progress', 'plain'],
+    ...envFiles.flatMap((path) => ['--env-file', path]),
+    ...(files ?? composeFiles).flatMap((path) => ['--file', path]),
+  ];
+}
+
+/** Naming the service also enables its profiles. */
+export function upArguments({ service, containers }: Target, ...flags: readonly string[]): string[] {
+  const scale = `${service}=${countReplicas(containers)}`;
+  return ['up', ...flags, '--no-deps', '--no-build', '--pull', 'never', '--scale', scale, service];
+}
+
+/** Whether the output of `up --dry-run` shows that Compose would leave everything as it is. */
+export function changesNothing(output: string, isRunning: boolean): boolean {
+  return !CHANGE.test(output) && (!isRunning || /\bContainer \S+ +Running\b/.test(output));
+}
+
+export function replacingUnitOf(unit: string): string {
+  return `rollcall-compose-${hash('sha256', unit).slice(0, 12)}.service`;
+}
+
+/** A front must be waiting when its server starts, or the first callers would go past it. */
+export function listSteps(target: Target, { compose, docker, starts, front }: Replacement): Command[] {
+  const ids = target.containers.map(({ Id }) => Id);
+  const up = (...flags: string[]): Command => [
+    ...(compose ?? []),
+    ...projectArguments(target),
+    ...upArguments(target, ...flags),
+  ];
+  const stop = compose ? up('--no-start', '--force-recreate') : [docker, 'stop', ...ids];
+  const start = compose ? up('--detach', '--no-recreate') : [docker, 'start', ...ids];
+  return starts ? [stop, ...(front ? [[...SYSTEMCTL, 'restart', front]] : []), start] : [stop];
+}
+
+/** systemd runs the steps, so that they also end if the agent does not. */
+export function formatReplacingUnit(target: Target, steps: readonly Command[], stopMs: number): string {
+  const quote = (words: readonly string[], prefix: string): string =>
+    formatCommand({ prefix, words: words.map((word) => toWord(word, ':')) });
+  const environment = environmentOf(target);
+  const variables = Object.entries(environment).map((pair) => pair.join('='));
+  return [
+    '[Unit]',
+    `Description=Rollcall restarts compose:${target.project}/${target.service}`,
+    '[Service]',
+    'Type=oneshot',
+    `TimeoutStartSec=${SPARE_SECONDS + Math.ceil(stopMs / 1_000) * target.containers.length}`,
+    `Environment=${quote(variables, '')}`,
+    // The server must start also if its front does not.
+    ...steps.map((step) => `ExecStart=${quote(step, step[0] === SYSTEMCTL[0] ? '-:' : ':')}`),
+    '',
+  ].join('\n');
+}
