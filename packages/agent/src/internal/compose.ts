@@ -1,7 +1,6 @@
 /** What `rollcall service connect` shares with the agent, so that both judge a Compose service in the same way. */
 export * from '../adapters/compose/check-service.ts';
 export { findTarget } from '../adapters/compose/compose.ts';
-export { findProgram } from '../adapters/compose/run-compose.ts';
-export { versionsIn } from '../compose/compare-settings.ts';
+export { passesHealthCheck } from '../adapters/compose/run-compose.ts';
 export type { Target } from '../compose/compose-commands.ts';
 export { valuesOf } from '../managed-files/find-places.ts';

@@ -91,7 +91,8 @@ export class WatchedUnit {
         ? undefined
         : systemd.orderFront(frontUnit, orderOf(this.memory, given.files, facts, this.isDraining));
     const front = await order();
-    this.lacksFront = frontUnit !== undefined && front === undefined;
+    // The front of a container ends with it, and starts again.
+    this.lacksFront = frontUnit !== undefined && front === undefined && !(facts.hasContainers && restart);
     const step = followUnit(this.memory, {
       ...given,
       front,

@@ -11,9 +11,9 @@ type Endpoint = TcpSocket['remote'];
 const run = promisify(execFile);
 const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' };
 
-export async function inspectPort(controlGroup: string, port: number): Promise<PortListener[]> {
+export async function inspectPort(controlGroup: string, port: number, pid?: string): Promise<PortListener[]> {
   const { readListenerOptions } = await import('@rollcall/run/internal/divert');
-  const listeners = (await readTcpSockets(port)).filter(({ isListening }) => isListening);
+  const listeners = (await readTcpSockets(port, undefined, pid)).filter(({ isListening }) => isListening);
   const holders = await findHolders(controlGroup);
   return listeners.map(({ address, inode }) => {
     const holder = holders.get(`socket:[${inode}]`);
@@ -21,8 +21,8 @@ export async function inspectPort(controlGroup: string, port: number): Promise<P
   });
 }
 
-export async function listOwnConnections(controlGroup: string, port: number): Promise<string[]> {
-  const [sockets, holders] = [await readTcpSockets(port, new Set([port])), await findHolders(controlGroup)];
+export async function listOwnConnections(controlGroup: string, port: number, pid?: string): Promise<string[]> {
+  const [sockets, holders] = [await readTcpSockets(port, new Set([port]), pid), await findHolders(controlGroup)];
   const own = sockets.filter(({ isListening, inode }) => !isListening && holders.has(`socket:[${inode}]`));
   const pairOf = (from: Endpoint, to: Endpoint): string => `${from.address} ${from.port} ${to.address} ${to.port}`;
   const pairs = new Set(own.map((one) => pairOf(one, one.remote)));

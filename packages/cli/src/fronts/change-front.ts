@@ -1,7 +1,7 @@
 /** Starts a front and proves that it works with its server, and removes one. Neither closes the port. */
 import { basename, dirname } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
-import { needsRestart, parseProperties } from '@rollcall/core/internal/units';
+import { isComposeUnit, needsRestart, type Properties } from '@rollcall/core/internal/units';
 import { type FrontPlan, type FrontState, type Order, pinsOf, sendOrder } from '@rollcall/run/internal/fronts';
 import { deleteTokenFiles } from '../run/delete-token-files.ts';
 import type { WantedSecret } from '../run/read-options.ts';
@@ -10,8 +10,10 @@ import { removeService } from '../services/change-service.ts';
 import { type Checked, checkServices } from '../services/check-services.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { reread } from '../services/managed-files.ts';
+import { readProperties } from '../services/unit-properties.ts';
 import type { Context } from '../verb.ts';
 import { formatGuard, formatPlan, formatUnit, guards, pathsOf } from './front-files.ts';
+import { proveInContainer } from './prove-in-container.ts';
 
 export interface FrontChange {
   readonly from: FrontPlan | undefined;
@@ -62,11 +64,11 @@ export async function startFront(
   // The new front then has a trial, which would open a port that the former one guards.
   if (from !== undefined && !guards(from)) await endDiversion(context, from);
   await applyPlan(context, setup, to);
-  const show = async () => parseProperties(await machine.systemctl(['show'], to.unit));
-  const isRunning = needsRestart(await show());
+  const isRunning = needsRestart(await readProperties(context, to.unit));
   const { isProven = false } = isRunning ? await awaitServing(context, to, renew) : {};
-  if (isRunning) await nameOwnConnections(context, to, (await show())['ControlGroup'] ?? '');
-  if (guards(to)) await putGuard(context, setup, to, isProven);
+  if (isRunning) await nameOwnConnections(context, to, await readProperties(context, to.unit));
+  if (isComposeUnit(to.unit)) await proveInContainer(to, { isRunning, isProven });
+  else if (guards(to)) await putGuard(context, setup, to, isProven);
   if (!isRunning || wanted?.service === undefined) return { isProven, isBypassed: false };
   const isBypassed = ({ check }: Checked): boolean => check.problem?.code === 'run_front_bypassed';
   const [checked] = await checkServices(context, setup.stateDir, {
@@ -144,8 +146,9 @@ async function awaitServing(context: Context, plan: FrontPlan, renew?: () => Pro
 }
 
 /** Such a connection, as etcd has for its HTTP gateway, would hold every switch until somebody restarts the server. */
-async function nameOwnConnections(context: Context, { front, ports }: FrontPlan, group: string): Promise<void> {
-  const found = await Promise.all(ports.map(({ port }) => context.io.machine.listOwnConnections(group, port)));
+async function nameOwnConnections(context: Context, { front, ports }: FrontPlan, server: Properties): Promise<void> {
+  const { ControlGroup: group = '', ContainerPID: pid } = server;
+  const found = await Promise.all(ports.map(({ port }) => context.io.machine.listOwnConnections(group, port, pid)));
   await sendOrder(front, {
     step: 'serve',
     invocation: '',

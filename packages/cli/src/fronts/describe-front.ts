@@ -1,5 +1,6 @@
 /** What `service connect` says about a front, before and after it sets one up. */
 import { REVOKED_JWTS } from '@rollcall/core/internal/plan-wording';
+import { isComposeUnit } from '@rollcall/core/internal/units';
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
 import type { FrontChange, Started } from './change-front.ts';
 import { guards } from './front-files.ts';
@@ -10,9 +11,11 @@ export function portsOf({ ports }: FrontPlan): string {
 
 export function describeFront({ from, to }: FrontChange): string[] {
   const { unit, front, check } = to;
-  const task = check ? `accepts each current version of ${check.secret}, and holds` : 'holds';
+  const holds = `holds requests while ${unit} restarts`;
+  const rest = isComposeUnit(unit) ? 'cannot hold requests while the container is replaced' : holds;
+  const task = check ? `accepts each current version of ${check.secret}, and ${rest}` : holds;
   return [
-    `${from ? 'Restart' : 'Start'} ${front}, to which the kernel diverts new connections to ${portsOf(to)}. It ${task} requests while ${unit} restarts. The server keeps its port, and sees each caller's address.`,
+    `${from ? 'Restart' : 'Start'} ${front}, to which the kernel diverts new connections to ${portsOf(to)}. It ${task}. The server keeps its port, and sees each caller's address.`,
     guards(to)
       ? `The front refuses each request without the token. While it is down, ${portsOf(to)} is closed.`
       : 'While the front is down, callers reach the server directly.',

@@ -1,6 +1,6 @@
 /** The files of a front: its plan, its unit, and the drop-in that keeps a server from starting without its only check. */
 import { hash } from 'node:crypto';
-import { formatCommand } from '@rollcall/core/internal/units';
+import { formatCommand, isComposeUnit } from '@rollcall/core/internal/units';
 import { type FrontPlan, pinsOf } from '@rollcall/run/internal/fronts';
 import { toServiceName } from '../run/read-options.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
@@ -15,6 +15,14 @@ export interface FrontPaths {
 const UNITS = '/etc/systemd/system';
 /** The package's removal looks for this line. */
 const CHECKS_ITSELF = '# The server has refused a wrong token itself.';
+const ON_HOST = { pause: '1s', needs: '', namespaces: 'yes' } as const;
+/** It enters the container's network, and ends with each run of that. */
+const IN_CONTAINER = {
+  before: 'docker.service',
+  pause: '100ms',
+  needs: ' CAP_SYS_ADMIN CAP_SYS_PTRACE',
+  namespaces: 'net',
+} as const;
 
 export function namesOf(unit: string): Pick<FrontPlan, 'unit' | 'front' | 'user'> {
   const [base, id] = [unit.replace(/\.service$/, ''), hash('sha256', unit).slice(0, 8)];
@@ -46,17 +54,18 @@ export function guards({ check }: FrontPlan): boolean {
 
 export function formatUnit({ unit, front }: FrontPlan, command: readonly string[]): string {
   const words = command.map((word) => word.replaceAll(/[%$]/g, '$&$&'));
+  const { before, pause, needs, namespaces } = isComposeUnit(unit) ? IN_CONTAINER : { ...ON_HOST, before: unit };
   return `# Written by \`rollcall service connect\`. To undo it: rollcall service remove ${unit}
 [Unit]
 Description=Rollcall front of ${unit}
-Before=${unit}
+Before=${before}
 StartLimitIntervalSec=0
 
 [Service]
 Type=notify
 ExecStart=${formatCommand({ prefix: '@', words })}
 Restart=always
-RestartSec=1s
+RestartSec=${pause}
 SyslogIdentifier=rollcall-front
 RuntimeDirectory=${front.replace(/\.service$/, '')}
 RuntimeDirectoryMode=0700
@@ -66,7 +75,7 @@ LimitCORE=0
 LimitMEMLOCK=16M
 
 # It installs the diversion, and then becomes a user without any capability.
-CapabilityBoundingSet=CAP_BPF CAP_NET_ADMIN CAP_SETUID CAP_SETGID
+CapabilityBoundingSet=CAP_BPF CAP_NET_ADMIN CAP_SETUID CAP_SETGID${needs}
 SystemCallFilter=@system-service bpf
 ProtectSystem=strict
 ProtectHome=read-only
@@ -80,7 +89,7 @@ ProtectKernelLogs=yes
 ProtectKernelModules=yes
 ProtectProc=invisible
 RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
-RestrictNamespaces=yes
+RestrictNamespaces=${namespaces}
 RestrictRealtime=yes
 RestrictSUIDSGID=yes
 SystemCallArchitectures=native

@@ -55,10 +55,10 @@ export interface Machine {
   ownAddresses(): readonly string[];
   /** Waits for a greeting, or else sends a GET without credentials. Never rejects. */
   askPort(question: Question): Promise<Answer>;
-  /** The listeners at this TCP port. Those of a process in the control group are its own. */
-  inspectPort(controlGroup: string, port: number): Promise<readonly PortListener[]>;
+  /** The listeners at this TCP port. Those of a process in the control group are its own. `pid` is in another network. */
+  inspectPort(controlGroup: string, port: number, pid?: string): Promise<readonly PortListener[]>;
   /** The inodes of the sockets at this TCP port whose caller is in the control group too. */
-  listOwnConnections(controlGroup: string, port: number): Promise<readonly string[]>;
+  listOwnConnections(controlGroup: string, port: number, pid?: string): Promise<readonly string[]>;
   /** Resolves to the reason if the kernel cannot divert a port. */
   tryDiversion(): Promise<string | undefined>;
   /** A system user with its own group. Both can be repeated. */

@@ -62,7 +62,7 @@ export async function findFiles(
   return [...files.values()];
 }
 
-function withSentVersion({ secret, versions, assignment }: HeldSecret): Pick<HeldSecret, 'secret' | 'versions'> {
+export function withSentVersion({ secret, versions, assignment }: HeldSecret): Pick<HeldSecret, 'secret' | 'versions'> {
   return { secret, versions: versions.filter(({ version }) => version === assignment.send) };
 }
 

@@ -39,7 +39,12 @@ export interface UnitSurvey extends UnitRequest {
 
 const OF_UNIT_FILE = { settings: { reload_command: ['/bin/systemctl', 'daemon-reload'] } };
 
-export async function surveyUnit(context: Context, setup: AgentSetup, request: UnitRequest): Promise<UnitSurvey> {
+export async function surveyUnit(
+  context: Context,
+  setup: AgentSetup,
+  request: UnitRequest,
+  find: typeof findFiles = findFiles,
+): Promise<UnitSurvey> {
   const { unit, paths } = request;
   const connections = await readConnections(context, setup);
   const from = connections.find((one) => one.unit === unit.id);
@@ -52,7 +57,7 @@ export async function surveyUnit(context: Context, setup: AgentSetup, request: U
   const held = all.filter(({ secret }) => chosen?.includes(secret) ?? true);
   // A file that an earlier command named must not go stale because this one only changes a flag.
   const earlier = from?.needs.filter((one) => one.includes('/')) ?? [];
-  const found = await findFiles(context, setup, unit, { given: paths, earlier }, held);
+  const found = await find(context, setup, unit, { given: paths, earlier }, held);
   const { force, place, skip } = options;
   const plans: UnitFile[] = [];
   for (const { path, secrets, isUnitFile, isLoaded, isCurrent } of found) {

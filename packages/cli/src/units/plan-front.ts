@@ -31,7 +31,14 @@ export async function planFront(
   const isKnown = from && !needsRestart(properties) && numbers(from.ports) === numbers(ports.map((one) => one.listen));
   const found: WantedPort[] = [];
   for (const port of isKnown || isJob(properties) ? [] : ports)
-    found.push({ ...port, listeners: await machine.inspectPort(properties['ControlGroup'] ?? '', port.listen.port) });
+    found.push({
+      ...port,
+      listeners: await machine.inspectPort(
+        properties['ControlGroup'] ?? '',
+        port.listen.port,
+        properties['ContainerPID'],
+      ),
+    });
   const obstacle = isKnown ? undefined : (findUnitObstacle(properties) ?? found.map(findPortObstacle).find(Boolean));
   if (obstacle !== undefined) return obstacle;
   const failure = from === undefined ? await machine.tryDiversion() : undefined;

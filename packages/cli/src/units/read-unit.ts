@@ -4,10 +4,10 @@ import { RollcallError } from '@rollcall/core/errors';
 import {
   type Command,
   execStartsOf,
+  isComposeUnit,
   type Properties,
   parseCommands,
   parseEnvironmentFile,
-  parseProperties,
   serviceSettingsOf,
   splitWords,
   unitFilesOf,
@@ -15,7 +15,10 @@ import {
   wrapperDropInOf,
 } from '@rollcall/core/internal/units';
 import { toServiceName } from '../run/read-options.ts';
+import { readProperties } from '../services/unit-properties.ts';
 import type { Context } from '../verb.ts';
+
+export { readProperties };
 
 export interface Unit {
   readonly id: string;
@@ -37,16 +40,17 @@ export function isUnitFile(path: string): boolean {
   return /\.service(?:\.d\/[^/]+\.conf)?$/.test(path);
 }
 
+/** An argument of `service connect` or `service remove` that names no unit. */
+export function isFileArgument(text: string): boolean {
+  return text.includes('/') && !isComposeUnit(text);
+}
+
 export function unitIdOf(name: string): string {
-  return name.endsWith('.service') ? name : `${name}.service`;
+  return name.endsWith('.service') || isComposeUnit(name) ? name : `${name}.service`;
 }
 
 export function serviceNameOf({ id }: Pick<Unit, 'id'>): string {
-  return toServiceName(id.replace(/\.service$/, ''));
-}
-
-export async function readProperties({ io }: Context, id: string): Promise<Properties> {
-  return parseProperties(await io.machine.systemctl(['show'], id));
+  return toServiceName(id.replace(/^compose:|\.service$/, ''));
 }
 
 /** Empty for anything but a small, regular file. Any argument of a program may be passed as `path`. */

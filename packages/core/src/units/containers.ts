@@ -31,6 +31,7 @@ export interface Container {
     readonly Entrypoint: readonly string[] | null;
     readonly Labels: Texts | null;
     readonly Healthcheck?: { readonly Test?: readonly string[] | null } | null;
+    readonly Shell?: readonly string[] | null;
     readonly StopTimeout?: number | null;
   };
   readonly HostConfig: {

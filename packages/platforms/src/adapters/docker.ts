@@ -1,4 +1,4 @@
-/** Reads from the Docker engine of this host, through its socket. That needs root. Nothing here changes a container. */
+/** Asks the Docker engine of this host, through its socket. That needs root. Nothing here starts or stops a container. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
@@ -21,20 +21,29 @@ export function hasEngine(): boolean {
 export async function openEngine(
   path: string,
   signal: AbortSignal,
-  method: 'GET' | 'HEAD' = 'GET',
+  method: 'GET' | 'HEAD' | 'POST' = 'GET',
+  body?: object,
 ): Promise<IncomingMessage | undefined> {
   if (!hasEngine()) throw new Error('Docker does not run');
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    request({ socketPath: SOCKET, method, path, signal, agent: false }, resolve).on('error', reject).end();
+    const headers = body ? { 'content-type': 'application/json' } : {};
+    request({ socketPath: SOCKET, method, path, headers, signal, agent: false }, resolve)
+      .on('error', reject)
+      .end(body && JSON.stringify(body));
   });
-  if (response.statusCode === 200) return response;
+  if (response.statusCode === 200 || response.statusCode === 201) return response;
   response.destroy();
   if (response.statusCode === 404) return undefined;
   throw new Error(`Docker has answered with status ${response.statusCode}`);
 }
 
-export async function readEngine(path: string, timeoutMs: number = ANSWER_MS): Promise<Buffer | undefined> {
-  const response = await openEngine(path, AbortSignal.timeout(timeoutMs));
+/** With a `body`, it posts that. */
+export async function readEngine(
+  path: string,
+  timeoutMs: number = ANSWER_MS,
+  body?: object,
+): Promise<Buffer | undefined> {
+  const response = await openEngine(path, AbortSignal.timeout(timeoutMs), body ? 'POST' : 'GET', body);
   if (response === undefined) return undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -102,4 +111,16 @@ export async function readContainerFile({ Id }: Container, path: string): Promis
     at += Math.ceil(size / TAR_BLOCK) * TAR_BLOCK;
   }
   return undefined;
+}
+
+/** Resolves to its exit status, as `docker exec` would. */
+export async function runInContainer(id: string, Cmd: readonly string[]): Promise<number | undefined> {
+  const created = await readEngine(`/containers/${id}/exec`, ANSWER_MS, {
+    Cmd,
+    AttachStdout: true,
+    AttachStderr: true,
+  });
+  const exec = `/exec/${(JSON.parse(String(created ?? '{}')) as Partial<Container>).Id}`;
+  await readEngine(`${exec}/start`, ANSWER_MS, {});
+  return (await askEngine<{ ExitCode: number | null }>(`${exec}/json`))?.ExitCode ?? undefined;
 }

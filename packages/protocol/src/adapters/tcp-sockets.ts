@@ -18,12 +18,17 @@ export interface TcpSocket extends Endpoint {
   readonly inode: string;
 }
 
-/** The sockets with this local port, or one of these remote ports. Rejects if a table is unreadable. */
-export async function readTcpSockets(port: number, remotePorts?: ReadonlySet<number>): Promise<readonly TcpSocket[]> {
+/** The sockets with this local port, or one of these remote ports, in the network of `pid`. Rejects if a table is unreadable. */
+export async function readTcpSockets(
+  port: number,
+  remotePorts?: ReadonlySet<number>,
+  pid?: string,
+): Promise<readonly TcpSocket[]> {
+  const net = pid === undefined ? '/proc/net' : `/proc/${pid}/net`;
   const tables = await Promise.all([
-    readFile('/proc/net/tcp', 'latin1'),
+    readFile(`${net}/tcp`, 'latin1'),
     // A host without IPv6 has no such table.
-    readFile('/proc/net/tcp6', 'latin1').catch((error: unknown) => {
+    readFile(`${net}/tcp6`, 'latin1').catch((error: unknown) => {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
       throw error;
     }),

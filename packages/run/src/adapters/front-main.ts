@@ -1,15 +1,18 @@
 /** The entry point of a front's own unit. It installs the diversion as root, and gives that up before it takes a connection. */
 import { existsSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { errorTable, RollcallError } from '@rollcall/core/errors';
+import { isComposeUnit } from '@rollcall/core/internal/units';
 import { unmapped } from '@rollcall/protocol/internal/tcp-sockets';
 import { fatesOf } from '../divert/follow-order.ts';
-import { type FrontPlan, pinsOf } from '../divert/messages.ts';
+import { type FrontPlan, type FrontState, type Order, pinsOf } from '../divert/messages.ts';
 import type { Port } from '../plan.ts';
-import { Beside, readInvocation, roleOf } from './divert/beside.ts';
+import { Beside, roleOf } from './divert/beside.ts';
 import { takeOrders } from './divert/control.ts';
 import { install, setFates } from './divert/kernel.ts';
 import { Relay } from './divert/relay.ts';
+import { runOfUnit, type ServerRun } from './divert/server-run.ts';
 import { openListener } from './divert/sockets.ts';
 import { tryDiversion } from './divert/try-diversion.ts';
 import { WatchedPort } from './divert/watch-ports.ts';
@@ -17,19 +20,41 @@ import type { Front } from './front/front.ts';
 import { notifySystemd } from './process/datagrams.ts';
 import { describeError, warn, warnAbout } from './system/log.ts';
 
+type Follow = (order: Order) => FrontState;
+
+const END_LOOK_MS = 50;
+
 async function main(): Promise<void> {
   const plan = JSON.parse(readFileSync(process.argv.at(-1) ?? '', 'utf8')) as FrontPlan;
   // Optimizing undici's parser would cost about 30 MB.
   setFlagsFromString('--liftoff-only');
   const cause = await tryDiversion();
   if (cause !== undefined) throw new RollcallError('front_unsupported', { cause });
+  const createFront = await loadFront(plan);
+  const check = plan.check && new (await import('./divert/token-check.ts')).TokenCheck(plan.check);
+  let [follow, lastOrder]: [Follow?, Order?] = [];
+  const getReady = async (): Promise<void> => {
+    await takeOrders(plan.front, (order) => {
+      lastOrder = order;
+      return follow?.(order) ?? { secret: plan.check?.secret, drained: order.invocation };
+    });
+    notifySystemd('READY=1');
+  };
+  const isInContainer = isComposeUnit(plan.unit);
+  const run = isInContainer ? await awaitContainer(plan.unit, getReady) : runOfUnit(plan.unit);
   const pins = pinsOf(plan.front);
   // Only when it is connected does a server run before its first front.
-  const isTrial = !existsSync(pins) && readInvocation(plan.unit) !== '';
+  const isTrial = !existsSync(pins) && run.isEarlier;
   const opened = plan.ports.map((own) => ({ own, ...openListener(), watched: new WatchedPort(own, plan.routes) }));
   const standing = { server: 'expected', hasDisabledVersion: false, isStopping: false } as const;
   const fates = fatesOf({ ...standing, role: roleOf(plan), isAside: isTrial });
-  const { table } = install({ routes: plan.routes, listeners: opened.map(({ fd }) => fd), fates, pins });
+  const { table } = install({
+    routes: plan.routes,
+    listeners: opened.map(({ fd }) => fd),
+    fates,
+    pins,
+    group: run.group,
+  });
   const relay = new Relay(table);
   const ports = opened.map(({ own, fd, watched }) => ({
     listen: { port: own.port, fd },
@@ -44,17 +69,17 @@ async function main(): Promise<void> {
         ),
     },
   })) satisfies Port[] as [Port & { to: object }, ...Port[]];
-  const front = await createFront(plan, ports);
-  const check = plan.check && new (await import('./divert/token-check.ts')).TokenCheck(plan.check);
+  const front = createFront(ports);
   const watched = opened.map((one) => one.watched);
   const beside = new Beside(
     plan,
-    { front, check, ports: watched, to: ports[0].to, setFates: (next) => setFates(table, next) },
+    { front, run, check, ports: watched, to: ports[0].to, setFates: (next) => setFates(table, next) },
     isTrial,
   );
   relay.onRefused = () => beside.doubt();
-  await takeOrders(plan.front, (order) => beside.follow(order));
-  notifySystemd('READY=1');
+  follow = (order) => beside.follow(order);
+  if (lastOrder !== undefined) follow(lastOrder);
+  if (!isInContainer) await getReady();
 
   process.setgroups?.([]);
   process.setgid?.(plan.user);
@@ -66,17 +91,33 @@ async function main(): Promise<void> {
   process.on('SIGUSR2', () => beside.follow({ step: 'leave', invocation: '', versions: {}, isFromCommand: true }));
   process.once('SIGTERM', () => void beside.stop().finally(() => process.exit(0)));
   await front.listen();
+  if (isInContainer) void endWith(run, front);
   await beside.run();
   throw new RollcallError('front_lost_port');
 }
 
+/** A front is ready before its container starts, so that it can divert before the server listens. */
+async function awaitContainer(unit: string, getReady: () => Promise<void>): Promise<ServerRun> {
+  const { enterContainer } = await import('./divert/enter-container.ts');
+  await getReady();
+  return enterContainer(unit);
+}
+
+/** Only root can enter the next container, so systemd starts another front. */
+async function endWith(run: ServerRun, front: Front): Promise<void> {
+  while (run.invocation() !== '') await sleep(END_LOOK_MS);
+  await front.close(false).finally(() => process.exit(0));
+}
+
 /** Each is loaded only if it is needed, to save memory. */
-async function createFront(plan: FrontPlan, ports: readonly [Port, ...Port[]]): Promise<Front> {
+async function loadFront(plan: FrontPlan): Promise<(ports: readonly [Port, ...Port[]]) => Front> {
   const { holdLimit, holdTimeoutMs, check } = plan;
-  const held = { ports, holdLimit, holdTimeoutMs };
-  return check === undefined
-    ? new (await import('./front/tcp-front.ts')).TcpFront(held)
-    : new (await import('./front/token-front.ts')).TokenFront({ ...held, ...check });
+  if (check === undefined) {
+    const { TcpFront } = await import('./front/tcp-front.ts');
+    return (ports) => new TcpFront({ ports, holdLimit, holdTimeoutMs });
+  }
+  const { TokenFront } = await import('./front/token-front.ts');
+  return (ports) => new TokenFront({ ports, holdLimit, holdTimeoutMs, ...check });
 }
 
 // No top-level await, because the single executable is bundled as CommonJS.

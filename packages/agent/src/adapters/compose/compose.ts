@@ -1,6 +1,12 @@
 /** Implements the `Supervisor` port for Compose services. */
 import { stat } from 'node:fs/promises';
-import { type Container, composeFilesOf, isRunning, parseComposeUnit } from '@rollcall/core/internal/units';
+import {
+  type Container,
+  composeFilesOf,
+  countReplicas,
+  isRunning,
+  parseComposeUnit,
+} from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
 import { listContainersOf, readControlGroup } from '@rollcall/platforms/internal/docker';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
@@ -25,6 +31,7 @@ interface Checked {
 /** A project can have files that the agent does not watch. So a check grows old, except between rotations. */
 const CHECK_LASTS_MS = { beforeRestart: 2_000, otherwise: 30_000 } as const;
 const NAMED_PATHS = 3;
+const ONE_FRONT: Obstacle = { problem: 'compose_unusable', cause: 'its front serves only one of its containers' };
 
 export async function findTarget(unit: string): Promise<Target | undefined> {
   const [service, [newest, ...rest]] = [parseComposeUnit(unit), await listContainersOf(unit)];
@@ -99,6 +106,7 @@ async function check(target: Target, question: Question): Promise<Pick<Checked, 
   const reading = await readService(target, files);
   if ('problem' in reading) return { reading: undefined, obstacle: reading };
   if (memory.restart !== undefined) return { reading, obstacle: undefined };
+  if (config.front !== undefined && countReplicas(target.containers) > 1) return { reading, obstacle: ONE_FRONT };
   const obstacle = await findObstacle(target, files, reading);
   const data = obstacle ? [] : await listLayerData(target, reading, config.discards ?? [], NAMED_PATHS);
   return {

@@ -1,6 +1,7 @@
 /** Finds Compose, and asks it about a service. Its messages may have secrets, so none of them leaves this file. */
 import { execFile } from 'node:child_process';
 import { composeFilesOf, isRunning } from '@rollcall/core/internal/units';
+import { runInContainer } from '@rollcall/platforms/internal/docker';
 import {
   changesNothing,
   environmentOf,
@@ -51,6 +52,16 @@ export async function isDeployed(compose: Command, target: Target, file: string)
   const command = [...compose, ...projectArguments(target, ['-']), '--dry-run', ...upArguments(target, '--no-start')];
   const output = await run(command, target, file);
   return output !== undefined && changesNothing(output.stdout + output.stderr, target.containers.some(isRunning));
+}
+
+/** Runs the check now. The engine's own verdict changes only after several failures. */
+export async function passesHealthCheck(target: Target): Promise<boolean> {
+  const [{ Id, Config }] = target.containers;
+  const [kind = 'NONE', ...words] = Config.Healthcheck?.Test ?? [];
+  if (kind === 'NONE') return true;
+  const command = kind === 'CMD' ? words : [...(Config.Shell ?? ['/bin/sh', '-c']), ...words];
+  // The command may have a secret, so it goes through the socket, and not into the arguments of `docker exec`.
+  return (await runInContainer(Id, command).catch(() => undefined)) === 0;
 }
 
 function run(

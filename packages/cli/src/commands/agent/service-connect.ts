@@ -1,12 +1,15 @@
-/** `rollcall service connect`: keeps a systemd unit or a file on the current version of its secrets. */
+/** `rollcall service connect`: keeps a systemd unit, a Compose service or a file on the current version of its secrets. */
 
 import { resolve } from 'node:path';
+import { isComposeUnit } from '@rollcall/core/internal/units';
 import { readSetup, readStatus } from '../../services/local-agent.ts';
 import { settingFlags } from '../../services/settings.ts';
 import { dropOldKeyOption } from '../../units/guard-keys.ts';
 import type { UnitRequest } from '../../units/plan-files.ts';
+import { isFileArgument } from '../../units/read-unit.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, optionKeyOf, type Verb, type VerbOptions, yesOption } from '../../verb.ts';
+import { withCompose } from './connect-compose.ts';
 import { withFiles } from './connect-files.ts';
 import { withUnit } from './connect-unit.ts';
 import { runVerb } from './run.ts';
@@ -35,14 +38,15 @@ const fileFlags = ['reload_unit', 'reload_pid_file', 'reload_command', 'restart_
 
 export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect <unit-or-file...>',
-  summary: 'Keep a systemd unit or a file on the current secret',
+  summary: 'Keep a unit, a Compose service or a file on the current secret',
   details:
-    'An argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect worker',
     'rollcall service connect mosquitto /etc/mosquitto/conf.d/bridge.conf',
     'rollcall service connect node-daemon /etc/node.env --listen :8080',
     'rollcall service connect web --hold :8000',
+    'rollcall service connect compose:shop/web',
     'rollcall service connect /etc/cron.d/report',
     'rollcall service connect /etc/app/app.conf --reload-unit app.service',
   ],
@@ -54,14 +58,15 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     { flags: '--skip <name>', description: 'never change this copy in a file', repeats: true },
     {
       flags: '--force',
-      description: 'also manage a file that git tracks, replace how it is reloaded, or unwrap a unit with --listen',
+      description:
+        'also manage a file that git tracks, replace how it is reloaded, unwrap a unit with --listen, or discard the data in a container',
     },
     dropOldKeyOption,
     yesOption,
   ],
   run: async (context, args, options) => {
-    const paths = [...new Set(args.filter((text) => text.includes('/')).map((text) => resolve(text)))];
-    const [unit, ...more] = args.filter((text) => !text.includes('/'));
+    const paths = [...new Set(args.filter(isFileArgument).map((text) => resolve(text)))];
+    const [unit, ...more] = args.filter((text) => !isFileArgument(text));
     if (more.length > 0) throw usageError('connect one unit at a time', 'Write a file with a slash, as in ./app.env.');
     const stray = (unit === undefined ? unitFlags : fileFlags).find((option) => optionKeyOf(option) in options);
     if (stray !== undefined)
@@ -75,6 +80,6 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     await readStatus(context, setup.stateDir);
     return unit === undefined
       ? withFiles(context, setup, paths, options)
-      : withUnit(context, setup, unit, paths, options);
+      : (isComposeUnit(unit) ? withCompose : withUnit)(context, setup, unit, paths, options);
   },
 });

@@ -11,7 +11,7 @@ import { type AgentChoice, type AgentSetup, choiceFlags } from '../../services/l
 import { releaseFile } from '../../services/managed-files.ts';
 import { assertFrontsStay, detachFile, disconnectUnit } from '../../units/change-unit.ts';
 import { type Connection, hasFront, readConnections } from '../../units/drop-in.ts';
-import { unitIdOf } from '../../units/read-unit.ts';
+import { isFileArgument, unitIdOf } from '../../units/read-unit.ts';
 import type { Context, Result } from '../../verb.ts';
 
 export interface RemoveOptions extends AgentChoice {
@@ -29,7 +29,7 @@ export async function disconnect(
   const added = setup.dropIns.find(({ file }) => file.endsWith(`/${name}.yaml`));
   if (readAgentConfig(added, {}).tokenFiles?.some(({ run }) => run === undefined)) return undefined;
   const connections = await readConnections(context, setup);
-  const isFile = name.includes('/');
+  const isFile = isFileArgument(name);
   const need = isFile ? await context.io.configFiles.realPath(name).catch(() => resolve(name)) : name;
   const user = connections.find(
     (one) => !one.isByFile && (one.needs.includes(need) || (hasFront(one) && added !== undefined && one.name === name)),
@@ -47,7 +47,7 @@ export async function disconnect(
     const hint = `Remove the unit instead: \`rollcall service remove ${shellWord(user.unit)}${choiceFlags(options)}\`. To remove only this, add --force.`;
     throw new RollcallError('unit_depends', { hint });
   }
-  if (!isFile && !/\.service$|@/.test(name)) return undefined;
+  if (!isFile && !/\.service$|@|^compose:/.test(name)) return undefined;
   assertFrontsStay(connections, [need]);
   if (isFile) await detachFile(context, setup, need, () => true);
   const changed = isFile && (await releaseFile(context, setup, name));

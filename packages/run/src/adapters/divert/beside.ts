@@ -1,5 +1,4 @@
-/** Runs a front beside a server that systemd supervises, and does what `nextAction` decides. */
-import { readlinkSync } from 'node:fs';
+/** Runs a front beside a server that systemd or Docker supervises, and does what `nextAction` decides. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Action,
@@ -15,16 +14,17 @@ import {
   toldVersion,
   type View,
 } from '../../divert/follow-order.ts';
-import { type FrontPlan, type FrontState, invocationPathOf, type Order } from '../../divert/messages.ts';
+import type { FrontPlan, FrontState, Order } from '../../divert/messages.ts';
 import type { Address } from '../../plan.ts';
-import { attempt } from '../files/usable-files.ts';
 import type { Backend, Front } from '../front/front.ts';
 import { survive, warnAbout } from '../system/log.ts';
+import type { ServerRun } from './server-run.ts';
 import type { TokenCheck } from './token-check.ts';
 import type { WatchedPort } from './watch-ports.ts';
 
 export interface Parts {
   readonly front: Front;
+  readonly run: ServerRun;
   readonly ports: readonly WatchedPort[];
   /** The server's first port. */
   readonly to: Address;
@@ -40,8 +40,6 @@ const FIRST_ORDER_MS = 5_000;
 const TRIAL_MS = 5_000;
 const NO_TOKEN = { version: 0, token: '' };
 
-export const readInvocation = (unit: string): string => attempt(() => readlinkSync(invocationPathOf(unit))) ?? '';
-
 export function roleOf({ check }: FrontPlan): Standing['role'] {
   return check === undefined ? 'holds' : check.sharesPort ? 'shares' : 'guards';
 }
@@ -55,6 +53,8 @@ export class Beside {
   #isTrial: boolean;
   #isStopping = false;
   #isListening = false;
+  /** Requests cannot wait for the next container, so callers must turn to another instance. */
+  #isClosing = false;
   #server: Standing['server'] = 'expected';
   #served: Served | undefined;
   /** The run that has, or last had, the traffic. */
@@ -148,6 +148,7 @@ export class Beside {
     const view = this.#view();
     const action = nextAction(view);
     if (action !== 'find') this.#findingSinceMs = undefined;
+    if (this.#isClosing && action === 'find') this.#reopen();
     const isStuck = this.#findingMs() > 2 * this.#plan.startTimeoutMs;
     const wasGone = this.#server === 'gone';
     this.#server = action === 'close' ? 'gone' : isStuck ? 'stuck' : 'expected';
@@ -172,7 +173,17 @@ export class Beside {
     const startMs = performance.now();
     while (this.#parts.ports.some(({ hasBypass }) => hasBypass) && performance.now() - startMs < timeoutMs())
       await sleep(LOOK_MS.serving);
+    if (this.#parts.run.group !== undefined) {
+      this.#isClosing = true;
+      this.#setFates();
+      await Promise.race([this.#parts.front.linger?.(), sleep(timeoutMs())]);
+    }
     await this.#parts.front.drain(timeoutMs);
+  }
+
+  #reopen(): void {
+    this.#isClosing = false;
+    this.#parts.front.resume?.();
   }
 
   #endStreams(): void {
@@ -223,7 +234,7 @@ export class Beside {
   }
 
   #view(): View {
-    const server = { invocation: readInvocation(this.#plan.unit), isListening: this.#isListening };
+    const server = { invocation: this.#parts.run.invocation(), isListening: this.#isListening };
     const [{ given, atMs = 0, sinceMs = 0 } = {}, { holdTimeoutMs }] = [this.#order, this.#plan];
     const heard = given && afterSilence(given, performance.now() - atMs, server, holdTimeoutMs);
     const order = heard && afterStall(heard, performance.now() - sinceMs, server, holdTimeoutMs);
@@ -236,7 +247,7 @@ export class Beside {
     const fates = fatesOf({
       role: roleOf(this.#plan),
       isAside: this.#isTrial || this.#order?.given.step === 'leave',
-      server: this.#server,
+      server: this.#isClosing ? 'gone' : this.#server,
       hasDisabledVersion: versions.some((version) => this.#parts.check?.isDisabled(version)),
       isStopping: this.#isStopping,
     });

@@ -18,6 +18,8 @@ export interface Installation {
   readonly fates: Fates;
   /** With this folder, the diversion outlasts the process, and replaces the one that an earlier process has left there. */
   readonly pins?: string;
+  /** The control group of the server, if others must not see its callers. Each container has the same slots. */
+  readonly group?: string | undefined;
 }
 
 export interface Installed {
@@ -28,7 +30,7 @@ export interface Installed {
 }
 
 /** Throws `front_unsupported`. */
-export function install({ routes, listeners, fates, pins }: Installation): Installed {
+export function install({ routes, listeners, fates, pins, group = '' }: Installation): Installed {
   const typeOf = (path: string): number | undefined => attempt(() => statfsSync(path).type);
   const cgroups = CGROUP_MOUNTS.find((path) => typeOf(path) === CGROUP2_MAGIC);
   if (cgroups === undefined) throw new RollcallError('front_unsupported', { cause: 'cgroup v2 is not mounted' });
@@ -44,8 +46,8 @@ export function install({ routes, listeners, fates, pins }: Installation): Insta
   const sockets = createSocketMap(listeners);
   const links = {
     // No connection may be diverted before its caller's address can be shown.
-    peer4: link('peer4', loadProgram('peer4', peerProgram(false, slots)), cgroups),
-    peer6: link('peer6', loadProgram('peer6', peerProgram(true, slots)), cgroups),
+    peer4: link('peer4', loadProgram('peer4', peerProgram(false, slots)), cgroups + group),
+    peer6: link('peer6', loadProgram('peer6', peerProgram(true, slots)), cgroups + group),
     divert: link('divert', loadProgram('divert', divertProgram(routes, { slots, sockets })), '/proc/self/ns/net'),
   };
   if (pins !== undefined) {

@@ -27,6 +27,7 @@ interface Libc {
   fsetxattr(fd: number, name: string, value: Buffer, size: bigint, flags: number): number;
   fremovexattr(fd: number, name: string): number;
   listen(fd: number, backlog: number): number;
+  setns(fd: number, type: number): number;
   connect(fd: number, address: Buffer, length: number): number;
   getpeername(fd: number, address: Buffer, length: Buffer): number;
   mmap(address: bigint, length: bigint, protection: number, flags: number, fd: number, offset: bigint): bigint;
@@ -70,6 +71,7 @@ export function libc(): Libc {
     fgetxattr: { arguments: ['int32', 'string', 'pointer', 'uint64'], return: 'int64' },
     fsetxattr: { arguments: ['int32', 'string', 'pointer', 'uint64', 'int32'], return: 'int32' },
     fremovexattr: { arguments: ['int32', 'string'], return: 'int32' },
+    setns: { arguments: ['int32', 'int32'], return: 'int32' },
     listen: { arguments: ['int32', 'int32'], return: 'int32' },
     connect: { arguments: ['int32', 'pointer', 'int32'], return: 'int32' },
     getpeername: { arguments: ['int32', 'pointer', 'pointer'], return: 'int32' },

@@ -1,0 +1,74 @@
+/** The part of `rollcall service connect` that has a Compose service: it shows the plan, asks, and says what has happened. */
+import { RollcallError } from '@rollcall/core/errors';
+import { needsRestart } from '@rollcall/core/internal/units';
+import { printable } from '@rollcall/core/wording';
+import { shellWord } from '@rollcall/protocol';
+import { type ComposePlan, planCompose } from '../../compose/plan-compose.ts';
+import { isInPlace } from '../../fronts/change-front.ts';
+import { describeBypass, describeFront } from '../../fronts/describe-front.ts';
+import { wrap } from '../../output/page.ts';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import { connectPlain } from '../../units/connect-plain.ts';
+import { configOf } from '../../units/drop-in.ts';
+import type { Context, Result } from '../../verb.ts';
+import { formatUndo, jsonOf, type Options, showPlan } from './connect-output.ts';
+
+export async function withCompose(
+  context: Context,
+  setup: AgentSetup,
+  id: string,
+  paths: readonly string[],
+  options: Options,
+): Promise<Result> {
+  const planned = await planCompose(context, setup, id, { paths, options });
+  const { from, to, files, losses, unit, isBehind } = planned;
+  const isKept = planned.front && from && (await isInPlace(planned.front, configOf(from).front));
+  const plan = isKept ? { ...planned, front: undefined } : planned;
+  const { front } = plan;
+  const changed = files.some(({ dropIns }) => dropIns.length > 0) || from?.text !== to.text || front !== undefined;
+  if (!changed) return { json: jsonOf(plan, false, false), text: [`${id} is already connected.`] };
+  const wrapAll = (lines: readonly string[]): string[] => lines.flatMap((line) => wrap(line, context.view.width));
+  showPlan(
+    context,
+    [
+      ...wrapAll(front ? describeFront(front) : []),
+      ...files.flatMap(({ lines }) => lines),
+      ...wrapAll(describeRotation(plan)),
+    ],
+    options,
+  );
+  if (losses.length > 0 && !options.force) await askForLoss(context, plan, options);
+  else if (front !== undefined) await context.confirm(`Connect ${id}?`, options);
+  using _held = context.io.machine.holdInterrupts();
+  const { front: started } = await connectPlain(context, setup, plan);
+  const outcome = !needsRestart(unit.properties)
+    ? 'It is not running, and stays stopped.'
+    : isBehind
+      ? 'It gets the current version in its turn.'
+      : 'It keeps running.';
+  return {
+    json: jsonOf(plan, true, false),
+    notes: wrapAll(front && started ? describeBypass(front.to, started) : []),
+    text: [`Connected ${id}. ${outcome}`, formatUndo(id, options)],
+  };
+}
+
+function describeRotation({ unit: { id }, isRecreated, losses }: ComposePlan): string[] {
+  return [
+    `At each rotation, ${isRecreated ? `Compose creates ${id} again` : `Docker restarts ${id}`} in its turn. It takes no requests meanwhile.`,
+    ...(losses.length > 0
+      ? [`Warning: that discards its data in ${printable(losses.join(', '))}, which no volume has.`]
+      : []),
+  ];
+}
+
+/** A script with --yes has not seen the paths. */
+async function askForLoss(context: Context, { unit: { id }, losses }: ComposePlan, { yes }: Options): Promise<void> {
+  const { stdin, stderr } = context.io;
+  if (!yes && stdin.isTerminal && stderr.isTerminal)
+    return context.confirm(`Connect ${shellWord(id)}, and let rotations discard that data?`, {});
+  throw new RollcallError('compose_data_at_risk', {
+    cause: `it has ${losses.join(', ')}`,
+    hint: 'Move the data to a volume. If it may be lost, repeat the command with --force.',
+  });
+}

@@ -1,0 +1,83 @@
+/** Finds the files from which a Compose service gets the secrets of this host. */
+import { join } from 'node:path';
+import type { Target } from '@rollcall/agent/internal/compose';
+import { RollcallError } from '@rollcall/core/errors';
+import { kindOfFile } from '@rollcall/core/internal/managed-files';
+import { composeFilesOf, settingsOf } from '@rollcall/core/internal/units';
+import { isWithin } from '@rollcall/protocol/adapters/search-files';
+import { secretsIn } from '../services/managed-files.ts';
+import { type FoundFile, type findFiles, withSentVersion } from '../units/find-secrets.ts';
+import { readIfFile } from '../units/read-unit.ts';
+import type { Context } from '../verb.ts';
+import { isComposeFile, isSearchedFolder, listNamedPaths } from './name-files.ts';
+
+/** For each mounted folder. A deeper file can be named in the command. */
+const LIMITS = { depth: 3, entries: 2_000 } as const;
+
+/** One `.env` serves a whole project, so it counts only for the secrets that reach this service. */
+export function findFilesOf(target: Target): typeof findFiles {
+  return async (context, { home, stateDir }, _unit, { given, earlier }, held) => {
+    const { listMounted, readService } = await import('@rollcall/agent/internal/compose');
+    const reading = await readService(target, [], true);
+    const settings = [...settingsOf(target.containers[0]), ...('problem' in reading ? [] : reading.wanted)];
+    const set = secretsIn(Buffer.from(settings.map((pair) => pair.join('=').replace(/^\w+\./, '')).join('\n')), held);
+    const mounted = (await listMounted(target.containers[0])).filter(
+      (path) => !isWithin(path, home) && !isWithin(path, stateDir),
+    );
+    const seen = (await Promise.all(mounted.map((path) => listBelow(context, path)))).flat();
+    const files = new Map<string, FoundFile>();
+    for (const path of [...earlier, ...given, ...(await listProjectFiles(context, target)), ...seen]) {
+      const real = await context.io.configFiles.realPath(path).catch(() => path);
+      const content = await readIfFile(context, path);
+      const isGiven = given.includes(path);
+      if (files.has(real) || (!isGiven && (kindOfFile(path, content) || isWithin(real, home)))) continue;
+      const isMounted = mounted.some((one) => isWithin(real, one));
+      const secrets = secretsIn(content, held).filter((one) => isMounted || set.includes(one));
+      if (isGiven && !isMounted && secrets.length === 0)
+        throw new RollcallError('compose_unusable', {
+          cause: `it does not mount ${path}, and has no secret from there`,
+        });
+      const isCurrent = secrets.every((one) => secretsIn(content, held.map(withSentVersion)).includes(one));
+      if (isGiven || secrets.length > 0)
+        files.set(real, { path, content, secrets, isUnitFile: false, isLoaded: true, isCurrent });
+    }
+    const lost = set.find((secret) => ![...files.values()].some(({ secrets }) => secrets.includes(secret)));
+    if (lost !== undefined)
+      throw new RollcallError('compose_unusable', {
+        cause: `it has ${lost}, but Rollcall finds no file of its project with that`,
+        hint: 'Add the file to the command. A variable of your shell must be in the file .env.',
+      });
+    return [...files.values()];
+  };
+}
+
+async function listProjectFiles(context: Context, { containers }: Target): Promise<string[]> {
+  const { directory, composeFiles, envFiles } = composeFilesOf(containers[0]);
+  const paths = new Set([...(envFiles.length > 0 ? envFiles : [join(directory, '.env')]), ...composeFiles]);
+  // A set also yields what is added meanwhile.
+  for (const path of paths) {
+    if (!composeFiles.includes(path) && !isComposeFile(path)) continue;
+    const text = String(await readIfFile(context, path));
+    // The paths of a further `--file` are relative to the project, and those of an included one to that file.
+    for (const base of new Set([path, join(directory, 'compose.yaml')]))
+      for (const named of listNamedPaths(base, text)) if (paths.size < LIMITS.entries * 10) paths.add(named);
+  }
+  return [...paths];
+}
+
+/** The nearest first. The result includes folders. */
+async function listBelow({ io }: Context, top: string): Promise<string[]> {
+  const found = [top];
+  let level = [top];
+  for (let depth = 0; depth < LIMITS.depth && found.length < LIMITS.entries; depth += 1) {
+    const below = level.filter(isSearchedFolder).map(async (folder) => {
+      const names = await io.configFiles.list(folder).catch(() => []);
+      return names.map((name) => join(folder, name));
+    });
+    level = (await Promise.all(below)).flat();
+    found.push(...level.slice(0, LIMITS.entries));
+  }
+  // A container can write a link that leads to any file of the host.
+  const real = await Promise.all(found.map((path) => io.configFiles.realPath(path).catch(() => '')));
+  return real.filter((path) => path !== '' && isWithin(path, top));
+}
