@@ -1,5 +1,6 @@
 /** Finds Compose, and asks it about a service. Its messages may have secrets, so none of them leaves this file. */
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { composeFilesOf, isRunning } from '@rollcall/core/internal/units';
 import { runInContainer } from '@rollcall/platforms/internal/docker';
 import {
@@ -20,7 +21,7 @@ const LIMITS = { timeout: 60_000, killSignal: 'SIGKILL', maxBuffer: 16 * 2 ** 20
 /** Only one that no other user can replace. */
 export async function findProgram(name: string): Promise<string | undefined> {
   for (const path of SYSTEM_PATH.split(':').map((folder) => `${folder}/${name}`))
-    if ((await findUnsafeProgram(path)) === undefined) return path;
+    if (existsSync(path) && (await findUnsafeProgram(path)) === undefined) return path;
   return undefined;
 }
 
