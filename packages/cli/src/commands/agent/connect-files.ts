@@ -18,18 +18,18 @@ import { assertFrontsStay, detachFile } from '../../units/change-unit.ts';
 import { putConnection } from '../../units/connect-plain.ts';
 import { type Connection, readConnections, withMoreFiles } from '../../units/drop-in.ts';
 import { guardFileKeys } from '../../units/guard-keys.ts';
-import type { UnitRequest } from '../../units/plan-files.ts';
 import { assertValid } from '../../units/plan-plain.ts';
 import { isUnitFile, readProperties, unitIdOf } from '../../units/read-unit.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context, Result } from '../../verb.ts';
-import { fileJson, formatUndo } from './connect-output.ts';
+import { connectMounting } from './connect-mounting.ts';
+import { fileJson, formatUndo, type Options } from './connect-output.ts';
 
 export async function withFiles(
   context: Context,
   setup: AgentSetup,
   paths: readonly string[],
-  options: UnitRequest['options'],
+  options: Options,
 ): Promise<Result> {
   const { secret: secrets, force, dropOldKey, place, skip, ...rest } = options;
   const given = readSettingFlags(rest, []);
@@ -84,6 +84,7 @@ export async function withFiles(
     text.push(...plan.lines, `Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
   }
   if (to !== undefined) await putConnection(context, setup, to);
+  for (const plan of plans) text.push(...(await connectMounting(context, setup, plan, options)));
   const readers = await nameUnconnected(context, await reread(context, setup), plans, choiceFlags(options));
   return {
     json: { changed: dropIns.length > 0 || to?.text !== from?.text, files: plans.map(fileJson) },

@@ -1,0 +1,66 @@
+import { describe, expect, it } from 'vitest';
+import { compareSettings, versionsIn } from './compare-settings.ts';
+import { askForVariables, formatWith, wantedSettings } from './compose-config.ts';
+
+const [OLD, NEW] = ['old+secret/0123456789abcdef', 'new+secret/0123456789abcdef'];
+const secretOf = (...values: [string, string][]) => ({
+  values: new Map(values.map(([user, secret], at) => [at + 1, { user, secret }])),
+  hasHash: false,
+});
+const token = secretOf(['', OLD], ['', NEW]);
+const login = secretOf(['shop', 'first-password'], ['shop_b', 'second-password']);
+const compare = (wanted: string, actual: string, key = 'environment.X') =>
+  compareSettings(new Map([[key, wanted]]), new Map([[key, actual]]), [token, login]);
+
+describe('the settings of a container', () => {
+  it.each([
+    ['plain', NEW, OLD, token],
+    ['in a URL', `http://a/?t=${encodeURIComponent(NEW)}`, `http://a/?t=${encodeURIComponent(OLD)}`, token],
+    ['in base64', `Basic ${btoa(`a:${NEW}`)}`, `Basic ${btoa(`a:${OLD}`)}`, token],
+    ['in a list that grows', `["${NEW}", "${OLD}"]`, '[]', token],
+    ['with another user', 'pg://shop_b:second-password@db/shop', 'pg://shop:first-password@db/shop', login],
+  ])('differ only in a secret that is %s', (_how, wanted, actual, secret) => {
+    const { outdated, formerSettings } = compare(wanted, actual);
+    expect([outdated, [...formerSettings.values()]]).toEqual([[secret], [actual]]);
+  });
+
+  it.each([
+    ['an edit', 'debug', 'info'],
+    ['an edit beside a secret', `https://new/?t=${NEW}`, `https://old/?t=${OLD}`],
+    ['a value that is no version', NEW, 'something else'],
+  ])('leave %s for Compose to find', (_what, wanted, actual) => {
+    expect(compare(wanted, actual).formerSettings.size).toBe(0);
+  });
+
+  it('name an edited file of `configs`, which Compose does not compare', () => {
+    expect(compare(`a=2 t=${NEW}`, `a=1 t=${OLD}`, 'content./app.conf').editedFile).toBe('/app.conf');
+    expect(compare(`a=1 t=${NEW}`, `a=1 t=${OLD}`, 'content./app.conf').editedFile).toBeUndefined();
+  });
+
+  it('have a version only with its secret part', () => {
+    const settings = new Map([['environment.URL', 'pg://shop_b:first-password@db']]);
+    expect([versionsIn(settings, login), versionsIn(settings, token)]).toEqual([[1], []]);
+  });
+});
+
+describe('the output of `compose config`', () => {
+  const config = {
+    services: { web: { environment: { A: 'a$$b', UNSET: null }, command: ['run', 'x'], secrets: [{ source: 'key' }] } },
+    secrets: { key: { environment: 'KEY' } },
+  };
+
+  it('has each dollar sign twice, and so has a copy with other settings', () => {
+    const copy = JSON.parse(formatWith(config, 'web', new Map([['command.1', '$1$']])));
+    expect(Object.fromEntries(wantedSettings(copy, 'web'))).toEqual({
+      'environment.A': 'a$b',
+      'command.0': 'run',
+      'command.1': '$1$',
+    });
+  });
+
+  it('shows the variable of a secret only with a further file', () => {
+    expect(askForVariables(config, 'web')).toMatch(/"KEY":"\$\{KEY-\}"/);
+    expect(askForVariables(config, 'other')).toBeUndefined();
+    expect(wantedSettings({ ...config, 'x-rollcall': { KEY: 'k' } }, 'web').get('content./run/secrets/key')).toBe('k');
+  });
+});
