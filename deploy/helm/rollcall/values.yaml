@@ -99,7 +99,8 @@ agent:
 webhook:
   enabled: false
   replicas: 2
-  # The kubelet's number, which firewalls usually let the API server reach. Change it if podSpec has hostNetwork.
+  # The kubelet's number, which firewalls usually let the API server reach. Change it on EKS Fargate, or if podSpec has
+  # hostNetwork: the kubelet would answer there, and the API server would skip the webhook.
   port: 10250
   resources:
     requests: { cpu: 50m, memory: 96Mi }
