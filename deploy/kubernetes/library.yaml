@@ -21,6 +21,7 @@ spec:
   template:
     metadata:
       labels: { app: api }
+      annotations: { cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: socket }
     spec:
       securityContext: { runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
       initContainers:

@@ -16,6 +16,7 @@ spec:
   template:
     metadata:
       labels: { app: api }
+      annotations: { cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: rollcall }
     spec:
       securityContext: { runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
       initContainers:

@@ -37,6 +37,7 @@ spec:
   template:
     metadata:
       labels: { app: api }
+      annotations: { cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: "rollcall-state,tokens" }
     spec:
       serviceAccountName: api
       securityContext:

@@ -66,7 +66,7 @@ spec:
   template:
     metadata:
       labels: {{- include "rollcall.labels" $self | nindent 8 }}
-      annotations: {{ toJson (merge (dict "checksum/config" (toJson $config | sha256sum)) $hub.podAnnotations) }}
+      annotations: {{ toJson (merge (dict "checksum/config" (toJson $config | sha256sum)) $hub.podAnnotations (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "tmp")) }}
     spec: {{- include "rollcall.pod" $self | nindent 6 }}
       securityContext: {{ include "rollcall.unprivileged" . }}
       initContainers:

@@ -50,7 +50,7 @@ async function wrap(scene: Scene): Promise<PodSpec & { readonly last: Container 
   const pod = podOf(scene);
   const object = { ...pod, metadata: { ...pod.metadata, ownerReferences: [{ kind: 'ReplicaSet' }] } };
   const verdict = await ask('Pod', { object }, scene);
-  expect(verdict).toMatchObject({ warnings: [], patch: [{ path: '/spec' }] });
+  expect(verdict).toMatchObject({ warnings: [], patch: [{ path: '/spec' }, { path: '/metadata' }] });
   for (const text of [TOKEN, btoa(TOKEN)]) expect(JSON.stringify(verdict)).not.toContain(text);
   const spec = verdict.patch[0]?.value as PodSpec;
   return { ...spec, last: spec.containers.at(-1) as Container };
@@ -91,6 +91,24 @@ describe('a pod with rollcall/run', () => {
       await ask('Deployment', { object: { spec: { template: pod } } }),
     ])
       expect([verdict.warnings, isNotWrapped(verdict)]).toEqual([[expect.stringMatching(warning)], false]);
+  });
+
+  it.each([
+    [undefined, 'rollcall'],
+    ['', 'rollcall'],
+    ['cache,tmp', 'cache,tmp,rollcall'],
+    ['rollcall,cache', 'rollcall,cache'],
+  ])('lets the autoscaler remove its node, after the volumes %j', async (own, listed) => {
+    const key = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
+    const { metadata, spec } = podOf({});
+    const annotations = { ...metadata.annotations, ...(own !== undefined && { [key]: own }) };
+    const object = { metadata: { ...metadata, annotations }, spec };
+    const { patch } = await ask('Pod', { object });
+    expect(patch.find(({ path }) => path === '/metadata')?.value ?? object.metadata).toEqual({
+      ...metadata,
+      annotations: { ...annotations, [key]: listed },
+    });
+    expect(patch[0]?.value).toMatchObject({ volumes: expect.arrayContaining([{ name: 'rollcall', emptyDir: {} }]) });
   });
 
   it('does not share its port with --no-share-port', async () => {

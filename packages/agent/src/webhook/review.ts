@@ -8,7 +8,7 @@ import { secretNamesOf } from './find-token.ts';
 import type { Pod, Surroundings } from './objects.ts';
 import { describeLoopback } from './port-sharing.ts';
 import { RUN, readRunWish } from './run-annotation.ts';
-import { isWrapped, type Wrapper, wrapPod } from './wrap-pod.ts';
+import { isWrapped, type Wrapper, withEvictableVolume, wrapPod } from './wrap-pod.ts';
 
 export interface AdmissionRequest {
   readonly uid: string;
@@ -64,7 +64,8 @@ async function reviewPod(pod: Pod, namespace: string, reviewer: Reviewer): Promi
     const wish = readRunWish(metadata.annotations?.[RUN] ?? '', reviewer.syntax);
     // Whoever has deployed the owner has read this warning, and its controller would only log it for each pod.
     const warnings = metadata.ownerReferences?.length ? [] : [describeLoopback(wish)];
-    return { patch: patchOf(pod, { spec: wrapPod(pod, wish, around, reviewer) }), warnings };
+    const wrapped = { spec: wrapPod(pod, wish, around, reviewer), metadata: withEvictableVolume(metadata) };
+    return { patch: patchOf(pod, wrapped), warnings };
   } catch (error) {
     const advice = printable(adviceFor(error));
     const annotations = { ...metadata.annotations, [NOT_WRAPPED]: advice };

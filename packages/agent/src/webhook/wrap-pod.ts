@@ -19,9 +19,17 @@ const TOKENS = 'rollcall-secret';
 const EXECUTABLE = `/${FILES}/rollcall`;
 /** How long the wrapper may serve before it passes on the signal to stop. */
 const LINGER_SECONDS = 20;
+/** The Cluster Autoscaler keeps the node of a pod with an `emptyDir` that this does not list. It does not trim the names. */
+const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
 
 export function isWrapped({ containers }: PodSpec): boolean {
   return containers.some(({ command }) => command?.includes(EXECUTABLE));
+}
+
+export function withEvictableVolume(metadata: Pod['metadata']): Pod['metadata'] {
+  const listed = metadata.annotations?.[EVICTABLE]?.split(',').filter(Boolean) ?? [];
+  const volumes = [...new Set([...listed, FILES])].join(',');
+  return { ...metadata, annotations: { ...metadata.annotations, [EVICTABLE]: volumes } };
 }
 
 /** Throws `pod_not_wrapped`, `adoption_invalid`, or the error of a flag. */
