@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { findUnconnected, type Program, withoutConnected } from './attribute-copies.ts';
+import { attributeCopies, findUnconnected, type Program, withoutConnected } from './attribute-copies.ts';
 
 const web: Program = { kind: 'unit', name: 'web.service', daemon: 7, sourceOf: () => 'file' };
 const tokens = (['disabled', 'outgoing', 'sent'] as const).map((use, at) => ({
@@ -59,4 +59,30 @@ it.each([
   const setup = { tokens, managed: [{ path: '/a', secret: 'api', reloads }] };
   const kept = withoutConnected(maps, [{ secret: 'api', version: 3, place: '/a' }], [], setup);
   expect(kept.map(({ version }) => version)).toEqual(versions);
+});
+
+it.each<[string[] | undefined, number[]]>([
+  [undefined, [2]],
+  [['api'], [2]],
+  [['other'], [2, 3]],
+])(
+  'if a Compose service is connected for %j, its stopped container counts with the versions %j',
+  (secrets, versions) => {
+    const name = 'compose:shop/web';
+    const setup = { tokens, units: [{ unit: name, files: ['/a'], ...(secrets && { secrets }) }] };
+    const copies = [2, 3].map((version) => ({ secret: 'api', version, place: name }));
+    const kept = withoutConnected(copies, [{ secret: 'api', version: 3, place: '/a' }], [{ ...web, name }], setup);
+    expect(kept.map(({ version }) => version)).toEqual(versions);
+  },
+);
+
+it.each<[Partial<Program>, true | undefined]>([
+  [{ kind: 'unit' }, true],
+  [{ kind: 'unit', daemon: undefined }, undefined],
+  [{ kind: 'container', addresses: [':80'] }, true],
+  [{ kind: 'container' }, undefined],
+])('the container of %j holds accept: %s', (program, holds) => {
+  const copies = [{ secret: 'api', version: 3, place: '/a' }];
+  const [copy] = attributeCopies(copies, [{ ...web, ...program }], { tokens, hasSystemd: true });
+  expect(copy?.readers?.[0]?.isUnconnected).toBe(holds);
 });

@@ -1,15 +1,17 @@
 /** Decides which programs use each copy of a token, and how they get it. */
+import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
+import { unitReads } from '@rollcall/protocol/internal/units';
 import type { Clue } from './likely-readers.ts';
-import { describePlace, type SearchRequest, type TokenCopy } from './search.ts';
+import { type ConnectedUnit, describePlace, type SearchRequest, type TokenCopy } from './search.ts';
 
 export type Reader = NonNullable<TokenCopy['readers']>[number];
 export type Source = 'environment' | 'arguments' | 'file';
 
-/** A unit, a cron line, or a process that belongs to neither. */
-export interface Program extends Omit<Reader, 'source' | 'secrets' | 'clue' | 'isUnconnected'> {
-  readonly kind: 'unit' | 'unwrappable' | 'wrapped' | 'cron' | 'process';
-  /** Its first process, if it is a running service of systemd or a supervisor, or listens. */
+/** A unit or Compose service, a cron line, or a container or process that belongs to none of them. */
+export interface Program extends Omit<Reader, 'source' | 'secrets' | 'clue' | 'isUnconnected' | 'hasFiles'> {
+  readonly kind: 'unit' | 'unwrappable' | 'wrapped' | 'cron' | 'container' | 'process';
+  /** Its first process, if it is a running service of systemd or a supervisor, a running container, or listens. */
   readonly daemon?: number | undefined;
   /** `undefined` if nothing shows that the program uses this copy. */
   readonly sourceOf: (copy: TokenCopy) => Source | undefined;
@@ -32,6 +34,7 @@ export function attributeCopies(copies: readonly TokenCopy[], programs: readonly
       return source === undefined ? [] : { copy, source };
     });
     const secrets = [...new Set(used.map(({ copy }) => copy.secret))].sort().slice(0, limits.namedSecrets);
+    const isListed = setup.units?.some(({ unit }) => unit === program.name);
     for (const { copy, source } of used) {
       const clue = clueOf?.(copy);
       readers.get(copy)?.push({
@@ -40,7 +43,8 @@ export function attributeCopies(copies: readonly TokenCopy[], programs: readonly
         source,
         ...(clue && { clue }),
         ...(setup.hasSystemd && keepsCopy(program, copy, source) && { isUnconnected: true }),
-        ...(setup.units?.some(({ unit }) => unit === program.name) && { canMovePort: false }),
+        ...(isListed && { canMovePort: false }),
+        ...(isListed && isComposeUnit(program.name) && { hasFiles: true }),
         ...(secrets.length > 1 && { secrets }),
       });
     }
@@ -54,8 +58,11 @@ export function attributeCopies(copies: readonly TokenCopy[], programs: readonly
 }
 
 /** A wrapper replaces the variables and arguments of its program, and may give it a template with a hash. */
-function keepsCopy({ kind, daemon, wraps }: Program, { secret, fileKind, hash }: TokenCopy, source: Source): boolean {
+function keepsCopy(program: Program, copy: TokenCopy, source: Source): boolean {
+  const [{ kind, daemon, addresses, wraps, clueOf }, { secret, fileKind, hash }] = [program, copy];
   if (daemon === undefined || (fileKind ?? 'runtime') !== 'runtime') return false;
+  // It can get the new version only after the switch, and refuses no caller until then. A suspect has no copy that would block later.
+  if (kind === 'container') return addresses !== undefined || clueOf?.(copy) !== undefined;
   return kind !== 'wrapped' || wraps?.(secret) === false || (source === 'file' && hash === undefined);
 }
 
@@ -89,8 +96,8 @@ export function findUnconnected(
 }
 
 /**
- * Leaves out the copies that come from a managed file, and have its version: in a process that cron or the agent starts
- * again, in the runtime directory of such a unit, or in the map that a command builds. After a switch, they count.
+ * Leaves out the copies that come from a managed file, and have its version: in a process or container that cron or the agent
+ * starts again, in the runtime directory of such a unit, or in the map that a command builds. After a switch, they count.
  */
 export function withoutConnected(
   copies: readonly TokenCopy[],
@@ -103,7 +110,7 @@ export function withoutConnected(
     if (copy.fileKind === 'map')
       return copy.place.replace(/\.\w+$/, '') === file.place && reloadOf(file, setup) === 'any';
     const isRuntime = copy.fileKind === 'runtime';
-    if (copy.pid === undefined && !isRuntime) return false;
+    if (copy.pid === undefined && !isRuntime && parseContainerPlace(copy.place) === undefined) return false;
     return programs.some(({ kind, name, sourceOf }) => {
       if (!sourceOf(copy)) return false;
       if (kind === 'wrapped') return isRuntime && sourceOf(file) !== undefined;
@@ -127,5 +134,9 @@ function reloadOf(copy: TokenCopy, { managed = [] }: Setup): string | undefined 
 function restarts(file: TokenCopy, name: string, setup: Setup): boolean {
   const written = reloadOf(file, setup);
   if (written !== undefined && [written, `${written}.service`].includes(name)) return true;
-  return setup.units?.some(({ unit, files }) => unit === name && files.includes(file.place)) === true;
+  return setup.units?.some((one) => one.unit === name && isConnected(one, file)) === true;
+}
+
+export function isConnected(unit: ConnectedUnit, { place, secret }: TokenCopy): boolean {
+  return unitReads(unit, { path: place, secret });
 }

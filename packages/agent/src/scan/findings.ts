@@ -1,14 +1,15 @@
 /** Collects what one search finds, on the host and in a cluster. */
 import { limits } from '@rollcall/core/limits';
-import { createWordSearch, spellingsOf } from '@rollcall/core/search';
+import { createWordSearch, spellingsOf, visitLayers } from '@rollcall/core/search';
+import type { SeenContainer } from './containers.ts';
 import { type Coverage, createCoverage } from './coverage.ts';
 import type { FoundHash } from './hashes.ts';
 import { describePlace, type ManagedFile, type SearchedToken, type SearchResult, type TokenCopy } from './search.ts';
 
 export interface Findings {
   readonly coverage: Coverage;
-  /** The searched processes, and the searched files of units and cron. */
-  readonly visited: { readonly pids: number[]; readonly launchers: Set<string> };
+  /** The searched processes and containers, and the searched files of units and cron. */
+  readonly visited: { readonly pids: number[]; readonly containers: SeenContainer[]; readonly launchers: Set<string> };
   /** The copies in managed files, which are not reported. */
   readonly inManagedFiles: readonly TokenCopy[];
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
@@ -16,6 +17,13 @@ export interface Findings {
   note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>): void;
   noteHashes(found: readonly FoundHash[]): void;
   totals(isComplete: boolean): Omit<SearchResult, 'copies'>;
+}
+
+/** In any encoding. */
+export function tokensIn(text: string, match: Findings['match']): Set<SearchedToken> {
+  const found = new Set<SearchedToken>();
+  visitLayers(Buffer.from(text), (piece) => match(piece, found));
+  return found;
 }
 
 export function createFindings(
@@ -41,7 +49,7 @@ export function createFindings(
   return {
     coverage,
     inManagedFiles,
-    visited: { pids: [], launchers: new Set() },
+    visited: { pids: [], containers: [], launchers: new Set() },
     match(piece, found) {
       for (const word of findWords(piece)) found.add(tokenOf.get(word) as SearchedToken);
       return found.size === tokens.length;

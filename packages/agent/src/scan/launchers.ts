@@ -9,6 +9,8 @@ export interface Launcher {
 
 export interface UnitFile extends Launcher {
   readonly environmentFiles: readonly string[];
+  /** The file from which a generator, such as Podman's Quadlet, has made it. */
+  readonly source: string | undefined;
   /** The sources of `LoadCredential`, and the directories for its configuration and state. */
   readonly places: readonly string[];
   /** What systemd fills or empties at each start. */
@@ -75,6 +77,7 @@ export function parseUnit(name: string, texts: readonly string[], hasTimer = fal
     words: [...wordsIn(['ExecStart', 'ExecStartPre', 'Environment'].flatMap(all).join(' ')), ...credentials],
     directory: all('WorkingDirectory').at(-1),
     environmentFiles: all('EnvironmentFile'),
+    source: all('SourcePath').at(-1),
     places: [...credentials, ...below('/etc', 'ConfigurationDirectory'), ...below('/var/lib', 'StateDirectory')],
     runtimeDirectories: [`/run/credentials/${name}`, ...below('/run', 'RuntimeDirectory')],
     args: split('ExecStart'),

@@ -10,7 +10,7 @@ export interface FileFacts {
   readonly mode: number;
   /** The units, running or not, of the package that owns the file or its folder. */
   readonly packageUnits: readonly string[];
-  /** A running unit names the file in its directives, arguments or scripts, or has it open. */
+  /** A running unit names the file in its directives, arguments or scripts, or has it open. Or a container gets it. */
   readonly isNamed: boolean;
 }
 
@@ -43,13 +43,16 @@ export function isCommonDirectory(path: string): boolean {
   return COMMON_DIRECTORY.test(path);
 }
 
+export function isPassiveFile(path: string): boolean {
+  return [LEFTOVER, READ_EACH_TIME, AVAILABLE].some((form) => form.test(path));
+}
+
 /** Configuration always counts. Of the other clues, only the first that fits any unit does. */
 export function inferReaders(file: FileFacts, running: readonly RunningUnit[]): Map<string, Clue> {
   const { path } = file;
   const able = running.filter((unit) => mayRead(unit, file));
   const configured = able.filter((unit) => unit.configured.has(path));
-  const isPassive = [LEFTOVER, READ_EACH_TIME, AVAILABLE].some((form) => form.test(path));
-  if (configured.length > 0 || file.isNamed || isPassive || isCronFile(path) || unitOfFile(path))
+  if (configured.length > 0 || file.isNamed || isPassiveFile(path) || isCronFile(path) || unitOfFile(path))
     return new Map(LEFTOVER.test(path) ? [] : configured.map(({ name }) => [name, 'configuration']));
   const isSystemUser = file.uid > 0 && file.uid <= LAST_SYSTEM_USER;
   const clues: readonly (readonly [Clue, readonly RunningUnit[]])[] = [

@@ -7,6 +7,8 @@ export interface RunningProcess {
   readonly unit: string | undefined;
   readonly args: readonly string[];
   readonly uid?: number | undefined;
+  /** The ids of the containers that it runs in. */
+  readonly containers?: readonly string[];
 }
 
 export type Processes = ReadonlyMap<number, RunningProcess>;

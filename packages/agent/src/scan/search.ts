@@ -37,6 +37,8 @@ export interface ManagedFile {
 export interface ConnectedUnit {
   readonly unit: string;
   readonly files: readonly string[];
+  /** Those of their secrets for which it does so. Without this, all. */
+  readonly secrets?: readonly string[];
 }
 
 export interface SearchedStore {

@@ -1,3 +1,4 @@
+export * from '../units/container-places.ts';
 export * from '../units/containers.ts';
 export * from '../units/syntax.ts';
 export * from '../units/unit-kind.ts';

@@ -1,9 +1,11 @@
 /** How the map shows dependents, agents and the results of scans. */
+
 import type { Dependent } from '../dependents/dependent.ts';
 import type { IssuerEvidence } from '../issuers/dated-report.ts';
 import { issuerId } from '../issuers/evidence.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
 import { type CoverageGap, type HostScan, type Probe, serviceId } from '../rotation/model/participant.ts';
+import { nameCopy } from '../units/container-places.ts';
 import { databases } from '../wording/issuer.ts';
 import { type MapItem, ORDINARY, type Remark } from './model.ts';
 
@@ -150,7 +152,7 @@ export function scanItems(
         ? { state: version === arriving ? 'ordinary' : 'warn', note: 'Rollcall does not update it' }
         : { state: version === wanted?.send ? 'ordinary' : 'warn', note: 'Keeps it until a restart' };
     return {
-      ...itemAt(id, pool, 'copy', pid === undefined ? place : `process ${place}`, [version], remark),
+      ...itemAt(id, pool, 'copy', nameCopy(place, pid !== undefined), [version], remark),
       seenAtMs: scan.askedAtMs,
     };
   });

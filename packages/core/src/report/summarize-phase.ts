@@ -1,4 +1,5 @@
 /** Condenses the hub's view at the end of a phase for the audit log. The hub forgets that view when the rotation ends. */
+
 import { type IssuerEvidence, issuerId } from '../issuers/evidence.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
 import type { Unverified } from '../rotation/evidence/unverified.ts';
@@ -12,6 +13,7 @@ import {
 } from '../rotation/model/participant.ts';
 import type { Rotation } from '../rotation/model/phases.ts';
 import { isEvicted } from '../rotation/model/registry.ts';
+import { nameCopy } from '../units/container-places.ts';
 import { fillIn, templatesOf } from '../wording/problems.ts';
 import {
   bounded,
@@ -212,7 +214,7 @@ function listFindings(
 ): Entry<FindingRow>[] {
   const version = retiringVersion(rotation);
   const found = ({ place, pid }: Omit<TokenCopy, 'version'>, state: string): Entry<FindingRow> => {
-    return { who, place: pid === undefined ? place : `process ${place}`, state, by: null, reason: null };
+    return { who, place: nameCopy(place, pid !== undefined), state, by: null, reason: null };
   };
   return [
     ...copies.filter((copy) => copy.version === version).map((copy) => found(copy, 'present')),

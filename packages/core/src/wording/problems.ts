@@ -7,6 +7,7 @@ import { storeRows } from '../error-rows/stores.ts';
 import { VERIFIER_PREFIX } from '../keys/participant.ts';
 import type { HostProblemCode, Reason } from '../rotation/index.ts';
 import { portGaps } from '../run/port-claims.ts';
+import { nameCopy } from '../units/container-places.ts';
 import { formatAge, formatInstant } from './age.ts';
 import { explanations, serviceExplanations } from './explanations.ts';
 import { fixAfterLeak } from './leak.ts';
@@ -114,7 +115,7 @@ export function fillIn(template: string, problem: Problem, secret: string, nowMs
     '{program}': () => `${userAgent || 'a program'} at ${address}${place === '' ? '' : ` (${place})`}`,
     '{tokenFile}': () => tokenFile ?? '',
     '{waitsFor}': () => problem.waitsFor ?? 'HOST',
-    '{place}': () => `${isProcess ? 'process ' : ''}${place}${pid === undefined ? '' : ` (PID ${pid})`}`,
+    '{place}': () => `${nameCopy(place, isProcess)}${pid === undefined ? '' : ` (PID ${pid})`}`,
     '{more}': () => (more === 0 ? '' : ` and in ${countOf(more, 'more place')}`),
     '{inPlace}': () => (place === '' ? '' : ` in ${place}`),
     '{fromPlace}': () => (place === '' ? '' : ` from ${place}`),

@@ -217,9 +217,9 @@ export type ServiceReport = Static<typeof serviceReport>;
 
 /** A program that uses a copy. For a file, the agent infers that from what the program names. */
 const copyReader = Type.Object({
-  /** `unit`, `unwrappable` for a unit that `rollcall run` cannot start, `wrapped` if it already does, `cron` or `process`. */
+  /** `unit`, `unwrappable` for a unit that `rollcall run` cannot start, `wrapped` if it already does, `cron`, `container` or `process`. */
   kind: word(),
-  /** The unit, the cron line as `FILE:LINE`, or the name of the process. */
+  /** The unit or `compose:PROJECT/SERVICE`, the cron line as `FILE:LINE`, `docker:NAME`, `podman:NAME`, or the name of the process. */
   name: sentence(limits.placeCharacters),
   pid: Type.Optional(count(1)),
   /** Where the program gets the token: `environment`, `arguments`, or `file` if it opens the file itself. */
@@ -230,6 +230,8 @@ const copyReader = Type.Object({
   isUnconnected: Type.Optional(Type.Boolean()),
   /** For a unit: whether a wrapper can move its port, so that `--listen` also works without a front. Absent before 0.6, whose connect wraps every unit. */
   canMovePort: Type.Optional(Type.Boolean()),
+  /** For a Compose service: it is connected already, with the files that `service connect` has found. */
+  hasFiles: Type.Optional(Type.Boolean()),
   /** The managed file that it has read, and that nothing makes it read again. */
   file: Type.Optional(sentence(limits.placeCharacters)),
   /** Where it listens: `HOST:PORT`, or `:PORT` for all addresses. */
@@ -242,9 +244,9 @@ const copyReader = Type.Object({
 export const tokenCopy = Type.Object({
   secret: name(),
   version: count(1),
-  /** The path of a file, or the name of a process. */
+  /** The path of a file, the name of a process, or a container as its reader is named, with `:PATH` for a file that only it sees. */
   place: sentence(limits.placeCharacters),
-  /** Set for a process that has the token in its environment or arguments, or from a managed file. */
+  /** Set for a process that has the token in its environment or arguments, or from a managed file, and for a running container. */
   pid: Type.Optional(count(1)),
   /** Only in `hashes`: `bcrypt`, `apr1` or `sha256`. */
   hash: Type.Optional(word()),

@@ -27,6 +27,7 @@ export function findClues(
   daemons: readonly Daemon[],
   files: NamedFiles,
   system: System,
+  ofContainers: readonly string[],
 ): Map<string, Map<string, Clue>> {
   if (paths.length === 0 || daemons.length === 0) return new Map();
   const packages = indexPackages(system.listPackages());
@@ -37,7 +38,13 @@ export function findClues(
     const naming = daemons.filter(({ named }) => named.includes(path)).map(({ name }) => name);
     const { uid, mode } = stat;
     return inferReaders(
-      { path, uid, mode, packageUnits: packages.unitsOf(path), isNamed: naming.length > 0 },
+      {
+        path,
+        uid,
+        mode,
+        packageUnits: packages.unitsOf(path),
+        isNamed: naming.length > 0 || ofContainers.includes(path),
+      },
       running.filter(({ name }) => !naming.includes(name)),
     );
   };

@@ -1,8 +1,10 @@
 /** Names the programs that read files: for the copies of a search, and for `service connect`. */
+import { type Container, isComposeUnit } from '@rollcall/core/internal/units';
 import { attributeCopies, findUnconnected, withoutConnected } from '../../scan/attribute-copies.ts';
 import type { Findings } from '../../scan/findings.ts';
 import type { SearchRequest, TokenCopy } from '../../scan/search.ts';
 import { listProcesses, startedBeforeChange } from '../system/read-proc.ts';
+import { askDocker, describeContainers } from './list-containers.ts';
 import { listPrograms } from './list-programs.ts';
 import { createNamedFiles } from './named-files.ts';
 import { type System, thisSystem } from './system.ts';
@@ -15,7 +17,7 @@ export function withReaders(
   system: System = thisSystem,
 ): TokenCopy[] {
   const { inManagedFiles } = findings;
-  const programs = listPrograms(findings, [...copies, ...inManagedFiles], system);
+  const programs = listPrograms(findings, [...copies, ...inManagedFiles], system, request.units);
   const setup = { ...request, hasSystemd: system.hasSystemd() };
   return [
     ...attributeCopies(withoutConnected(copies, inManagedFiles, programs, setup), programs, setup),
@@ -23,21 +25,25 @@ export function withReaders(
   ];
 }
 
-/** For the real path of each file, the running units that probably read it, connected or not. Call it as root. */
+/** For the real path of each file, the running systemd units that probably read it, connected or not. Call it as root. */
 export async function findReaders(paths: readonly string[]): Promise<ReadonlyMap<string, readonly string[]>> {
-  return findReadersAmong(paths, thisSystem.hasSystemd() ? listProcesses() : [], thisSystem);
+  if (!thisSystem.hasSystemd()) return findReadersAmong(paths, [], thisSystem);
+  const docker = await askDocker({});
+  return findReadersAmong(paths, listProcesses(), thisSystem, docker);
 }
 
 export function findReadersAmong(
   paths: readonly string[],
   pids: readonly number[],
   system: System,
+  docker: readonly Container[] = [],
 ): ReadonlyMap<string, readonly string[]> {
   const { realPath } = createNamedFiles(paths);
   const files = paths.map((path): TokenCopy => ({ secret: '', version: 1, place: realPath(path) ?? path }));
-  const visited = { pids: [...pids], launchers: new Set<string>() };
+  const containers = describeContainers(docker, pids.map(system.readProcess));
+  const visited = { pids: [...pids], containers, launchers: new Set<string>() };
   const units = listPrograms({ visited, match: () => false }, files, system).filter(
-    ({ pid, daemon }) => pid === undefined && daemon !== undefined,
+    ({ name, pid, daemon }) => pid === undefined && daemon !== undefined && !isComposeUnit(name),
   );
   return new Map(
     files.map((file) => [file.place, units.filter(({ sourceOf }) => sourceOf(file)).map(({ name }) => name)]),

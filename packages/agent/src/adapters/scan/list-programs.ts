@@ -1,9 +1,10 @@
-/** Lists the units, cron lines and processes of this host, each with the copies that it uses. */
+/** Lists the units, cron lines, containers and processes of this host, each with the copies that it uses. */
 import { basename } from 'node:path';
 import { limits } from '@rollcall/core/limits';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import type { Program, Source } from '../../scan/attribute-copies.ts';
-import type { Findings } from '../../scan/findings.ts';
+import { splitCommands } from '../../scan/container-starters.ts';
+import { type Findings, tokensIn } from '../../scan/findings.ts';
 import {
   type CronLine,
   isCronFile,
@@ -23,15 +24,16 @@ import {
   type Processes,
   type RunningProcess,
 } from '../../scan/process-owners.ts';
-import type { SearchedToken, TokenCopy } from '../../scan/search.ts';
+import type { ConnectedUnit, TokenCopy } from '../../scan/search.ts';
 import { listeningAddresses, listReadFiles, workingDirectory } from '../system/read-proc.ts';
+import { isContainerFile, type Launched, placeContainers, withContainers } from './container-programs.ts';
 import { findClues } from './find-clues.ts';
 import { createNamedFiles, type NamedFiles } from './named-files.ts';
 import { type InstalledUnit, readUnitFiles } from './read-unit-files.ts';
 import type { System } from './system.ts';
 
 /** They name a file, or work in its directory, without using its secret. */
-const BYSTANDER = /^(?:less|more|tail|cat|sleep|n?vim?|nano|emacs|git|sudo|su|sshd?|tmux.*|screen|rollcall.*)$/;
+const BYSTANDER = /^(?:less|more|tail|cat|sleep|n?vim?|nano|emacs|git|sudo|su|sshd?|tmux.*|screen|conmon|rollcall.*)$/;
 
 interface Host {
   readonly files: NamedFiles;
@@ -41,27 +43,27 @@ interface Host {
   readonly clueOf: (unit: string, path: string) => Clue | undefined;
 }
 
-/** Starts only from the processes, units and cron files that the search has covered. */
+/** Starts only from the processes, containers, units and cron files that the search has covered. */
 export function listPrograms(
   { visited, match }: Pick<Findings, 'visited' | 'match'>,
   copies: readonly TokenCopy[],
   system: System,
+  connected: readonly ConnectedUnit[] = [],
 ): Program[] {
   const inFiles = copies.filter(({ pid }) => pid === undefined);
   const files = createNamedFiles(inFiles.map(({ place }) => place));
   const processes = new Map(visited.pids.map((pid) => [pid, system.readProcess(pid)]));
-  const contains = (text: string, { secret, version }: TokenCopy): boolean => {
-    const found = new Set<SearchedToken>();
-    match(Buffer.from(`\n${text}\n`), found);
-    return [...found].some((token) => token.secret === secret && token.version === version);
-  };
+  const contains = (text: string, { secret, version }: TokenCopy): boolean =>
+    [...tokensIn(text, match)].some((token) => token.secret === secret && token.version === version);
+  const placed = placeContainers(visited.containers, { files, copies, contains, units: connected });
+  const contained = new Set(visited.containers.flatMap(({ members: own }) => own.map(({ pid }) => pid)));
   const launchers = [...visited.launchers];
   const jobs = launchers
     .filter(isCronFile)
     .flatMap((path) => parseCronFile(path, files.readText(path)).map((job) => ({ ...job, path })));
   const holders = new Set(copies.map(({ pid }) => pid));
   const members = Map.groupBy(
-    [...processes.values()].filter(({ args }) => args.length > 0),
+    [...processes.values()].filter(({ pid, args }) => args.length > 0 && !contained.has(pid)),
     (one) => ownUnitOf(one, processes, holders) ?? findJob(one, jobs, processes) ?? leaderOf(one, processes).pid,
   );
   const owners = [...members.keys()];
@@ -78,15 +80,30 @@ export function listPrograms(
     .filter(({ unit, members: own }) => own.length > 0 && !unit.isJob)
     .map((one) => ({ ...one, named: listNamed(one.unit, one.members, files) }));
   const configuration = inFiles.filter(({ fileKind }) => fileKind === undefined).map(({ place }) => place);
-  const clues = findClues(configuration, daemons, files, system);
+  const ofContainers = inFiles.filter((copy) => isContainerFile(copy, placed)).map(({ place }) => place);
+  const clues = findClues(configuration, daemons, files, system, ofContainers);
   const clueOf: Host['clueOf'] = (unit, path) => clues.get(path)?.get(unit);
   const host = { files, processes, copies, contains, clueOf };
-  const programs = [
-    ...units.map(({ name, unit, members: own }) => ofUnit(name, unit, own, host)),
-    ...jobs.map((job) => ofJob(job, members.get(job) ?? [], host)),
-    ...owners.filter((owner) => typeof owner === 'number').map((pid) => ofProcess(pid, members.get(pid) ?? [], host)),
+  const withoutUnit = (program: Program, own: readonly RunningProcess[] = []): Launched => ({
+    ...{ program, name: program.name, commands: [], members: own },
+  });
+  const launched: Launched[] = [
+    ...units.map(({ name, unit, members: own }) => ({
+      ...{ program: ofUnit(name, unit, own, host), name, members: own, directory: unit.directory, isJob: unit.isJob },
+      commands: placed.length > 0 ? listCommands(unit, files) : [],
+    })),
+    ...jobs.map((job) => withoutUnit(ofJob(job, members.get(job) ?? [], host))),
+    ...owners
+      .filter((owner) => typeof owner === 'number')
+      .map((pid) => withoutUnit(ofProcess(pid, members.get(pid) ?? [], host), members.get(pid))),
   ];
-  return withSupervised(programs, host);
+  return withSupervised(withContainers(launched, placed, copies), host);
+}
+
+/** A start script is the program, or the first argument of a shell. */
+function listCommands({ args }: InstalledUnit, files: NamedFiles): string[][] {
+  const scripts = args.slice(0, 2).map((word) => (word.startsWith('/') ? files.readText(word) : ''));
+  return [args.join(' '), ...scripts.filter((text) => text.startsWith('#!'))].map(splitCommands);
 }
 
 function listNamed(unit: InstalledUnit, members: readonly RunningProcess[], files: NamedFiles): string[] {

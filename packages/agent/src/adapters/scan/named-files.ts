@@ -17,6 +17,8 @@ const DOTENV = ['.env', '.env.local', '.env.production'];
 
 export interface NamedFiles {
   readonly realPath: (path: string) => string | undefined;
+  /** Whether the path is on a mount whose server could block the search. */
+  readonly isAvoided: (path: string) => boolean;
   /** Empty unless it is a small text file. */
   readonly readText: (path: string) => string;
   /** The real paths in the commands, in the scripts and settings that those name, and in the working directory. */
@@ -36,8 +38,8 @@ export function createNamedFiles(wanted: readonly string[]): NamedFiles {
     .filter(([mount, kind]) => classifyMount(kind) !== 'local' && mount !== '/')
     .map(([mount]) => mount)
     .filter((mount) => !wanted.some((path) => isWithin(path, mount)));
-  const unlessAvoided = (path: string | undefined): string | undefined =>
-    avoided.some((mount) => isWithin(path ?? '', mount)) ? undefined : path;
+  const isAvoided = (path: string): boolean => avoided.some((mount) => isWithin(path, mount));
+  const unlessAvoided = (path: string | undefined): string | undefined => (isAvoided(path ?? '') ? undefined : path);
   const realPath = (path: string): string | undefined =>
     unlessAvoided(path) && unlessAvoided(attempt(() => realpathSync.native(path)));
 
@@ -80,7 +82,7 @@ export function createNamedFiles(wanted: readonly string[]): NamedFiles {
     roots.flatMap((root) => followIncludes(root, readText, expand));
   const mentionedBy = (file: string): string[] =>
     mentionedIn(file).flatMap((word) => (word.startsWith('/') ? (realPath(word) ?? []) : []));
-  return { realPath, readText, namedBy, includedBy, mentionedBy, expand };
+  return { realPath, isAvoided, readText, namedBy, includedBy, mentionedBy, expand };
 }
 
 /** Some programs resolve a relative path from the including file, and others from the first one. */

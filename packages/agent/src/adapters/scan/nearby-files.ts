@@ -1,5 +1,5 @@
 /**
- * Lists the configuration where running units live, and under the web roots. Such directories also hold data, so it
+ * Lists the configuration where running units and containers live, and under the web roots. Such directories also hold data, so it
  * takes only small text files near their top.
  */
 import { closeSync, constants, type Dirent, lstatSync, opendirSync, openSync, readSync } from 'node:fs';
@@ -8,12 +8,16 @@ import { kindOfFile } from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import { attempt } from '@rollcall/run/internal/run-files';
+import { isSharedFolder, listUsedMounts } from '../../scan/container-mounts.ts';
+import type { SeenContainer } from '../../scan/containers.ts';
 import type { Coverage } from '../../scan/coverage.ts';
+import { isOnlyForFirstStart } from '../../scan/first-start.ts';
 import { wordsIn } from '../../scan/launchers.ts';
 import { isCommonDirectory } from '../../scan/likely-readers.ts';
 import { isOrdinaryUnit, type RunningProcess } from '../../scan/process-owners.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
 import { workingDirectory } from '../system/read-proc.ts';
+import { createProjectFiles, reachInside } from './container-files.ts';
 import { createNamedFiles, type NamedFiles } from './named-files.ts';
 import { readUnitFiles } from './read-unit-files.ts';
 import type { System } from './system.ts';
@@ -23,6 +27,13 @@ export interface NearbyFile {
   readonly openAs: string;
   /** Each start of its unit makes it anew. */
   readonly isRuntime: boolean;
+  /** Set if `path` is in this container's own layer. */
+  readonly container: SeenContainer | undefined;
+}
+
+export interface Programs {
+  readonly running: readonly RunningProcess[];
+  readonly containers: readonly SeenContainer[];
 }
 
 interface Root {
@@ -30,10 +41,14 @@ interface Root {
   readonly depth: number;
   /** systemd hides the credentials of a unit from all others, so the search looks through one of its processes. */
   readonly through?: string;
+  readonly container?: SeenContainer;
 }
 
 const UNIT_DEPTH = 3;
 const WEB_DEPTH = 5;
+const LAYER_DEPTH = 2;
+/** Compose copies a secret there that it has from a variable. */
+const COPIED_SECRETS = '/run/secrets';
 /** A file that is read counts once more for each 4 KiB. */
 const ENTRIES_PER_ROOT = 10_000;
 const ENTRIES_PER_HOST = 50_000;
@@ -45,20 +60,22 @@ const SKIPPED =
 const DATABASE_MARK = /^(?:PG_VERSION|ibdata1|aria_log_control|WiredTiger|CURRENT|wal|member|node\.lock)$/;
 const NO_CONFIGURATION = /^\/(?:proc|sys|dev|var\/(?:log|spool|mail|cache))(?:\/|$)/;
 
-/** Starts only from the processes in `pids`, and leaves out what `paths` cover. */
+/** Starts only from these processes and containers, and leaves out what `paths` cover. */
 export function* listNearbyFiles(
   { paths, excluded }: SearchedPlaces,
-  pids: readonly number[],
+  { running, containers }: Programs,
   coverage: Coverage,
   system: System,
 ): Generator<NearbyFile, void> {
   const files = createNamedFiles([]);
-  const processes = pids.map(system.readProcess).filter(({ unit }) => isOrdinaryUnit(unit));
+  // The arguments of Podman's monitor lead to the engine's own records.
+  const processes = running.filter(({ name, unit }) => isOrdinaryUnit(unit) && name !== 'conmon');
   const roots: Root[] = [
     ...[...Map.groupBy(processes, ({ unit = '' }) => unit)].flatMap(([unit, members]) =>
       listRoots(unit, members.slice(0, PROCESSES_PER_UNIT), files, system),
     ),
     ...system.webRoots.flatMap((root) => files.realPath(root) ?? []).map((path) => ({ path, depth: WEB_DEPTH })),
+    ...listMountedRoots(containers, files),
   ];
   const isLeftOut = (path: string): boolean =>
     paths.some((root) => isWithin(path, root)) || excluded.some((start) => `${path}/`.startsWith(start));
@@ -66,19 +83,22 @@ export function* listNearbyFiles(
   let left = ENTRIES_PER_HOST;
   // A runtime directory may also be a working directory, or hold a file in the arguments.
   const ordered = roots.toSorted((a, b) => Number(!a.through) - Number(!b.through) || b.depth - a.depth);
-  for (const same of Map.groupBy(ordered, ({ path }) => path).values()) {
-    const root = same[0] as Root;
-    if (isLeftOut(root.path) || NO_CONFIGURATION.test(root.path)) continue;
+  const distinct = [...Map.groupBy(ordered, ({ path }) => path).values()].map(([first]) => first as Root);
+  for (const root of [...distinct, ...listLayerRoots(containers)]) {
+    const { container } = root;
+    const isSkipped = (path: string): boolean =>
+      container ? isOutsideLayer(container, path) : isLeftOut(path) || (!root.through && !files.realPath(path));
+    if ((container ? isSkipped(root.path) : isLeftOut(root.path)) || NO_CONFIGURATION.test(root.path)) continue;
     const budget = { entries: Math.min(left, ENTRIES_PER_ROOT) };
     left -= budget.entries;
-    const isSkipped = (path: string): boolean => isLeftOut(path) || (!root.through && !files.realPath(path));
     for (const path of walk(root, budget, isSkipped, coverage)) {
       const openAs = `${root.through ?? ''}${path}`;
-      const bytes = listed.has(path) ? undefined : attempt(() => measureConfiguration(path, openAs));
+      const key = container ? openAs : path;
+      const bytes = listed.has(key) ? undefined : attempt(() => measureConfiguration(path, openAs));
       if (bytes === undefined) continue;
-      listed.add(path);
+      listed.add(key);
       budget.entries -= Math.min(budget.entries, Math.floor(bytes / 4_096));
-      yield { path, openAs, isRuntime: root.through !== undefined };
+      yield { path, openAs, isRuntime: root.through !== undefined && !container, container };
     }
     left += budget.entries;
   }
@@ -101,9 +121,44 @@ function listRoots(name: string, members: readonly RunningProcess[], files: Name
   ];
 }
 
+/** On the host. A single file is read even after the budget has run out. */
+function listMountedRoots(containers: readonly SeenContainer[], files: NamedFiles): Root[] {
+  const filesOf = createProjectFiles(files);
+  const paths = containers.flatMap((container) => {
+    const { project } = container;
+    const sources = listUsedMounts(container).map(({ source }) => source);
+    return project ? [...filesOf(project).own, ...filesOf(project).mentioned, project.directory, ...sources] : sources;
+  });
+  return [...new Set(paths)]
+    .flatMap((path) => (path.startsWith('/') ? (files.realPath(path) ?? []) : []))
+    .filter((path) => !isSharedFolder(path))
+    .map((path) => ({ path, depth: UNIT_DEPTH }));
+}
+
+/** The small folders first, because the budget may not reach the last. */
+function listLayerRoots(containers: readonly SeenContainer[]): Root[] {
+  const rootOf = (container: SeenContainer, path: string): Root[] =>
+    reachInside(container, path)
+      ? [{ path, depth: LAYER_DEPTH, through: `/proc/${container.pid}/root`, container }]
+      : [];
+  return [
+    ...containers.flatMap((one) => rootOf(one, COPIED_SECRETS)),
+    ...containers.flatMap((one) =>
+      resolve('/', one.directory) === '/' ? [] : rootOf(one, resolve('/', one.directory)),
+    ),
+  ];
+}
+
+/** The search reads a mounted file on the host. */
+function isOutsideLayer(container: SeenContainer, path: string): boolean {
+  return (
+    container.mounts.some(({ destination }) => isWithin(path, destination)) || isOnlyForFirstStart(container, path)
+  );
+}
+
 /** Level by level, so that the budget goes to the top first. It follows no link. */
 function* walk(
-  { path: top, depth, through = '' }: Root,
+  { path: top, depth, through = '', container }: Root,
   budget: { entries: number },
   isSkipped: (path: string) => boolean,
   coverage: Coverage,
@@ -112,14 +167,15 @@ function* walk(
   if (stat?.isFile()) yield top;
   if (!stat?.isDirectory()) return;
   if (through === '') coverage.addPath(top);
+  const inside = container ? `${container.place}:` : '';
   const queue = [{ directory: top, level: 1 }];
   for (const { directory, level } of queue) {
     const entries = attempt(() => readEntries(through + directory, budget.entries + 1));
     // Only an agent that is not root meets this, and it cannot read that unit's processes either.
-    if (entries === undefined) coverage.skip(directory, 'protected_process');
+    if (entries === undefined) coverage.skip(inside + directory, 'protected_process');
     const goesDeeper = level < depth && !entries?.some(({ name }) => DATABASE_MARK.test(name));
     for (const entry of entries ?? []) {
-      if (budget.entries === 0) return coverage.skip(top, 'too_large');
+      if (budget.entries === 0) return coverage.skip(inside + top, 'too_large');
       budget.entries -= 1;
       const path = `${directory}/${entry.name}`;
       if (SKIPPED.test(entry.name) || isSkipped(path)) continue;

@@ -6,7 +6,7 @@ import { parseUnit, type UnitFile, unitOfFile } from '../../scan/launchers.ts';
 import type { NamedFiles } from './named-files.ts';
 
 export interface InstalledUnit extends UnitFile {
-  /** The real paths of its unit file and drop-ins, and of its `EnvironmentFile`s. */
+  /** The real paths of its unit file, drop-ins and Quadlet file, and of its `EnvironmentFile`s. */
   readonly paths: readonly string[];
   readonly loaded: readonly string[];
 }
@@ -22,7 +22,8 @@ export function readUnitFiles(
   const timers = [name, name.replace(/@.*/, '@.service')].map((one) => one.replace(/service$/, 'timer'));
   const hasTimer = directories.some((top) => timers.some((timer) => existsSync(join(top, timer))));
   const unit = parseUnit(name, paths.map(files.readText), hasTimer);
-  return { ...unit, paths, loaded: unit.environmentFiles.flatMap(files.expand) };
+  const source = unit.source?.endsWith('.container') ? files.expand(unit.source) : [];
+  return { ...unit, paths: [...paths, ...source], loaded: unit.environmentFiles.flatMap(files.expand) };
 }
 
 /** The unit file, and then its drop-ins. */

@@ -1,14 +1,17 @@
 /**
- * Searches this host for copies of tokens: first process environments and arguments, then files. It reads one file at a
- * time and sleeps half of the time. It blocks its thread, so `search-main.ts` runs it in a separate process.
+ * Searches this host for copies of tokens: first processes and the settings of containers, then files. It reads one file
+ * at a time and sleeps half of the time. It blocks its thread, so `search-main.ts` runs it in a separate process.
  */
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { kindOfFile } from '@rollcall/core/internal/managed-files';
+import type { Container } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
-import { readPieces } from '@rollcall/protocol/adapters/search-files';
+import { isWithin, readPieces } from '@rollcall/protocol/adapters/search-files';
 import { attempt } from '@rollcall/run/internal/run-files';
+import { isEngineRecord, type SeenContainer } from '../../scan/containers.ts';
 import type { Coverage } from '../../scan/coverage.ts';
-import { createFindings, type Findings } from '../../scan/findings.ts';
+import { createFindings, type Findings, tokensIn } from '../../scan/findings.ts';
+import { isDatabaseServer, listUsedSettings } from '../../scan/first-start.ts';
 import { createHashSearch, type HashSearch } from '../../scan/hashes.ts';
 import { isCronFile, unitOfFile } from '../../scan/launchers.ts';
 import type { SearchedPlaces, SearchedToken, SearchRequest, SearchResult, TokenCopy } from '../../scan/search.ts';
@@ -21,8 +24,11 @@ import {
   processName,
   readMounts,
 } from '../system/read-proc.ts';
-import { listNearbyFiles } from './nearby-files.ts';
-import { listSearchedFiles } from './searched-files.ts';
+import { listStaleMounts } from './container-files.ts';
+import { describeContainers } from './list-containers.ts';
+import { createNamedFiles } from './named-files.ts';
+import { listNearbyFiles, type Programs } from './nearby-files.ts';
+import { expandPath, listSearchedFiles } from './searched-files.ts';
 import { type System, thisSystem } from './system.ts';
 
 export interface SearchOptions {
@@ -30,12 +36,14 @@ export interface SearchOptions {
   /** Whether the agent that started the search has exited. */
   readonly isAbandoned?: () => boolean;
   readonly system?: System;
+  /** The containers of the Docker engine. */
+  readonly docker?: readonly Container[];
 }
 
 /** Reports each copy as soon as it is found, so that results are not lost if a broken disk hangs. */
 export function searchHost(
   { tokens, ...searched }: SearchRequest,
-  { maxMs, isAbandoned = () => false, system = thisSystem }: SearchOptions,
+  { maxMs, isAbandoned = () => false, system = thisSystem, docker = [] }: SearchOptions,
   report: (copy: TokenCopy) => void,
   findings: Findings = createFindings(tokens, report, searched.managed),
 ): Omit<SearchResult, 'copies'> {
@@ -50,7 +58,15 @@ export function searchHost(
     return findings.totals(isComplete);
   };
 
-  for (const source of listSources(searched, coverage, system)) {
+  const running = selectProcesses(searched, coverage).map(system.readProcess);
+  const containers = describeContainers(docker, running);
+  visited.containers.push(...containers);
+  for (const container of containers) {
+    const settings = listUsedSettings(container, (text) => tokensIn(text, findings.match));
+    const found = tokensIn(settings.join('\n'), findings.match);
+    if (found.size > 0) findings.note(found, describeContainer(container));
+  }
+  for (const source of listSources(searched, { running, containers }, coverage, system)) {
     const { pid, listedPath = '', linkedDirectory } = source;
     if (isOver()) {
       // Linked directories come last, so the search has finished the paths that the operator chose.
@@ -58,7 +74,8 @@ export function searchHost(
       return finish(linkedDirectory !== undefined);
     }
     if (pid !== undefined) visited.pids.push(pid);
-    if (unitOfFile(listedPath) || isCronFile(listedPath)) visited.launchers.add(listedPath);
+    if (listedPath.startsWith('/') && (unitOfFile(listedPath) || isCronFile(listedPath)))
+      visited.launchers.add(listedPath);
     const found = pid === undefined ? findIn(source) : findUntracked(pid, () => findIn(source));
     if (found.size > 0) findings.note(found, source.describe());
   }
@@ -75,21 +92,31 @@ interface Source {
   readonly describe: () => Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>;
 }
 
-function* listSources(places: SearchedPlaces, coverage: Coverage, system: System): Generator<Source, void> {
-  const pids = selectProcesses(places, coverage);
-  for (const pid of pids) {
-    yield { pid, files: [`/proc/${pid}/environ`, `/proc/${pid}/cmdline`], describe: () => describeProcess(pid) };
+function* listSources(
+  places: SearchedPlaces,
+  programs: Programs,
+  coverage: Coverage,
+  system: System,
+): Generator<Source, void> {
+  const { running, containers } = programs;
+  const containerOf = new Map(containers.flatMap((one) => one.members.map(({ pid }) => [pid, one] as const)));
+  for (const { pid } of running) {
+    const container = containerOf.get(pid);
+    // They have inherited the password for the first start.
+    if (container !== undefined && isDatabaseServer(container)) continue;
+    const describe: Source['describe'] = () => (container ? describeContainer(container) : describeProcess(pid));
+    yield { pid, files: [`/proc/${pid}/environ`, `/proc/${pid}/cmdline`], describe };
   }
+  yield* listStaleSources(places, containers);
   const entries = listSearchedFiles(places, coverage, readMounts());
   // These have a budget of their own, and linked directories may use up the time.
-  for (const { path, openAs, isRuntime } of places.isDefault ? listNearbyFiles(places, pids, coverage, system) : []) {
-    yield {
-      files: [openAs],
-      listedPath: path,
-      describe: () => ({ place: path, ...(isRuntime && { fileKind: 'runtime' }) }),
-    };
+  const nearby = places.isDefault ? listNearbyFiles(places, programs, coverage, system) : [];
+  for (const { path, openAs, isRuntime, container } of nearby) {
+    const describe: Source['describe'] = () => ({ place: path, ...(isRuntime && { fileKind: 'runtime' }) });
+    yield container ? sourceInside(container, path, openAs) : { files: [openAs], listedPath: path, describe };
   }
   for (const { kind, path, rawPath, listedPath, linkedDirectory } of entries) {
+    if (isEngineRecord(path, containers)) continue;
     if (kind === 'unread' || kind === 'too_large') coverage.skip(path, kind === 'unread' ? 'unreadable' : kind);
     yield {
       files: kind === 'file' ? [rawPath] : [],
@@ -98,6 +125,33 @@ function* listSources(places: SearchedPlaces, coverage: Coverage, system: System
       describe: () => describeFile(path, rawPath),
     };
   }
+}
+
+/** With `scan_paths`, only those that have come from one of these paths. */
+function listStaleSources(
+  { paths, isDefault, excluded }: SearchedPlaces,
+  containers: readonly SeenContainer[],
+): Source[] {
+  if (containers.length === 0) return [];
+  const roots = isDefault ? ['/'] : paths.flatMap(expandPath).map(String);
+  const files = createNamedFiles(isDefault ? [] : roots);
+  const isSearched = (path: string): boolean =>
+    roots.some((root) => isWithin(path, root)) && !excluded.some((start) => path.startsWith(start));
+  return containers.flatMap((container) =>
+    listStaleMounts(container, files)
+      .filter(({ source }) => isSearched(source))
+      .map(({ destination, openAs }) => sourceInside(container, destination, openAs)),
+  );
+}
+
+function sourceInside(container: SeenContainer, path: string, openAs: string): Source {
+  const place = `${container.place}:${path}`;
+  return { files: [openAs], listedPath: place, describe: () => ({ ...describeContainer(container), place }) };
+}
+
+function describeContainer({ place, pid, members }: SeenContainer): Pick<TokenCopy, 'place' | 'pid' | 'ports'> {
+  const ports = listeningPorts(members.map((one) => one.pid)).slice(0, limits.portsPerProcess);
+  return { place, ...(pid !== undefined && { pid }), ...(ports.length > 0 && { ports }) };
 }
 
 function selectProcesses({ processes = 'all' }: SearchedPlaces, coverage: Coverage): readonly number[] {
@@ -126,7 +180,7 @@ function readStart(path: string | Buffer): Buffer {
 }
 
 function describeProcess(pid: number): Pick<TokenCopy, 'place' | 'pid' | 'ports'> {
-  const ports = listeningPorts(pid).slice(0, limits.portsPerProcess);
+  const ports = listeningPorts([pid]).slice(0, limits.portsPerProcess);
   return { place: processName(pid), pid, ...(ports.length === 0 ? {} : { ports }) };
 }
 

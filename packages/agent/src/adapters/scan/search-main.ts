@@ -11,6 +11,7 @@ import { attempt } from '@rollcall/run/internal/run-files';
 import { createFindings } from '../../scan/findings.ts';
 import type { TokenCopy } from '../../scan/search.ts';
 import { withReaders } from './find-readers.ts';
+import { askDocker } from './list-containers.ts';
 import { searchHost } from './search-host.ts';
 import type { SearchInput } from './search-process.ts';
 import { thisSystem } from './system.ts';
@@ -45,6 +46,7 @@ async function search(): Promise<void> {
     await searchCluster(request.cluster, findings, AbortSignal.timeout(limits.scanMs / 2));
   }
   const options = {
+    docker: await askDocker(request, findings.coverage),
     maxMs: limits.scanMs - (request.spentMs ?? 0) - performance.now(),
     isAbandoned: () => process.ppid !== parent,
   };

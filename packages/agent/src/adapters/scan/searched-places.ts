@@ -30,7 +30,9 @@ export async function searchedPlaces(
     processes: scanProcesses,
     excluded: [`${stateDirectory}/`, ...(await Promise.all(written))],
     ...(managed.length > 0 && { managed }),
-    ...(units.length > 0 && { units: units.map(({ unit, files }) => ({ unit, files })) }),
+    ...(units.length > 0 && {
+      units: units.map(({ unit, files, secrets }) => ({ unit, files, ...(secrets && { secrets }) })),
+    }),
     ...(namespaces.length > 0 && { cluster: { namespaces, ownSecrets: await listOwnKeys(records, tokenFiles) } }),
     ...(stores.length > 0 && { stores }),
   };

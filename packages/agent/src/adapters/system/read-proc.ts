@@ -1,5 +1,6 @@
 /** Reads processes and mounts from /proc. A process that has since exited has no ports and the name `unknown`. */
 import { constants, existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { containersOfCgroup } from '../../scan/containers.ts';
 import { unitOfCgroup } from '../../scan/launchers.ts';
 import type { RunningProcess } from '../../scan/process-owners.ts';
 import { hidesProcesses, type Mount, parseMounts } from '../../scan/visibility.ts';
@@ -44,11 +45,13 @@ export function parentOfProcess(pid: number): number | undefined {
 
 export function readProcess(pid: number): RunningProcess {
   const args = read(`/proc/${pid}/cmdline`).split('\0').filter(Boolean);
+  const cgroup = read(`/proc/${pid}/cgroup`);
   return {
     pid,
     parent: parentOfProcess(pid),
     name: processName(pid),
-    unit: unitOfCgroup(read(`/proc/${pid}/cgroup`)),
+    unit: unitOfCgroup(cgroup),
+    containers: containersOfCgroup(cgroup),
     args,
     uid: Number(/^Uid:\s*(\d+)/m.exec(read(`/proc/${pid}/status`))?.[1] ?? 0),
   };
@@ -81,8 +84,8 @@ export function listReadFiles(pid: number): readonly string[] {
 }
 
 /** TCP ports, sorted. */
-export function listeningPorts(pid: number): readonly number[] {
-  const ports = listeningAddresses([pid]).map((address) => Number(address.split(':').at(-1)));
+export function listeningPorts(pids: readonly number[]): readonly number[] {
+  const ports = listeningAddresses(pids).map((address) => Number(address.split(':').at(-1)));
   return [...new Set(ports)].sort((a, b) => a - b);
 }
 

@@ -1,0 +1,53 @@
+/** Lists the containers of this host, each with its processes. */
+import { readFileSync } from 'node:fs';
+import type { Container } from '@rollcall/core/internal/units';
+import { attempt } from '@rollcall/run/internal/run-files';
+import {
+  describeDocker,
+  describePodman,
+  type RuntimeConfig,
+  readMonitor,
+  type SeenContainer,
+} from '../../scan/containers.ts';
+import type { Coverage } from '../../scan/coverage.ts';
+import type { RunningProcess } from '../../scan/process-owners.ts';
+import type { SearchedPlaces } from '../../scan/search.ts';
+import { createNamedFiles } from './named-files.ts';
+
+/** The place that an operator can dismiss if the engine does not answer. */
+const ENGINE = '/run/docker.sock';
+
+/** The engine would also name the containers that are outside a narrowed search. */
+export async function askDocker(
+  { processes = 'all' }: Pick<SearchedPlaces, 'processes'>,
+  coverage?: Coverage,
+): Promise<Container[]> {
+  if (processes !== 'all') return [];
+  const { hasEngine, listContainers } = await import('@rollcall/platforms/internal/docker');
+  if (!hasEngine()) return [];
+  return listContainers().catch((error: NodeJS.ErrnoException) => {
+    coverage?.skip(ENGINE, error.code === 'EACCES' ? 'protected_process' : 'unreadable');
+    return [];
+  });
+}
+
+/** The sources of their mounts are real paths. */
+export function describeContainers(
+  docker: readonly Container[],
+  processes: readonly RunningProcess[],
+): SeenContainer[] {
+  const ofPodman = processes.flatMap((conmon) => {
+    const monitor = readMonitor(conmon);
+    if (monitor === undefined) return [];
+    // Any user can start a program with such arguments, and must not choose what root reads.
+    const read = (): RuntimeConfig => JSON.parse(readFileSync(`${monitor.bundle}/config.json`, 'utf8'));
+    return describePodman(conmon, monitor, (conmon.uid === 0 && attempt(read)) || {}, processes) ?? [];
+  });
+  const all = [...docker.flatMap((one) => describeDocker(one, processes) ?? []), ...ofPodman];
+  if (all.length === 0) return [];
+  const { realPath } = createNamedFiles([]);
+  return all.map((container) => ({
+    ...container,
+    mounts: container.mounts.map((mount) => ({ ...mount, source: realPath(mount.source) ?? mount.source })),
+  }));
+}

@@ -1,0 +1,121 @@
+/** Describes the containers of Docker and Podman in the terms of a search. */
+import { basename } from 'node:path';
+import {
+  type ComposeFiles,
+  type Container,
+  composeFilesOf,
+  composeUnitOf,
+  isRunning,
+  settingsOf,
+} from '@rollcall/core/internal/units';
+import type { RunningProcess } from './process-owners.ts';
+import type { TokenCopy } from './search.ts';
+
+export interface ContainerMount {
+  readonly source: string;
+  readonly destination: string;
+}
+
+export interface SeenContainer {
+  readonly id: string;
+  readonly name: string;
+  /** `compose:PROJECT/SERVICE`, `docker:NAME` or `podman:NAME`. */
+  readonly place: string;
+  readonly image: string;
+  /** Its first process. `undefined` while it is stopped. */
+  readonly pid: number | undefined;
+  readonly members: readonly RunningProcess[];
+  /** As `settingsOf` names them. */
+  readonly settings: ReadonlyMap<string, string>;
+  readonly mounts: readonly ContainerMount[];
+  /** Its working directory, inside it. */
+  readonly directory: string;
+  /** Only for a Compose service. */
+  readonly project?: ComposeFiles;
+  /** The unit of Podman's monitor. */
+  readonly unit?: string | undefined;
+}
+
+/** The fields of the OCI runtime's `config.json` that a search uses. */
+export interface RuntimeConfig {
+  readonly process?: { readonly env?: readonly string[]; readonly args?: readonly string[]; readonly cwd?: string };
+  readonly mounts?: readonly (Partial<ContainerMount> & { readonly type?: string })[];
+}
+
+export interface Monitor {
+  readonly id: string;
+  readonly name: string;
+  /** The folder with `config.json`. */
+  readonly bundle: string;
+}
+
+/** `text` is /proc/PID/cgroup. A nested container has several ids. Podman's monitor has one too, but runs outside. */
+export function containersOfCgroup(text: string): string[] {
+  return [...new Set(text.match(/(?<!conmon-|[\da-f])[\da-f]{64}(?![\da-f])/g))];
+}
+
+/** `undefined` for a container of Kubernetes, which no one creates again by hand. */
+export function describeDocker(container: Container, processes: readonly RunningProcess[]): SeenContainer | undefined {
+  const { Id: id, Name, State, Config, Mounts } = container;
+  if (Config.Labels?.['io.kubernetes.pod.uid'] !== undefined) return undefined;
+  const [name, service] = [Name.slice(1), composeUnitOf(container)];
+  return {
+    ...{ id, name, place: service ?? `docker:${name}`, image: Config.Image, directory: Config.WorkingDir },
+    pid: isRunning(container) && State.Pid > 0 ? State.Pid : undefined,
+    members: membersOf(id, processes),
+    settings: settingsOf(container),
+    mounts: Mounts.flatMap(({ Source: source, Destination: destination }) => (source ? { source, destination } : [])),
+    ...(service !== undefined && { project: composeFilesOf(container) }),
+  };
+}
+
+/** Podman has no daemon to ask, but runs `conmon` beside each container. CRI-O does too, without an exit command. */
+export function readMonitor({ name: program, args }: RunningProcess): Monitor | undefined {
+  const after = (flag: string): string => (args.includes(flag) ? (args[args.indexOf(flag) + 1] ?? '') : '');
+  const [id, name, bundle] = [after('-c'), after('-n'), after('-b')];
+  const isPodman = program === 'conmon' && basename(after('--exit-command')) === 'podman';
+  return isPodman && /^\w[\w.-]*$/.test(name) && !args.includes('--exec-attach') ? { id, name, bundle } : undefined;
+}
+
+export function describePodman(
+  conmon: RunningProcess,
+  { id, name, bundle }: Monitor,
+  { process: started = {}, mounts = [] }: RuntimeConfig,
+  processes: readonly RunningProcess[],
+): SeenContainer | undefined {
+  const members = membersOf(id, processes);
+  const first = members.find(({ parent }) => parent === conmon.pid);
+  if (first === undefined) return undefined;
+  const variables = (started.env ?? []).map((line) => line.split(/=(.*)/s, 2));
+  return {
+    ...{ id, name, place: `podman:${name}`, image: '', directory: started.cwd ?? '' },
+    ...{ pid: first.pid, members, unit: conmon.unit },
+    settings: new Map([
+      ...variables.map(([key, text = '']) => [`environment.${key}`, text] as const),
+      ...(started.args ?? []).map((text, at) => [`command.${at}`, text] as const),
+    ]),
+    mounts: mounts.flatMap(({ type, source = '', destination = '' }) =>
+      type === 'bind' && !source.startsWith(bundle) ? { source, destination } : [],
+    ),
+  };
+}
+
+function membersOf(id: string, processes: readonly RunningProcess[]): RunningProcess[] {
+  return processes.filter(({ containers }) => containers?.includes(id));
+}
+
+/** The settings below one of these names, such as `command`, as lines. */
+export function formatSettings({ settings }: Pick<SeenContainer, 'settings'>, ...parts: string[]): string {
+  const chosen = [...settings].filter(([key]) => parts.length === 0 || parts.includes(key.split('.')[0] ?? ''));
+  return chosen.map(([, text]) => text).join('\n');
+}
+
+/** Docker's own copy of the settings of one of these containers. Its data folder may be in a searched path. */
+export function isEngineRecord(path: string, containers: readonly SeenContainer[]): boolean {
+  return path.endsWith('/config.v2.json') && containers.some(({ id }) => path.includes(`/containers/${id}/`));
+}
+
+/** All copies in a running container have the id of its first process. */
+export function isInContainer({ pid, place }: TokenCopy, container: SeenContainer): boolean {
+  return pid === container.pid && (pid !== undefined || place === container.place);
+}
