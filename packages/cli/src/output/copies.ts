@@ -1,5 +1,6 @@
 /** Formats the copies that block a rotation: one line for each place, and each fix once. */
 import { MAY_BE_INTRUDER } from '@rollcall/core/internal/leak-wording';
+import { nameCopy } from '@rollcall/core/internal/units';
 import { fixOfClusterCopy } from '@rollcall/core/internal/workloads';
 import { firstOf, formatNames, indented, type View } from './page.ts';
 import type { Problem } from './problems.ts';
@@ -7,8 +8,8 @@ import { isInStore } from './scan.ts';
 
 export function formatCopies(groups: readonly Problem[], secret: string, view: View): string[] {
   if (groups.length === 0) return [];
-  const copies = groups.map(({ place, isProcess, names }) => ({
-    place: `${isProcess ? 'process ' : ''}${place}`,
+  const copies = groups.map(({ place = '', isProcess = false, names }) => ({
+    place: nameCopy(place, isProcess),
     names,
   }));
   const programs = copies.some(isInStore) ? 'the programs on hosts' : 'these programs';

@@ -10,6 +10,8 @@ const older = { kind: 'unit', name: 'web.service', source: 'file', addresses: ['
 const unit = { ...older, canMovePort: true };
 const fixed = { ...older, canMovePort: false };
 const job = { kind: 'cron', name: '/etc/cron.d/a:1', source: 'file' };
+const service = { ...older, name: 'compose:shop/web' };
+const bare = { kind: 'container', name: 'docker:web', source: 'file', pid: 7 };
 const map = { place: '/etc/postfix/a.db', fileKind: 'map' };
 
 it.each<[object, string[], boolean?]>([
@@ -42,6 +44,11 @@ it.each<[object, string[], boolean?]>([
     ["/etc/postfix/a --reload-command '/usr/sbin/postmap /etc/postfix/a'"],
   ],
   [{ ...map, place: '/etc/a.db' }, []],
+  [[{ readers: [service, job, bare] }, { readers: [service], place: service.name }], ['compose:shop/web']],
+  [{ readers: [{ ...service, hasFiles: true }] }, ['compose:shop/web /a']],
+  [{ readers: [{ ...service, name: 'compose:a/$(b)' }] }, ['compose:PROJECT/SERVICE']],
+  [{ readers: [bare] }, ['/a']],
+  [{ readers: [{ ...bare, source: 'environment' }], place: bare.name, pid: 7 }, []],
 ])('prints one command for both hosts: %j', (copy, commands, isToken = true) => {
   const copies = [copy].flat().map((one) => ({ version: 1, place: '/a', dismissed: null, ...one }));
   const hosts = ['a', 'b'].map((host) => ({ host, copies, isComplete: true, more: 0, unread: 0, skipped: [] }));
@@ -63,6 +70,11 @@ it.each<[object, RegExp, boolean?]>([
   [{ ...fixed, addresses: ['127.0.0.1:80', '[::1]:80'] }, /add --hold 127.0.0.1:80, unless/, false],
   [{ ...fixed, addresses: [] }, /^Connect the unit\.$/],
   [older, /^Connect the unit\.$/, false],
+  [{ ...service, addresses: ['127.0.0.1:9', '10.0.0.2:80'] }, /^Connect the Compose service\. .* add --listen :80\. /],
+  [service, /^Connect the Compose service\.$/, false],
+  [bare, /run `docker restart web`/],
+  [{ ...bare, name: 'podman:--all' }, /run `podman restart NAME`/],
+  [{ ...bare, source: 'environment', isUnconnected: true }, /--env-file FILE.* accept api reader_unconnected/],
 ])('advises the flags that the host can serve: %j', (reader, text, isToken = true) => {
   const copies = [{ version: 1, place: '/a', readers: [reader] }] as unknown as Parameters<typeof chooseFixes>[1];
   expect(chooseFixes({ secret: 'api', isToken }, copies)[0]?.text).toMatch(text);

@@ -1,4 +1,5 @@
 /** Chooses the commands that keep the copies on a host up to date. None removes a token from a file, because a program may read it. */
+import { isComposeUnit, parseComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import { printable } from '@rollcall/core/wording';
 import { type ScanAnswer, shellWord } from '@rollcall/protocol';
@@ -24,6 +25,8 @@ interface Program extends Reader {
   /** Those of `files` that it opens itself. */
   readonly opened: readonly string[];
   readonly hasArgument: boolean;
+  /** It has the secret in its variables or arguments. */
+  readonly hasSetting: boolean;
   /** All its copies were made when it started. */
   readonly hasOnlyRuntimeCopies: boolean;
   readonly portFlag: '--listen' | '--hold' | undefined;
@@ -31,6 +34,7 @@ interface Program extends Reader {
 
 const CONNECT = 'rollcall service connect';
 const ADDRESS = /^[\da-f.:[\]]+$/;
+const LOOPBACK = /^(?:127\.|\[::1\])/;
 const RUNNING_JOB: Fix = { text: 'A running cron job keeps its token. Wait until it has ended.', commands: [] };
 const IF_SHARED =
   'If it also has a login page or other keys, add --share-port, and a --ready-path that needs the token.';
@@ -132,6 +136,7 @@ function programOf({ isToken = true }: Secret, uses: readonly [Use, ...Use[]]): 
     files: filesOf(uses.map(({ copy }) => copy)),
     opened: filesOf(uses.filter((use) => use.reader.source === 'file').map(({ copy }) => copy)),
     hasArgument: uses.some((use) => use.reader.source === 'arguments'),
+    hasSetting: uses.some((use) => use.reader.source !== 'file'),
     hasOnlyRuntimeCopies: uses.every(({ copy }) => copy.fileKind === 'runtime'),
     portFlag: reader.addresses?.length ? portFlag : undefined,
   };
@@ -140,6 +145,9 @@ function programOf({ isToken = true }: Secret, uses: readonly [Use, ...Use[]]): 
 /** `ofUnits` are the files that the command of a unit connects. */
 function fixProgram({ secret }: Secret, program: Program, ofUnits: readonly string[]): Fix {
   const { kind, name, canMovePort, hasOnlyRuntimeCopies } = program;
+  const unconnected = { ...program, files: program.files.filter((file) => !ofUnits.includes(file)) };
+  if (kind === 'unit' && isComposeUnit(name)) return fixService(program);
+  if (kind === 'container') return fixContainer(secret, unconnected);
   const unit = wordOf(name, /^\w[^/]*\.service$/, 'UNIT');
   if (kind === 'unwrappable' && canMovePort === undefined) return fixUnwrappable(unit, program);
   if (kind === 'unit' || kind === 'unwrappable') return fixUnit(secret, unit, program);
@@ -153,7 +161,53 @@ function fixProgram({ secret }: Secret, program: Program, ofUnits: readonly stri
       text: `${name} already runs under Rollcall, but has its own copy. If a restart does not end that, repeat its \`${CONNECT}\` with the same flags, and add this secret and its file. If you wrote \`rollcall run\` yourself, connect the file, and add --secret and --file there. In an argument, write {rollcall:VARIABLE}. If you left that variable out with --skip, dismiss the process.`,
       commands: [],
     };
-  return fixProcess(secret, { ...program, files: program.files.filter((file) => !ofUnits.includes(file)) });
+  return fixProcess(secret, unconnected);
+}
+
+/** The command finds the files itself, so it names only those that an earlier one has missed. */
+function fixService({ name, files, opened, hasFiles, hasSetting, portFlag, addresses = [] }: Program): Fix {
+  const connect = `${CONNECT} ${parseComposeUnit(name) ? name : 'compose:PROJECT/SERVICE'}`;
+  if (files.length === 0 && !hasSetting)
+    return {
+      text: 'The container has the secret in a file that the search has not found on the host. If that comes from its image, move the secret into a variable or a mounted file. Then connect the Compose service.',
+      commands: [connect],
+    };
+  if (hasFiles)
+    return {
+      text: 'The Compose service is connected, but not for this copy. Connect it again. If that changes nothing, `rollcall agent status` on the host says why it has another version.',
+      commands: [[connect, ...opened].join(' ')],
+    };
+  const ports = oneForEachPort(addresses.filter((address) => !LOOPBACK.test(address)));
+  const flags = ports.map((one) => `--listen ${wordOf(one.slice(one.lastIndexOf(':')), ADDRESS, ':PORT')}`);
+  const advice = ` If it checks the token in HTTP requests, add ${flags.join(' or ')}. ${LISTEN_REFUSES}. ${IF_ELSEWHERE} ${IF_SHARED}`;
+  const mayCheck = portFlag === '--listen' && flags.length > 0;
+  return { text: `Connect the Compose service.${mayCheck ? advice : ''}`, commands: [connect] };
+}
+
+function fixContainer(secret: string, { name, files, hasSetting, pid, isUnconnected }: Program): Fix {
+  const { engine, name: own = '' } = parseContainerPlace(name) ?? {};
+  const [program, container] = [engine === 'podman' ? engine : 'docker', wordOf(own, /^\w[\w.-]*$/, 'NAME')];
+  const connect = files.length > 0 ? [`${CONNECT} ${files.join(' ')}`] : [];
+  if (pid === undefined && hasSetting)
+    return {
+      text: 'A stopped container would start with this version. Create it again after the switch. If you no longer need it or its data, remove it.',
+      commands: [...connect, `${program} rm ${container}`],
+    };
+  if (pid === undefined)
+    return { text: 'A stopped container mounts the file. Keep that up to date.', commands: connect };
+  const text = [
+    `Rollcall does not restart the container ${container}, so each rotation waits until it has the new version.`,
+    hasSetting
+      ? `Keep the secret in a file, and connect that: \`${CONNECT} FILE\`. Once the host has switched, remove the container, and repeat its \`${program} run\` with \`--env-file FILE\`.`
+      : `Once the host has switched and the mounted file is connected, run \`${program} restart ${container}\`. If its image has the secret, mount a file there first.`,
+    ...(isUnconnected
+      ? [
+          `If it checks the token, it refuses callers until then. To allow the switch, run \`rollcall rotation accept ${secret} reader_unconnected --for HOST --reason TEXT\`.`,
+        ]
+      : []),
+    'To leave all this to Rollcall, start it from a Compose file or a systemd unit, and scan again.',
+  ];
+  return { text: text.join(' '), commands: connect };
 }
 
 function fixUnit(secret: string, unit: string, program: Program): Fix {
@@ -228,7 +282,7 @@ function fixFiles(text: string, targets: readonly string[]): Fix[] {
 
 /** The file that has the copy, or from which a daemon has read it. */
 function pathOf({ pid, place, readers }: Copy): string | undefined {
-  return pid === undefined ? place : readers?.[0]?.file;
+  return pid === undefined && parseContainerPlace(place) === undefined ? place : readers?.[0]?.file;
 }
 
 function filesOf(copies: readonly Copy[]): string[] {

@@ -1,5 +1,6 @@
 /** Formats the copies of a shared token that a scan found, with a fix for each. */
 
+import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { DEPLOYED_FIX, isHelmHistory } from '@rollcall/core/internal/workloads';
 import { limits } from '@rollcall/core/limits';
 import { findScanGap } from '@rollcall/core/rotation';
@@ -185,23 +186,33 @@ export function formatUnassigned(secret: string, hosts: number | undefined, view
 
 function placeOf({ place, pid, ports = [], hash, fileKind, readers: [own] = [] }: Copy): string {
   if (fileKind !== undefined) return `${place} (${fileKind})`;
+  const inside = parseContainerPlace(place);
+  if (inside !== undefined && pid === undefined) return `${place} (settings, stopped)`;
+  if (inside?.path !== undefined) return `${place}, process ${pid} (as the container sees it)`;
   if (pid === undefined) return hash === undefined ? place : `${place} (${hash} hash)`;
   if (own?.file !== undefined) return `${place}, process ${pid} (probably read ${own.file} at its start)`;
   const listening = ports.length === 0 ? '' : `, port ${ports.join(' ')}`;
-  const source = own === undefined ? '' : ` (${own.source}${own.name === place ? '' : ` of ${own.name}`})`;
+  const where = inside === undefined ? own?.source : 'settings';
+  const source = own === undefined ? '' : ` (${where}${own.name === place ? '' : ` of ${own.name}`})`;
   return `${place}, process ${pid}${listening}${source}`;
 }
 
 function describeReaders(copy: Copy): string[] {
-  if (copy.pid !== undefined) return [];
+  if (copy.pid !== undefined || parseContainerPlace(copy.place) !== undefined) return [];
   return (copy.readers ?? []).map(({ name, pid, source, addresses = [] }) => {
     const program = [name, ...(pid === undefined ? [] : [`process ${pid}`]), ...addresses].join(', ');
-    return source === 'file' ? `  probably read by ${program}` : `  in the ${source} of ${program}`;
+    // The search cannot tell which of a project's files has given a service its setting.
+    return source === 'file' || isComposeUnit(name)
+      ? `  probably read by ${program}`
+      : `  in the ${source} of ${program}`;
   });
 }
 
-function fixOf({ pid, dismissed, innerOf }: Copy, mustChange: boolean, { style }: View): Cell {
-  if (mustChange) return { text: pid === undefined ? 'replace' : 'restart', paint: style.warn };
+function fixOf({ place, pid, readers, dismissed, innerOf }: Copy, mustChange: boolean, { style }: View): Cell {
+  const inside = parseContainerPlace(place);
+  const isSetting = inside !== undefined && inside.path === undefined && readers?.[0]?.source !== 'file';
+  const fix = isSetting ? 'recreate' : pid === undefined ? 'replace' : 'restart';
+  if (mustChange) return { text: fix, paint: style.warn };
   if (innerOf !== undefined) return 'inner token';
   return dismissed === null ? 'none' : 'dismissed';
 }
