@@ -12,8 +12,8 @@ const CONDA_SCRIPT = join(import.meta.dirname, 'add-conda-packages.sh');
 export type Disk = Pick<Member, 'packages' | 'condaPackages'>;
 
 /** Returns the path of a cached root: that of the package's tests, with the member's packages. */
-export async function prepareImage({ packages, condaPackages }: Disk): Promise<string> {
-  const image = await derive(await bootstrapDebian('bookworm'), SCRIPT, ['libatomic1', ...packages]);
+export async function prepareImage({ packages, condaPackages }: Disk, suite = 'bookworm'): Promise<string> {
+  const image = await derive(await bootstrapDebian(suite), SCRIPT, ['libatomic1', ...packages]);
   if (condaPackages === undefined) return image;
   const micromamba = findTool('micromamba');
   if (micromamba === undefined) throw new Error(`Install micromamba to get ${condaPackages.join(', ')}.`);
