@@ -1,6 +1,6 @@
 /** Watches the managed files and the unit file of each connected daemon for edits that its restart would load. */
 import { hash } from 'node:crypto';
-import { type Properties, unitFilesOf } from '@rollcall/core/internal/units';
+import { type Properties, sourceFilesOf } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
 import type { ProgramReport } from '@rollcall/protocol';
@@ -95,7 +95,7 @@ export class EditWatch {
     managed: readonly TokenFileState[],
   ): Promise<Map<string, Sighting | undefined>> {
     const { read, listOverrides } = this.#ports.edits;
-    const named = [...unitFilesOf(properties), ...(facts?.hasContainers ? [] : await listOverrides(config.unit))];
+    const named = [...sourceFilesOf(properties), ...(facts?.hasContainers ? [] : await listOverrides(config.unit))];
     const found = await Promise.all([...new Set(named)].filter((path) => path && !APPLIED.test(path)).map(read));
     const byPath = new Map(found.flatMap((file) => (file ? [[file.path, file] as const] : [])));
     const definition = [...byPath.values()].sort((a, b) => (a.path < b.path ? -1 : 1));

@@ -9,6 +9,7 @@ import {
   parseCommands,
   parseEnvironmentFile,
   serviceSettingsOf,
+  sourceFilesOf,
   splitWords,
   unitFilesOf,
   type Variables,
@@ -85,7 +86,8 @@ export async function readUnit(context: Context, name: string): Promise<Unit> {
     (path, at) => at > 0 && basename(path) > basename(own) && execStartsOf(texts[at] ?? '').length > 0,
   );
   const settings = texts.flatMap(serviceSettingsOf);
-  return { id, properties, commands, variables, settings, unitFiles, environmentFiles, overriddenBy };
+  const sources = sourceFilesOf(properties).filter((path) => path !== own);
+  return { id, properties, commands, variables, settings, unitFiles: sources, environmentFiles, overriddenBy };
 }
 
 async function listMatches({ io }: Context, pattern: string): Promise<string[]> {

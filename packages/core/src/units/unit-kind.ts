@@ -43,6 +43,12 @@ export function unitFilesOf({ FragmentPath = '', DropInPaths = '' }: Properties)
   return [FragmentPath, ...splitWords(DropInPaths)];
 }
 
+/** The files that a person edits. Podman's Quadlet generates the unit file anew at each `daemon-reload`. */
+export function sourceFilesOf(properties: Properties): string[] {
+  const [source = '', files] = [properties['SourcePath'], unitFilesOf(properties)];
+  return source.endsWith('.container') ? files.with(0, source) : files;
+}
+
 /**
  * When the present run began, on the wall clock, or 0 if systemd does not say. `uptimeMs` is the kernel's monotonic clock.
  * That clock stands still while a machine is suspended, and the other timestamp has only seconds, so the earlier counts.
