@@ -178,6 +178,7 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
     await machine.run('cd /srv/two; docker compose up -d');
     const commands = await commandsOf('login');
     expect(commands).toEqual(['rollcall service connect compose:two/client']);
+    expect(await machine.run('rollcall service connect /srv/two/.env --yes')).not.toContain('compose:two/filed');
     await follow(commands);
     await start('login');
     await shows('login', ': done');

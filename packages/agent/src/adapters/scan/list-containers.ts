@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { Container } from '@rollcall/core/internal/units';
 import { attempt } from '@rollcall/run/internal/run-files';
+import { findMount } from '../../scan/container-mounts.ts';
 import {
   describeDocker,
   describePodman,
@@ -12,6 +13,7 @@ import {
 import type { Coverage } from '../../scan/coverage.ts';
 import type { RunningProcess } from '../../scan/process-owners.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
+import { readProcess } from '../system/read-proc.ts';
 import { createNamedFiles } from './named-files.ts';
 
 /** The place that an operator can dismiss if the engine does not answer. */
@@ -50,4 +52,10 @@ export function describeContainers(
     ...container,
     mounts: container.mounts.map((mount) => ({ ...mount, source: realPath(mount.source) ?? mount.source })),
   }));
+}
+
+/** Whether the container mounts just this file, and not only for the first start of a database server. */
+export function mountsFile(container: Container, path: string): boolean {
+  const first = container.State.Pid > 0 ? [readProcess(container.State.Pid)] : [];
+  return describeContainers([container], first).some((one) => findMount(one, path) === 'file');
 }

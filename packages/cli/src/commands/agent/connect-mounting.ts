@@ -51,8 +51,7 @@ async function listMounting(path: string): Promise<string[]> {
   // The search of a rotation reports an engine that does not answer.
   const containers = hasEngine() ? await listContainers().catch(() => []) : [];
   if (containers.length === 0) return [];
-  const { listMounted } = await import('@rollcall/agent/internal/compose');
-  const units = new Set<string | undefined>();
-  for (const one of containers) if ((await listMounted(one)).includes(path)) units.add(composeUnitOf(one));
+  const { mountsFile } = await import('@rollcall/agent/internal/readers');
+  const units = new Set(containers.filter((one) => mountsFile(one, path)).map(composeUnitOf));
   return [...units].filter((unit) => unit !== undefined).sort();
 }
