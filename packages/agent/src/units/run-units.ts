@@ -1,4 +1,5 @@
 /** Joins the connected units with their managed files: a file changes in the turn of a unit, and is loaded after its restart. */
+import { isComposeUnit } from '@rollcall/core/internal/units';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
 import { valuesOf } from '../managed-files/find-places.ts';
@@ -99,11 +100,18 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
 
   async function watch(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', reconfigured.notify, { once: true });
+    const busy = new Set<WatchedUnit>();
     while (!signal.aborted) {
-      for (const unit of units)
-        await look(unit, signal).catch((error: unknown) => {
+      for (const unit of units.filter((one) => !busy.has(one))) {
+        const looked = look(unit, signal).catch((error: unknown) => {
           log.error('the agent failed unexpectedly to follow a unit; report this bug', { cause: causeOf(error) });
         });
+        // Checking a container can take a minute, and the front of another unit may be holding requests.
+        if (isComposeUnit(unit.config.unit)) {
+          busy.add(unit);
+          void looked.finally(() => busy.delete(unit));
+        } else await looked;
+      }
       const shown = listManaged().map(decorate);
       const news = JSON.stringify(shown.map(({ state, problem, programs }) => [state, problem, programs]));
       if (news !== (announced ?? '[]')) changed.notify();

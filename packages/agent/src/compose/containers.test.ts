@@ -1,0 +1,121 @@
+/** The containers of a service as the facts of a unit, and what `followUnit` makes of those. */
+import type { Container } from '@rollcall/core/internal/units';
+import { describe, expect, it } from 'vitest';
+import { followUnit, RETRY_MS } from '../units/follow-unit.ts';
+import { withUnits } from '../units/report-units.ts';
+import type { UnitFacts } from '../units/unit-facts.ts';
+import { NEW_UNIT, type UnitMemory } from '../units/unit-memory.ts';
+import { changesNothing, formatReplacingUnit, listSteps } from './compose-commands.ts';
+import { containerEnding, containerFacts } from './container-facts.ts';
+
+const NOW_MS = 1_000_000;
+const LABELS = {
+  'com.docker.compose.container-number': '1',
+  'com.docker.compose.project.working_dir': '/srv/my 100% shop',
+  'com.docker.compose.project.config_files': '/srv/a.yaml,b.yaml',
+  'com.docker.compose.project.environment_file': '/etc/shop.env',
+};
+
+function container(state: object = {}, policy = 'no'): Container {
+  const State = { Status: 'running', ExitCode: 0, Error: '', StartedAt: new Date(1).toISOString(), ...state };
+  const rest = {
+    Id: 'one',
+    RestartCount: 0,
+    Config: { Labels: LABELS },
+    HostConfig: { RestartPolicy: { Name: policy } },
+  };
+  return { State, ...rest } as never;
+}
+
+const factsOf = (...all: Container[]) => containerFacts(all, { nowMs: NOW_MS, isQueued: false, invocation: undefined });
+
+describe('the facts of containers', () => {
+  it.each([
+    [{ Health: { Status: 'starting' } }, 'no', { state: 'starting' }],
+    [{ Health: { Status: 'unhealthy' } }, 'no', { state: 'running', isHealthy: false }],
+    [{ Status: 'exited', ExitCode: 143 }, 'no', { state: 'inactive' }],
+    [{ Status: 'exited', ExitCode: 1 }, 'no', { state: 'failed' }],
+    [{ Status: 'exited', ExitCode: 1 }, 'unless-stopped', { state: 'inactive' }],
+    [{ Status: 'restarting' }, 'always', { state: 'failed' }],
+    [{ Status: 'created', Error: 'port is taken' }, 'always', { state: 'failed' }],
+  ])('%j with the policy %s', (state, policy, facts) => {
+    expect(factsOf(container(state, policy))).toMatchObject(facts);
+  });
+
+  it('take a clean exit for a stop only if someone has asked for it', () => {
+    const ended = [container({ Status: 'exited' })];
+    expect([new Set(['one']), new Set<string>()].map((ids) => containerEnding(ended, ids).wasStopped)).toEqual([
+      true,
+      false,
+    ]);
+  });
+});
+
+describe('a service whose file has the new version', () => {
+  const file = {
+    ...{ name: 'env', path: '/srv/.env', holding: 2, wanted: 2, accepted: [1, 2], writes: 1 },
+    ...{ isStuck: false, isFought: false, isUrgent: false },
+  };
+  const settings = (outdated: string[], accepted = '1,2') => ({
+    unmounted: ['env'],
+    outdated,
+    accepted: { env: accepted },
+  });
+  const follow = (facts: UnitFacts, memory: UnitMemory = { ...NEW_UNIT, settings: { env: 1 } }, nowMs = NOW_MS) => {
+    const look = { files: [file], facts, hasTurn: true, peers: [], nowMs, startTimeoutMs: 30_000 };
+    const step = followUnit(memory, { ...look, activity: undefined, ending: undefined });
+    const reader = { config: { unit: 'compose:shop/web', files: [] }, memory: step.memory, facts, isWriting: false };
+    return { ...step, report: withUnits({ name: 'env', state: 'reloaded' } as never, file, [reader]) };
+  };
+  const running = factsOf(container());
+
+  it('has switched only if its settings have that, however recently it has started', () => {
+    expect(follow({ ...running, settings: settings([]) })).toMatchObject({ report: { state: 'reloaded' } });
+    expect(follow({ ...running, settings: settings(['env']) })).toMatchObject({
+      request: 'try-restart',
+      report: { state: 'unreloaded' },
+    });
+  });
+
+  it('passes no phase before it was checked in that', () => {
+    expect(follow({ ...running, settings: settings([], '1') }).report.state).toBe('unreloaded');
+  });
+
+  it('is not restarted while it has an obstacle', () => {
+    const obstacle = { problem: 'compose_differs', cause: 'its settings have changed' } as const;
+    const { request, report } = follow({ ...running, settings: settings(['env']), obstacle });
+    expect([request, report.problem]).toEqual([undefined, 'compose_differs']);
+  });
+
+  it('is renewed without a start if it is stopped, and not again at once', () => {
+    const facts = { ...factsOf(container({ Status: 'exited' })), settings: settings(['env']) };
+    const { request, memory, report } = follow(facts);
+    expect([request, report.state]).toEqual(['renew', 'unreloaded']);
+    expect([1, RETRY_MS].map((ms) => follow(facts, memory, NOW_MS + ms).request)).toEqual([undefined, 'renew']);
+  });
+});
+
+describe('the commands for Compose', () => {
+  const target = { project: 'shop', service: 'web', containers: [container()] } as const;
+  const replacement = { compose: ['/bin/compose'], docker: '/bin/docker', starts: true, front: undefined };
+
+  it('have the files of the project, and neither pull nor touch another service', () => {
+    const [create, start] = listSteps(target, replacement).map((words) => words.join(' '));
+    expect(create).toContain(
+      '--env-file /etc/shop.env --file /srv/a.yaml --file /srv/my 100% shop/b.yaml up --no-start',
+    );
+    for (const line of [create, start]) expect(line).toMatch(/--no-deps --no-build --pull never --scale web=1 web$/);
+    expect(listSteps(target, { ...replacement, starts: false })).toHaveLength(1);
+  });
+
+  it('keep a path as text in a unit', () => {
+    expect(formatReplacingUnit(target, listSteps(target, replacement), 0)).toContain(
+      '--project-directory "/srv/my 100%% shop"',
+    );
+  });
+
+  it('take an answer that they do not understand for a change', () => {
+    const answers = [' Container shop-web-1  Running', ' Container shop-web-1  Recreate', ''];
+    expect(answers.map((text) => changesNothing(text, true))).toEqual([true, false, false]);
+  });
+});
