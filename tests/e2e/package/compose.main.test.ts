@@ -94,7 +94,7 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
       first('fragile'),
       first('fragile'),
     ]);
-    await host.run('rollcall rotation rollback fragile --reason 'It does not start'');
+    await host.run('rollcall rotation rollback fragile --reason unhealthy');
   });
 
   it('has a front for callers of its published port and for other containers', async () => {

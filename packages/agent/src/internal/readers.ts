@@ -1,4 +1,6 @@
 /** Which running units probably read a file, by the rule of the search for copies. */
+export { listProjectFiles } from '../adapters/scan/container-files.ts';
 export { findReaders } from '../adapters/scan/find-readers.ts';
 export { mountsFile } from '../adapters/scan/list-containers.ts';
+export { isSharedFolder } from '../scan/container-mounts.ts';
 export { isPortMovable } from '../scan/movable-port.ts';

@@ -9,24 +9,25 @@ import { secretsIn } from '../services/managed-files.ts';
 import { type FoundFile, type findFiles, withSentVersion } from '../units/find-secrets.ts';
 import { readIfFile } from '../units/read-unit.ts';
 import type { Context } from '../verb.ts';
-import { isComposeFile, isSearchedFolder, listNamedPaths } from './name-files.ts';
 
 /** For each mounted folder. A deeper file can be named in the command. */
 const LIMITS = { depth: 3, entries: 2_000 } as const;
+const OF_TOOLS = /\/(?:\.git|node_modules|vendor|__pycache__|\.?venv|site-packages)$/;
 
 /** One `.env` serves a whole project, so it counts only for the secrets that reach this service. */
 export function findFilesOf(target: Target): typeof findFiles {
   return async (context, { home, stateDir }, _unit, { given, earlier }, held) => {
     const { listMounted, readService } = await import('@rollcall/agent/internal/compose');
+    const { isSharedFolder, listProjectFiles } = await import('@rollcall/agent/internal/readers');
     const reading = await readService(target, [], true);
     const settings = [...settingsOf(target.containers[0]), ...('problem' in reading ? [] : reading.wanted)];
     const set = secretsIn(Buffer.from(settings.map((pair) => pair.join('=').replace(/^\w+\./, '')).join('\n')), held);
     const mounted = (await listMounted(target.containers[0])).filter(
-      (path) => !isWithin(path, home) && !isWithin(path, stateDir),
+      (path) => !isSharedFolder(path) && !isWithin(path, home) && !isWithin(path, stateDir),
     );
     const seen = (await Promise.all(mounted.map((path) => listBelow(context, path)))).flat();
     const files = new Map<string, FoundFile>();
-    for (const path of [...earlier, ...given, ...(await listProjectFiles(context, target)), ...seen]) {
+    for (const path of [...earlier, ...given, ...listProjectFiles(composeFilesOf(target.containers[0])), ...seen]) {
       const real = await context.io.configFiles.realPath(path).catch(() => path);
       const content = await readIfFile(context, path);
       const isGiven = given.includes(path);
@@ -51,29 +52,17 @@ export function findFilesOf(target: Target): typeof findFiles {
   };
 }
 
-async function listProjectFiles(context: Context, { containers }: Target): Promise<string[]> {
-  const { directory, composeFiles, envFiles } = composeFilesOf(containers[0]);
-  const paths = new Set([...(envFiles.length > 0 ? envFiles : [join(directory, '.env')]), ...composeFiles]);
-  // A set also yields what is added meanwhile.
-  for (const path of paths) {
-    if (!composeFiles.includes(path) && !isComposeFile(path)) continue;
-    const text = String(await readIfFile(context, path));
-    // The paths of a further `--file` are relative to the project, and those of an included one to that file.
-    for (const base of new Set([path, join(directory, 'compose.yaml')]))
-      for (const named of listNamedPaths(base, text)) if (paths.size < LIMITS.entries * 10) paths.add(named);
-  }
-  return [...paths];
-}
-
 /** The nearest first. The result includes folders. */
 async function listBelow({ io }: Context, top: string): Promise<string[]> {
   const found = [top];
   let level = [top];
   for (let depth = 0; depth < LIMITS.depth && found.length < LIMITS.entries; depth += 1) {
-    const below = level.filter(isSearchedFolder).map(async (folder) => {
-      const names = await io.configFiles.list(folder).catch(() => []);
-      return names.map((name) => join(folder, name));
-    });
+    const below = level
+      .filter((folder) => !OF_TOOLS.test(folder))
+      .map(async (folder) => {
+        const names = await io.configFiles.list(folder).catch(() => []);
+        return names.map((name) => join(folder, name));
+      });
     level = (await Promise.all(below)).flat();
     found.push(...level.slice(0, LIMITS.entries));
   }

@@ -6,7 +6,7 @@ import { attempt } from '@rollcall/run/internal/run-files';
 import { listUsedMounts } from '../../scan/container-mounts.ts';
 import type { ContainerMount, SeenContainer } from '../../scan/containers.ts';
 import { wordsIn } from '../../scan/launchers.ts';
-import type { NamedFiles } from './named-files.ts';
+import { createNamedFiles, type NamedFiles } from './named-files.ts';
 
 /** By their real paths. */
 export interface ProjectFiles {
@@ -28,6 +28,11 @@ export function createProjectFiles(files: NamedFiles): (project: ComposeFiles) =
     known.set(key, found);
     return found;
   };
+}
+
+export function listProjectFiles(project: ComposeFiles): string[] {
+  const { own, mentioned } = readProject(project, createNamedFiles([project.directory]));
+  return [...own, ...mentioned];
 }
 
 function readProject({ directory, composeFiles, envFiles }: ComposeFiles, files: NamedFiles): ProjectFiles {
