@@ -35,8 +35,8 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     const runs = () => Promise.all(['interpolated', 'bystander'].map((name) => host.runOf(`ways-${name}-1`)));
     const before = await runs();
     for (const name of [...Object.keys(running), 'standby']) await host.run(`${CONNECT} compose:ways/${name}`);
-    await expect(host.run(`${CONNECT} compose:ways/bystander`)).rejects.toThrow('unit_secret_missing');
-    await expect(host.run(`${CONNECT} compose:ways/none`)).rejects.toThrow('compose_unknown');
+    expect(await host.refuse(`${CONNECT} compose:ways/bystander`)).toContain('unit_secret_missing');
+    expect(await host.refuse(`${CONNECT} compose:ways/none`)).toContain('compose_unknown');
     expect(JSON.parse(await host.run(`${CONNECT} compose:ways/listed --json`))).toMatchObject({ changed: false });
     expect(await runs()).toEqual(before);
 
@@ -59,7 +59,7 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.deploy('drift', { services: { web: app({ image: 'drift', env_file: '.env' }) } });
     const write = (path: string) => host.run(`docker exec drift-web-1 /busybox cp /app.py ${path}`);
     await write('/upload');
-    await expect(host.run(`${CONNECT} compose:drift/web`)).rejects.toThrow(/compose_data_at_risk|\/upload/);
+    expect(await host.refuse(`${CONNECT} compose:drift/web`)).toContain('compose_data_at_risk');
     await host.run(`${CONNECT} compose:drift/web --force`);
     const before = await host.runOf('drift-web-1');
     await host.start('drift').then(() => host.finish('drift'));
@@ -67,7 +67,7 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     expect(run).not.toBe(before);
 
     await host.run('echo DEBUG=1 >> /srv/drift/.env');
-    await expect(host.run(`${CONNECT} compose:drift/web`)).rejects.toThrow('compose_differs');
+    expect(await host.refuse(`${CONNECT} compose:drift/web`)).toContain('compose_differs');
     await host.start('drift');
     await host.shows('rollcall rotation status drift', 'its settings have changed');
     await host.run('tar -C image -c . | docker import -m newer - drift; sed -i /DEBUG/d /srv/drift/.env');
@@ -109,8 +109,8 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     const fromPeer = (token: string) =>
       host.run(`docker exec api-open-1 /busybox wget -qO- --header 'X-Node-Token: ${token}' web:8000`);
     const listen = `${CONNECT} compose:api/web --listen :8080`;
-    await expect(host.run(listen)).rejects.toThrow('--exempt-path');
-    await expect(host.run(`${CONNECT} compose:api/open --listen :8000`)).rejects.toThrow('its only check');
+    expect(await host.refuse(listen)).toContain('--exempt-path');
+    expect(await host.refuse(`${CONNECT} compose:api/open --listen :8000`)).toContain('its only check');
     expect(await host.run('ls /etc/systemd/system /sys/fs/bpf')).not.toContain('rollcall-front');
     expect(await fromHost('', 'has')).toBe('200');
     expect(await host.run(`${listen} --exempt-path /health --exempt-path /has 2>&1`)).toMatch(

@@ -26,15 +26,19 @@ export interface Replacement {
   readonly front: string | undefined;
 }
 
+export const DOCKER_CONFIG = '/root/.docker';
 /** Beyond the time that the containers may take to stop. */
 const SPARE_SECONDS = 600;
 const CHANGE = /\b(?:Recreate|Creating|Removing|Stopping|Pulling|Building)\b/;
 
 /** Root's own context may name another engine, and the project's `.env` may ask to remove other containers. */
 export function environmentOf({ containers }: Target): Record<string, string> {
+  // For `~` in a volume. With a wrong home, the dry run finds a difference.
+  const homes = containers[0].Mounts.flatMap(({ Source }) => /^\/(?:root|home\/[^/]+)(?=\/|$)/.exec(Source) ?? []);
   return {
     PATH: SYSTEM_PATH,
-    HOME: '/root',
+    HOME: homes.includes('/root') ? '/root' : (homes[0] ?? '/root'),
+    DOCKER_CONFIG,
     PWD: composeFilesOf(containers[0]).directory,
     DOCKER_HOST: 'unix:///run/docker.sock',
     COMPOSE_REMOVE_ORPHANS: 'false',
@@ -67,6 +71,10 @@ export function replacingUnitOf(unit: string): string {
   return `rollcall-compose-${hash('sha256', unit).slice(0, 12)}.service`;
 }
 
+export function logOf({ project, service }: ComposeService): string {
+  return `/run/rollcall-compose-${project}-${service}.log`;
+}
+
 /** A front must be waiting when its server starts, or the first callers would go past it. */
 export function listSteps(target: Target, { compose, docker, starts, front }: Replacement): Command[] {
   const ids = target.containers.map(({ Id }) => Id);
@@ -91,6 +99,9 @@ export function formatReplacingUnit(target: Target, steps: readonly Command[], s
     `Description=Rollcall restarts compose:${target.project}/${target.service}`,
     '[Service]',
     'Type=oneshot',
+    // A message of Compose can quote a password.
+    'UMask=0077',
+    `StandardOutput=append:${logOf(target)}`,
     `TimeoutStartSec=${SPARE_SECONDS + Math.ceil(stopMs / 1_000) * target.containers.length}`,
     `Environment=${quote(variables, '')}`,
     // The server must start also if its front does not.

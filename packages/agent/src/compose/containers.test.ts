@@ -4,9 +4,10 @@ import { describe, expect, it } from 'vitest';
 import { followUnit, RETRY_MS } from '../units/follow-unit.ts';
 import { withUnits } from '../units/report-units.ts';
 import type { UnitFacts } from '../units/unit-facts.ts';
-import { NEW_UNIT, type UnitMemory } from '../units/unit-memory.ts';
+import { NEW_UNIT, resume, type UnitMemory } from '../units/unit-memory.ts';
 import { changesNothing, formatReplacingUnit, listSteps } from './compose-commands.ts';
 import { containerEnding, containerFacts } from './container-facts.ts';
+import { findOtherProxy, findStrandedProxy } from './unseen-changes.ts';
 
 const NOW_MS = 1_000_000;
 const LABELS = {
@@ -21,6 +22,7 @@ function container(state: object = {}, policy = 'no'): Container {
   const rest = {
     Id: 'one',
     RestartCount: 0,
+    Mounts: [],
     Config: { Labels: LABELS },
     HostConfig: { RestartPolicy: { Name: policy } },
   };
@@ -87,6 +89,13 @@ describe('a service whose file has the new version', () => {
     expect([request, report.problem]).toEqual([undefined, 'compose_differs']);
   });
 
+  it('is started if a boot has cut off its restart, and stays stopped if a person has', () => {
+    const facts = { ...factsOf(container({ Status: 'exited' }, 'unless-stopped')), settings: settings([]) };
+    const { memory } = follow({ ...running, settings: settings(['env']) });
+    expect(follow(facts, resume(memory, false, NOW_MS, RETRY_MS)).request).toBe('restart');
+    expect(follow(facts).request).toBeUndefined();
+  });
+
   it('is renewed without a start if it is stopped, and not again at once', () => {
     const facts = { ...factsOf(container({ Status: 'exited' })), settings: settings(['env']) };
     const { request, memory, report } = follow(facts);
@@ -117,5 +126,37 @@ describe('the commands for Compose', () => {
   it('take an answer that they do not understand for a change', () => {
     const answers = [' Container shop-web-1  Running', ' Container shop-web-1  Recreate', ''];
     expect(answers.map((text) => changesNothing(text, true))).toEqual([true, false, false]);
+  });
+});
+
+describe('a new container', () => {
+  const member = (service: string, last: number, dependsOn = '', published: object[] = []) => {
+    const labels = { project: 'shop', service, depends_on: dependsOn };
+    const Labels = Object.fromEntries(Object.entries(labels).map(([key, text]) => [`com.docker.compose.${key}`, text]));
+    const Networks = { shop: { Gateway: '172.18.0.1', IPAddress: `172.18.0.${last}` } };
+    return {
+      ...container(),
+      Config: { Labels },
+      NetworkSettings: { Networks, Ports: { '80/tcp': published } },
+    } as never;
+  };
+
+  it('strands a proxy only if a lower address is free', () => {
+    const [db, web] = [member('db', 2), member('web', 3)];
+    const [nginx, worker] = [member('nginx', 4, 'web:service_started:false', [{}]), member('worker', 5, 'web')];
+    const find = (...all: Container[]) =>
+      findStrandedProxy({ project: 'shop', service: 'web', containers: [web] }, all);
+    expect([find(web, nginx), find(db, web, nginx), find(web, worker)]).toEqual(['nginx', undefined, undefined]);
+  });
+
+  it("would get root's proxies, unless its settings choose one", () => {
+    const [none, own] = [new Map<string, string>(), new Map([['environment.HTTP_PROXY', 'http://a']])];
+    expect([
+      findOtherProxy({ wanted: none, actual: own }, [], {}),
+      findOtherProxy({ wanted: none, actual: none }, [], { httpProxy: 'http://a' }),
+      findOtherProxy({ wanted: none, actual: own }, [], { httpProxy: 'http://a' }),
+      findOtherProxy({ wanted: none, actual: own }, ['HTTP_PROXY=http://a'], {}),
+      findOtherProxy({ wanted: own, actual: own }, [], { httpProxy: 'http://b' }),
+    ]).toEqual(['HTTP_PROXY', 'HTTP_PROXY', undefined, undefined, undefined]);
   });
 });

@@ -50,11 +50,17 @@ export function followUnit(last: UnitMemory, look: Look): Step {
     const restart = { ...last.restart, reloads: undefined, readyAtMs: undefined };
     return { memory: { ...noted, restart }, request: 'restart' };
   }
+  // An engine takes a container whose restart a boot has cut off for one that a person has stopped.
+  if (last.restart?.isAfterBoot && !last.restart.to && look.facts.hasContainers && !hasProcess(look.facts)) {
+    const restart = { ...last.restart, isAfterBoot: false, askedAtMs: look.nowMs };
+    return { memory: { ...noted, restart }, request: 'restart' };
+  }
   const memory = judge(last, noted, look);
   if (memory.restart !== undefined) return { memory };
   if (memory.failure?.isReturning) return goBack(memory, memory.failure, look);
   // An obstacle must not keep a unit down that a restart has ended.
-  if (look.facts.obstacle !== undefined && memory.failure?.isDown !== true) return { memory };
+  if (look.facts.obstacle !== undefined && (memory.failure?.isDown !== true || hasProcess(look.facts)))
+    return { memory };
   if (memory.run === undefined && memory.failure === undefined) return renewStopped(memory, look);
   return mayRestart(memory, look) ? goForward(memory, look) : { memory };
 }

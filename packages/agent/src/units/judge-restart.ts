@@ -39,9 +39,6 @@ export function judgeRestart(restart: Restart, look: RestartLook): RestartVerdic
   if (facts.isQueued || facts.state === 'starting' || facts.state === 'stopping')
     return { is: 'pending', restart: { ...restart, to: isNew ? facts.invocation : restart.to } };
   if (!hasProcess(facts)) {
-    // An engine takes a container for one that a person has stopped, and does not start it at the boot.
-    if (facts.hasContainers && restart.isAfterBoot && !restart.to)
-      return { is: 'failed', cause: 'was cut off by a boot' };
     const isIdle = facts.state === 'inactive' && (facts.isOnDemand || (restart.isAfterBoot && !restart.to));
     return ending?.wasStopped || isIdle ? { is: 'stopped' } : failed('did not stay up');
   }

@@ -52,11 +52,11 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
     restartsAtSwitch: state.restartsAtSwitch === true || (!hasList && programs.some((one) => one.state !== 'stopped')),
     programs: [...(state.programs ?? []), ...programs].slice(0, limits.programsPerTokenFile),
   };
-  const failure = daemons.find(({ memory }) => memory.failure)?.memory.failure;
-  if (failure !== undefined) return unloaded(reported, { problem: 'run_restart_failed', cause: failure.cause });
   const { config, facts } = daemons.find((one) => one.facts?.obstacle) ?? {};
   if (facts?.obstacle)
     return unloaded(reported, { ...facts.obstacle, cause: `${config?.unit}: ${facts.obstacle.cause}` });
+  const failure = daemons.find(({ memory }) => memory.failure)?.memory.failure;
+  if (failure !== undefined) return unloaded(reported, { problem: 'run_restart_failed', cause: failure.cause });
   const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
   if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
   // A stopped unit may have started between the last look and a write.

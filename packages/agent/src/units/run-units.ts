@@ -1,5 +1,5 @@
 /** Joins the connected units with their managed files: a file changes in the turn of a unit, and is loaded after its restart. */
-import { isComposeUnit } from '@rollcall/core/internal/units';
+import { parseComposeUnit } from '@rollcall/core/internal/units';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
 import { valuesOf } from '../managed-files/find-places.ts';
@@ -68,9 +68,10 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     if (own.length === 0 || own.some(isOutdated)) return;
     const peers = [...new Set(own.flatMap(readersOf))].filter((other) => other !== unit);
     await edits.resume(unit);
+    const hasTurn = grants.turns === 'ungranted' || grants.turns?.includes(programIdOf(config)) === true;
     const given = {
       files: own.flatMap((state) => toUnitFile(state) ?? []),
-      hasTurn: grants.turns === 'ungranted' || grants.turns?.includes(programIdOf(config)) === true,
+      hasTurn: hasTurn && !units.some((other) => other !== unit && isInTheWay(other, unit)),
       peers: peers.flatMap(({ memory: { failure } }) => (failure ? { isReturning: failure.isReturning } : [])),
     };
     await unit.look(given, know);
@@ -100,17 +101,21 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
 
   async function watch(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', reconfigured.notify, { once: true });
-    const busy = new Set<WatchedUnit>();
-    while (!signal.aborted) {
-      for (const unit of units.filter((one) => !busy.has(one))) {
-        const looked = look(unit, signal).catch((error: unknown) => {
+    const busy = new Set<string>();
+    const follow = async (some: readonly WatchedUnit[]): Promise<void> => {
+      for (const unit of some)
+        await look(unit, signal).catch((error: unknown) => {
           log.error('the agent failed unexpectedly to follow a unit; report this bug', { cause: causeOf(error) });
         });
+    };
+    while (!signal.aborted) {
+      for (const [project, same] of Map.groupBy(units, projectOf)) {
+        if (project === undefined) await follow(same);
         // Checking a container can take a minute, and the front of another unit may be holding requests.
-        if (isComposeUnit(unit.config.unit)) {
-          busy.add(unit);
-          void looked.finally(() => busy.delete(unit));
-        } else await looked;
+        else if (!busy.has(project)) {
+          busy.add(project);
+          void follow(same).finally(() => busy.delete(project));
+        }
       }
       const shown = listManaged().map(decorate);
       const news = JSON.stringify(shown.map(({ state, problem, programs }) => [state, problem, programs]));
@@ -157,4 +162,15 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       },
     },
   };
+}
+
+function projectOf({ config }: WatchedUnit): string | undefined {
+  return parseComposeUnit(config.unit)?.project;
+}
+
+/** Two containers of a project that are down together can swap their addresses. */
+function isInTheWay(other: WatchedUnit, unit: WatchedUnit): boolean {
+  const { isDraining, facts, memory } = other;
+  if (facts === undefined || projectOf(unit) === undefined || projectOf(other) !== projectOf(unit)) return false;
+  return !unit.isDraining && (isDraining || (memory.restart !== undefined && (facts.isQueued || !memory.restart.to)));
 }

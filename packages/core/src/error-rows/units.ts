@@ -21,7 +21,7 @@ export const unitRows = {
   front_lost_port: [500, 1, 'New connections to the port no longer reach the front, which now installs its diversion again.', 'If this repeats, look for a NAT rule or another BPF program that takes this port.', 'retry'],
   // --- Compose services
   compose_unknown: [404, 2, 'Docker has no container of this Compose service.', 'Start it with `docker compose up -d`. Write its name as compose:PROJECT/SERVICE; `docker compose ls` lists the projects.'],
-  compose_differs: [409, 3, 'The files or the image of a Compose service differ from its container, and a rotation must not deploy that.', 'Deploy the change with `docker compose up -d`, or undo it. A variable of your shell must be in the file .env.'],
+  compose_differs: [409, 3, 'The files or the image of a Compose service differ from its container, and a rotation must not deploy that.', 'Deploy the change with `docker compose up -d --force-recreate SERVICE`, or undo it. A variable of your shell must be in the file .env.'],
   compose_data_at_risk: [409, 3, 'A container has data outside its volumes, which a new container would lack.', 'Move the data to a volume. If it may be lost, run `rollcall service connect UNIT --force` on its host.'],
   compose_unusable: [409, 3, 'Rollcall cannot give this Compose service a new version.', 'Remove the cause. If the project has moved, or gets the secret from another file, repeat `rollcall service connect UNIT`.'],
 } as const;

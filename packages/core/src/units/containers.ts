@@ -10,6 +10,7 @@ export interface Container {
   readonly Name: string;
   /** The id of its image. */
   readonly Image: string;
+  readonly Created: string;
   readonly RestartCount: number;
   /** Empty unless the log driver is `json-file`. */
   readonly LogPath: string;
@@ -44,10 +45,17 @@ export interface Container {
   };
   readonly Mounts: readonly { readonly Type: string; readonly Source: string; readonly Destination: string }[];
   readonly NetworkSettings: {
-    readonly Networks: Readonly<Record<string, { readonly IPAddress: string }>> | null;
+    readonly Networks: Readonly<Record<string, Attachment>> | null;
     /** By `PORT/tcp`: where the host publishes it. */
     readonly Ports: Readonly<Record<string, readonly Record<'HostIp' | 'HostPort', string>[] | null>> | null;
   };
+}
+
+interface Attachment {
+  readonly IPAddress: string;
+  readonly Gateway?: string;
+  /** Has an address only if the container's settings choose one. */
+  readonly IPAMConfig?: { readonly IPv4Address?: string } | null;
 }
 
 export interface ComposeService {

@@ -34,6 +34,11 @@ export class Host {
     return (this.#machine as Machine).run(script);
   }
 
+  /** The error of a command that must fail, on one line. */
+  async refuse(command: string): Promise<string> {
+    return (await this.run(`! ${command} 2>&1`)).replaceAll(/\s+/g, ' ');
+  }
+
   /** A failure shows the last output of `command`. */
   shows(command: string, text: string): Promise<string> {
     const script = `s=$(${command} 2>&1 | tr -s ' \\n' ' '); echo "$s"; echo "$s" | grep -q -- '${text}'`;
@@ -49,7 +54,8 @@ export class Host {
       cp /bin/busybox image; ln -s usr/lib usr/lib64 image; tar -C image -c . | docker import - app
       printf 'heartbeat: 1s\\nquiet_window: 4s\\n' >> /etc/rollcall/hub.yaml
       rollcall hub init --listen 127.0.0.1:7443 --start
-      rollcall host add web --token-out join-token; rollcall agent join < join-token`);
+      rollcall host add web --token-out join-token; rollcall agent join < join-token
+      printf 'scan_paths: [/srv]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent`);
   }
 
   /** `files` are beside its Compose file and its `.env`, which has TOKEN. */

@@ -8,8 +8,9 @@ import { compareSettings, type KnownSecret, versionsIn } from '../../compose/com
 import type { Target } from '../../compose/compose-commands.ts';
 import { COPIED, type ComposeConfig, formatWith, MOUNTED, wantedSettings } from '../../compose/compose-config.ts';
 import { type Change, listOwnPaths, scopeOf } from '../../compose/layer-data.ts';
+import { findOtherProxy, findStrandedProxy } from '../../compose/unseen-changes.ts';
 import type { Obstacle } from '../../units/unit-facts.ts';
-import { findCompose, isDeployed, readConfig } from './run-compose.ts';
+import { findCompose, isDeployed, readConfig, readProxies } from './run-compose.ts';
 
 /** One secret in one file of the service. */
 export interface ServiceFile extends KnownSecret {
@@ -34,12 +35,13 @@ export interface Reading {
 const CHANGES_MS = 120_000;
 
 const unusable = (cause: string): Obstacle => ({ problem: 'compose_unusable', cause });
+const differs = (cause: string): Obstacle => ({ problem: 'compose_differs', cause });
 
 export async function listMounted({ Mounts }: Container): Promise<string[]> {
   return Promise.all(Mounts.flatMap(({ Source }) => (Source ? realpath(Source).catch(() => Source) : [])));
 }
 
-/** With `always`, it also asks Compose about a service that seems to have only mounted secrets. */
+/** With `always`, the result has the project also if the service gets its secrets only from mounted files. */
 export async function readService(
   target: Target,
   files: readonly ServiceFile[],
@@ -48,14 +50,16 @@ export async function readService(
   const { containers, service } = target;
   const mounted = await listMounted(containers[0]);
   const unmounted = files.filter(({ path }) => !mounted.some((one) => isWithin(path, one)));
-  const isSet = files.some((file) => file.hasHash || versionsIn(settingsOf(containers[0]), file).length > 0);
-  const compose = always || isSet || unmounted.length > 0 ? await findCompose(target) : null;
-  if (compose === null) return { wanted: new Map(), actual: [], unmounted, outdated: [] };
-  if (compose === undefined) return unusable('it needs Compose 2.19 or later, as `docker compose`');
-  const config = await readConfig(compose, target);
-  if (config === undefined) return unusable(`\`docker compose config ${service}\` fails`);
-  const wanted = wantedSettings(config, service);
+  const compose = await findCompose(target);
+  const config = compose && (await readConfig(compose, target));
+  const wanted = config ? wantedSettings(config, service) : new Map<string, string>();
   const actual = await Promise.all(containers.map((one) => readActual(one, wanted)));
+  const isSet = files.some((file) =>
+    [wanted, ...actual].some((one) => file.hasHash || versionsIn(one, file).length > 0),
+  );
+  if (!always && !isSet && unmounted.length === 0) return { wanted: new Map(), actual: [], unmounted, outdated: [] };
+  if (compose === undefined) return unusable('it needs Compose 2.19 or later, as `docker compose`');
+  if (config === undefined) return unusable(`\`docker compose config ${service}\` fails`);
   const outdated = new Set(actual.flatMap((one) => compareSettings(wanted, one, files).outdated));
   return { project: { compose, config }, wanted, actual, unmounted, outdated: [...outdated] };
 }
@@ -83,8 +87,7 @@ export async function findObstacle(
 ): Promise<Obstacle | undefined> {
   const cause = findLostFile(files, reading) ?? (await findTie(target));
   if (cause !== undefined) return unusable(cause);
-  const edit = await findEdit(target, files, reading);
-  return edit === undefined ? undefined : { problem: 'compose_differs', cause: edit };
+  return findEdit(target, files, reading);
 }
 
 /** A new container would not have what the agent has written. */
@@ -98,26 +101,45 @@ function findLostFile(files: readonly ServiceFile[], { wanted, unmounted }: Read
   return lost && `it does not get each version of ${lost.secret} that ${lost.path} has`;
 }
 
-async function findTie({ containers }: Target): Promise<string | undefined> {
+async function findTie(target: Target): Promise<string | undefined> {
+  const { containers, service } = target;
   if (containers.some(({ State }) => State.Status === 'paused')) return 'it is paused';
   const names = containers.flatMap(({ Id, Name }) => [Id, Name.slice(1)]).map((one) => `container:${one}`);
-  const sharer = (await listContainers()).find(({ HostConfig: { NetworkMode, PidMode, IpcMode } }) =>
+  const all = await listContainers();
+  const sharer = all.find(({ HostConfig: { NetworkMode, PidMode, IpcMode } }) =>
     [NetworkMode, PidMode, IpcMode].some((mode) => names.includes(mode)),
   );
-  return sharer && `${sharer.Name.slice(1)} shares its network or processes, and would lose them`;
+  if (sharer !== undefined) return `${sharer.Name.slice(1)} shares its network or processes, and would lose them`;
+  const proxy = findStrandedProxy(target, all);
+  return (
+    proxy &&
+    `it would get another address, which ${proxy} may miss; run \`docker compose restart ${service} ${proxy}\` once`
+  );
 }
 
 /** Compose judges the files as they would be with the container's own secrets. */
-async function findEdit(target: Target, files: readonly ServiceFile[], reading: Reading): Promise<string | undefined> {
-  const { project, wanted, actual } = reading;
+async function findEdit(
+  target: Target,
+  files: readonly ServiceFile[],
+  reading: Reading,
+): Promise<Obstacle | undefined> {
+  const {
+    project,
+    wanted,
+    actual: [actual = new Map<string, string>()],
+  } = reading;
   if (project === undefined) return undefined;
   const [{ Config, Image }] = target.containers;
-  const image = await askEngine<{ Id: string }>(`/images/${Config.Image}/json`);
-  if (image?.Id !== Image) return `the image ${Config.Image} has changed`;
-  const { formerSettings, editedFile } = compareSettings(wanted, actual[0] ?? new Map(), files);
-  if (editedFile !== undefined) return `${editedFile} has changed`;
-  const former = formatWith(project.config, target.service, formerSettings);
-  return (await isDeployed(project.compose, target, former)) ? undefined : 'its settings have changed';
+  const image = await askEngine<Pick<Container, 'Id' | 'Config'>>(`/images/${Config.Image}/json`);
+  if (image?.Id !== Image) return differs(`the image ${Config.Image} has changed`);
+  const { formerSettings, editedFile } = compareSettings(wanted, actual, files);
+  if (editedFile !== undefined) return differs(`${editedFile} has changed`);
+  const proxy = findOtherProxy({ wanted, actual }, image.Config.Env ?? [], await readProxies());
+  if (proxy !== undefined)
+    return unusable(`root's settings of Docker would change its ${proxy}; set that in the Compose file`);
+  const verdict = await isDeployed(project.compose, target, formatWith(project.config, target.service, formerSettings));
+  if (verdict === undefined) return unusable(`\`docker compose --dry-run up ${target.service}\` fails`);
+  return verdict ? undefined : differs('its settings have changed');
 }
 
 /** The paths with data that a new container would lack, apart from `discards`. It lists at most `most`. */

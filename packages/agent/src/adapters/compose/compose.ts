@@ -10,7 +10,7 @@ import {
 import type { Clock } from '@rollcall/core/ports';
 import { listContainersOf, readControlGroup } from '@rollcall/platforms/internal/docker';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
-import { formatReplacingUnit, listSteps, type Target } from '../../compose/compose-commands.ts';
+import { formatReplacingUnit, listSteps, logOf, type Target } from '../../compose/compose-commands.ts';
 import { containerEnding, containerFacts } from '../../compose/container-facts.ts';
 import type { Activity, Ending, Obstacle, UnitFacts } from '../../units/unit-facts.ts';
 import type { Question, Request, Sight, Supervisor } from '../../units/unit-ports.ts';
@@ -30,7 +30,13 @@ interface Checked {
 
 /** A project can have files that the agent does not watch. So a check grows old, except between rotations. */
 const CHECK_LASTS_MS = { beforeRestart: 2_000, otherwise: 30_000 } as const;
+/** Someone's `up` may have created a container, and be waiting for what it depends on. */
+const UP_LASTS_MS = 600_000;
 const NAMED_PATHS = 3;
+const UNLISTED: Obstacle = {
+  problem: 'compose_unusable',
+  cause: '`docker diff` fails for it, or lists too many files',
+};
 const ONE_FRONT: Obstacle = { problem: 'compose_unusable', cause: 'its front serves only one of its containers' };
 
 export async function findTarget(unit: string): Promise<Target | undefined> {
@@ -44,6 +50,8 @@ export class Compose implements Supervisor {
   /** By unit. */
   readonly #checked = new Map<string, Checked>();
   readonly #projectFiles = new Map<string, readonly string[]>();
+  /** By unit: the container that the agent has last had created. Empty while that is under way. */
+  readonly #renewed = new Map<string, string>();
 
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
     this.#clock = clock;
@@ -67,17 +75,34 @@ export class Compose implements Supervisor {
     const containers = target?.containers ?? [];
     const occasion = { nowMs: this.#clock.now(), isQueued: replacing === 'running' };
     const facts = containerFacts(containers, { ...occasion, invocation: memory.run?.invocation });
-    if (replacing === 'failed' && (facts.state === 'running' || !target)) await forgetReplacing(config.unit);
+    if (replacing !== 'running' && this.#renewed.get(config.unit) === '')
+      this.#renewed.set(config.unit, containers[0]?.Id ?? '-');
     const checked = target && (await this.#check(target, question, facts));
+    const isUnrenewed = replacing === 'failed' && !(memory.restart ?? memory.failure) && facts.state !== 'running';
+    const obstacle =
+      checked?.obstacle ??
+      (isUnrenewed && target && checked?.reading?.outdated.length ? notRenewed(target) : undefined);
+    if (replacing === 'failed' && (facts.state === 'running' || !target || (isUnrenewed && !obstacle)))
+      await forgetReplacing(config.unit);
     return {
-      facts: { ...facts, ...(checked && describe(checked, question)) },
+      facts: { ...facts, ...(checked && describe({ ...checked, obstacle }, question)) },
       readActivity: () => readActivity(containers),
       readEnding: async () => {
         const ending = await readEnding(containers);
         return replacing === 'failed' && target ? { wasStopped: false, exit: 'could not be started' } : ending;
       },
-      request: async (verb) => target && replace(verb, target, checked?.reading, config, facts),
+      request: async (verb) => {
+        if (target === undefined || (verb === 'renew' && this.#awaitsUp(config.unit, target))) return;
+        // With an obstacle, a service that is down only gets its present containers back.
+        await replace(verb, target, obstacle ? undefined : checked?.reading, config, facts);
+        if (verb === 'renew') this.#renewed.set(config.unit, '');
+      },
     };
+  }
+
+  #awaitsUp(unit: string, { containers: [{ Id, State, Created }] }: Target): boolean {
+    const isNew = State.Status === 'created' && this.#clock.now() - Date.parse(Created) < UP_LASTS_MS;
+    return isNew && this.#renewed.get(unit) !== Id;
   }
 
   async #check(target: Target, question: Question, { isQueued }: UnitFacts): Promise<Checked> {
@@ -87,7 +112,7 @@ export class Compose implements Supervisor {
     const [last, atMs] = [this.#checked.get(config.unit), this.#clock.monotonic()];
     // Compose must not be asked about containers that it is replacing.
     if (isQueued) return { occasion: '', atMs, reading: undefined, obstacle: undefined };
-    const isRestarting = memory.restart !== undefined;
+    const isRestarting = memory.restart !== undefined && !memory.restart.isAfterBoot;
     const stamps = files.map(({ name, holding, writes, accepted }) => [name, holding, writes, accepted]);
     const ids = target.containers.map(({ Id, State }) => [Id, State.Status]);
     const occasion = JSON.stringify([config, stamps, ids, isRestarting || (await this.glance(config))]);
@@ -105,14 +130,22 @@ async function check(target: Target, question: Question): Promise<Pick<Checked, 
   const { config, files, memory } = question;
   const reading = await readService(target, files);
   if ('problem' in reading) return { reading: undefined, obstacle: reading };
-  if (memory.restart !== undefined) return { reading, obstacle: undefined };
+  if (memory.restart !== undefined && !memory.restart.isAfterBoot) return { reading, obstacle: undefined };
   if (config.front !== undefined && countReplicas(target.containers) > 1) return { reading, obstacle: ONE_FRONT };
   const obstacle = await findObstacle(target, files, reading);
-  const data = obstacle ? [] : await listLayerData(target, reading, config.discards ?? [], NAMED_PATHS);
+  // A container that has failed its proof has only its own first files.
+  if (obstacle !== undefined || memory.failure?.isReturning) return { reading, obstacle };
+  const data = await listLayerData(target, reading, config.discards ?? [], NAMED_PATHS).catch(() => undefined);
+  if (data === undefined) return { reading, obstacle: UNLISTED };
   return {
     reading,
-    obstacle: data.length > 0 ? { problem: 'compose_data_at_risk', cause: `it has ${data.join(', ')}` } : obstacle,
+    obstacle: data.length > 0 ? { problem: 'compose_data_at_risk', cause: `it has ${data.join(', ')}` } : undefined,
   };
+}
+
+function notRenewed(target: Target): Obstacle {
+  const cause = `Compose could not create it again; see ${logOf(target)}, and run \`docker compose up --no-start ${target.service}\``;
+  return { problem: 'compose_unusable', cause };
 }
 
 function describe({ reading, obstacle }: Checked, { files }: Question): Pick<UnitFacts, 'settings' | 'obstacle'> {

@@ -1,10 +1,12 @@
 /** Finds Compose, and asks it about a service. Its messages may have secrets, so none of them leaves this file. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { composeFilesOf, isRunning } from '@rollcall/core/internal/units';
 import { runInContainer } from '@rollcall/platforms/internal/docker';
 import {
   changesNothing,
+  DOCKER_CONFIG,
   environmentOf,
   projectArguments,
   type Target,
@@ -48,11 +50,17 @@ export async function readConfig(compose: Command, target: Target): Promise<Comp
   return extra === undefined ? config : read(extra);
 }
 
-/** Whether `up` would leave the containers alone if the project had this one file. */
-export async function isDeployed(compose: Command, target: Target, file: string): Promise<boolean> {
+/** Whether `up` would leave the containers alone if the project had this one file. `undefined` if Compose fails. */
+export async function isDeployed(compose: Command, target: Target, file: string): Promise<boolean | undefined> {
   const command = [...compose, ...projectArguments(target, ['-']), '--dry-run', ...upArguments(target, '--no-start')];
   const output = await run(command, target, file);
-  return output !== undefined && changesNothing(output.stdout + output.stderr, target.containers.some(isRunning));
+  return output && changesNothing(output.stdout + output.stderr, target.containers.some(isRunning));
+}
+
+export function readProxies(): Promise<Record<string, string>> {
+  return readFile(`${DOCKER_CONFIG}/config.json`, 'utf8')
+    .then((text) => (JSON.parse(text) as { proxies?: { default?: Record<string, string> } }).proxies?.default ?? {})
+    .catch(() => ({}));
 }
 
 /** Runs the check now. The engine's own verdict changes only after several failures. */
