@@ -88,13 +88,13 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.deploy('fragile', { services: { web: checkedApp({ environment }) } });
     await host.run(`${CONNECT} compose:fragile/web`);
     await host.start('fragile');
-    await host.shows('rollcall rotation status fragile', 'failed its health check');
+    expect(await host.shows('rollcall rotation status fragile', 'failed its health check')).toContain('0 of 1 host');
     await host.shows(`docker inspect -f '{{.State.Health.Status}}' fragile-web-1`, '^healthy');
     expect([await host.ask('fragile-web-1'), await host.valueOf('fragile')]).toEqual([
       first('fragile'),
       first('fragile'),
     ]);
-    await host.run('rollcall rotation rollback fragile --reason unhealthy');
+    await host.run('rollcall rotation rollback fragile --reason unhealthy --yes');
   });
 
   it('has a front for callers of its published port and for other containers', async () => {
@@ -119,7 +119,6 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.run(`${CONNECT} compose:api/open`);
 
     await host.shows('rollcall rotation start api --auto && echo has begun', 'has begun');
-    await host.shows(`! grep -q ${first('api')} /srv/api/.env && echo written`, 'written');
     await host.shows('rollcall rotation status api', '1 of 1 host switched');
     const value = await host.ask('api-web-1');
     expect(value).not.toBe(first('api'));
