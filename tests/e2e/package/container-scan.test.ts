@@ -122,7 +122,7 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
       'compose:shop/standby compose:shop/standby',
       'compose:shop/web compose:shop/web!',
     ]);
-    expect(await advise('ways')).toContain('add --listen :8000.');
+    expect(await advise('ways')).toMatch(/add\s--listen\s:8000\./);
     const commands = await commandsOf('ways');
     expect(commands).toEqual(
       ['copied', 'folder', 'labeled', 'listed', 'standby', 'web'].map(
@@ -225,6 +225,7 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
     await write({
       '/etc/units.env': line('units'),
       '/etc/units.token': first('units'),
+      '/etc/containers/systemd/inline.container': [...quadlet, `Environment=${line('units')}`].join('\n'),
       '/etc/containers/systemd/quadlet.container': [
         ...quadlet,
         'EnvironmentFile=/etc/units.env',
@@ -237,12 +238,16 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
         ]),
       ),
     });
-    await machine.run('systemctl daemon-reload; systemctl start quadlet named unnamed detached; sleep 3');
+    await machine.run('systemctl daemon-reload; systemctl start quadlet inline named unnamed detached; sleep 3');
     const commands = await commandsOf('units');
     expect(commands).toEqual(
-      ['detached.service /etc/units.env', 'named.service /etc/units.token', 'quadlet.service', 'unnamed.service'].map(
-        (words) => `rollcall service connect ${words}`,
-      ),
+      [
+        'detached.service /etc/units.env',
+        'inline.service',
+        'named.service /etc/units.token',
+        'quadlet.service',
+        'unnamed.service',
+      ].map((words) => `rollcall service connect ${words}`),
     );
     await follow(commands);
     await eventually('rollcall secret scan units');
@@ -251,7 +256,7 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
     const value = await valueIn('/etc/units.env');
     expect(value).not.toBe(first('units'));
     expect(await machine.run('docker exec named cat /token')).toBe(value);
-    for (const exec of ['podman exec systemd-quadlet', 'docker exec detached.service'])
+    for (const exec of ['podman exec systemd-quadlet', 'podman exec systemd-inline', 'docker exec detached.service'])
       expect(await machine.run(`${exec} sh -c "echo \\$TOKEN"`)).toBe(value);
   });
 
