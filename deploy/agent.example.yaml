@@ -121,9 +121,11 @@ join: /etc/rollcall/join-token
 
 # Set by `rollcall service connect`: systemd units that the agent restarts after their managed files change. Reloaded on SIGHUP.
 #units:
-#  - unit: web.service  # The systemd service.
+#  - unit: web.service  # The systemd service, or compose:PROJECT/SERVICE.
 #    name: web  # Instances with the same name share a budget of restarts; by default the name of the managed file.
 #    files: [/etc/web.env]  # The managed files from which the unit gets its secrets.
+#    # secrets: [web-db]  # The secrets in those files that the unit uses; by default all.
+#    # discards: [/var/log]  # For a Compose service: the paths in its container whose data a rotation may discard.
 #    # max_unavailable: 25%  # How many hosts may restart the program at the same time: a number or a share; 1 by default.
 #    # start_timeout: 30s  # How long the unit must stay up after a restart; 30s by default.
 #    # reencrypt: ./manage reencrypt  # For a key that encrypts: rewrites all data with the new version.
