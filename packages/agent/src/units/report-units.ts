@@ -98,7 +98,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     id: programIdOf(config),
     service: config.name ?? file.name,
     state: stateOf(reader),
-    isBehind: failure !== undefined || isBehind(memory, file),
+    isBehind: failure !== undefined || isBehind(memory, file) || (facts?.hasContainers === true && facts.isQueued),
     handover: config.front === undefined || memory.needsClosedPort || isComposeUnit(config.unit) ? 'closes' : 'holds',
     budget: config.maxUnavailable ?? DEFAULT_BUDGET,
     ...(restartMs !== undefined && { restartMs }),

@@ -267,8 +267,7 @@ function describeProgress(view: TokenView, hub: Using<'evidence'>): RotationProg
         ? 0
         : verifiers.filter(({ probe }) => rotation.phase !== 'accept' || probe?.accepts.includes(rotation.to)).length,
       switched: callers.filter(({ switched }) => isSwitched || switched).length,
-      proven: callers.filter((caller) => isSwitched || withReaders(caller, rotation).provenVersion === rotation.to)
-        .length,
+      proven: callers.filter((caller) => isSwitched || hasSwitched(caller, rotation)).length,
       total: callers.length,
     },
     oldUses: {
@@ -298,12 +297,16 @@ function usesOf(participants: readonly Participant[]): number {
   return Math.min(uses, Number.MAX_SAFE_INTEGER);
 }
 
-/** The readers of a store, and programs that wait for a restart, have not switched just because their agent has. */
-function withReaders(host: Participant, { phase }: Rotation): Participant {
-  const isBehind =
-    phase === 'switch' &&
-    host.tokenFiles?.some(({ store, programs, isCurrent, isReloaded }) =>
-      programs?.length ? !(isCurrent && isReloaded) : store && !isCurrent,
-    );
-  return isBehind ? { ...host, provenVersion: null } : host;
+/** A program that waits for its restart still has the old version. */
+function hasSwitched(host: Participant, rotation: Rotation): boolean {
+  const isWaiting = host.tokenFiles?.some(({ programs, isCurrent }) =>
+    programs?.some(({ isBehind }) => isBehind || !isCurrent),
+  );
+  return withStores(host, rotation).provenVersion === rotation.to && !(isWaiting && rotation.phase === 'switch');
+}
+
+/** The readers of a store have not switched just because its agent has the new version. */
+function withStores(host: Participant, { phase }: Rotation): Participant {
+  const isUnwritten = phase === 'switch' && host.tokenFiles?.some(({ store, isCurrent }) => store && !isCurrent);
+  return isUnwritten ? { ...host, provenVersion: null } : host;
 }
