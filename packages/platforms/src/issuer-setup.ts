@@ -15,6 +15,8 @@ export interface SetupRequest<Settings = Readonly<Record<string, unknown>>> {
   readonly settings: Settings | undefined;
   /** The application's login. It may be empty if there are `settings`. */
   readonly credential: string;
+  /** The absolute path of the file that has it. */
+  readonly file?: string | undefined;
   /** No other issuer has this user. Any other user that exists keeps its password. */
   readonly ownUser: string;
   readonly passwordFile: string;
@@ -52,8 +54,14 @@ export interface Application extends Login {
 }
 
 /** If its TLS parameters are not understood, the issuer gets the strictest mode. */
-export function readApplication(credential: string, system: Database): Application {
-  const login = loginOf(credential, system);
+export function readApplication(
+  credential: string,
+  system: Database,
+  defaults?: Pick<Login, 'host' | 'dbname'>,
+): Application {
+  const given = loginOf(credential, system);
+  const login =
+    given?.host === '' && defaults ? { ...given, ...defaults, dbname: given.dbname || defaults.dbname } : given;
   const address = formatServerAddress({ host: login?.host ?? '', port: Number(login?.port) });
   if (login === undefined || parseServerAddress(address) === undefined)
     throw new SetupRefusal(`the login names no user, host and port; ${WRITE_ENTRY}`);

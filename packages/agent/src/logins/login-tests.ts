@@ -18,6 +18,8 @@ export interface LoginTestPorts {
   readonly random: Random;
   readonly log: Pick<Log, 'info' | 'warn'>;
   readonly tryLogin: TryLogin;
+  /** The address of a host that this machine cannot resolve. */
+  readonly locate?: (secret: string, host: string) => Promise<string>;
   /** The assignments of the secrets that have both an issuer and a token file on this host. */
   readonly assignments: () => readonly Assignment[];
 }
@@ -82,14 +84,16 @@ export function createLoginTests(ports: LoginTestPorts, signal: AbortSignal): Lo
 }
 
 async function repeatTest(
-  { clock, tryLogin }: LoginTestPorts,
-  { next, current }: Change,
+  { clock, tryLogin, locate }: LoginTestPorts,
+  { secret, next, current }: Change,
   delayMs: number,
   signal: AbortSignal,
   report: (outcome: Outcome) => void,
 ): Promise<void> {
+  const attempt = async (target: LoginTarget): Promise<void> =>
+    tryLogin(locate ? { ...target, host: await locate(secret, target.host) } : target, signal);
   const failureOf = (target: LoginTarget): Promise<string | undefined> =>
-    tryLogin(target, signal).then(() => undefined, describeError);
+    attempt(target).then(() => undefined, describeError);
   // Some servers count the control as a use of the old login, so it succeeds at most once.
   let hasControl = false;
   await clock.sleep(delayMs, signal);

@@ -43,8 +43,8 @@ export function planDropIn(
   return { dropIn: { file, text }, config };
 }
 
-export function serverOf({ postgres, mysql, redis }: IssuerConfig): string | undefined {
-  return URL.parse(postgres ?? mysql ?? redis ?? '')?.host;
+export function serverOf({ container, postgres, mysql, redis }: IssuerConfig): string | undefined {
+  return container ?? URL.parse(postgres ?? mysql ?? redis ?? '')?.host;
 }
 
 /** If the running agent does not take the file, it is removed, so that the agent can still start. */

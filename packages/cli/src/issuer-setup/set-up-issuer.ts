@@ -1,7 +1,9 @@
 /** Prepares a database, tests the issuer's settings, and only then gives them to the agent. Each step is safe to repeat. */
+import { resolve } from 'node:path';
 import { encodeHex } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { systemOf } from '@rollcall/core/internal/credentials';
+import { isStandardInput } from '@rollcall/core/text';
 import { printable } from '@rollcall/core/wording';
 import { describeError } from '@rollcall/platforms/internal/error-text';
 import {
@@ -23,6 +25,8 @@ import { tryIssuer } from './try-issuer.ts';
 
 export interface SetupOptions extends AgentChoice, AdminOptions {
   readonly yes?: boolean;
+  readonly file?: string | undefined;
+  readonly envFile?: string | undefined;
 }
 
 /** Names the connections like a host's test of a login, which a running issuer does not take for a caller. */
@@ -56,9 +60,11 @@ export async function setUpIssuer(
     );
 
   const ownUser = ownUserOf(secret, (await readStatus(context, setup.stateDir)).fingerprint);
+  const source = options.file ?? options.envFile;
   const request = {
     settings,
     credential: credential ?? '',
+    file: source === undefined || isStandardInput(source) ? undefined : resolve(source),
     ownUser,
     passwordFile,
     admin: await readAdministrator(context, options),

@@ -52,6 +52,7 @@ export interface Container {
 }
 
 interface Attachment {
+  readonly Aliases?: readonly string[] | null;
   readonly IPAddress: string;
   readonly Gateway?: string;
   /** Has an address only if the container's settings choose one. */

@@ -1,1 +1,2 @@
+export { findServerAddress } from '../adapters/compose-server.ts';
 export * from '../adapters/docker.ts';

@@ -20,6 +20,7 @@ import { EditWatch } from '../../units/watch-edits.ts';
 import { withUnhonored } from '../../units/wrapped-units.ts';
 import type { SystemAdoptions } from '../adoption/system-adoptions.ts';
 import { createLazyIssuers, type LazyIssuers } from '../issuers/lazy-issuers.ts';
+import { locateServer } from '../logins/locate-server.ts';
 import { tryLoginInProcess } from '../logins/login-process.ts';
 import { withFile } from '../managed-files/with-file.ts';
 import { createSystemRuns, readAllClaims } from '../run/system-runs.ts';
@@ -161,8 +162,9 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
     (state().issued ?? state().durable.issued ?? [])
       .filter((secret) => configured().some((file) => file.secret === secret))
       .flatMap((secret) => state().durable.assignments.get(secret) ?? []);
+  const locate = (secret: string, name: string) => locateServer(dependents.live().issuers, secret, name);
   const logins = createLoginTests(
-    { clock, log, random: systemRandom, tryLogin: tryLoginInProcess, assignments },
+    { clock, log, random: systemRandom, tryLogin: tryLoginInProcess, locate, assignments },
     ending,
   );
   await issuers.start({ clock, log, place, takeLock: lock.take }, ending);

@@ -1,4 +1,5 @@
 /** Where the settings say that a server's log is. */
+import { readServerLog } from '../../adapters/compose-server.ts';
 import { readCommand, withoutOwnSettings } from '../../command.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import { createFetchedLog, type FetchLines } from './fetched-log.ts';
@@ -15,7 +16,7 @@ type Ports = IssuerContext & { readonly application: string };
 /** The file in `log` belongs to the first server, also after a failover. */
 export function chooseLog(
   ports: Ports,
-  { log, logQuery, logCommand }: PostgresSettings,
+  { log, logQuery, logCommand, container }: PostgresSettings,
   server: Server,
   isFirst: boolean,
 ): LogSource {
@@ -23,6 +24,8 @@ export function chooseLog(
   if (logQuery !== undefined) return createFetchedLog(server.name, 'log_query', byQuery(ports, server, logQuery));
   if (logCommand !== undefined)
     return createFetchedLog(server.name, 'log_command', byCommand(ports, server, logCommand));
+  if (container !== undefined && isFirst)
+    return createFetchedLog(server.name, `the log of ${container}`, (since) => readServerLog(container, since));
   const cause = `the issuer has no ${isFirst ? 'log setting' : 'log_query or log_command'}`;
   return { read: async () => ({ delayMs: 0, cause }) };
 }

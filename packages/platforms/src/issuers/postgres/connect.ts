@@ -4,6 +4,7 @@ import { unescape as decode } from 'node:querystring';
 import { decodeText } from '@rollcall/core/text';
 import pg from 'pg';
 import { parseIntoClientConfig } from 'pg-connection-string';
+import { findServerAddress } from '../../adapters/compose-server.ts';
 import { withSystemRoots } from '../../adapters/dial.ts';
 import { connectAs } from '../../adapters/this-machine.ts';
 import type { ServerAddress } from '../../database-settings.ts';
@@ -12,6 +13,8 @@ import type { Query, Target } from './sql.ts';
 
 export interface Endpoint {
   readonly postgres?: string;
+  /** The Compose service that the host in `postgres` stands for. */
+  readonly container?: string | undefined;
   readonly passwordFile?: string | undefined;
   /** Replaces the address in the URL. */
   readonly address?: ServerAddress | undefined;
@@ -48,7 +51,7 @@ export function addressOf(postgres: string): ServerAddress {
 export function createConnect(server: Endpoint, context: ConnectPorts): Open {
   const { timeoutMs, signal, clock } = context;
   const session = async <T>(url: URL, act: Act<T>): Promise<T> => {
-    const client = new pg.Client(configOf(url));
+    const client = new pg.Client(await locate(configOf(url), server));
     // The pending call gets the same error. Without a listener, Node would end the process.
     client.on('error', () => undefined);
     const stop = () => client.connection.stream.destroy(new Error(`PostgreSQL did not answer within ${timeoutMs} ms`));
@@ -89,6 +92,14 @@ export function createConnect(server: Endpoint, context: ConnectPorts): Open {
 function configOf(url: URL): pg.ClientConfig {
   const config = parseIntoClientConfig(url.href);
   return typeof config.ssl === 'object' ? { ...config, ssl: withSystemRoots(config.ssl) } : config;
+}
+
+/** Only containers can resolve the name of a service. A certificate must still have that name. */
+async function locate(config: pg.ClientConfig, { postgres = '', container }: Endpoint): Promise<pg.ClientConfig> {
+  const { host, ssl } = config;
+  if (container === undefined || host !== addressOf(postgres).host) return config;
+  const named = ssl && { ssl: { ...(ssl !== true && ssl), servername: host } };
+  return { ...config, ...named, host: await findServerAddress(container) };
 }
 
 /** Takes no parameters from a login, because they come from the hub and can name files. */

@@ -11,10 +11,11 @@ export async function stepForThisHost(
   { address, settings, isSuperuser }: Survey,
   database: string,
   users: readonly string[],
+  onSocket: 'samehost' | 'samenet',
 ): Promise<string> {
   // The method md5 also takes SCRAM, but not the other way around.
   const method = isSuperuser && (await query(STORED_AS_MD5, [users])).length > 0 ? 'md5' : 'scram-sha-256';
-  const network = address === null ? 'samehost' : `${address}/${address.includes(':') ? 128 : 32}`;
+  const network = address === null ? onSocket : `${address}/${address.includes(':') ? 128 : 32}`;
   return stepOf(settings, 'at the top', `host ${listOf([database])} ${listOf(users)} ${network} ${method}`);
 }
 

@@ -93,7 +93,8 @@ export function createPoolers(
 
   /** `postgres` gives the options for TLS. */
   const works = async (postgres: string, login: PostgresLogin): Promise<boolean> => {
-    const open = createConnect({ postgres }, { ...context, timeoutMs: DISABLED_TEST_MS });
+    const container = postgres === settings.postgres ? settings.container : undefined;
+    const open = createConnect({ postgres, container }, { ...context, timeoutMs: DISABLED_TEST_MS });
     const logIn = noteRefusals(open, (await primary()).ownRefusals, context);
     return logIn({ application, login, asCaller: true }, (query) => query(PROBE)).then(Boolean, () => false);
   };

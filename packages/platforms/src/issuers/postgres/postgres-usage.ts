@@ -1,6 +1,8 @@
 /** Who uses which version: at the primary, at its standbys, and at poolers. */
 import { postgresLoginOf, type UsageGap } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
+import { listRunning } from '../../adapters/compose-server.ts';
+import { createCallerNames } from '../../compose-server.ts';
 import { describeError } from '../../error-text.ts';
 import type { Issuer, Use } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
@@ -30,20 +32,22 @@ export function createPostgresUsage(
 ): Pick<Issuer, 'usage' | 'close'> {
   const readers = servers.all.map((server, index) => {
     const log = chooseLog(ports, settings, server, index === 0);
-    return { server, log, look: createServerUsage(ports, server, log, settings.owner) };
+    return { server, log, look: createServerUsage(ports, server, log, settings) };
   });
   const { logins = [] } = settings;
   const sortSessions = createSessionSorter();
+  const nameCallers = createCallerNames();
 
   return {
     async usage(versions, cursor, note, leniency) {
       const versionOf = new Map(versions.map(({ version, value }) => [postgresLoginOf(value)?.user ?? '', version]));
+      let nameOf = (address: string): string => address;
       const noteLogin = (
         { user, address, application }: LoggedLogin,
         more: Pick<Use, 'open' | 'refused' | 'mayBeTest'>,
       ): void => {
         const version = versionOf.get(user);
-        if (version !== undefined) note({ version, address, userAgent: application, ...more });
+        if (version !== undefined) note({ version, address: nameOf(address), userAgent: application, ...more });
       };
       const found = await survey(leniency);
       const answering = [
@@ -74,6 +78,8 @@ export function createPostgresUsage(
       );
       // At once, so that the pooler still has the same server connections.
       const { pools, unseen } = await poolers.read(postgresLoginOf(versions.at(-1)?.value ?? '')?.dbname ?? '');
+      // After the look, so that the list has each container that has logged in before it, and still runs.
+      if (settings.container !== undefined) nameOf = nameCallers(await listRunning());
       // No reader may go on after this call has ended, because its uses would be lost.
       const results = await Promise.allSettled(
         looks.map(async ({ server, readLog }) => [server, await readLog()] as const),
@@ -111,7 +117,9 @@ export function createPostgresUsage(
       ];
       // The markers have aged while the logs were fetched.
       const fetchMs =
-        (settings.logQuery ?? settings.logCommand) === undefined ? 0 : Math.ceil(ports.clock.monotonic() - startMs);
+        (settings.logQuery ?? settings.logCommand ?? settings.container) === undefined
+          ? 0
+          : Math.ceil(ports.clock.monotonic() - startMs);
       return {
         delayMs: fetchMs + Math.max(...[...logs.values()].map(({ delayMs }) => delayMs)),
         gaps: findGaps(found, logs, unseen, leftovers),

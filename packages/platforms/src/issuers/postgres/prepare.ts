@@ -17,6 +17,7 @@ import {
   withParameters,
 } from '../../issuer-setup.ts';
 import { addressOf, createConnect, type Endpoint } from './connect.ts';
+import { findContainer, type ServerContainer } from './container.ts';
 import { stepForThisHost, stepsForLogins } from './hba-lines.ts';
 import type { PostgresSettings } from './settings.ts';
 import { type Query, quoteName, scramVerifier } from './sql.ts';
@@ -24,6 +25,11 @@ import { logOf, planRoles, type Survey, survey, warnOfMissingRoles } from './sur
 
 type Request = SetupRequest<PostgresSettings>;
 type AsAdmin = <T>(act: (query: Query) => Promise<T>) => Promise<T>;
+
+interface Place {
+  readonly isLocal: boolean;
+  readonly inside: ServerContainer | undefined;
+}
 
 const SSL_MODES = { off: 'disable', preferred: undefined, required: 'require', verified: 'verify-full' };
 const HBA_RIGHTS = ['SELECT ON pg_hba_file_rules', 'EXECUTE ON FUNCTION pg_hba_file_rules()'];
@@ -34,11 +40,13 @@ const application = LOGIN_TEST;
 
 export async function prepare(request: Request, context: IssuerContext): Promise<Preparation> {
   const { settings, ownUser, passwordFile } = request;
-  const postgres = settings?.postgres ?? urlFor(request);
+  const inside = await findContainer(request);
+  const container = inside?.unit;
+  const postgres = settings?.postgres ?? urlFor(request, inside);
   const user = decode(new URL(postgres).username);
   const database = decode(new URL(postgres).pathname.slice(1)) || user;
-  const isLocal = await isThisMachine(addressOf(postgres).host);
-  const asAdmin = await logIn(request.admin, postgres, isLocal, context);
+  const isLocal = inside === undefined && (await isThisMachine(addressOf(postgres).host));
+  const asAdmin = await logIn(request.admin, postgres, { isLocal, inside }, context);
   const found = await asAdmin((query) => survey(query, user));
   const exists = (name: string): boolean => found.roles.some((role) => role.name === name);
   const login = postgresLoginOf(request.credential);
@@ -47,9 +55,13 @@ export async function prepare(request: Request, context: IssuerContext): Promise
 
   const setsPassword = user === ownUser || !exists(user);
   const sharesHba = found.isSuperuser && (await asAdmin((query) => query(HBA_SECRETS))).length === 0;
+  // Only a superuser can change one, and root on this host has that power over a container anyway.
+  const isSuperuser = (name: string): boolean => found.roles.some((role) => role.name === name && role.isSuperuser);
+  const isRaised = inside !== undefined && found.isSuperuser && isSuperuser(owner) && !isSuperuser(user);
   const statementsWith = (hash: string): string[] => [
     'BEGIN',
     ...planRoles(found, user, [owner, ...logins]),
+    ...(isRaised ? [`ALTER ROLE ${quoteName(user)} SUPERUSER`] : []),
     ...(setsPassword ? [`ALTER ROLE ${quoteName(user)} PASSWORD '${hash}'`] : []),
     ...(found.isOpenToAll ? [] : [`GRANT CONNECT ON DATABASE ${quoteName(database)} TO ${quoteName(user)}`]),
     ...(sharesHba ? HBA_RIGHTS.map((right) => `GRANT ${right} TO ${quoteName(user)}`) : []),
@@ -57,29 +69,30 @@ export async function prepare(request: Request, context: IssuerContext): Promise
     ...(found.lacksLog && found.isSuperuser ? TURN_LOG_ON : []),
   ];
   const isKeptOut = (as?: PostgresLogin): Promise<boolean> =>
-    createConnect({ postgres, passwordFile }, context)(
+    createConnect({ postgres, container, passwordFile }, context)(
       { application, ...(as && { login: as }) },
       async () => false,
     ).catch(isHbaRefusal);
   const log = isLocal ? logOf(found.settings) : undefined;
   return {
-    entry: { postgres, owner, logins, alternate: logins.includes(owner) ? false : undefined, log },
+    entry: { postgres, container, owner, logins, alternate: logins.includes(owner) ? false : undefined, log },
     statements: statementsWith(HIDDEN).map((text) => `${text};`),
     setsPassword,
     run: (password) =>
       asAdmin(async (query) => {
         for (const text of statementsWith(scramVerifier(password, context.random(16)))) await query(text);
         const steps = found.isSuperuser ? await stepsForLogins(query, found, database, { owner, logins }) : [];
-        if (login !== undefined && (await isKeptOut(login)))
-          steps.push(await stepForThisHost(query, found, database, [user, ...logins]));
-        else if (await isKeptOut()) steps.push(await stepForThisHost(query, found, database, [user]));
+        const admit = (users: readonly string[]): Promise<string> =>
+          stepForThisHost(query, found, database, users, inside ? 'samenet' : 'samehost');
+        if (login !== undefined && (await isKeptOut(login))) steps.push(await admit([user, ...logins]));
+        else if (await isKeptOut()) steps.push(await admit([user]));
         return { steps, warnings: warnOfMissingRoles(await survey(query, user), user) };
       }),
   };
 }
 
-function urlFor({ credential, ownUser }: Request): string {
-  const { address, dbname, user, tls, caFile, parameters } = readApplication(credential, 'postgres');
+function urlFor({ credential, ownUser }: Request, inside: ServerContainer | undefined): string {
+  const { address, dbname, user, tls, caFile, parameters } = readApplication(credential, 'postgres', inside?.defaults);
   const sslmode = new URLSearchParams(parameters).get('sslmode') ?? SSL_MODES[tls];
   return withParameters(`postgresql://${ownUser}@${address}/${encodeURIComponent(dbname || user)}`, {
     sslmode,
@@ -98,11 +111,12 @@ function chooseRoles({ roles }: Survey, user: string): { owner: string; logins: 
   return { owner, logins: [user, ...free.slice(0, owner === user ? 2 : 1)] };
 }
 
-function logIn(admin: Administrator, postgres: string, isLocal: boolean, context: IssuerContext): Promise<AsAdmin> {
-  const { user = 'postgres' } = admin;
+function logIn(admin: Administrator, postgres: string, place: Place, context: IssuerContext): Promise<AsAdmin> {
+  const { user = place.inside?.admin ?? 'postgres' } = admin;
   return admin.logIn(user, async (password) => {
-    if (password === undefined && !isLocal) throw new Error('the server is on another machine');
-    const open = createConnect(password === undefined ? socketOf(postgres, user, context) : { postgres }, context);
+    const endpoint =
+      password === undefined ? socketOf(postgres, user, place, context) : { postgres, container: place.inside?.unit };
+    const open = createConnect(endpoint, context);
     const login = { user, password: password ?? '', host: '', port: '', dbname: '', parameters: '' };
     const asAdmin: AsAdmin = (act) =>
       open({ application, login }, async (query, pid) => {
@@ -116,11 +130,26 @@ function logIn(admin: Administrator, postgres: string, isLocal: boolean, context
   });
 }
 
-function socketOf(postgres: string, peer: string, { environment: { PGHOST } }: IssuerContext): Endpoint {
+function socketOf(
+  postgres: string,
+  peer: string,
+  { isLocal, inside }: Place,
+  { environment: { PGHOST } }: IssuerContext,
+): Endpoint {
   const { port } = addressOf(postgres);
+  const at = (host: string): Endpoint => ({
+    postgres: `${postgres.split('?')[0]}?sslmode=disable`,
+    address: { host, port },
+  });
+  if (inside !== undefined) {
+    const folder = inside.socketFolder(port);
+    if (folder === undefined) throw new Error(`${inside.unit} has no socket for port ${port} in /run/postgresql`);
+    return at(folder);
+  }
+  if (!isLocal) throw new Error('the server is on another machine');
   const socket = `${PGHOST?.startsWith('/') ? PGHOST : '/var/run/postgresql'}/.s.PGSQL.${port}`;
   if (findExisting([socket]) === undefined) throw new Error(`there is no socket ${socket}`);
-  return { postgres: `${postgres.split('?')[0]}?sslmode=disable`, address: { host: dirname(socket), port }, peer };
+  return { ...at(dirname(socket)), peer };
 }
 
 /** A role without LOGIN has the same code. */

@@ -18,7 +18,9 @@ export const postgres: IssuerProvider<typeof settings> = {
       : [];
   },
   conflictOf: (one, other) =>
-    one.postgres === other.postgres && one.logins?.some((name) => other.logins?.includes(name))
+    one.postgres === other.postgres &&
+    one.container === other.container &&
+    one.logins?.some((name) => other.logins?.includes(name))
       ? { name: 'logins', problem: 'belongs to another issuer' }
       : undefined,
   setupOf: async (given) => (await import('./setup.ts')).setupOf(given),

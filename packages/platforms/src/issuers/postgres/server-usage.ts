@@ -4,6 +4,7 @@ import type { IssuerContext } from '../../issuer-provider.ts';
 import type { LoggedLogin } from './connection-log.ts';
 import type { LogCoverage, LogSource, PostgresCursor } from './log-source.ts';
 import type { Server } from './servers.ts';
+import type { PostgresSettings } from './settings.ts';
 
 export interface Session extends LoggedLogin {
   readonly pid: number;
@@ -34,20 +35,23 @@ const SELF = `
   select ${ADDRESS} as address, floor(extract(epoch from now()) * 1000)::float8 as "atMs"
   from pg_stat_activity where pid = pg_backend_pid()`;
 
-/** Background workers have no client, and no password. */
+/** Background workers have no client, and no password. A health check can be caught before it ends. */
 const SESSIONS = `
   select pid, usename as user, coalesce(application_name, '') as application, ${ADDRESS} as address,
     extract(epoch from now() - state_change)::float8 * 1000 as "idleMs",
     coalesce(state <> 'idle' or state_change >= to_timestamp($2::float8 / 1000), true) as "hasWorked"
-  from pg_stat_activity where usename = any($1) and (client_port is not null or backend_type is null) order by state_change`;
+  from pg_stat_activity where usename = any($1) and (client_port is not null or backend_type is null)
+    and (application_name = 'pg_isready' and backend_start > now() - interval '5s') is not true order by state_change`;
 
 const WITHOUT_PASSWORD: ReadonlySet<string | undefined> = new Set(['trust', 'peer', 'ident', 'cert', 'gss', 'sspi']);
+const LOCAL: ReadonlySet<string> = new Set(['[local]', '127.0.0.1', '::1']);
+const REMEMBERED_CHECKS = 16;
 
 export function createServerUsage(
   { clock, random, application }: IssuerContext & { readonly application: string },
   server: Server,
   log: LogSource,
-  owner: string | undefined,
+  { owner, container }: Pick<PostgresSettings, 'owner' | 'container'>,
 ): LookAtServer {
   const { ownRefusals } = server;
   let ownAddress: string | undefined;
@@ -55,16 +59,26 @@ export function createServerUsage(
   /** The owner keeps LOGIN, so these sessions work whatever happens to its password. */
   let passwordless = new Set<number | undefined>();
 
+  /** The processes of health checks. For a role with NOLOGIN, a refusal follows. */
+  const checks = new Set<number | undefined>();
+
   const isOfCaller = (login: LoggedLogin): boolean => {
     if (login.refusal !== undefined) {
+      if (checks.delete(login.pid) && login.refusal === 'nologin') return false;
       const isFromHere = [ownAddress, 'unknown'].includes(login.address);
       const own = ownRefusals.findIndex(({ user, isRelayed }) => user === login.user && (isFromHere || isRelayed));
       if (own >= 0) ownRefusals.splice(own, 1);
       return own < 0;
     }
     logsMethods ||= login.method !== undefined;
+    checks.delete(login.pid);
+    if (isHealthCheck(login)) {
+      if (checks.add(login.pid).size > REMEMBERED_CHECKS) checks.delete(checks.values().next().value);
+      return false;
+    }
     // Before version 17, `trust` shows only as a missing line. That is too little to overlook any other program.
-    const method = login.method ?? (logsMethods && login.application === 'pg_cron' ? 'trust' : undefined);
+    const isTrusted = login.application === 'pg_cron' || (container !== undefined && LOCAL.has(login.address));
+    const method = login.method ?? (logsMethods && isTrusted ? 'trust' : undefined);
     if (login.user === owner && WITHOUT_PASSWORD.has(method)) passwordless.add(login.pid);
     else passwordless.delete(login.pid);
     return !passwordless.has(login.pid) && !login.application.startsWith(application);
@@ -99,4 +113,9 @@ export function createServerUsage(
       },
     };
   };
+}
+
+/** `pg_isready` never sends a password, and succeeds with any user. A server that asks for no password logs it as a login. */
+function isHealthCheck({ application, address, method = 'trust' }: LoggedLogin): boolean {
+  return application === 'pg_isready' && LOCAL.has(address) && WITHOUT_PASSWORD.has(method);
 }

@@ -1,0 +1,97 @@
+import { type Container, composeUnitOf } from '@rollcall/core/internal/units';
+import { describe, expect, it } from 'vitest';
+import { addressOfContainer, chooseServer, createCallerNames, splitLog, type WantedServer } from './compose-server.ts';
+
+interface Traits {
+  readonly variables?: readonly string[];
+  readonly command?: readonly string[];
+  readonly address?: string;
+  readonly aliases?: readonly string[];
+  readonly isOneOff?: boolean;
+  readonly isStopped?: boolean;
+}
+
+function containerOf(
+  name: string,
+  { variables, command = ['sh'], address = '', aliases, isOneOff, isStopped }: Traits = {},
+) {
+  const [project, service] = name.split('/');
+  const labels = { project, service, oneoff: isOneOff ? 'True' : 'False', 'project.working_dir': `/srv/${project}` };
+  const Labels = Object.fromEntries(Object.entries(labels).map(([key, text]) => [`com.docker.compose.${key}`, text]));
+  return {
+    Name: `/${project}-${service}-1`,
+    Labels,
+    State: { Status: isStopped ? 'exited' : 'running' },
+    Config: { Labels, Env: variables, Cmd: command, Image: 'postgres:17', Entrypoint: ['docker-entrypoint.sh'] },
+    HostConfig: { NetworkMode: `${project}_default`, LogConfig: {} },
+    NetworkSettings: { Networks: { default: { IPAddress: address, Aliases: aliases } } },
+  } as unknown as Container & { Labels: Record<string, string> };
+}
+
+describe('the container of a server', () => {
+  const all = [
+    containerOf('shop/db', { command: ['-c', 'fsync=off'], aliases: ['primary'] }),
+    containerOf('shop/web', { variables: ['URL=postgres://shop:a%2Fb@db/shop'] }),
+    containerOf('blog/db', { variables: ['POSTGRES_PASSWORD=other'], command: ['postgres'] }),
+    containerOf('blog/web', { variables: ['POSTGRES_PASSWORD=other'] }),
+  ];
+  const choose = (wanted: Partial<WantedServer>, among: readonly Container[] = all): string | undefined => {
+    const found = chooseServer(among, { host: 'db', password: 'a/b', file: undefined, program: 'postgres', ...wanted });
+    return found && composeUnitOf(found);
+  };
+
+  it.each([
+    [{ file: '/srv/blog/.env' }, 'compose:blog/db'],
+    [{ file: '/root/copy.env' }, 'compose:shop/db'],
+    [{ password: 'other' }, 'compose:blog/db'],
+    [{ host: 'primary' }, 'compose:shop/db'],
+    [{ host: 'shop-db-1' }, 'compose:shop/db'],
+    [{ host: '', password: 'other' }, 'compose:blog/db'],
+    [{ host: '' }, 'compose:shop/db'],
+    [{ password: 'a' }, undefined],
+    [{ host: 'db.example.com', file: '/srv/shop/.env' }, undefined],
+  ])('for %o is %s', (wanted, unit) => expect(choose(wanted)).toBe(unit));
+
+  it('is not guessed if two projects have the password', () => {
+    const twins = [...all, containerOf('staging/db', { variables: ['POSTGRES_PASSWORD=other'] })];
+    expect(() => choose({ password: 'other' }, twins)).toThrow('fits compose:blog/db and compose:staging/db');
+    expect(choose({ password: 'other', file: '/srv/staging/.env' }, twins)).toBe('compose:staging/db');
+  });
+
+  it('may be stopped, but is never one of `compose run`', () => {
+    const file = '/srv/shop/.env';
+    expect(choose({ file }, [containerOf('shop/db', { isStopped: true })])).toBe('compose:shop/db');
+    expect(choose({ file }, [containerOf('shop/db', { isOneOff: true })])).toBeUndefined();
+  });
+
+  it('has the address of its network, or that of the host', () => {
+    const db = containerOf('shop/db', { address: '172.18.0.2' });
+    expect(addressOfContainer(db)).toBe('172.18.0.2');
+    expect(addressOfContainer({ ...db, HostConfig: { NetworkMode: 'host' } })).toBe('127.0.0.1');
+    expect(addressOfContainer(containerOf('shop/db'))).toBeUndefined();
+  });
+});
+
+describe('the names of callers', () => {
+  const web = containerOf('shop/web', { address: '172.18.0.3' });
+
+  it('outlast a container only briefly', () => {
+    const names = createCallerNames();
+    const seen = [[web], [], [], []].map((running) => names(running)('172.18.0.3'));
+    expect(seen).toEqual(['compose:shop/web', 'compose:shop/web', 'compose:shop/web', '172.18.0.3']);
+  });
+
+  it('follow an address to its next container, also to one without a service', () => {
+    const names = createCallerNames();
+    const job = containerOf('shop/job', { address: '172.18.0.3', isOneOff: true });
+    const seen = [web, job, { ...web, Labels: null }].map((one) => names([one])('172.18.0.3'));
+    expect(seen).toEqual(['compose:shop/web', 'compose:shop/job', '172.18.0.3']);
+  });
+});
+
+it('reads a log with and without the headers of the engine', () => {
+  const frame = (text: string): Buffer => Buffer.from([2, 0, 0, 0, 0, 0, 0, text.length, ...Buffer.from(text)]);
+  expect(splitLog(Buffer.concat(['one\n', 'tw', 'o\n'].map(frame)))).toEqual(['one', 'two']);
+  expect(splitLog(Buffer.from('a terminal\r\ntwo\r\n'))).toEqual(['a terminal', 'two']);
+  expect(splitLog(Buffer.alloc(0))).toEqual([]);
+});

@@ -1,0 +1,115 @@
+/** Decisions about a database that is a Compose service on this host. */
+import { basename, dirname } from 'node:path/posix';
+import { type Container, composeFilesOf, composeUnitOf, isRunning, settingsOf } from '@rollcall/core/internal/units';
+import { SetupRefusal } from './issuer-setup.ts';
+
+/** The fields of the engine's `GET /containers/json` that an issuer uses. */
+export interface RunningContainer {
+  readonly Id: string;
+  readonly Labels: Container['Config']['Labels'];
+  readonly HostConfig: Pick<Container['HostConfig'], 'NetworkMode'>;
+  readonly NetworkSettings: Pick<Container['NetworkSettings'], 'Networks'>;
+}
+
+export interface WantedServer {
+  /** Empty if the login names none. */
+  readonly host: string;
+  readonly password: string;
+  /** The absolute path of the file that has the login. */
+  readonly file: string | undefined;
+  /** For a login without a host. A backup job often has the image of the server, but another command. */
+  readonly program: string;
+}
+
+const FRAME_HEADER = 8;
+/** A log can show a login a little later than the container ends. */
+const REMEMBERED_PASSES = 2;
+
+/**
+ * The container that the application reaches under that host. Many projects have a service `db`, so the project must
+ * have the login: in a file of its folder, or else in the settings of a container.
+ */
+export function chooseServer(all: readonly Container[], wanted: WantedServer): Container | undefined {
+  const { host, password, file, program } = wanted;
+  const services = all.filter((one) => composeUnitOf(one) !== undefined);
+  const servers = services.filter((one) => (host === '' ? runs(one, program) : namesOf(one).includes(host)));
+  const hasFile = (one: Container): boolean => {
+    const { directory, envFiles } = composeFilesOf(one);
+    return file !== undefined && (dirname(file) === directory || envFiles.includes(file));
+  };
+  const hasPassword = (one: Container): boolean =>
+    [...settingsOf(one).values()].some((text) =>
+      [password, encodeURIComponent(password)].some((form) => text === form || text.includes(`:${form}@`)),
+    );
+  const found =
+    [hasFile, hasPassword]
+      .map((test) => new Set(services.filter(test).map(projectOf)))
+      .map((projects) => servers.filter((one) => projects.has(projectOf(one))))
+      .find((some) => some.length > 0) ?? [];
+  const units = [...new Set(found.map(composeUnitOf))];
+  if (units.length > 1)
+    throw new SetupRefusal(
+      `the login fits ${units.join(' and ')}; give the file in the project’s own folder, and a login with its host`,
+    );
+  return found.find(isRunning) ?? found[0];
+}
+
+export function variableOf(container: Container, name: string): string | undefined {
+  return settingsOf(container).get(`environment.${name}`) || undefined;
+}
+
+/** Where this host reaches the container. */
+export function addressOfContainer(container: RunningContainer): string | undefined {
+  return container.HostConfig.NetworkMode === 'host' ? '127.0.0.1' : addressesOf(container)[0];
+}
+
+/** Call the result in each pass. It names the addresses of containers after their services, which outlive them. */
+export function createCallerNames(): (running: readonly RunningContainer[]) => (address: string) => string {
+  let passes: (readonly (readonly [string, string])[])[] = [];
+  return (running) => {
+    const current = running.flatMap((one) =>
+      addressesOf(one).map((address) => [address, serviceOf(one) ?? address] as const),
+    );
+    passes = [...passes.slice(-REMEMBERED_PASSES), current];
+    const names = new Map(passes.flat());
+    return (address) => names.get(address) ?? address;
+  };
+}
+
+/** The engine puts a header before each piece of a log, unless the container has a terminal. */
+export function splitLog(bytes: Buffer): string[] {
+  const isFramed = bytes.length >= FRAME_HEADER && bytes.readUInt32LE(0) <= 2;
+  const pieces = isFramed ? [] : [bytes];
+  for (let at = 0; isFramed && at + FRAME_HEADER <= bytes.length; ) {
+    const end = at + FRAME_HEADER + bytes.readUInt32BE(at + 4);
+    pieces.push(bytes.subarray(at + FRAME_HEADER, end));
+    at = end;
+  }
+  return Buffer.concat(pieces).toString().split(/\r?\n/).slice(0, -1);
+}
+
+function addressesOf({ NetworkSettings }: RunningContainer): string[] {
+  return Object.values(NetworkSettings.Networks ?? {}).flatMap(({ IPAddress }) => IPAddress || []);
+}
+
+/** Also for a container of `compose run`. */
+function serviceOf({ Labels }: RunningContainer): string | undefined {
+  const [project, service] = ['project', 'service'].map((name) => Labels?.[`com.docker.compose.${name}`]);
+  return project && service && `compose:${project}/${service}`;
+}
+
+/** The official images pass a command of only flags to their server. */
+function runs({ Config: { Cmd, Entrypoint, Image } }: Container, program: string): boolean {
+  const [[first = ''], [entrypoint = '']] = [Cmd ?? [], Entrypoint ?? []];
+  if (!first.startsWith('-')) return basename(first) === program;
+  return Image.includes(program) && basename(entrypoint) === 'docker-entrypoint.sh';
+}
+
+function projectOf(container: Container): string | undefined {
+  return composeUnitOf(container)?.split('/')[0];
+}
+
+function namesOf(container: Container): (string | undefined)[] {
+  const aliases = Object.values(container.NetworkSettings.Networks ?? {}).flatMap(({ Aliases }) => Aliases ?? []);
+  return [composeUnitOf(container)?.split('/')[1], container.Name.slice(1), ...aliases];
+}
