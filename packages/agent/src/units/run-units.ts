@@ -103,10 +103,13 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     signal.addEventListener('abort', reconfigured.notify, { once: true });
     const busy = new Set<string>();
     const follow = async (some: readonly WatchedUnit[]): Promise<void> => {
-      for (const unit of some)
+      for (const unit of some) {
+        // A front opens its port again if its orders pause.
+        if (projectOf(unit) !== undefined && !unit.isDraining && some.some(({ isDraining }) => isDraining)) continue;
         await look(unit, signal).catch((error: unknown) => {
           log.error('the agent failed unexpectedly to follow a unit; report this bug', { cause: causeOf(error) });
         });
+      }
     };
     while (!signal.aborted) {
       for (const [project, same] of Map.groupBy(units, projectOf)) {

@@ -125,7 +125,7 @@ const itemTable = {
 
 export const unitList: ConfigList<UnitConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
-  problemsOf: ({ unit: name = '', reencrypt, verify }) => {
+  problemsOf: ({ unit: name, reencrypt, verify }) => {
     if (verify !== undefined && isComposeUnit(name))
       return [{ name: 'verify', problem: 'is not for a Compose service' }];
     return (reencrypt === undefined) === (verify === undefined)

@@ -46,7 +46,11 @@ async function main(): Promise<void> {
   // Only when it is connected does a server run before its first front.
   const isTrial = !existsSync(pins) && run.isEarlier;
   const opened = plan.ports.map((own) => ({ own, ...openListener(), watched: new WatchedPort(own, plan.routes) }));
-  const standing = { server: 'expected', hasDisabledVersion: false, isStopping: false } as const;
+  const standing = {
+    server: isInContainer ? 'gone' : 'expected',
+    hasDisabledVersion: false,
+    isStopping: false,
+  } as const;
   const fates = fatesOf({ ...standing, role: roleOf(plan), isAside: isTrial });
   const { table } = install({
     routes: plan.routes,

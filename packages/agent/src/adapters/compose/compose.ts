@@ -15,10 +15,11 @@ import { containerEnding, containerFacts } from '../../compose/container-facts.t
 import type { Activity, Ending, Obstacle, UnitFacts } from '../../units/unit-facts.ts';
 import type { Question, Request, Sight, Supervisor } from '../../units/unit-ports.ts';
 import { systemd } from '../units/systemd.ts';
-import { findObstacle, listLayerData, type Reading, readService } from './check-service.ts';
+import { findObstacle, type Reading, readService } from './check-service.ts';
 import { EngineEvents, wasAskedToStop } from './engine-events.ts';
 import { forgetReplacing, readReplacing, startReplacing } from './replace-containers.ts';
 import { findProgram } from './run-compose.ts';
+import { LayerWatch } from './watch-layers.ts';
 
 interface Checked {
   /** All that the check has depended on, as far as the agent can see that without Compose. */
@@ -32,11 +33,6 @@ interface Checked {
 const CHECK_LASTS_MS = { beforeRestart: 2_000, otherwise: 30_000 } as const;
 /** Someone's `up` may have created a container, and be waiting for what it depends on. */
 const UP_LASTS_MS = 600_000;
-const NAMED_PATHS = 3;
-const UNLISTED: Obstacle = {
-  problem: 'compose_unusable',
-  cause: '`docker diff` fails for it, or lists too many files',
-};
 const ONE_FRONT: Obstacle = { problem: 'compose_unusable', cause: 'its front serves only one of its containers' };
 
 export async function findTarget(unit: string): Promise<Target | undefined> {
@@ -47,6 +43,7 @@ export async function findTarget(unit: string): Promise<Target | undefined> {
 export class Compose implements Supervisor {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly #events = new EngineEvents();
+  readonly #layers: LayerWatch;
   /** By unit. */
   readonly #checked = new Map<string, Checked>();
   readonly #projectFiles = new Map<string, readonly string[]>();
@@ -55,6 +52,7 @@ export class Compose implements Supervisor {
 
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
     this.#clock = clock;
+    this.#layers = new LayerWatch(clock);
   }
 
   async glance({ unit, files }: UnitConfig): Promise<string> {
@@ -120,13 +118,17 @@ export class Compose implements Supervisor {
     const lastsMs = mayRestart && !isRestarting ? CHECK_LASTS_MS.beforeRestart : CHECK_LASTS_MS.otherwise;
     if (last?.occasion === occasion && ((isIdle && !mayRestart) || isRestarting || atMs - last.atMs < lastsMs))
       return last;
-    const checked = { ...(await check(target, question)), occasion, atMs: this.#clock.monotonic() };
+    const checked = { ...(await check(target, question, this.#layers)), occasion, atMs: this.#clock.monotonic() };
     this.#checked.set(config.unit, checked);
     return checked;
   }
 }
 
-async function check(target: Target, question: Question): Promise<Pick<Checked, 'reading' | 'obstacle'>> {
+async function check(
+  target: Target,
+  question: Question,
+  layers: LayerWatch,
+): Promise<Pick<Checked, 'reading' | 'obstacle'>> {
   const { config, files, memory } = question;
   const reading = await readService(target, files);
   if ('problem' in reading) return { reading: undefined, obstacle: reading };
@@ -135,12 +137,7 @@ async function check(target: Target, question: Question): Promise<Pick<Checked, 
   const obstacle = await findObstacle(target, files, reading);
   // A container that has failed its proof has only its own first files.
   if (obstacle !== undefined || memory.failure?.isReturning) return { reading, obstacle };
-  const data = await listLayerData(target, reading, config.discards ?? [], NAMED_PATHS).catch(() => undefined);
-  if (data === undefined) return { reading, obstacle: UNLISTED };
-  return {
-    reading,
-    obstacle: data.length > 0 ? { problem: 'compose_data_at_risk', cause: `it has ${data.join(', ')}` } : undefined,
-  };
+  return { reading, obstacle: await layers.findObstacle(target, reading, question) };
 }
 
 function notRenewed(target: Target): Obstacle {

@@ -27,8 +27,8 @@ export async function askDocker(
   if (processes !== 'all') return [];
   const { hasEngine, listContainers } = await import('@rollcall/platforms/internal/docker');
   if (!hasEngine()) return [];
-  return listContainers().catch((error: NodeJS.ErrnoException) => {
-    coverage?.skip(ENGINE, error.code === 'EACCES' ? 'protected_process' : 'unreadable');
+  return listContainers().catch((error: unknown) => {
+    coverage?.skip(ENGINE, (error as NodeJS.ErrnoException).code === 'EACCES' ? 'protected_process' : 'unreadable');
     return [];
   });
 }

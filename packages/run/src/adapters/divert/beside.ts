@@ -53,8 +53,8 @@ export class Beside {
   #isTrial: boolean;
   #isStopping = false;
   #isListening = false;
-  /** Requests cannot wait for the next container, so callers must turn to another instance. */
-  #isClosing = false;
+  /** Around the end and the start of a container, callers must turn to another instance. */
+  #isClosing: boolean;
   #server: Standing['server'] = 'expected';
   #served: Served | undefined;
   /** The run that has, or last had, the traffic. */
@@ -71,6 +71,7 @@ export class Beside {
     this.#plan = plan;
     this.#parts = parts;
     this.#isTrial = isTrial;
+    this.#isClosing = parts.run.group !== undefined;
   }
 
   follow(given: Order): FrontState {
