@@ -1,6 +1,6 @@
 import { type Container, composeUnitOf } from '@rollcall/core/internal/units';
 import { describe, expect, it } from 'vitest';
-import { addressOfContainer, chooseServer, createCallerNames, splitLog, type WantedServer } from './compose-server.ts';
+import { addressOfContainer, chooseServer, nameCallers, splitLog, type WantedServer } from './compose-server.ts';
 
 interface Traits {
   readonly variables?: readonly string[];
@@ -76,16 +76,26 @@ describe('the names of callers', () => {
   const web = containerOf('shop/web', { address: '172.18.0.3' });
 
   it('outlast a container only briefly', () => {
-    const names = createCallerNames();
-    const seen = [[web], [], [], []].map((running) => names(running)('172.18.0.3'));
+    const memory = { passes: [], clients: [] };
+    const seen = [[web], [], [], []].map((running) => nameCallers(memory, running)('172.18.0.3'));
     expect(seen).toEqual(['compose:shop/web', 'compose:shop/web', 'compose:shop/web', '172.18.0.3']);
   });
 
-  it('follow an address to its next container, also to one without a service', () => {
-    const names = createCallerNames();
-    const job = containerOf('shop/job', { address: '172.18.0.3', isOneOff: true });
-    const seen = [web, job, { ...web, Labels: null }].map((one) => names([one])('172.18.0.3'));
-    expect(seen).toEqual(['compose:shop/web', 'compose:shop/job', '172.18.0.3']);
+  it('stay with a client whose address another container has just taken', () => {
+    const memory = { passes: [], clients: [] };
+    const db = containerOf('shop/db', { address: '172.18.0.3' });
+    const seen = [web, db, db, db].map((one) => nameCallers(memory, [one])('172.18.0.3'));
+    expect(seen).toEqual(['compose:shop/web', 'compose:shop/web', 'compose:shop/web', 'compose:shop/db']);
+  });
+
+  it('otherwise follow an address to its next container, also to one without a service', () => {
+    const after = (next: typeof web): string => {
+      const memory = { passes: [], clients: [] };
+      nameCallers(memory, [web]);
+      return nameCallers(memory, [next])('172.18.0.3');
+    };
+    expect(after(containerOf('shop/job', { address: '172.18.0.3', isOneOff: true }))).toBe('compose:shop/job');
+    expect(after({ ...web, Labels: {} })).toBe('172.18.0.3');
   });
 });
 

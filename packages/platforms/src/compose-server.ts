@@ -21,9 +21,18 @@ export interface WantedServer {
   readonly program: string;
 }
 
+/** It is stored with the position in the log. */
+export interface CallerMemory {
+  /** The names by address, the newest pass first. */
+  passes: readonly Readonly<Record<string, string>>[];
+  /** The services that have logged in. */
+  clients: readonly string[];
+}
+
 const FRAME_HEADER = 8;
 /** A log can show a login a little later than the container ends. */
 const REMEMBERED_PASSES = 2;
+const REMEMBERED_CLIENTS = 200;
 
 /**
  * The container that the application reaches under that host. Many projects have a service `db`, so the project must
@@ -63,16 +72,19 @@ export function addressOfContainer(container: RunningContainer): string | undefi
   return container.HostConfig.NetworkMode === 'host' ? '127.0.0.1' : addressesOf(container)[0];
 }
 
-/** Call the result in each pass. It names the addresses of containers after their services, which outlive them. */
-export function createCallerNames(): (running: readonly RunningContainer[]) => (address: string) => string {
-  let passes: (readonly (readonly [string, string])[])[] = [];
-  return (running) => {
-    const current = running.flatMap((one) =>
-      addressesOf(one).map((address) => [address, serviceOf(one) ?? address] as const),
-    );
-    passes = [...passes.slice(-REMEMBERED_PASSES), current];
-    const names = new Map(passes.flat());
-    return (address) => names.get(address) ?? address;
+/**
+ * Names the addresses of containers after their services, which outlive them. Call it in each pass; it updates `memory`.
+ * A login may be from before its address went to another container, as at a reboot. So a known client goes first.
+ */
+export function nameCallers(memory: CallerMemory, running: readonly RunningContainer[]): (address: string) => string {
+  const current = running.flatMap((one) => addressesOf(one).map((address) => [address, serviceOf(one) ?? address]));
+  memory.passes = [Object.fromEntries(current), ...memory.passes.slice(0, REMEMBERED_PASSES)];
+  return (address) => {
+    const names = memory.passes.flatMap((pass) => (Object.hasOwn(pass, address) ? (pass[address] ?? []) : []));
+    const name = names.find((one) => memory.clients.includes(one)) ?? names[0] ?? address;
+    if (name !== address && !memory.clients.includes(name))
+      memory.clients = [name, ...memory.clients].slice(0, REMEMBERED_CLIENTS);
+    return name;
   };
 }
 

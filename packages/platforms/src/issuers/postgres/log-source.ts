@@ -1,4 +1,5 @@
 /** A server's log. Only a marked login of the issuer proves that it is the right one, and that it has logins in a known form. */
+import type { CallerMemory } from '../../compose-server.ts';
 import type { UsageCursor } from '../../issuer.ts';
 import type { LoggedLogin, Started } from './connection-log.ts';
 
@@ -15,6 +16,7 @@ export interface PostgresCursor extends UsageCursor {
   markers?: Record<string, { seen?: Marker; awaited: Marker[] }>;
   /** For each server, when its sessions were last read, by its own clock. */
   sessionsAtMs?: Record<string, number>;
+  containers?: CallerMemory;
 }
 
 export interface LogCoverage {

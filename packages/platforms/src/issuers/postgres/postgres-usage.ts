@@ -2,13 +2,13 @@
 import { postgresLoginOf, type UsageGap } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import { listRunning } from '../../adapters/compose-server.ts';
-import { createCallerNames } from '../../compose-server.ts';
+import { nameCallers } from '../../compose-server.ts';
 import { describeError } from '../../error-text.ts';
 import type { Issuer, Use } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import { chooseLog } from './choose-log.ts';
 import type { LoggedLogin } from './connection-log.ts';
-import type { LogCoverage } from './log-source.ts';
+import type { LogCoverage, PostgresCursor } from './log-source.ts';
 import type { Pools } from './pgbouncer.ts';
 import { createServerUsage, type Session } from './server-usage.ts';
 import type { Server } from './servers.ts';
@@ -36,10 +36,9 @@ export function createPostgresUsage(
   });
   const { logins = [] } = settings;
   const sortSessions = createSessionSorter();
-  const nameCallers = createCallerNames();
 
   return {
-    async usage(versions, cursor, note, leniency) {
+    async usage(versions, cursor: PostgresCursor, note, leniency) {
       const versionOf = new Map(versions.map(({ version, value }) => [postgresLoginOf(value)?.user ?? '', version]));
       let nameOf = (address: string): string => address;
       const noteLogin = (
@@ -79,7 +78,10 @@ export function createPostgresUsage(
       // At once, so that the pooler still has the same server connections.
       const { pools, unseen } = await poolers.read(postgresLoginOf(versions.at(-1)?.value ?? '')?.dbname ?? '');
       // After the look, so that the list has each container that has logged in before it, and still runs.
-      if (settings.container !== undefined) nameOf = nameCallers(await listRunning());
+      if (settings.container !== undefined) {
+        cursor.containers ??= { passes: [], clients: [] };
+        nameOf = nameCallers(cursor.containers, await listRunning());
+      }
       // No reader may go on after this call has ended, because its uses would be lost.
       const results = await Promise.allSettled(
         looks.map(async ({ server, readLog }) => [server, await readLog()] as const),
