@@ -97,6 +97,20 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.run('rollcall rotation rollback fragile --reason unhealthy --yes');
   });
 
+  it('does not count as stopped if another command has removed its container during the replacement', async () => {
+    const slow = { image: 'app', command: ['/busybox', 'sleep', '3600'], stop_grace_period: '15s', env_file: '.env' };
+    await host.deploy('met', { services: { web: slow } });
+    await host.run(`${CONNECT} compose:met/web`);
+    await host.start('met');
+    await host.shows('docker ps -a', '_met-web-1');
+    await host.run('docker rm -f $(docker ps -aq -f name=met-web)');
+    await host.shows('rollcall rotation status met', 'needs .docker compose up -d');
+    await host.compose('met', 'up --detach');
+    await host.finish('met');
+    expect(await host.run('docker exec met-web-1 /busybox sh -c "echo \\$TOKEN"')).toBe(await host.valueOf('met'));
+    expect(await host.valueOf('met')).not.toBe(first('met'));
+  });
+
   it('has a front for callers of its published port and for other containers', async () => {
     await host.deploy('api', {
       services: {

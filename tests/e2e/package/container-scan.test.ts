@@ -91,7 +91,7 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
 
   it('names each service of a project outside the default paths, and holds accept until its commands have run', async () => {
     const services = {
-      web: service({ command: SERVER, environment: { TOKEN: INTERPOLATED } }),
+      web: service({ command: SERVER, environment: { TOKEN: INTERPOLATED }, depends_on: ['bystander'] }),
       listed: service({ env_file: ['/var/lib/shop-env/listed.env'] }),
       labeled: service({ labels: { token: first('ways') } }),
       copied: service({ secrets: ['variable'] }),

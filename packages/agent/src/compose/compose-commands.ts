@@ -67,6 +67,18 @@ export function changesNothing(output: string, isRunning: boolean): boolean {
   return !CHANGE.test(output) && (!isRunning || /\bContainer \S+ +Running\b/.test(output));
 }
 
+export function changesOnlyContainers(output: string): boolean {
+  return output.split('\n').every((line) => !CHANGE.test(line) || /\bContainer /.test(line));
+}
+
+/** Whether each container was created from the settings that the output of `config --hash` stands for. */
+export function hasHash({ service, containers }: Target, output: string): boolean {
+  const lines = output.split('\n');
+  return containers.every(({ Config }) =>
+    lines.includes(`${service} ${Config.Labels?.['com.docker.compose.config-hash']}`),
+  );
+}
+
 export function replacingUnitOf(unit: string): string {
   return `rollcall-compose-${hash('sha256', unit).slice(0, 12)}.service`;
 }

@@ -67,7 +67,13 @@ export async function planCompose(
   const reading = await readService(target, files);
   if ('problem' in reading) throw new RollcallError(reading.problem, { cause: reading.cause });
   const obstacle = await findObstacle(target, files, reading);
-  if (obstacle !== undefined) throw new RollcallError(obstacle.problem, { cause: obstacle.cause });
+  if (obstacle !== undefined) {
+    const hint = `Undo the change, or deploy it: \`docker compose up -d --force-recreate ${target.service}\`. A variable of your shell must be in the file .env.`;
+    throw new RollcallError(obstacle.problem, {
+      cause: obstacle.cause,
+      ...(obstacle.problem === 'compose_differs' && { hint }),
+    });
+  }
   const agreed = (survey.from && configOf(survey.from).discards) ?? [];
   const losses = await listLayerData(target, reading, agreed, MAX_DISCARDS + 1 - agreed.length);
   const discards = [...agreed, ...losses].sort();

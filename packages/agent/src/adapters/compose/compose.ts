@@ -80,14 +80,16 @@ export class Compose implements Supervisor {
     const obstacle =
       checked?.obstacle ??
       (isUnrenewed && target && checked?.reading?.outdated.length ? notRenewed(target) : undefined);
-    if (replacing === 'failed' && (facts.state === 'running' || !target || (isUnrenewed && !obstacle)))
+    if (replacing === 'failed' && (facts.state === 'running' || (isUnrenewed && !obstacle)))
       await forgetReplacing(config.unit);
     return {
       facts: { ...facts, ...(checked && describe({ ...checked, obstacle }, question)) },
       readActivity: () => readActivity(containers),
       readEnding: async () => {
         const ending = await readEnding(containers);
-        return replacing === 'failed' && target ? { wasStopped: false, exit: 'could not be started' } : ending;
+        // Two commands of Compose that meet can leave no container at all, which is no `down`.
+        const exit = `could not be started${target ? '' : ', and needs `docker compose up -d`'}`;
+        return replacing === 'failed' ? { wasStopped: false, exit } : ending;
       },
       request: async (verb) => {
         if (target === undefined || (verb === 'renew' && this.#awaitsUp(config.unit, target))) return;

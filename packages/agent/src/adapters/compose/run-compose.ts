@@ -6,8 +6,10 @@ import { composeFilesOf, isRunning } from '@rollcall/core/internal/units';
 import { runInContainer } from '@rollcall/platforms/internal/docker';
 import {
   changesNothing,
+  changesOnlyContainers,
   DOCKER_CONFIG,
   environmentOf,
+  hasHash,
   projectArguments,
   type Target,
   upArguments,
@@ -52,9 +54,13 @@ export async function readConfig(compose: Command, target: Target): Promise<Comp
 
 /** Whether `up` would leave the containers alone if the project had this one file. `undefined` if Compose fails. */
 export async function isDeployed(compose: Command, target: Target, file: string): Promise<boolean | undefined> {
-  const command = [...compose, ...projectArguments(target, ['-']), '--dry-run', ...upArguments(target, '--no-start')];
-  const output = await run(command, target, file);
-  return output && changesNothing(output.stdout + output.stderr, target.containers.some(isRunning));
+  const ask = (...words: string[]) => run([...compose, ...projectArguments(target, ['-']), ...words], target, file);
+  const output = await ask('--dry-run', ...upArguments(target, '--no-start'));
+  if (output === undefined) return undefined;
+  if (changesNothing(output.stdout + output.stderr, target.containers.some(isRunning))) return true;
+  // Older versions count `depends_on` as a setting, and `--no-deps` removes that.
+  const hashes = await ask('--profile', '*', 'config', '--hash', '*');
+  return hashes !== undefined && hasHash(target, hashes.stdout) && changesOnlyContainers(output.stdout + output.stderr);
 }
 
 export function readProxies(): Promise<Record<string, string>> {
