@@ -1,6 +1,7 @@
 import { firstOf } from '../e2e/harness/sweep.ts';
 import { adopt } from './adopt/member.ts';
 import { aria2 } from './aria2/member.ts';
+import { compose } from './compose/member.ts';
 import { django } from './django/member.ts';
 import { etcd } from './etcd/member.ts';
 import { fernet } from './fernet/member.ts';
@@ -18,6 +19,7 @@ import { webhook } from './webhook/member.ts';
 export const members: ReadonlyMap<string, Member> = new Map([
   ['django', django],
   ['adopt', adopt],
+  ['compose', compose],
   ['sessions', sessions],
   ['fernet', fernet],
   ['node-exporter', nodeExporter],

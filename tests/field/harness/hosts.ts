@@ -11,6 +11,8 @@ export interface Host extends Machine {
   read(path: string): string;
   /** Installs the package under test over `earlierDeb`. */
   upgrade(): Promise<void>;
+  /** Its network returns only after the boot. Not for `control`. */
+  reboot(): Promise<void>;
 }
 
 export interface HostsPlan {
@@ -19,6 +21,7 @@ export interface HostsPlan {
   readonly deb: string;
   /** Installed in place of `deb`. */
   readonly earlierDeb?: string | undefined;
+  readonly plainFolders?: readonly string[];
   /** Where to mount the disks, which end with the mount namespace of this process. */
   readonly dir: string;
   /** Gets the journal of each host. */
@@ -38,12 +41,17 @@ export async function bootHosts(plan: HostsPlan, cleanup: AsyncDisposableStack):
 
   const boot = async (name: string, index: number): Promise<Host> => {
     const [disk, address] = [await createDisk(plan, name), addressOf(index)];
-    const machine = await bootRoot(disk, index === 0 ? process : undefined);
+    let machine = await bootRoot(disk, index === 0 ? process : undefined);
     cleanup.defer(() => machine.stop());
-    if (index > 0) {
-      await ip(process.pid, `link add host${index} up master lan type veth peer name eth0 netns ${machine.pid}`);
+    let boots = 0;
+    // The link of the last boot may still exist, and the others remember its hardware address.
+    const plugIn = async (): Promise<void> => {
+      boots += 1;
+      const peer = `name eth0 address 02:00:00:00:00:${index.toString(16).padStart(2, '0')} netns ${machine.pid}`;
+      await ip(process.pid, `link add host${index}-${boots} up master lan type veth peer ${peer}`);
       await ip(machine.pid, ...bringUp('eth0', address));
-    }
+    };
+    if (index > 0) await plugIn();
     const known = names.map((one, at) => `${addressOf(at)} ${one}\n`);
     machine.write('/etc/hosts', `127.0.0.1 localhost\n${known.join('')}`);
     const copy: Host['copy'] = (from, to) => cpSync(from, join(disk, to), { recursive: true });
@@ -53,7 +61,20 @@ export async function bootHosts(plan: HostsPlan, cleanup: AsyncDisposableStack):
     };
     await install(plan.earlierDeb ?? plan.deb);
     const read: Host['read'] = (path) => readFileSync(join(disk, path), 'utf8');
-    return { ...machine, name, address, copy, read, upgrade: () => install(plan.deb) };
+    return {
+      ...{ name, address, copy, read, write: machine.write, upgrade: () => install(plan.deb) },
+      get pid() {
+        return machine.pid;
+      },
+      run: (script) => machine.run(script),
+      shutDown: () => machine.shutDown(),
+      stop: () => machine.stop(),
+      async reboot() {
+        await machine.shutDown();
+        machine = await bootRoot(disk);
+        await plugIn();
+      },
+    };
   };
   const booting = [boot('control', 0), ...plan.hosts.map((name, at) => boot(name, at + 1))] as const;
   // If one fails, the others must still register their cleanup.
@@ -67,11 +88,12 @@ export async function bootHosts(plan: HostsPlan, cleanup: AsyncDisposableStack):
 }
 
 /** An overlay, because a copy of the image for each host would take longer than the rest of the setup. */
-async function createDisk({ dir, image }: HostsPlan, name: string): Promise<string> {
+async function createDisk({ dir, image, plainFolders = [] }: HostsPlan, name: string): Promise<string> {
   const disk = join(dir, name);
   for (const folder of [disk, `${disk}.upper`, `${disk}.work`]) mkdirSync(folder);
   const layers = `lowerdir=${image},upperdir=${disk}.upper,workdir=${disk}.work`;
   await check('mount', ['-t', 'overlay', '-o', layers, name, disk]);
+  for (const folder of plainFolders) await check('mount', ['--mkdir', '-t', 'tmpfs', name, join(disk, folder)]);
   return disk;
 }
 

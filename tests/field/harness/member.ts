@@ -10,6 +10,8 @@ export interface Member {
   readonly condaPackages?: readonly string[];
   /** A short run does without `condaPackages`, which saves CI their installation. */
   readonly isShortWithoutConda?: boolean;
+  /** Folders of each host that must not be on an overlay, as for Docker's own. */
+  readonly plainFolders?: readonly string[];
   /** The hosts besides `control`, which has the hub. */
   readonly hosts: readonly string[];
   /** The member runs `hub init` and joins the hosts itself. */

@@ -52,6 +52,19 @@ export function untilPhase(site: Site, secret: string, phase: RotationRow['phase
   return untilRotation(site, secret, `the phase is ${phase}`, isThere);
 }
 
+/** Ends the phase as soon as it is proven, unless the rotation has left it by itself. */
+export async function untilAdvanced(site: Site, secret: string, phase: RotationRow['phase']): Promise<void> {
+  await untilRotation(site, secret, `the ${phase} phase ends`, async () => {
+    const { rotation, blockers, unverified = [] } = await readStatus(site, secret);
+    if (rotation.phase !== phase) return rotation.phase !== 'planned';
+    if (blockers.length + unverified.length > 0) return false;
+    return site.control.run(`rollcall rotation advance ${secret} --from ${phase}`).then(
+      () => true,
+      () => false,
+    );
+  });
+}
+
 /** Waits until the newest rotation has stopped with that code, and each of the callers holds it. */
 export function untilStopped(site: Site, secret: string, code: string, callers: readonly string[] = []): Promise<void> {
   return untilRotation(site, secret, `${code} stops the rotation`, async () => {
