@@ -72,7 +72,7 @@ export function changesOnlyContainers(output: string): boolean {
 }
 
 /** Whether each container was created from the settings that the output of `config --hash` stands for. */
-export function hasHash({ service, containers }: Target, output: string): boolean {
+export function hasConfigHash({ service, containers }: Target, output: string): boolean {
   const lines = output.split('\n');
   return containers.every(({ Config }) =>
     lines.includes(`${service} ${Config.Labels?.['com.docker.compose.config-hash']}`),

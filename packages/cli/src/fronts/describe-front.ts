@@ -17,7 +17,7 @@ export function describeFront({ from, to }: FrontChange): string[] {
   return [
     `${from ? 'Restart' : 'Start'} ${front}, to which the kernel diverts new connections to ${portsOf(to)}. It ${task}. The server keeps its port, and sees each caller's address.`,
     guards(to)
-      ? `The front refuses each request without the token. While it is down, ${portsOf(to)} is closed.`
+      ? `The front refuses each request without the token. While it is down, ${portsOf(to)} is closed${isComposeUnit(unit) ? ', until the container starts again' : ''}.`
       : 'While the front is down, callers reach the server directly.',
     ...(check?.places.jwt ? [`Warning: ${REVOKED_JWTS}`] : []),
     ...(from && guards(from) ? [`Restarting the front closes ${portsOf(from)} for a moment.`] : []),

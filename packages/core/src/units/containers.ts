@@ -12,8 +12,6 @@ export interface Container {
   readonly Image: string;
   readonly Created: string;
   readonly RestartCount: number;
-  /** Empty unless the log driver is `json-file`. */
-  readonly LogPath: string;
   readonly State: {
     readonly Status: 'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead';
     readonly Pid: number;
@@ -41,7 +39,6 @@ export interface Container {
     readonly IpcMode: string;
     readonly RestartPolicy: { readonly Name: string };
     readonly LogConfig: { readonly Config: Texts | null };
-    readonly Tmpfs?: Texts | null;
   };
   readonly Mounts: readonly { readonly Type: string; readonly Source: string; readonly Destination: string }[];
   readonly NetworkSettings: {

@@ -9,7 +9,7 @@ import {
   changesOnlyContainers,
   DOCKER_CONFIG,
   environmentOf,
-  hasHash,
+  hasConfigHash,
   projectArguments,
   type Target,
   upArguments,
@@ -60,7 +60,9 @@ export async function isDeployed(compose: Command, target: Target, file: string)
   if (changesNothing(output.stdout + output.stderr, target.containers.some(isRunning))) return true;
   // Older versions count `depends_on` as a setting, and `--no-deps` removes that.
   const hashes = await ask('--profile', '*', 'config', '--hash', '*');
-  return hashes !== undefined && hasHash(target, hashes.stdout) && changesOnlyContainers(output.stdout + output.stderr);
+  return (
+    hashes !== undefined && hasConfigHash(target, hashes.stdout) && changesOnlyContainers(output.stdout + output.stderr)
+  );
 }
 
 export function readProxies(): Promise<Record<string, string>> {
