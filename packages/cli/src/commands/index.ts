@@ -17,7 +17,7 @@ export const everydayCommands: Readonly<Record<string, Readonly<Record<string, s
     'host join-token': 'Create one join token for many hosts',
     'agent join': 'Join this host to the hub, and start its agent',
     'secret scan': 'Find copies of a shared token',
-    'service connect': 'Keep a unit, a Compose service or a file on the current secret',
+    'service connect': 'Keep a unit, Compose service or file on the current secret',
   },
   Rotate: {
     'rotation start': 'Create and roll out a new version of a secret',

@@ -38,7 +38,7 @@ const fileFlags = ['reload_unit', 'reload_pid_file', 'reload_command', 'restart_
 
 export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect <unit-or-file...>',
-  summary: 'Keep a unit, a Compose service or a file on the current secret',
+  summary: 'Keep a unit, Compose service or file on the current secret',
   details:
     'Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
