@@ -29,6 +29,7 @@ export async function bundleClone(): Promise<(OutputChunk | OutputAsset)[]> {
       main: sources.input.cli,
       'search-main': sources.input.search,
       'login-main': sources.input.login,
+      'replace-main': sources.input.replace,
       'run-main': sources.input.wrapper,
       'front-main': sources.input.front,
       'challenge-main': sources.input.challenge,

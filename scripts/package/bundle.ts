@@ -20,6 +20,7 @@ export const sources = {
     cli: 'packages/cli/src/main.ts',
     search: 'packages/agent/src/adapters/scan/search-main.ts',
     login: 'packages/agent/src/adapters/logins/login-main.ts',
+    replace: 'packages/agent/src/adapters/compose/replace-main.ts',
     wrapper: 'packages/run/src/adapters/run-main.ts',
     front: 'packages/run/src/adapters/front-main.ts',
     challenge: 'packages/hub/src/adapters/challenge-main.ts',

@@ -32,4 +32,5 @@ if (module.id === '[worker eval]') load('./challenge.js');
 else if (process.argv0 === 'rollcall-run') load('./wrapper.js');
 else if (process.argv0 === 'rollcall-front') load('./front.js');
 else if (process.argv0 === 'rollcall-login') load('./login.js');
+else if (process.argv0 === 'rollcall-replace') load('./replace.js');
 else load(process.argv0 === 'rollcall-search' ? './search.js' : './cli.js');

@@ -9,15 +9,15 @@ import {
   toWord,
 } from '@rollcall/core/internal/units';
 import { SYSTEM_PATH, SYSTEMCTL } from '../token-files/reload-program.ts';
+import type { Command, Replacement } from './replacement.ts';
+import type { Subject } from './team-commands.ts';
 
 export interface Target extends ComposeService {
   /** The newest first. */
   readonly containers: readonly [Container, ...Container[]];
 }
 
-type Command = readonly string[];
-
-export interface Replacement {
+export interface Means {
   /** Absent if the containers stay, and only restart. */
   readonly compose: Command | undefined;
   readonly docker: string;
@@ -27,6 +27,8 @@ export interface Replacement {
 }
 
 export const DOCKER_CONFIG = '/root/.docker';
+export const REPLACING_PREFIX = 'rollcall-compose-';
+const UNNAMED_VOLUME = /\/volumes\/[\da-f]{64}\/_data$/;
 /** Beyond the time that the containers may take to stop. */
 const SPARE_SECONDS = 600;
 const CHANGE = /\b(?:Recreate|Creating|Removing|Stopping|Pulling|Building)\b/;
@@ -80,28 +82,37 @@ export function hasConfigHash({ service, containers }: Target, output: string): 
 }
 
 export function replacingUnitOf(unit: string): string {
-  return `rollcall-compose-${hash('sha256', unit).slice(0, 12)}.service`;
+  return `${REPLACING_PREFIX}${hash('sha256', unit).slice(0, 12)}.service`;
 }
 
 export function logOf({ project, service }: ComposeService): string {
   return `/run/rollcall-compose-${project}-${service}.log`;
 }
 
-/** A front must be waiting when its server starts, or the first callers would go past it. */
-export function listSteps(target: Target, { compose, docker, starts, front }: Replacement): Command[] {
-  const ids = target.containers.map(({ Id }) => Id);
-  const up = (...flags: string[]): Command => [
-    ...(compose ?? []),
-    ...projectArguments(target),
-    ...upArguments(target, ...flags),
-  ];
-  const stop = compose ? up('--no-start', '--force-recreate') : [docker, 'stop', ...ids];
-  const start = compose ? up('--detach', '--no-recreate') : [docker, 'start', ...ids];
-  return starts ? [stop, ...(front ? [[...SYSTEMCTL, 'restart', front]] : []), start] : [stop];
+export function subjectOf({ project, service, containers }: Target): Subject {
+  const { directory, composeFiles } = composeFilesOf(containers[0]);
+  return { project, service, directory, composeFiles };
 }
 
-/** systemd runs the steps, so that they also end if the agent does not. */
-export function formatReplacingUnit(target: Target, steps: readonly Command[], stopMs: number): string {
+export function planReplacement(target: Target, { compose, docker, starts, front }: Means): Replacement {
+  const ids = target.containers.map(({ Id }) => Id);
+  const up = (...flags: string[]): Command | undefined =>
+    compose && [...compose, ...projectArguments(target), ...upArguments(target, ...flags)];
+  return {
+    subject: subjectOf(target),
+    ids,
+    hasUnnamedVolumes: target.containers.some(({ Mounts }) => Mounts.some(({ Source }) => UNNAMED_VOLUME.test(Source))),
+    create: up('--no-start', '--force-recreate'),
+    ...(starts && {
+      stop: [docker, 'stop', ...ids],
+      restartFront: front === undefined ? undefined : [...SYSTEMCTL, 'restart', front],
+      start: up('--detach', '--no-recreate') ?? [docker, 'start', ...ids],
+    }),
+  };
+}
+
+/** systemd runs the replacement, so that it also ends if the agent does not. The second word of `program` is its name. */
+export function formatReplacingUnit(target: Target, program: Command, plan: Replacement, stopMs: number): string {
   const quote = (words: readonly string[], prefix: string): string =>
     formatCommand({ prefix, words: words.map((word) => toWord(word, ':')) });
   const environment = environmentOf(target);
@@ -116,8 +127,7 @@ export function formatReplacingUnit(target: Target, steps: readonly Command[], s
     `StandardOutput=append:${logOf(target)}`,
     `TimeoutStartSec=${SPARE_SECONDS + Math.ceil(stopMs / 1_000) * target.containers.length}`,
     `Environment=${quote(variables, '')}`,
-    // The server must start also if its front does not.
-    ...steps.map((step) => `ExecStart=${quote(step, step[0] === SYSTEMCTL[0] ? '-:' : ':')}`),
+    `ExecStart=${quote([...program, JSON.stringify(plan)], '@:')}`,
     '',
   ].join('\n');
 }

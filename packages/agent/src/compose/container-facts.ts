@@ -4,7 +4,7 @@ import type { Ending, UnitFacts } from '../units/unit-facts.ts';
 
 export interface Occasion {
   readonly nowMs: number;
-  /** The commands that replace the containers have yet to end. */
+  /** A replacement, or a command of the team, has yet to end. */
   readonly isQueued: boolean;
   /** Of the run that the agent knows. */
   readonly invocation: string | undefined;

@@ -5,7 +5,7 @@ import { followUnit, RETRY_MS } from '../units/follow-unit.ts';
 import { withUnits } from '../units/report-units.ts';
 import type { UnitFacts } from '../units/unit-facts.ts';
 import { NEW_UNIT, resume, type UnitMemory } from '../units/unit-memory.ts';
-import { changesNothing, formatReplacingUnit, listSteps } from './compose-commands.ts';
+import { changesNothing, formatReplacingUnit, planReplacement } from './compose-commands.ts';
 import { containerEnding, containerFacts } from './container-facts.ts';
 import { findOtherProxy, findStrandedProxy } from './unseen-changes.ts';
 
@@ -109,18 +109,19 @@ describe('the commands for Compose', () => {
   const replacement = { compose: ['/bin/compose'], docker: '/bin/docker', starts: true, front: undefined };
 
   it('have the files of the project, and neither pull nor touch another service', () => {
-    const [create, start] = listSteps(target, replacement).map((words) => words.join(' '));
+    const plan = planReplacement(target, replacement);
+    const [create, start] = [plan.create?.join(' '), plan.start?.join(' ')];
     expect(create).toContain(
       '--env-file /etc/shop.env --file /srv/a.yaml --file /srv/my 100% shop/b.yaml up --no-start',
     );
     for (const line of [create, start]) expect(line).toMatch(/--no-deps --no-build --pull never --scale web=1 web$/);
-    expect(listSteps(target, { ...replacement, starts: false })).toHaveLength(1);
+    expect(planReplacement(target, { ...replacement, starts: false })).not.toHaveProperty('start');
   });
 
   it('keep a path as text in a unit', () => {
-    expect(formatReplacingUnit(target, listSteps(target, replacement), 0)).toContain(
-      '--project-directory "/srv/my 100%% shop"',
-    );
+    const unit = formatReplacingUnit(target, ['/bin/rollcall', 'name'], planReplacement(target, replacement), 0);
+    expect(unit).toContain('ExecStart=@:/bin/rollcall name "{');
+    expect(unit).toContain(String.raw`\"--project-directory\",\"/srv/my 100%% shop\"`);
   });
 
   it('take an answer that they do not understand for a change', () => {

@@ -10,7 +10,6 @@ export interface Container {
   readonly Name: string;
   /** The id of its image. */
   readonly Image: string;
-  readonly Created: string;
   readonly RestartCount: number;
   readonly State: {
     readonly Status: 'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead';

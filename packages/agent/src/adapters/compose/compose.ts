@@ -10,7 +10,7 @@ import {
 import type { Clock } from '@rollcall/core/ports';
 import { listContainersOf, readControlGroup } from '@rollcall/platforms/internal/docker';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
-import { formatReplacingUnit, listSteps, logOf, type Target } from '../../compose/compose-commands.ts';
+import { logOf, planReplacement, subjectOf, type Target } from '../../compose/compose-commands.ts';
 import { containerEnding, containerFacts } from '../../compose/container-facts.ts';
 import type { Activity, Ending, Obstacle, UnitFacts } from '../../units/unit-facts.ts';
 import type { Question, Request, Sight, Supervisor } from '../../units/unit-ports.ts';
@@ -20,6 +20,7 @@ import { EngineEvents, wasAskedToStop } from './engine-events.ts';
 import { forgetReplacing, readReplacing, startReplacing } from './replace-containers.ts';
 import { findProgram } from './run-compose.ts';
 import { LayerWatch } from './watch-layers.ts';
+import { findTeamCommand } from './watch-team.ts';
 
 interface Checked {
   /** All that the check has depended on, as far as the agent can see that without Compose. */
@@ -31,8 +32,6 @@ interface Checked {
 
 /** A project can have files that the agent does not watch. So a check grows old, except between rotations. */
 const CHECK_LASTS_MS = { beforeRestart: 2_000, otherwise: 30_000 } as const;
-/** Someone's `up` may have created a container, and be waiting for what it depends on. */
-const UP_LASTS_MS = 600_000;
 const ONE_FRONT: Obstacle = { problem: 'compose_unusable', cause: 'its front serves only one of its containers' };
 
 export async function findTarget(unit: string): Promise<Target | undefined> {
@@ -47,8 +46,6 @@ export class Compose implements Supervisor {
   /** By unit. */
   readonly #checked = new Map<string, Checked>();
   readonly #projectFiles = new Map<string, readonly string[]>();
-  /** By unit: the container that the agent has last had created. Empty while that is under way. */
-  readonly #renewed = new Map<string, string>();
 
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
     this.#clock = clock;
@@ -71,38 +68,33 @@ export class Compose implements Supervisor {
     const replacing = await readReplacing(config.unit);
     const target = await findTarget(config.unit);
     const containers = target?.containers ?? [];
-    const occasion = { nowMs: this.#clock.now(), isQueued: replacing === 'running' };
-    const facts = containerFacts(containers, { ...occasion, invocation: memory.run?.invocation });
-    if (replacing !== 'running' && this.#renewed.get(config.unit) === '')
-      this.#renewed.set(config.unit, containers[0]?.Id ?? '-');
+    const facts = containerFacts(containers, {
+      nowMs: this.#clock.now(),
+      isQueued: replacing === 'running' || (target !== undefined && findTeamCommand(subjectOf(target)) !== undefined),
+      invocation: memory.run?.invocation,
+    });
     const checked = target && (await this.#check(target, question, facts));
     const isUnrenewed = replacing === 'failed' && !(memory.restart ?? memory.failure) && facts.state !== 'running';
     const obstacle =
       checked?.obstacle ??
       (isUnrenewed && target && checked?.reading?.outdated.length ? notRenewed(target) : undefined);
-    if (replacing === 'failed' && (facts.state === 'running' || (isUnrenewed && !obstacle)))
+    if (replacing === 'failed' && ((facts.state === 'running' && !memory.restart) || (isUnrenewed && !obstacle)))
       await forgetReplacing(config.unit);
+    // The old container runs again if Compose could not create another.
+    const hasCrashed = facts.hasCrashed || replacing === 'failed';
     return {
-      facts: { ...facts, ...(checked && describe({ ...checked, obstacle }, question)) },
+      facts: { ...facts, hasCrashed, ...(checked && describe({ ...checked, obstacle }, question)) },
       readActivity: () => readActivity(containers),
       readEnding: async () => {
         const ending = await readEnding(containers);
-        // Two commands of Compose that meet can leave no container at all, which is no `down`.
-        const exit = `could not be started${target ? '' : ', and needs `docker compose up -d`'}`;
+        const exit = target ? `was not started by Compose; see ${logOf(target)}` : 'needs `docker compose up -d`';
         return replacing === 'failed' ? { wasStopped: false, exit } : ending;
       },
       request: async (verb) => {
-        if (target === undefined || (verb === 'renew' && this.#awaitsUp(config.unit, target))) return;
         // With an obstacle, a service that is down only gets its present containers back.
-        await replace(verb, target, obstacle ? undefined : checked?.reading, config, facts);
-        if (verb === 'renew') this.#renewed.set(config.unit, '');
+        if (target) await replace(verb, target, obstacle ? undefined : checked?.reading, config, facts);
       },
     };
-  }
-
-  #awaitsUp(unit: string, { containers: [{ Id, State, Created }] }: Target): boolean {
-    const isNew = State.Status === 'created' && this.#clock.now() - Date.parse(Created) < UP_LASTS_MS;
-    return isNew && this.#renewed.get(unit) !== Id;
   }
 
   async #check(target: Target, question: Question, { isQueued }: UnitFacts): Promise<Checked> {
@@ -110,7 +102,7 @@ export class Compose implements Supervisor {
     const { directory, composeFiles, envFiles } = composeFilesOf(target.containers[0]);
     this.#projectFiles.set(config.unit, [...composeFiles, ...envFiles, `${directory}/.env`]);
     const [last, atMs] = [this.#checked.get(config.unit), this.#clock.monotonic()];
-    // Compose must not be asked about containers that it is replacing.
+    // Compose must not be asked about containers that it is changing.
     if (isQueued) return { occasion: '', atMs, reading: undefined, obstacle: undefined };
     const isRestarting = memory.restart !== undefined && !memory.restart.isAfterBoot;
     const stamps = files.map(({ name, holding, writes, accepted }) => [name, holding, writes, accepted]);
@@ -167,13 +159,13 @@ async function replace(
   const containers = await listContainersOf(unit);
   const runs = containers.some(isRunning);
   if (containers.length === 0 || (verb === 'renew' && runs) || (verb === 'try-restart' && !runs)) return;
-  const steps = listSteps(target, {
+  const plan = planReplacement(target, {
     compose: reading?.outdated.length ? reading.project?.compose : undefined,
     docker: (await findProgram('docker')) ?? '/usr/bin/docker',
     starts: verb !== 'renew' || containers.some(({ State }) => State.Status === 'restarting'),
     front,
   });
-  await startReplacing(unit, formatReplacingUnit(target, steps, stopMs));
+  await startReplacing(unit, target, plan, stopMs);
 }
 
 /** A new container may get another address, so only its ports count. */

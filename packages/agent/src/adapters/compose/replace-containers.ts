@@ -1,12 +1,16 @@
-/** Lets systemd run the commands that restart a Compose service, in a unit that exists only for that. */
+/** Lets systemd run the replacement of a Compose service, in a unit that exists only for that. */
 import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
-import { replacingUnitOf } from '../../compose/compose-commands.ts';
+import { formatReplacingUnit, replacingUnitOf, type Target } from '../../compose/compose-commands.ts';
+import type { Replacement } from '../../compose/replacement.ts';
+import { ownCommand } from '../system/own-command.ts';
 import { showUnit, systemctl } from '../units/systemctl.ts';
 
 const pathOf = (unit: string): string => `/run/systemd/system/${replacingUnitOf(unit)}`;
 
-export async function startReplacing(unit: string, text: string): Promise<void> {
+export async function startReplacing(unit: string, target: Target, plan: Replacement, stopMs: number): Promise<void> {
+  const [, args] = ownCommand('replace-main', () => import.meta.url);
+  const text = formatReplacingUnit(target, [process.execPath, 'rollcall-replace', ...args], plan, stopMs);
   await systemctl(['reset-failed'], replacingUnitOf(unit));
   await writeFile(pathOf(unit), text, { mode: 0o644 });
   await systemctl(['start', '--no-block'], replacingUnitOf(unit));

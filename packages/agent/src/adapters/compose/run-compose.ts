@@ -15,10 +15,9 @@ import {
   upArguments,
 } from '../../compose/compose-commands.ts';
 import { askForVariables, type ComposeConfig } from '../../compose/compose-config.ts';
+import type { Command } from '../../compose/replacement.ts';
 import { SYSTEM_PATH } from '../../token-files/reload-program.ts';
 import { findUnsafeProgram } from '../system/system-processes.ts';
-
-type Command = readonly string[];
 
 const LIMITS = { timeout: 60_000, killSignal: 'SIGKILL', maxBuffer: 16 * 2 ** 20 } as const;
 

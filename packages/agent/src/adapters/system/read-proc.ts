@@ -65,9 +65,16 @@ export function workingDirectory(pid: number): string | undefined {
   }, undefined);
 }
 
+/** The 22nd field is the start, in hundredths of a second since the boot. The name before it may have spaces. */
+function startOf(pid: number): number {
+  return 10 * Number(read(`/proc/${pid}/stat`).split(') ').at(-1)?.split(' ')[19]);
+}
+
+export function ageOfProcess(pid: number): number {
+  return performance.now() + startOf(process.pid) - startOf(pid);
+}
+
 export function startedBeforeChange(pid: number, path: string): boolean {
-  // The 22nd field is the start, in hundredths of a second since the boot. The name before it may have spaces.
-  const startOf = (id: number): number => 10 * Number(read(`/proc/${id}/stat`).split(') ').at(-1)?.split(' ')[19]);
   return attempt(
     () => performance.timeOrigin + startOf(pid) - startOf(process.pid) < statSync(path).mtimeMs + START_ERROR_MS,
     true,

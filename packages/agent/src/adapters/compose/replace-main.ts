@@ -1,0 +1,41 @@
+/** Entry point of the unit that replaces the containers of one service. Its last argument is the `Replacement`, as JSON. */
+import { spawn } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { listContainersOf } from '@rollcall/platforms/internal/docker';
+import { type Command, type Replacement, replaceContainers } from '../../compose/replacement.ts';
+import type { Intent } from '../../compose/team-commands.ts';
+import { findTeamCommand } from './watch-team.ts';
+
+const LOOK_MS = 200;
+/** The service may be down meanwhile. */
+const YIELD_MS = 60_000;
+
+const plan = JSON.parse(process.argv.at(-1) ?? '') as Replacement;
+let last: Intent | undefined;
+
+// A whole command can pass during one step.
+setInterval(look, LOOK_MS).unref();
+void replaceContainers(plan, {
+  run,
+  listContainers: () => listContainersOf(`compose:${plan.subject.project}/${plan.subject.service}`),
+  yieldToTeam,
+}).then((isDone) => process.exit(isDone ? 0 : 1));
+
+function look(): Intent | undefined {
+  const now = findTeamCommand(plan.subject);
+  last = now ?? last;
+  return now;
+}
+
+async function yieldToTeam(): Promise<Intent | undefined> {
+  for (const endMs = performance.now() + YIELD_MS; look() && performance.now() < endMs; ) await sleep(LOOK_MS);
+  return last;
+}
+
+function run([program = '', ...args]: Command): Promise<boolean> {
+  return new Promise((resolve) => {
+    spawn(program, args, { stdio: 'inherit' })
+      .once('error', () => resolve(false))
+      .once('exit', (status) => resolve(status === 0));
+  });
+}

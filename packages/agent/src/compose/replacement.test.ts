@@ -1,0 +1,119 @@
+/** A replacement that meets a command of the team. */
+import { describe, expect, it } from 'vitest';
+import { type Replacement, replaceContainers } from './replacement.ts';
+import { type Intent, intentOf } from './team-commands.ts';
+
+const subject = { project: 'shop', service: 'web', directory: '/srv/shop', composeFiles: ['/srv/shop/compose.yaml'] };
+
+describe('a command of Compose', () => {
+  const judge = (line: string, directory = '/srv/shop', ageMs = 0) =>
+    intentOf({ args: `/usr/libexec/docker-compose compose ${line}`.split(' '), directory, ageMs }, subject);
+
+  it.each([
+    ['up -d', 'changes'],
+    ['--profile down --env-file=stop up --wait worker', 'changes'],
+    ['rm -f web', 'changes'],
+    ['stop db', 'changes'],
+    ['stop -t 5 db web', 'stops'],
+    ['down --rmi all', 'stops'],
+    ['logs -f', undefined],
+    ['exec web rm /stop', undefined],
+    ['--dry-run up -d', undefined],
+    ['-p blog down', undefined],
+    ['-f staging.yaml down', undefined],
+  ])('`%s` in the project: %s', (line, intent) => {
+    expect(judge(line)).toBe(intent);
+  });
+
+  it('counts from another folder only if it names the project', () => {
+    const lines = ['down', '-p shop down', '--file=../compose.yaml down', '--project-directory /srv/shop down'];
+    expect(lines.map((line) => judge(line, '/srv/shop/blog'))).toEqual([undefined, 'stops', 'stops', 'stops']);
+  });
+
+  it('stops counting once it only shows logs, or hangs', () => {
+    const after = (ageMs: number) => ['up', 'up -d'].map((line) => judge(line, '/srv/shop', ageMs));
+    expect([0, 60_000, 600_000].map(after)).toEqual([
+      ['changes', 'changes'],
+      [undefined, 'changes'],
+      [undefined, undefined],
+    ]);
+  });
+});
+
+describe('a replacement', () => {
+  const steps = { stop: ['stop'], create: ['create'], restartFront: ['front'], start: ['start'] };
+  /** By id: whether it runs. */
+  type Containers = Record<string, boolean>;
+  interface Meeting {
+    readonly during: string;
+    readonly leaves: Containers;
+    readonly intent?: Intent;
+    readonly fails?: boolean;
+  }
+
+  async function replace(meeting?: Meeting, more: Partial<Replacement> = {}, first: Containers = { old: true }) {
+    let [containers, intent] = [first, undefined as Intent | undefined];
+    const ran: string[] = [];
+    const effects: Record<string, () => Containers> = {
+      stop: () => ({ old: false }),
+      create: () => ({ ours: false }),
+      front: () => containers,
+      start: () => ({ [Object.keys(containers)[0] ?? 'ours']: true }),
+    };
+    const isDone = await replaceContainers(
+      { subject, ids: ['old'], hasUnnamedVolumes: false, ...steps, ...more },
+      {
+        run: async ([step = '']) => {
+          ran.push(step);
+          containers = effects[step]?.() ?? {};
+          if (meeting?.during !== step) return true;
+          [containers, intent] = [meeting.leaves, meeting.intent];
+          return !meeting.fails;
+        },
+        listContainers: async () =>
+          Object.entries(containers).map(([Id, runs]) => ({ Id, State: { Status: runs ? 'running' : '' } }) as never),
+        yieldToTeam: async () => intent,
+      },
+    );
+    return [isDone, ran.join(' '), containers];
+  }
+
+  it('stops the old container before Compose creates the new one', async () => {
+    expect(await replace()).toEqual([true, 'stop create front start', { ours: true }]);
+  });
+
+  it('leaves the container that an `up` has created', async () => {
+    const met = { during: 'stop', leaves: { theirs: true }, intent: 'changes' } as const;
+    expect(await replace(met)).toEqual([true, 'stop', { theirs: true }]);
+  });
+
+  it.each(['stop', 'create'])('does not undo a `down` or `stop` during its %s', async (during) => {
+    for (const leaves of [{}, { any: false }])
+      expect(await replace({ during, leaves, intent: 'stops' })).toEqual([
+        true,
+        expect.not.stringContaining('start'),
+        leaves,
+      ]);
+  });
+
+  it('does not bring back a container that someone has removed without Compose', async () => {
+    expect(await replace({ during: 'stop', leaves: {} })).toEqual([true, 'stop', {}]);
+  });
+
+  it('repairs a conflict that has left no container, unless a new one would lack a volume', async () => {
+    const conflict = { during: 'create', leaves: {}, intent: 'changes', fails: true } as const;
+    expect(await replace(conflict)).toEqual([true, 'stop create front start', { ours: true }]);
+    expect(await replace(conflict, { hasUnnamedVolumes: true })).toEqual([false, 'stop create', {}]);
+  });
+
+  it('starts the old container again if Compose cannot create another, and fails', async () => {
+    const failure = { during: 'create', leaves: { old: false }, fails: true };
+    expect(await replace(failure)).toEqual([false, 'stop create front start', { old: true }]);
+  });
+
+  it('renews a stopped container, but not one that someone has just started', async () => {
+    const renewal = { stop: undefined, start: undefined };
+    expect(await replace(undefined, renewal, { old: false })).toEqual([true, 'create', { ours: false }]);
+    expect(await replace(undefined, renewal)).toEqual([true, '', { old: true }]);
+  });
+});
