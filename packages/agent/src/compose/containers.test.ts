@@ -89,6 +89,26 @@ describe('a service whose file has the new version', () => {
     expect([request, report.problem]).toEqual([undefined, 'compose_differs']);
   });
 
+  it('holds a rotation with an edit only while a restart is to come, and says so beforehand', () => {
+    const obstacle = { problem: 'compose_differs', cause: 'its settings have changed' } as const;
+    const facts = { ...running, settings: settings([]), obstacle };
+    const { memory, report } = follow(facts);
+    const named = { problem: 'compose_differs', cause: 'compose:shop/web: its settings have changed' };
+    expect(report).toMatchObject({ state: 'reloaded', programs: [{ obstacle: named }] });
+    const reader = { config: { unit: 'compose:shop/web', files: [] }, memory, isWriting: false };
+    const next = withUnits({ name: 'env', state: 'reloaded' } as never, { ...file, accepted: [2, 3] }, [
+      { ...reader, facts: { ...facts, settings: settings([], '2,3') } },
+    ]);
+    expect(next).toMatchObject({ state: 'unreloaded', ...named });
+  });
+
+  it('is named while it is unhealthy, and still restarts in its turn', () => {
+    const sick = { ...running, isHealthy: false, settings: settings(['env']) };
+    expect(follow({ ...sick, runningForMs: 0 }).report.cause).toBe('compose:shop/web: it fails its health check');
+    expect(follow(sick)).toMatchObject({ request: 'try-restart', report: { state: 'unreloaded' } });
+    expect(follow(sick).report.problem).toBeUndefined();
+  });
+
   it('is started if a boot has cut off its restart, and stays stopped if a person has', () => {
     const facts = { ...factsOf(container({ Status: 'exited' }, 'unless-stopped')), settings: settings([]) };
     const { memory } = follow({ ...running, settings: settings(['env']) });

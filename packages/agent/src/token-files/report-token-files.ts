@@ -129,7 +129,11 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
   const findings = { ...(problem === undefined ? {} : { problem }), ...(gaps.length === 0 ? {} : { gaps }) };
   const cause = (tokenFile.isRun ?? tokenFile.inPlace) && tokenFile.cause && { cause: forHub(tokenFile.cause) };
   const programs = tokenFile.programs && {
-    programs: tokenFile.programs.map((one) => (one.cause === undefined ? one : { ...one, cause: forHub(one.cause) })),
+    programs: tokenFile.programs.map(({ cause: ending, obstacle, ...one }) => ({
+      ...one,
+      ...(ending !== undefined && { cause: forHub(ending) }),
+      ...(obstacle && { obstacle: { ...obstacle, cause: forHub(obstacle.cause) } }),
+    })),
     ...(tokenFile.skipsTurns && { skipsTurns: true as const }),
   };
   const list = tokenFile.hasList !== undefined && { hasList: tokenFile.hasList };

@@ -1,13 +1,13 @@
 /** Adds the connected units of a managed file to its state. The file is loaded once none of them is behind it. */
 import { hash } from 'node:crypto';
-import { DEFAULT_BUDGET, type ProgramState, type Reencryption } from '@rollcall/core/internal/run';
+import { DEFAULT_BUDGET, type ProgramState, type Reencryption, versionIn } from '@rollcall/core/internal/run';
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ProgramReport } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import { WAITING } from '../token-files/token-file-memory.ts';
-import type { UnitFacts, UnitFile } from './unit-facts.ts';
+import type { Obstacle, UnitFacts, UnitFile } from './unit-facts.ts';
 import { hasLoaded, isBehind, type UnitMemory } from './unit-memory.ts';
 
 export interface Reader {
@@ -25,6 +25,7 @@ export interface Reader {
 
 /** systemd's default is 90 seconds. */
 const LONG_STOP_MS = 120_000;
+const UNHEALTHY: Obstacle = { problem: 'compose_unusable', cause: 'it fails its health check' };
 
 export function programIdOf({ unit }: UnitConfig): string {
   return `unit-${hash('sha256', unit).slice(0, 16)}`;
@@ -52,23 +53,39 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
     restartsAtSwitch: state.restartsAtSwitch === true || (!hasList && programs.some((one) => one.state !== 'stopped')),
     programs: [...(state.programs ?? []), ...programs].slice(0, limits.programsPerTokenFile),
   };
-  const { config, facts } = daemons.find((one) => one.facts?.obstacle) ?? {};
-  if (facts?.obstacle)
-    return unloaded(reported, { ...facts.obstacle, cause: `${config?.unit}: ${facts.obstacle.cause}` });
+  const isPending = (reader: Reader): boolean => lacksFile(reader, file);
+  const restartsAgain =
+    file.accepted.some((one) => one > versionIn(file.holding)) || (hasList && file.accepted.length > 1);
+  // What only keeps a unit from restarting does not hold a rotation that needs no further restart.
+  const [obstacle] = daemons
+    .filter((one) => restartsAgain || isPending(one) || one.facts?.obstacle?.problem === 'compose_unusable')
+    .flatMap((one) => obstacleOf(one) ?? []);
+  if (obstacle !== undefined) return unloaded(reported, obstacle);
   const failure = daemons.find(({ memory }) => memory.failure)?.memory.failure;
   if (failure !== undefined) return unloaded(reported, { problem: 'run_restart_failed', cause: failure.cause });
   const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
   if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
-  // A stopped unit may have started between the last look and a write.
-  const isPending = ({ memory, facts }: Reader): boolean =>
-    memory.restart !== undefined ||
-    awaitsSettings(facts, file) ||
-    memory.seen[file.name]?.writes !== file.writes ||
-    (memory.run !== undefined && (file.holding !== file.wanted || !hasLoaded(memory, file)));
   if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
   if (file.isFought) return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
+}
+
+function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {
+  return (
+    memory.restart !== undefined ||
+    awaitsSettings(facts, file) ||
+    // A stopped unit may have started between the last look and a write.
+    memory.seen[file.name]?.writes !== file.writes ||
+    (memory.run !== undefined && (file.holding !== file.wanted || !hasLoaded(memory, file)))
+  );
+}
+
+/** An unhealthy unit still restarts in its turn, which may cure it. But it keeps the other instances from restarting. */
+function obstacleOf({ config, facts, memory, isWriting }: Reader): Obstacle | undefined {
+  const isSick = facts?.isHealthy === false && !(memory.restart ?? memory.failure) && !isWriting;
+  const obstacle = facts?.obstacle ?? (isSick ? UNHEALTHY : undefined);
+  return obstacle && { ...obstacle, cause: `${config.unit}: ${obstacle.cause}` };
 }
 
 /** A rotation must not pass a phase before the containers were checked in it. */
@@ -93,7 +110,7 @@ function unloaded(state: TokenFileState, reason: Pick<TokenFileState, 'problem' 
 
 function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   const { config, memory, facts, reencryption } = reader;
-  const { failure, restartMs } = memory;
+  const [{ failure, restartMs }, obstacle] = [memory, obstacleOf(reader)];
   return {
     id: programIdOf(config),
     service: config.name ?? file.name,
@@ -104,6 +121,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     ...(restartMs !== undefined && { restartMs }),
     ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),
     ...(failure && { cause: failure.cause.replace(/^with version \d+, it /, '') }),
+    ...(obstacle && { obstacle }),
     ...(reencryption && { reencryption }),
     ...(reader.pendingEdit && { pendingEdit: reader.pendingEdit }),
   };

@@ -59,6 +59,7 @@ export interface Program {
   readonly stopMs?: number | undefined;
   readonly unhonored?: { readonly unit: string; readonly settings: string[] } | undefined;
   readonly pendingEdit?: PendingEdit | undefined;
+  readonly obstacle?: { readonly problem: string; readonly cause: string } | undefined;
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */
   readonly endedAtMs?: number;

@@ -4,6 +4,7 @@ import { kubernetesRows } from '../error-rows/kubernetes.ts';
 import { managedFileRows } from '../error-rows/managed-files.ts';
 import { runRows } from '../error-rows/run.ts';
 import { storeRows } from '../error-rows/stores.ts';
+import { unitRows } from '../error-rows/units.ts';
 import { VERIFIER_PREFIX } from '../keys/participant.ts';
 import type { HostProblemCode, Reason } from '../rotation/index.ts';
 import { portGaps } from '../run/port-claims.ts';
@@ -79,6 +80,11 @@ function usualTemplatesOf({ code, names, problem = '', place, until }: Problem):
   if (Object.hasOwn(runRows, problem)) {
     const [, , text, hint] = runRows[problem as keyof typeof runRows];
     return [place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint];
+  }
+  const [, unit, service] = /^(compose:[\w-]+\/([\w.-]+)): /.exec(place ?? '') ?? [];
+  if (unit !== undefined && service !== undefined && Object.hasOwn(unitRows, problem)) {
+    const [, , text, hint] = unitRows[problem as keyof typeof unitRows];
+    return [`${text.slice(0, -1)} ({place}).`, hint.replace('SERVICE`', `${service}\``).replace('UNIT', unit)];
   }
   const [, ofPort] = portGaps.find(([, gap]) => gap === code) ?? [];
   if (ofPort !== undefined) return [runRows[`run_${ofPort}`][2], runRows[`run_${ofPort}`][3]];

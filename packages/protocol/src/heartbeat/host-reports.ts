@@ -140,6 +140,8 @@ export const programReport = Type.Object({
       onlyWarns: Type.Optional(Type.Boolean()),
     }),
   ),
+  /** What would keep it from restarting with another version. `problem` is an error code. */
+  obstacle: Type.Optional(Type.Object({ problem: word(), cause: sentence(limits.placeCharacters) })),
   /** How it failed or ended, such as `exited with status 1`. */
   cause: Type.Optional(sentence(limits.placeCharacters)),
   /** Present if it has the commands to re-encrypt: its last order, and `idle`, `running`, `passed`, `unproven`, `failed` or `incomplete`. */

@@ -1,7 +1,7 @@
 /** Compares a Compose service with its files, and finds what keeps a rotation from changing only its secrets. */
 import { realpath } from 'node:fs/promises';
 import { holdsOnly } from '@rollcall/core/internal/run';
-import { type Container, settingsOf } from '@rollcall/core/internal/units';
+import { type Container, composeFilesOf, settingsOf } from '@rollcall/core/internal/units';
 import { askEngine, isContainerData, listContainers, readContainerFile } from '@rollcall/platforms/internal/docker';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import { compareSettings, type KnownSecret, versionsIn } from '../../compose/compare-settings.ts';
@@ -57,11 +57,28 @@ export async function readService(
   const isSet = files.some((file) =>
     [wanted, ...actual].some((one) => file.hasHash || versionsIn(one, file).length > 0),
   );
-  if (!always && !isSet && unmounted.length === 0) return { wanted: new Map(), actual: [], unmounted, outdated: [] };
+  // Compose may copy a secret from such a file into the container, which only its output shows.
+  const { directory, envFiles } = composeFilesOf(containers[0]);
+  const isUnknown =
+    compose !== undefined && !config && files.some(({ path }) => [...envFiles, `${directory}/.env`].includes(path));
+  if (!always && !isSet && !isUnknown && unmounted.length === 0)
+    return { wanted: new Map(), actual: [], unmounted, outdated: [] };
   if (compose === undefined) return unusable('it needs Compose 2.19 or later, as `docker compose`');
   if (config === undefined) return unusable(`\`docker compose config ${service}\` fails`);
-  const outdated = new Set(actual.flatMap((one) => compareSettings(wanted, one, files).outdated));
+  // An edit may have renamed the setting.
+  const lacks = (one: ReadonlyMap<string, string>, file: ServiceFile): boolean =>
+    unmounted.includes(file) && hasHolding(wanted, file) && !hasHolding(one, file) && versionsIn(one, file).length > 0;
+  const outdated = new Set(
+    actual.flatMap((one) => [
+      ...compareSettings(wanted, one, files).outdated,
+      ...files.filter((file) => lacks(one, file)),
+    ]),
+  );
   return { project: { compose, config }, wanted, actual, unmounted, outdated: [...outdated] };
+}
+
+function hasHolding(settings: ReadonlyMap<string, string>, file: ServiceFile): boolean {
+  return file.holding === undefined || file.hasHash || holdsOnly(file.holding, versionsIn(settings, file));
 }
 
 async function readActual(container: Container, wanted: ReadonlyMap<string, string>): Promise<Map<string, string>> {
@@ -94,9 +111,7 @@ export async function findObstacle(
 function findLostFile(files: readonly ServiceFile[], { wanted, unmounted }: Reading): string | undefined {
   const isMounted = (secret: string): boolean => files.some((one) => one.secret === secret && !unmounted.includes(one));
   const [lost] = [...Map.groupBy(files, ({ secret }) => secret)].flatMap(([secret, same]) => {
-    const arrives = (file: ServiceFile): boolean =>
-      file.holding === undefined || file.hasHash || holdsOnly(file.holding, versionsIn(wanted, file));
-    return isMounted(secret) || same.some(arrives) ? [] : same;
+    return isMounted(secret) || same.some((file) => hasHolding(wanted, file)) ? [] : same;
   });
   return lost && `it does not get each version of ${lost.secret} that ${lost.path} has`;
 }

@@ -1,5 +1,5 @@
 /** The part of `rollcall service connect` that has a Compose service: it shows the plan, asks, and says what has happened. */
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { needsRestart } from '@rollcall/core/internal/units';
 import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
@@ -20,7 +20,13 @@ export async function withCompose(
   paths: readonly string[],
   options: Options,
 ): Promise<Result> {
-  const planned = await planCompose(context, setup, id, { paths, options });
+  const planned = await planCompose(context, setup, id, { paths, options }).catch(async (error: unknown) => {
+    if (!isRollcallError(error, 'managed_file_tracked')) throw error;
+    // Its hint leads to --force, which also consents to the loss of data.
+    const { losses } = await planCompose(context, setup, id, { paths, options: { ...options, force: true } });
+    const hint = `Take the file out of git, or repeat the command with --force. That also lets rotations discard the container's data in ${losses.join(', ')}.`;
+    throw losses.length > 0 ? new RollcallError(error.code, { ...error.details, hint }) : error;
+  });
   const { from, to, files, losses, unit, isBehind } = planned;
   const isKept = planned.front && from && (await isInPlace(planned.front, configOf(from).front));
   const plan = isKept ? { ...planned, front: undefined } : planned;

@@ -96,7 +96,8 @@ export interface TokenFileState {
   readonly onlySigns?: boolean | undefined;
   readonly reencrypters?: readonly Reencrypter[] | undefined;
   readonly programs?:
-    | readonly (Pick<Program, 'service'> & Partial<Pick<Program, 'id' | 'state' | 'isBehind' | 'pendingEdit'>>)[]
+    | readonly (Pick<Program, 'service'> &
+        Partial<Pick<Program, 'id' | 'state' | 'isBehind' | 'pendingEdit' | 'obstacle'>>)[]
     | undefined;
   /** Each of its programs waits for a turn to restart. */
   readonly takesTurns?: boolean | undefined;

@@ -3,7 +3,7 @@
 import { listFronted } from '../../uses/key-items.ts';
 import type { Blocker, Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
-import { type Participant, serviceId } from '../model/participant.ts';
+import { type Participant, serviceId, type TokenFileState } from '../model/participant.ts';
 import { isEvicted, type RegisteredHost } from '../model/registry.ts';
 import { GROWING_BATCH, grownBatch } from '../pacing/batch-growth.ts';
 
@@ -50,13 +50,19 @@ export function predictBlockers(
 
 function findFault({ tokenFiles, isClosed, problem, probe, reportsUsage }: Partial<Participant>): Reason | null {
   if (tokenFiles === null) return { code: 'report_missing' };
-  const failed = tokenFiles?.find((file) => file.problem !== null);
-  if (failed?.problem) return { code: 'token_file_not_reloaded', tokenFile: failed.name, problem: failed.problem };
+  const [fault] = (tokenFiles ?? []).flatMap((file) => findFileFault(file) ?? []);
+  if (fault !== undefined) return fault;
   if (isClosed === true) return { code: 'listener_closed' };
   if (probe?.randomRefused === false) return { code: 'any_token_accepted' };
   if (problem !== undefined) return { code: 'service_not_probed', problem };
   if (probe?.accepts.length === 0) return { code: 'version_rejected' };
   return reportsUsage === false ? { code: 'usage_unreported' } : null;
+}
+
+function findFileFault(file: TokenFileState): Reason | undefined {
+  const { problem, cause } = file.programs?.find(({ obstacle }) => obstacle)?.obstacle ?? file;
+  if (problem === null) return undefined;
+  return { code: 'token_file_not_reloaded', tokenFile: file.name, problem, ...(cause && { place: cause }) };
 }
 
 export interface Pace {

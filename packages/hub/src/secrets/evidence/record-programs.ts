@@ -77,12 +77,13 @@ function listForgotten({ secrets }: Using<'evidence'>, host: string, file: Token
 
 /** Words of a later release get the meaning that restarts least. */
 function toRecord(program: ProgramReport, revision: number | null): ProgramRecord {
-  const { id, service, isBehind, budget, restartMs, stopMs, unhonored, pendingEdit: edit, cause } = program;
+  const { id, service, isBehind, budget, restartMs, stopMs, unhonored, pendingEdit: edit, obstacle, cause } = program;
   const state = programStates.find((known) => known === program.state) ?? 'restarting';
   const handover = handovers.find((known) => known === program.handover) ?? 'closes';
   const ofUnit = {
     ...(stopMs && { stopMs }),
     ...(unhonored && { unhonored: { unit: unhonored.unit, settings: unhonored.settings } }),
+    ...(obstacle && { obstacle: { problem: obstacle.problem, cause: obstacle.cause } }),
     ...(edit && {
       pendingEdit: { unit: edit.unit, file: edit.file, sinceMs: edit.sinceMs, onlyWarns: edit.onlyWarns },
     }),
