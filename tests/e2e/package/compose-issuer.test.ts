@@ -28,19 +28,29 @@ const web = (url: string): object => ({
   command: ['sh', '-c', 'while sleep 0.5; do psql -XAtw "$$URL" -c "select session_user"; done'],
 });
 
-/** Both have a service `db` with the first superuser `app`. */
+/** Each has a service `db` with the first superuser `app`. */
 const PROJECTS = {
   shop: {
-    variables: 'DATABASE_URL',
-    more: `DATABASE_URL=postgresql://app:${first('shop')}@db/shop\n`,
+    source: '/srv/shop/.env --variable DATABASE_URL',
+    more: `POSTGRES_USER=app\nDATABASE_URL=postgresql://app:${first('shop')}@db/shop\n`,
     file: { services: { db, web: web('$DATABASE_URL') } },
   },
   blog: {
-    variables: 'POSTGRES_USER,POSTGRES_PASSWORD',
-    more: '',
+    source: '/srv/blog/.env --variable POSTGRES_USER,POSTGRES_PASSWORD',
+    more: 'POSTGRES_USER=app\n',
     file: {
       services: { db, web: web('postgresql://$POSTGRES_USER:$POSTGRES_PASSWORD@db/blog') },
       networks: { default: { internal: true } },
+    },
+  },
+  wiki: {
+    source: '/root/wiki.env --variable URL',
+    more: '',
+    file: {
+      services: {
+        db: { ...db, environment: { POSTGRES_USER: 'app' } },
+        web: web('postgresql://app:$POSTGRES_PASSWORD@db/wiki'),
+      },
     },
   },
 } as const;
@@ -61,7 +71,7 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('a database in Comp
   };
   const compose = (name: Project, words: string): Promise<string> =>
     machine.run(`cd /srv/${name}; /usr/local/bin/docker-compose ${words} 2>&1`);
-  const source = (name: Project): string => `--env-file /srv/${name}/.env --variable ${PROJECTS[name].variables}`;
+  const source = (name: Project): string => `--env-file ${PROJECTS[name].source}`;
   const setUp = (name: Project): Promise<string> =>
     machine.run(`rollcall agent issuer-setup ${name} ${source(name)} --yes 2>&1`);
   const inspect = (name: Project, format: string): Promise<string> =>
@@ -84,14 +94,15 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('a database in Comp
       rollcall hub init --listen 127.0.0.1:7443 --start
       rollcall host add web --token-out join-token; rollcall agent join < join-token
       printf 'scan_paths: [/srv]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent
-      mkdir /srv/shop /srv/blog`);
+      mkdir /srv/shop /srv/blog /srv/wiki`);
     for (const name of NAMES) {
       const { file, more } = PROJECTS[name];
       machine.write(`/srv/${name}/compose.yaml`, JSON.stringify({ ...file, volumes: { data: {} } }));
-      const variables = `POSTGRES_USER=app\nPOSTGRES_PASSWORD=${first(name)}\nPOSTGRES_DB=${name}\n`;
+      const variables = `POSTGRES_PASSWORD=${first(name)}\nPOSTGRES_DB=${name}\n`;
       machine.write(`/srv/${name}/.env`, variables + more);
       await compose(name, 'up --detach --wait');
     }
+    await compose('wiki', 'exec -T web env > /root/wiki.env');
   }, 1_200_000);
 
   afterAll(async () => {
@@ -134,6 +145,18 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('a database in Comp
     const journal = await machine.run('journalctl -u rollcall-agent');
     expect(journal).toContain('the new login works from this host');
     expect(journal).not.toContain('switches untested');
+  });
+
+  it('changes a user in the Compose file together with its password in .env', async () => {
+    const before = await machine.run('cat /srv/wiki/compose.yaml');
+    await machine.run('rollcall rotation start wiki --auto all');
+    await untilLogin('wiki', 'app_a');
+    await compose('wiki', 'down');
+    await compose('wiki', 'up --detach --wait');
+    await shows('rollcall rotation status wiki', '3: done');
+    await untilLogin('wiki', 'app');
+    await expect(tryFirst('wiki')).rejects.toThrow('password authentication failed');
+    expect(await machine.run('cat /srv/wiki/compose.yaml')).toBe(before);
   });
 
   it('is found at its next address, and survives `down` and `up` on the second login', async () => {

@@ -97,18 +97,35 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.run('rollcall rotation rollback fragile --reason unhealthy --yes');
   });
 
-  it('does not count as stopped if another command has removed its container during the replacement', async () => {
+  it("lets the team's `up -d` and `down` go first if they meet a replacement", async () => {
     const slow = { image: 'app', command: ['/busybox', 'sleep', '3600'], stop_grace_period: '15s', env_file: '.env' };
     await host.deploy('met', { services: { web: slow } });
     await host.run(`${CONNECT} compose:met/web`);
-    await host.start('met');
-    await host.shows('docker ps -a', '_met-web-1');
-    await host.run('docker rm -f $(docker ps -aq -f name=met-web)');
-    await host.shows('rollcall rotation status met', 'needs .docker compose up -d');
-    await host.compose('met', 'up --detach');
-    await host.finish('met');
+    const meet = async (words: string) => {
+      const id = await host.run(`docker ps -q --no-trunc -f name=met-web`);
+      await host.start('met');
+      await host.shows("cat /proc/[0-9]*/cmdline | tr '\\0' ' '", `docker sto[p] ${id}`);
+      await host.compose('met', words);
+      await host.finish('met');
+      return host.run(`docker ps -a -f name=met-web --format '{{.Names}} {{.State}}'`);
+    };
+    expect(await meet('up --detach')).toBe('met-web-1 running');
     expect(await host.run('docker exec met-web-1 /busybox sh -c "echo \\$TOKEN"')).toBe(await host.valueOf('met'));
     expect(await host.valueOf('met')).not.toBe(first('met'));
+    expect(await meet('down')).toBe('');
+  });
+
+  it('is named after the deadline of a leak while it has an edit, and gets the new value once that is undone', async () => {
+    await host.deploy('leak', { services: { web: app({ env_file: '.env' }) } });
+    await host.run(`${CONNECT} compose:leak/web; echo DEBUG=1 >> /srv/leak/.env`);
+    await host.shows('rollcall rotation plan leak', 'its settings have changed.*force-recreate web');
+    await host.run('rollcall rotation start leak --reason leak --deadline 40s --auto all --yes; sleep 45');
+    expect(await host.shows('rollcall rotation status leak', 'its settings have changed')).not.toContain(': done');
+    expect(await host.ask('leak-web-1')).toBe(first('leak'));
+    await host.run('sed -i /DEBUG/d /srv/leak/.env');
+    await host.finish('leak');
+    expect(await host.ask('leak-web-1')).toBe(await host.valueOf('leak'));
+    expect(await host.valueOf('leak')).not.toBe(first('leak'));
   });
 
   it('has a front for callers of its published port and for other containers', async () => {

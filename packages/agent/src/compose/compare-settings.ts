@@ -56,6 +56,15 @@ export function versionsIn(settings: Settings, { values }: Pick<KnownSecret, 'va
   });
 }
 
+/** Whether a setting has the user of this version, if the versions differ in that. */
+export function hasUser(settings: Settings, { values }: Pick<KnownSecret, 'values'>, version = 0): boolean {
+  const { user = '' } = values.get(version) ?? {};
+  if (user === '' || [...values.values()].every((one) => one.user === user)) return true;
+  const only = [{ values: new Map([[version, { secret: user, user }]]), hasHash: false }];
+  const whole = patternOf([{ values: new Map([[version, { secret: '', user }]]), hasHash: false }]);
+  return [...settings.values()].some((text) => decode(text, only).search(whole) >= 0);
+}
+
 function withoutSecrets(text: string, secrets: readonly KnownSecret[]): string {
   return decode(text, secrets).replaceAll(patternOf(secrets), '');
 }

@@ -1,9 +1,16 @@
 /** Chooses the places of a file when root connects it. */
 import { isRollcallError } from '@rollcall/core/errors';
-import { type Approval, type Copy, findCopies, findDoubt, placeOf } from '@rollcall/core/internal/managed-files';
+import {
+  type Approval,
+  type Copy,
+  findCopies,
+  findDoubt,
+  type Pairing,
+  placeOf,
+} from '@rollcall/core/internal/managed-files';
 import type { Assignment } from '@rollcall/core/seal';
 import { listEditions } from './edit-file.ts';
-import { valuesOf } from './find-places.ts';
+import { listUserPlaces, valuesOf } from './find-places.ts';
 import { listHashPlaces, searchAll } from './hash-search.ts';
 import { coverCopies, findSurplus } from './skipped-copies.ts';
 
@@ -15,6 +22,8 @@ export interface Choices {
   readonly former?: Approval | undefined;
   /** The other files of the same program. */
   readonly beside?: readonly Uint8Array[] | undefined;
+  /** By secret. */
+  readonly pairings?: Readonly<Record<string, Pairing>> | undefined;
 }
 
 export interface JudgedCopy extends Copy {
@@ -32,10 +41,12 @@ export function approvePlaces(
   path: string,
   content: Uint8Array,
   held: Assignment,
-  { place = [], skip = [], former, beside = [] }: Choices,
+  { place = [], skip = [], former, beside = [], pairings }: Choices,
 ): Proposal {
   const values = valuesOf(held);
   const sought = { values: [...values.values()], list: held.list };
+  const { users = [], passwords = [] } = pairings?.[held.secret] ?? {};
+  const userNames = [...users, ...listUserPlaces(former)];
   const hashes = searchAll(path, held, [...place, ...skip, ...listHashPlaces(former)]);
   const accepted = findCopies(content, {
     ...sought,
@@ -53,13 +64,14 @@ export function approvePlaces(
     ...new Set([
       ...(former?.skipped.filter((name) => !place.includes(name)) ?? []),
       ...all.map(({ name }) => name).filter((name) => skip.includes(name)),
+      ...userNames.filter((name) => skip.includes(name)),
     ]),
   ];
   const formerKept = former?.kept?.filter(({ name }) => skipped.includes(name));
   const kept = coverCopies(present, { skipped: skip, kept: formerKept }, values);
   const surplus = findSurplus(present, { skipped, kept }, values);
   const rest = all.filter(({ name }) => !skipped.includes(name));
-  const copies = found.map((copy): JudgedCopy => {
+  const judged = found.map((copy): JudgedCopy => {
     if (surplus.some(({ name, line }) => name === copy.name && line === copy.line))
       return { ...copy, doubt: 'a new copy has this skipped name', verdict: 'undecided' };
     const same = found.filter(({ name }) => name === copy.name);
@@ -68,6 +80,20 @@ export function approvePlaces(
     const isPlace = doubt === undefined || wasApproved || place.includes(copy.name);
     return { ...copy, doubt, verdict: skipped.includes(copy.name) ? 'skipped' : isPlace ? 'place' : 'undecided' };
   });
+  const isPaired = ({ name }: Copy): boolean =>
+    passwords.includes(name) || former?.places.some((one) => one.name === name && one.hasUserElsewhere) === true;
+  const copies = [
+    ...judged.map((copy): JudgedCopy => (isPaired(copy) ? { ...copy, hasUserElsewhere: true } : copy)),
+    ...(userNames.length > 0 ? findCopies(content, { ...sought, isUserPlace: (name) => userNames.includes(name) }) : [])
+      .filter(({ isUser }) => isUser)
+      .map(
+        (copy): JudgedCopy => ({
+          ...copy,
+          doubt: undefined,
+          verdict: skipped.includes(copy.name) ? 'skipped' : 'place',
+        }),
+      ),
+  ];
   // Sorted, so that moved lines are no reason to restart a unit.
   const approval = {
     places: copies

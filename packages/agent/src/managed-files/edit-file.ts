@@ -53,7 +53,14 @@ export function listEditions(
   for (const [version, other] of listHoldings(held)) {
     const keys = [version, other].flatMap((one) => values.get(one ?? 0) ?? []);
     try {
-      const sought = { values: keys, earlier, path, list: held.list, hashes: found.hashes };
+      const sought = {
+        values: keys,
+        earlier,
+        path,
+        list: held.list,
+        hashes: found.hashes,
+        isUserPlace: found.isUserPlace,
+      };
       byHolding.set(holdingOf(version, other), edit(content, found, sought));
     } catch (thrown) {
       error ??= thrown as Error;

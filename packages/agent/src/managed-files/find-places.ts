@@ -9,6 +9,7 @@ import {
   isText,
   locate,
   mask,
+  namesUser,
   type Place,
   type Sought,
   type Value,
@@ -30,6 +31,7 @@ export interface FoundPlaces {
   readonly undecided: readonly Copy[];
   readonly inferred: Learned['inferred'];
   readonly hashes: Sought['hashes'];
+  readonly isUserPlace: Sought['isUserPlace'];
   /** Why a rewrite of `copies` would not be complete. */
   readonly blocker: RollcallError | undefined;
 }
@@ -41,6 +43,10 @@ const UNLIKE_A_WORD = 9;
 export function valuesOf(held: Assignment): Map<number, Value> {
   const tokens = readTokens(held, [...held.accept, ...(held.refuse ?? [])]);
   return new Map(tokens.map(([text, { version }]) => [version, valueIn(text)]));
+}
+
+export function listUserPlaces(approval: Approval | undefined): string[] {
+  return approval?.places.map(({ name }) => name).filter(namesUser) ?? [];
 }
 
 /** Throws if no place is left. */
@@ -55,8 +61,10 @@ export function findPlaces(content: Uint8Array, held: Assignment, learned: Learn
   const isKnown = ({ digests }: Copy): boolean =>
     digests.every(({ digest }) => earlier.some((one) => one.digest === digest));
   const hashes = searchApproved(held, approval);
+  const users = listUserPlaces(approval);
+  const isUserPlace = users.length > 0 ? (name: string) => users.includes(name) : undefined;
   const attempt = (values: readonly Value[]) => {
-    const found = findCopies(content, { values, earlier, list, hashes });
+    const found = findCopies(content, { values, earlier, list, hashes, isUserPlace });
     const { places, doubted } = approval
       ? { ...approval, doubted: [] }
       : inferPlaces(found, learned, isKnown, held.isKey);
@@ -90,6 +98,7 @@ export function findPlaces(content: Uint8Array, held: Assignment, learned: Learn
     ),
     inferred: approval || doubted.length > 0 ? learned.inferred : places,
     hashes,
+    isUserPlace,
     blocker,
   };
 }

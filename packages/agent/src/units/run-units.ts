@@ -1,4 +1,5 @@
 /** Joins the connected units with their managed files: a file changes in the turn of a unit, and is loaded after its restart. */
+import { hasOnlyUsers } from '@rollcall/core/internal/managed-files';
 import { parseComposeUnit } from '@rollcall/core/internal/units';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
@@ -20,7 +21,7 @@ export interface Units {
   readonly files: TokenFiles;
   readonly configure: (units: readonly UnitConfig[]) => void;
   readonly mayReencrypt: (orders: AgentState['reencrypt']) => void;
-  readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret'>) => UnitNeeds;
+  readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret' | 'approval'>) => UnitNeeds;
 }
 
 const LOOK_MS = 500;
@@ -58,6 +59,25 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       return undefined;
     const hasHash = inFile.found.copies.some(({ hash }) => hash !== undefined);
     return { ...file, secret, values: valuesOf(assignment), hasHash };
+  }
+
+  function needsOf(file: Parameters<Units['needsOf']>[0]): UnitNeeds {
+    const readers = readersOf(file);
+    // A user changes when its password does, also in the turn of a unit that has only the password's file.
+    const password = hasOnlyUsers(file.approval?.places)
+      ? listManaged().find(
+          (one) =>
+            one.secret === file.secret &&
+            !hasOnlyUsers(one.shared?.places) &&
+            readers.some(({ config }) => unitReads(config, one)),
+        )?.inFile
+      : undefined;
+    return {
+      awaits: password ? [password.holding] : readers.flatMap(({ awaits }) => awaits?.[file.name] ?? []),
+      isRunning: readers.some(
+        ({ facts, memory }) => !facts || (!facts.isJob && (memory.run ?? memory.restart) !== undefined),
+      ),
+    };
   }
 
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
@@ -142,12 +162,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     mayReencrypt(next) {
       orders = next;
     },
-    needsOf: (file) => ({
-      awaits: readersOf(file).flatMap(({ awaits }) => awaits?.[file.name] ?? []),
-      isRunning: readersOf(file).some(
-        ({ facts, memory }) => !facts || (!facts.isJob && (memory.run ?? memory.restart) !== undefined),
-      ),
-    }),
+    needsOf,
     files: {
       ...files,
       hold(next) {

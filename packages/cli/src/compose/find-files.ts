@@ -9,6 +9,7 @@ import { secretsIn } from '../services/managed-files.ts';
 import { type FoundFile, type findFiles, withSentVersion } from '../units/find-secrets.ts';
 import { readIfFile } from '../units/read-unit.ts';
 import type { Context } from '../verb.ts';
+import { addUsers } from './add-users.ts';
 
 /** For each mounted folder. A deeper file can be named in the command. */
 const LIMITS = { depth: 3, entries: 2_000 } as const;
@@ -27,7 +28,8 @@ export function findFilesOf(target: Target): typeof findFiles {
     );
     const seen = (await Promise.all(mounted.map((path) => listBelow(context, path)))).flat();
     const files = new Map<string, FoundFile>();
-    for (const path of [...earlier, ...given, ...listProjectFiles(composeFilesOf(target.containers[0])), ...seen]) {
+    const ofProject = listProjectFiles(composeFilesOf(target.containers[0]));
+    for (const path of [...earlier, ...given, ...ofProject, ...seen]) {
       const real = await context.io.configFiles.realPath(path).catch(() => path);
       const content = await readIfFile(context, path);
       const isGiven = given.includes(path);
@@ -39,7 +41,7 @@ export function findFilesOf(target: Target): typeof findFiles {
           cause: `it does not mount ${path}, and has no secret from there`,
         });
       const isCurrent = secrets.every((one) => secretsIn(content, held.map(withSentVersion)).includes(one));
-      if (isGiven || secrets.length > 0)
+      if (isGiven || secrets.length > 0 || ofProject.includes(real))
         files.set(real, { path, content, secrets, isUnitFile: false, isLoaded: true, isCurrent });
     }
     const lost = set.find((secret) => ![...files.values()].some(({ secrets }) => secrets.includes(secret)));
@@ -48,7 +50,9 @@ export function findFilesOf(target: Target): typeof findFiles {
         cause: `it has ${lost}, but Rollcall finds no file of its project with that`,
         hint: 'Add the file to the command. A variable of your shell must be in the file .env.',
       });
-    return [...files.values()];
+    return addUsers(files, target, new Map(settings), held).filter(
+      ({ path, secrets }) => secrets.length > 0 || given.includes(path),
+    );
   };
 }
 

@@ -7,13 +7,15 @@ export function describeCopy(secret: string, copy: JudgedCopy): string {
   return `  line ${copy.line}: ${printable(copy.name)} = ****  ${describeVerdict(secret, copy)}`;
 }
 
-function describeVerdict(secret: string, { verdict, doubt, isList, value, line, userLine, hash }: JudgedCopy): string {
+function describeVerdict(secret: string, copy: JudgedCopy): string {
+  const { verdict, doubt, isList, isUser, hasUserElsewhere, value, line, userLine, hash } = copy;
   if (verdict === 'skipped') return 'stays as it is';
   if (verdict === 'undecided') return `stays for now, because ${doubt}`;
   if (hash) return `gets ${{ bcrypt: 'a bcrypt', apr1: 'an apr1', sha256: 'a SHA-256' }[hash]} hash of ${secret}`;
+  if (isUser) return `gets the user of ${secret}`;
   if (isList) return `gets the other version of ${secret}, and keeps its own keys`;
   if (userLine !== undefined) return `gets ${secret}, with its user${userLine === line ? '' : ` in line ${userLine}`}`;
-  return `gets ${secret}${value.user === '' ? '' : ' (no user found, so a rotation that changes the user will stop)'}`;
+  return `gets ${secret}${value.user === '' || hasUserElsewhere ? '' : ' (no user found, so a rotation that changes the user will stop)'}`;
 }
 
 /** `undefined` if each copy is decided. */

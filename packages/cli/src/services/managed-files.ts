@@ -3,7 +3,14 @@ import { hash } from 'node:crypto';
 import { basename, resolve } from 'node:path';
 import type { Choices, HeldSecret, JudgedCopy, Proposal } from '@rollcall/agent/internal/managed-files';
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { findCopies, type HashSearch, mayBeKey, namesHash, valueIn } from '@rollcall/core/internal/managed-files';
+import {
+  findCopies,
+  type HashSearch,
+  hasOnlyUsers,
+  mayBeKey,
+  namesHash,
+  valueIn,
+} from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
 import { withApproval } from '@rollcall/protocol/internal/managed-files';
 import { readDropIns } from '../agent-config.ts';
@@ -119,7 +126,12 @@ export async function planForSecrets(
   // After an upgrade of the package, the former agent may still run.
   if ([...found.values()].some(needsPlaces) && !(await readStatus(context, setup.stateDir)).honorsPlaces)
     throw new RollcallError('managed_file_agent_too_old', { file: path });
-  const git = force || placed.length === 0 || managed.length > 0 ? 'untracked' : askGit(path);
+  // A user is no secret, and the agent repairs one that a checkout brings back.
+  const hasSecret = placed.some(([, { approval }]) => !hasOnlyUsers(approval.places));
+  const git =
+    force || !hasSecret || entriesOf(setup, path).some((one) => !hasOnlyUsers(one.approval?.places))
+      ? 'untracked'
+      : askGit(path);
   const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };
   if (git !== 'untracked') throw new RollcallError('managed_file_tracked', { file: path, ...cause });
 
@@ -164,9 +176,12 @@ function hasPlace({ copies }: Proposal): boolean {
   return copies.some(({ verdict, isComment, opening }) => verdict === 'place' && !isComment && !opening);
 }
 
-/** An agent of 0.5.0 replaces every copy, and no hash. */
+/** An agent of 0.5.0 replaces every copy, and no hash or lone user. */
 function needsPlaces({ copies, approval }: Proposal): boolean {
-  return approval.skipped.length > 0 || copies.some(({ verdict, hash }) => verdict !== 'place' || hash !== undefined);
+  return (
+    approval.skipped.length > 0 ||
+    copies.some(({ verdict, hash, isUser }) => verdict !== 'place' || (hash ?? isUser) !== undefined)
+  );
 }
 
 async function assertWrappersLeave(

@@ -1,5 +1,6 @@
 /** Finds the secrets of this host in a unit's files, variables and arguments. */
 import { join, resolve } from 'node:path';
+import type { Choices } from '@rollcall/agent/internal/managed-files';
 import { kindOfFile, valueIn } from '@rollcall/core/internal/managed-files';
 import { expandWord } from '@rollcall/core/internal/units';
 import { variablesOf } from '@rollcall/platforms/internal/field-formats';
@@ -22,6 +23,7 @@ export interface FoundFile extends FileUse {
   readonly path: string;
   readonly content: Buffer;
   readonly secrets: readonly string[];
+  readonly pairings?: Choices['pairings'];
 }
 
 const CREDENTIAL_STORES = ['/etc/credstore', '/run/credstore', '/usr/lib/credstore'];

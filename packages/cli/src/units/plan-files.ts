@@ -60,11 +60,11 @@ export async function surveyUnit(
   const found = await find(context, setup, unit, { given: paths, earlier }, held);
   const { force, place, skip } = options;
   const plans: UnitFile[] = [];
-  for (const { path, secrets, isUnitFile, isLoaded, isCurrent } of found) {
+  for (const { path, secrets, pairings, isUnitFile, isLoaded, isCurrent } of found) {
     const file = await planManagedFile(context, setup, {
       path,
       secrets: secrets.length > 0 ? secrets : chosen,
-      ...{ force, place, skip },
+      ...{ force, place, skip, pairings },
       beside: found.flatMap((other) => (other.path === path ? [] : [other.content])),
       ...(isUnitFile && OF_UNIT_FILE),
     });

@@ -22,9 +22,11 @@ export {
   SHA256,
 } from '../managed-files/hashes.ts';
 export * from '../managed-files/lost-keys.ts';
+export * from '../managed-files/pair-login.ts';
 export * from '../managed-files/places.ts';
 export * from '../managed-files/rewrite.ts';
 export * from '../managed-files/shared-file.ts';
 export type { Sought } from '../managed-files/slots.ts';
 export type { Escapes } from '../managed-files/spelling.ts';
+export { hasOnlyUsers, namesUser } from '../managed-files/user-places.ts';
 export * from '../managed-files/value.ts';

@@ -1,11 +1,12 @@
 /** Lists and names the copies of a secret in a text. */
 import { isInComment } from './find-user.ts';
-import { digestOf, type Earlier, leadOf } from './find-words.ts';
+import { digestOf, type Earlier, leadOf, type Word } from './find-words.ts';
 import { earlierOfHash, type FoundHash, findHashes, type HashKind, nameOfHash } from './hashes.ts';
 import { findOpening, type Opening, quoteOf } from './key-lists.ts';
 import { decodeOuter, type Layer, lineAt, listInner } from './layers.ts';
 import { sectionsAt, settingAt } from './names.ts';
 import { findSlots, type Slot, type Sought } from './slots.ts';
+import { findUsers, nameOfUser } from './user-places.ts';
 
 export interface Copy extends Slot {
   readonly layer: Layer;
@@ -26,6 +27,8 @@ export interface Copy extends Slot {
   readonly opening?: Opening;
   /** The text has only a hash of the value here. */
   readonly hash?: HashKind;
+  /** The text has only the user of a login here. */
+  readonly isUser?: true;
 }
 
 /** Throws `managed_file_unsupported`. */
@@ -42,7 +45,11 @@ export function findCopies(content: Uint8Array, sought: Sought): Copy[] {
   const hashed = (sought.hashes ? findHashes(outer.text, sought.values, sought.earlier ?? [], sought.hashes) : [])
     .filter((found) => taken.every(({ from, to }) => to <= found.from || from >= found.to))
     .map((found) => describeHash(outer, found));
-  const copies = [...plain, ...inner.flatMap(copiesIn), ...hashed];
+  const users = (sought.isUserPlace ? findUsers(outer.text, [...sought.values, ...(sought.earlier ?? [])]) : [])
+    .filter((found) => taken.every(({ from, to }) => to <= found.from || from >= found.to))
+    .map((found) => describeUser(outer, found))
+    .filter(({ name }) => sought.isUserPlace?.(name));
+  const copies = [...plain, ...inner.flatMap(copiesIn), ...hashed, ...users];
 
   const key = plain.find(({ isComment }) => !isComment);
   if (key === undefined || sought.list?.variable === undefined || copies.some(({ isList }) => isList)) return copies;
@@ -57,6 +64,11 @@ function describeHash(layer: Layer, { kind, ...found }: FoundHash): Copy {
   const copy = describe(layer.text, layer, { ...word, words: [word], user: undefined }, { values: [] });
   const [name, context] = [nameOfHash(copy.name), nameOfHash(copy.context)];
   return { ...copy, name, context, hash: kind, digests: [earlierOfHash(layer.text.slice(word.from, word.to))] };
+}
+
+function describeUser(layer: Layer, word: Word): Copy {
+  const copy = describe(layer.text, layer, { ...word, words: [word], user: undefined }, { values: [] });
+  return { ...copy, name: nameOfUser(copy.name), context: nameOfUser(copy.context), isUser: true, digests: [] };
 }
 
 function describe(outer: string, layer: Layer, slot: Slot, { list }: Sought): Copy {

@@ -6,6 +6,8 @@ export interface Place {
   readonly name: string;
   /** The setting of the user that changes with this password. */
   readonly user?: string | undefined;
+  /** The user that changes with this password is a place of its own, as a rule in another file. */
+  readonly hasUserElsewhere?: true | undefined;
   /** The characters before and after the value. Absent for the variable of a list. */
   readonly between?: string | undefined;
 }
@@ -26,9 +28,14 @@ export interface Located {
   readonly ambiguous: readonly string[];
 }
 
-export function placeOf({ name, userSetting, isList, layer: { text }, from, to }: Copy): Place {
+export function placeOf({ name, userSetting, hasUserElsewhere, isList, layer: { text }, from, to }: Copy): Place {
   const between = [text[from - 1], text[to]].map((one = ' ') => (/[!-~]/.test(one) ? one : ' ')).join('');
-  return { name, user: userSetting, between: isList ? undefined : between };
+  return {
+    name,
+    user: userSetting,
+    ...(hasUserElsewhere && { hasUserElsewhere }),
+    between: isList ? undefined : between,
+  };
 }
 
 /**
@@ -41,7 +48,8 @@ export function locate(found: readonly Copy[], places: readonly Place[], isKnown
       (!copy.opening && isKnown(copy)) || same.some(({ between }) => between === placeOf(copy).between);
     const copies = found
       .filter((copy) => copy.name === name && fits(copy))
-      .map((copy) => (same.some(({ user }) => user === copy.userSetting) ? copy : { ...copy, user: undefined }));
+      .map((copy) => (same.some(({ user }) => user === copy.userSetting) ? copy : { ...copy, user: undefined }))
+      .map((copy): Copy => (same.some((one) => one.hasUserElsewhere) ? { ...copy, hasUserElsewhere: true } : copy));
     return { name, copies, surplus: copies.length - same.length };
   });
   // No program depends on a comment.

@@ -8,6 +8,7 @@ import { quoteOf, separatorAfter } from './key-lists.ts';
 import { applyEdits, type Edit } from './layers.ts';
 import type { Sought } from './slots.ts';
 import { type Escapes, spell } from './spelling.ts';
+import { isPlainUser } from './user-places.ts';
 import type { Value } from './value.ts';
 
 /** The length of the text that follows, as PHP's `serialize` and the log of Redis write it. */
@@ -65,7 +66,7 @@ export function rewrite(
     content,
     copies
       .filter(({ opening }) => other ?? !opening)
-      .flatMap((copy) => (copy.hash ? editHash(copy, next, hashes) : edit(copy))),
+      .flatMap((copy) => (copy.hash ? editHash(copy, next, hashes) : copy.isUser ? editUser(copy, next) : edit(copy))),
   );
 }
 
@@ -74,6 +75,11 @@ function editHash(copy: Copy, next: Value, hashes: Sought['hashes']): Edit {
     return editOf(copy, renewHash(copy.layer.text.slice(copy.from, copy.to), next.secret, hashes.bcrypt));
   const cause = `line ${copy.line}: a hash needs a value without a user, and with 22 characters or more`;
   throw new RollcallError('managed_file_unsupported', { cause });
+}
+
+function editUser(copy: Copy, { user }: Value): Edit {
+  if (isPlainUser(user)) return editOf(copy, user);
+  throw new RollcallError('managed_file_unsupported', { cause: `line ${copy.line}: the user may need an escape` });
 }
 
 function editOf({ layer, from, to, opening }: Copy, text: string): Edit {

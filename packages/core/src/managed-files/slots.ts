@@ -14,6 +14,8 @@ export interface Sought {
   readonly list?: KeyList | undefined;
   /** Without it, a hash is no copy. */
   readonly hashes?: HashSearch | undefined;
+  /** Whether a user without its password is a copy under this name. */
+  readonly isUserPlace?: ((name: string) => boolean) | undefined;
   /** Absent if the text is no file, so that no character has a meaning in it. */
   readonly path?: string;
 }
@@ -21,6 +23,8 @@ export interface Sought {
 export interface Slot extends Word {
   readonly words: readonly Word[];
   readonly user: Spelled | undefined;
+  /** Its user has a place of its own, or it needs none. */
+  readonly hasUserElsewhere?: true | undefined;
 }
 
 const MAX_WORDS = 32;

@@ -7,7 +7,12 @@ import type { Approval } from '@rollcall/core/internal/managed-files';
 const LINE = /^# Approved: (.*)\r?\n?/m;
 const MAX_NAMES = 1_024;
 const name = decode.text(4_096);
-const place = decode.object({ name, user: decode.optional(name), between: decode.optional(decode.text(2)) });
+const place = decode.object({
+  name,
+  user: decode.optional(name),
+  hasUserElsewhere: decode.ifTrue,
+  between: decode.optional(decode.text(2)),
+});
 const kept = decode.optional(decode.list(decode.object({ name, version: decode.integer(1) }), MAX_NAMES));
 const approval = decode.object({ places: decode.list(place, MAX_NAMES), skipped: decode.list(name, MAX_NAMES), kept });
 

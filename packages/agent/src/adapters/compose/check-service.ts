@@ -4,7 +4,7 @@ import { holdsOnly } from '@rollcall/core/internal/run';
 import { type Container, composeFilesOf, settingsOf } from '@rollcall/core/internal/units';
 import { askEngine, isContainerData, listContainers, readContainerFile } from '@rollcall/platforms/internal/docker';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
-import { compareSettings, type KnownSecret, versionsIn } from '../../compose/compare-settings.ts';
+import { compareSettings, hasUser, type KnownSecret, versionsIn } from '../../compose/compare-settings.ts';
 import type { Target } from '../../compose/compose-commands.ts';
 import { COPIED, type ComposeConfig, formatWith, MOUNTED, wantedSettings } from '../../compose/compose-config.ts';
 import { type Change, listOwnPaths, scopeOf } from '../../compose/layer-data.ts';
@@ -102,7 +102,7 @@ export async function findObstacle(
   files: readonly ServiceFile[],
   reading: Reading,
 ): Promise<Obstacle | undefined> {
-  const cause = findLostFile(files, reading) ?? (await findTie(target));
+  const cause = findLostFile(files, reading) ?? findLostUser(files, reading) ?? (await findTie(target));
   if (cause !== undefined) return unusable(cause);
   return findEdit(target, files, reading);
 }
@@ -114,6 +114,15 @@ function findLostFile(files: readonly ServiceFile[], { wanted, unmounted }: Read
     return isMounted(secret) || same.some((file) => hasHolding(wanted, file)) ? [] : same;
   });
   return lost && `it does not get each version of ${lost.secret} that ${lost.path} has`;
+}
+
+/** A new container would have a login's password with another user. */
+function findLostUser(files: readonly ServiceFile[], { wanted, unmounted }: Reading): string | undefined {
+  // The files of one login change one after another.
+  const isSettled = (file: ServiceFile): boolean =>
+    files.every(({ secret, holding }) => secret !== file.secret || holding === file.holding);
+  const lost = unmounted.find((file) => isSettled(file) && !hasUser(wanted, file, file.holding));
+  return lost && `it does not get the user that belongs to the password of ${lost.secret}`;
 }
 
 async function findTie(target: Target): Promise<string | undefined> {
