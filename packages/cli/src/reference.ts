@@ -20,6 +20,7 @@ export async function renderCommands(): Promise<string> {
     'Every command prints its part of this page with `--help`. These options work with all commands:',
     ...renderOptions(program),
     extraHelp(program).replaceAll(/\b[A-Z]+_[A-Z_]+\b/g, '`$&`'),
+    'Every command but `run` also accepts `--yes`. It has an effect only where it is listed.',
     ROLES,
     ...program.commands.flatMap((command) => renderCommand(command, ['rollcall', command.name()])),
   ].join('\n\n')}\n`;
@@ -35,7 +36,8 @@ function renderCommand(command: Command, path: readonly string[]): readonly stri
   return [...head, role, ['```text', usage, '', extraHelp(command), '```'].join('\n'), ...renderOptions(command)];
 }
 
-function renderOptions({ options }: Command): readonly string[] {
+function renderOptions(command: Command): readonly string[] {
+  const options = command.options.filter(({ hidden }) => !hidden);
   if (options.length === 0) return [];
   const rows = options.map(({ flags, description, argChoices }) => {
     const choices = argChoices === undefined ? '' : ` (${argChoices.map((word) => `\`${word}\``).join(', ')})`;

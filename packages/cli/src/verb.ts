@@ -114,6 +114,9 @@ export function addVerb(
     if (repeats) option.argParser((text, earlier: string[] | undefined) => [...(earlier ?? []), text]);
     command.addOption(choices === undefined ? option : option.choices(choices));
   }
+  // So a script can pass it to every command. `run` leaves unknown flags to its program.
+  const ignoresYes = !verb.usage.startsWith('run ') && !verb.options.some(({ flags }) => flags.includes('--yes'));
+  if (ignoresYes) command.addOption(new Option('--yes').hideHelp());
   command.addHelpText(
     'after',
     `\nExample${verb.examples.length === 1 ? '' : 's'}:\n${verb.examples.map((line) => `  ${line}`).join('\n')}`,
@@ -121,7 +124,8 @@ export function addVerb(
   return command.action(async () => {
     const firstHost = verb.usage.endsWith(HOSTS) ? command.registeredArguments.length - 1 : Infinity;
     const args = command.args.flatMap((text, at) => (at < firstHost ? text : splitHosts(text)));
-    await perform(verb, args, command.optsWithGlobals());
+    const { yes: _yes, ...others } = command.optsWithGlobals();
+    await perform(verb, args, ignoresYes ? others : command.optsWithGlobals());
   });
 }
 

@@ -32,7 +32,7 @@ export interface CompletedCommand {
 export function commandTree(program: Command): readonly CompletedCommand[] {
   const everywhere = program.options.filter((option) => option.long !== '--version').map(describeOption);
   const visit = (command: Command, path: string): CompletedCommand[] => {
-    const own = command.options.map(describeOption);
+    const own = command.options.filter(({ hidden }) => !hidden).map(describeOption);
     const names = new Set(own.map(({ name }) => name));
     const args = command.registeredArguments.map((argument) => kindOf(argument.name()));
     return [

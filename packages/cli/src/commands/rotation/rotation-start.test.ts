@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { leaked } from '../../answers.fixture.ts';
-import { transcript } from '../../transcript.fixture.ts';
+import type { Asked } from '../../fake-operator.fixture.ts';
+import { type Transcript, transcript } from '../../transcript.fixture.ts';
 
 const verifier = { name: 'x', url: 'https://eve.example/', header: 'X-Node-Token' };
 
@@ -17,4 +18,42 @@ it.each([
   const { exit, asked, stderr } = await transcript(words, { answers, ...(terminal && { terminal }) });
   expect([exit === 0, asked.some(({ path }) => path === '/v1/rotations')]).toEqual([starts, starts]);
   expect(stderr.includes(verifier.url)).toBe(verifiers.length > 0);
+});
+
+const SEVERAL = ['rotation', 'start', 'db', 'api', 'key', '--json'];
+const shown = { name: 'any', versions: [] };
+const started = ({ asked }: Transcript) =>
+  asked.flatMap(({ route, body }) => (route === 'startRotation' ? [body] : []));
+
+it('rotation start takes several names, and goes on after a refusal', async () => {
+  const running = { refusal: { status: 409, code: 'rotation_running' } };
+  const startRotation = ({ body }: Asked) => ((body as { secret: string }).secret === 'api' ? running : leaked);
+  const answers = { showSecret: shown, startRotation };
+  const run = await transcript([...SEVERAL, '--auto', 'all'], { answers });
+  expect(started(run)).toEqual(['db', 'api', 'key'].map((secret) => ({ secret, auto: 'all' })));
+  expect(run).toMatchObject({
+    exit: 3,
+    json: {
+      secrets: [{ name: 'db', rotation: {} }, { name: 'api', error: { code: 'rotation_running' } }, { name: 'key' }],
+    },
+  });
+});
+
+it('rotation start starts none if one of the names is unknown, or with one value for all', async () => {
+  const showSecret = ({ path }: Asked) =>
+    path.endsWith('key') ? { refusal: { status: 404, code: 'secret_unknown' } } : shown;
+  const unknown = await transcript(SEVERAL, { answers: { showSecret } });
+  const valued = await transcript([...SEVERAL, '--value-file', '-']);
+  expect([unknown.json, valued.json]).toMatchObject([
+    { error: { code: 'secret_unknown' } },
+    { error: { code: 'usage' } },
+  ]);
+  expect([unknown, valued].flatMap(started)).toEqual([]);
+});
+
+it('a command without a prompt accepts --yes too', async () => {
+  const run = await transcript(['rotation', 'pause', 'api', '--reason', 'x', '--yes'], {
+    answers: { pauseRotation: leaked },
+  });
+  expect(run).toMatchObject({ exit: 0, asked: [{ body: { reason: 'x' } }] });
 });

@@ -7,6 +7,7 @@ import { judgePhase } from '@rollcall/core/wording';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';
 import { warn } from '../../confirm-change.ts';
 import { readCredentialFile } from '../../credential-file.ts';
+import { attempt, joinOutcomes, type Outcome } from '../../each-in-turn.ts';
 import { formatOpenAccess } from '../../output/compromise.ts';
 import { formatIssuerNotes } from '../../output/issuer.ts';
 import { formatFields, type View, wrap } from '../../output/page.ts';
@@ -46,18 +47,20 @@ export const autoOption: VerbOptions = {
   choices: ['to_disable', 'all'],
 };
 
-export const start: Verb = defineVerb<
-  StartOptions & ScheduleOptions & { readonly yes?: boolean; readonly expires?: string }
->({
-  usage: 'start <secret>',
+type CommandOptions = StartOptions & ScheduleOptions & { readonly yes?: boolean; readonly expires?: string };
+
+export const start: Verb = defineVerb<CommandOptions>({
+  usage: 'start <secret...>',
   summary: 'Create and roll out a new version of a secret',
-  details: 'With --reason leak, lists the verifier URLs that will receive the new token, and asks if there are any.',
+  details:
+    'With several names, starts an ordinary rotation of each, also if the hub refuses another. With --reason leak, lists the verifier URLs that will receive the new token, and asks if there are any.',
   examples: [
     'rollcall rotation start master',
     'rollcall rotation start master --exclude agent-9 agent-12',
     'rollcall rotation start master --reason leak --deadline 2h',
     'rollcall rotation start fleet-token --auto --batch 10',
     "rollcall rotation start fleet-token --auto all --schedule '0 9 1 * *'",
+    'rollcall rotation start shop-db shop-token shop-key --auto all',
     'rollcall rotation start mail-key --value-file new-key',
   ],
   options: [
@@ -75,27 +78,38 @@ export const start: Verb = defineVerb<
     overwriteOption,
     yesOption,
   ],
-  run: async (context, [name], options) => {
-    if (name === 'master' && (options.auto !== undefined || options.batch !== undefined))
+  run: async (context, names, options) => {
+    if (names.includes('master') && (options.auto !== undefined || options.batch !== undefined))
       throw usageError(
         '--auto and --batch apply only to shared tokens',
         'Remove these options. Hosts switch to a new master key automatically.',
       );
-    const secret = parseSecretName(name);
-    const { expires } = options;
-    if (expires !== undefined && options.valueFile === undefined) throw usageError('--expires requires --value-file');
-    if (options.schedule !== undefined) return scheduleRotations(context, secret, options, start.options);
-    if (options.reason === 'leak' && secretKind(secret).isShared) await confirmVerifiers(context, secret, options);
-    if (options.valueFile === undefined) return startRotation(context, secret, options);
-    const value = await readCredentialFile(context, options.valueFile);
-    return startRotation(context, secret, options, ({ secret: _name, ...body }) =>
-      context.hub().call(routes.addVersion, {
-        params: { name: secret },
-        body: { ...body, value, ...(expires !== undefined && { expires }) },
-      }),
-    );
+    const [first = '', ...others] = new Set(names.map(parseSecretName));
+    if (options.expires !== undefined && options.valueFile === undefined)
+      throw usageError('--expires requires --value-file');
+    if (others.length === 0) return startOne(context, first, options);
+    if (options.valueFile !== undefined) throw usageError('--value-file takes one secret');
+    // A misspelled name starts none.
+    for (const name of [first, ...others]) await context.hub().call(routes.showSecret, { params: { name } });
+    const outcomes: Outcome[] = [];
+    for (const name of [first, ...others]) outcomes.push(await attempt(name, () => startOne(context, name, options)));
+    return joinOutcomes(context, 'secrets', outcomes);
   },
 });
+
+async function startOne(context: Context, secret: string, options: CommandOptions): Promise<Result> {
+  const { expires } = options;
+  if (options.schedule !== undefined) return scheduleRotations(context, secret, options, start.options);
+  if (options.reason === 'leak' && secretKind(secret).isShared) await confirmVerifiers(context, secret, options);
+  if (options.valueFile === undefined) return startRotation(context, secret, options);
+  const value = await readCredentialFile(context, options.valueFile);
+  return startRotation(context, secret, options, ({ secret: _name, ...body }) =>
+    context.hub().call(routes.addVersion, {
+      params: { name: secret },
+      body: { ...body, value, ...(expires !== undefined && { expires }) },
+    }),
+  );
+}
 
 /** Probes send the new token to each verifier, and an attacker who was an admin may have added one. */
 async function confirmVerifiers(context: Context, secret: string, options: { readonly yes?: boolean }): Promise<void> {
