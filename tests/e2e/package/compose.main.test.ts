@@ -115,16 +115,16 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     expect(await meet('down')).toBe('');
   });
 
-  it('is named after the deadline of a leak while it has an edit, and gets the new value once that is undone', async () => {
+  it('misses the deadline of a leak while it has an edit, and gets the new value once that is undone', async () => {
     await host.deploy('leak', { services: { web: app({ env_file: '.env' }) } });
     await host.run(`${CONNECT} compose:leak/web; echo DEBUG=1 >> /srv/leak/.env`);
     await host.shows('rollcall rotation plan leak', 'its settings have changed.*force-recreate web');
-    await host.run('rollcall rotation start leak --reason leak --deadline 40s --auto all --yes; sleep 45');
-    expect(await host.shows('rollcall rotation status leak', 'its settings have changed')).not.toContain(': done');
+    await host.run('rollcall rotation start leak --reason leak --deadline 40s --auto all --yes');
+    await host.shows('rollcall rotation status leak', '1 host unconfirmed, 1 host missed the deadline');
+    await host.shows('rollcall host show web', 'compose:leak/web: its settings have changed');
     expect(await host.ask('leak-web-1')).toBe(first('leak'));
     await host.run('sed -i /DEBUG/d /srv/leak/.env');
-    await host.finish('leak');
-    expect(await host.ask('leak-web-1')).toBe(await host.valueOf('leak'));
+    await host.shows('docker exec leak-web-1 /busybox wget -qO- 127.0.0.1:8000/has', await host.valueOf('leak'));
     expect(await host.valueOf('leak')).not.toBe(first('leak'));
   });
 
