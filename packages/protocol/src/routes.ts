@@ -33,6 +33,7 @@ import { releaseRoutes } from './fleet/releases.ts';
 import { setupRoutes } from './fleet-file/routes.ts';
 import { certificateAnswer, certificateBody, challengeAnswer, challengeBody } from './heartbeat/certificates.ts';
 import { heartbeatAnswer, heartbeatBody } from './heartbeat/heartbeat.ts';
+import { agentSearchAnswer } from './heartbeat/host-reports.ts';
 import { authorityRoutes } from './keys/authority.ts';
 import { hubKeyRoutes } from './keys/hub-keys.ts';
 import { identityRoutes } from './keys/identities.ts';
@@ -323,6 +324,14 @@ export const routes = {
 
   agentStatus: get('agent', '/v1/status', 'local', 'Show the agent’s status', agentStatusAnswer),
   diagnoseAgent: get('agent', '/v1/platforms', 'local', 'Try the agent’s stores and issuers', agentDiagnosis),
+  agentSearch: post(
+    'agent',
+    '/v1/search',
+    'local',
+    'Search this host for copies of its secrets',
+    nothing,
+    agentSearchAnswer,
+  ),
   agentReload: post('agent', '/v1/reload', 'local', 'Reload the configuration', nothing, agentReloadAnswer),
 } as const;
 

@@ -2,5 +2,6 @@
 export { listProjectFiles } from '../adapters/scan/container-files.ts';
 export { findReaders } from '../adapters/scan/find-readers.ts';
 export { mountsFile } from '../adapters/scan/list-containers.ts';
+export { askSearch } from '../adapters/status/status-socket.ts';
 export { isSharedFolder } from '../scan/container-mounts.ts';
 export { isPortMovable } from '../scan/movable-port.ts';

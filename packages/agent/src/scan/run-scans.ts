@@ -5,7 +5,7 @@ import { secretOf } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
-import type { ScanReport } from '@rollcall/protocol';
+import type { AnswerOf, routes, ScanReport } from '@rollcall/protocol';
 import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup, wakingReport } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
@@ -14,6 +14,8 @@ import type { Search, SearchedPlaces, SearchedToken, TokenCopy } from './search.
 export interface Scans {
   /** `asked` is the scan id in the hub's last response, or `undefined` if no scan is requested. */
   hold(asked: number | undefined, assignments: ReadonlyMap<string, Assignment>): void;
+  /** For root on this host. The hub does not get the result. */
+  now(assignments: ReadonlyMap<string, Assignment>): Promise<AnswerOf<typeof routes.agentSearch>>;
   /** The last finished scan. */
   report(): ScanReport | undefined;
   /** Hurries a heartbeat when a scan has finished. */
@@ -77,6 +79,10 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
       if (asked === undefined || (last !== undefined && last.id >= asked)) return;
       if (isRunning || signal.aborted || clock.monotonic() < nextAtMs) return;
       void run(asked, tokensOf(assignments));
+    },
+    async now(assignments) {
+      const { copies, isComplete, more } = await search({ ...(await places()), tokens: tokensOf(assignments) }, signal);
+      return { copies, isComplete: isComplete && more === 0 };
     },
     report: () => last,
     reports: wakingReport(finished),

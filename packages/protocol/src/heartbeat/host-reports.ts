@@ -266,6 +266,9 @@ export const tokenCopy = Type.Object({
   ports: Type.Optional(Type.Array(Type.Integer({ minimum: 1, maximum: 65_535 }), { maxItems: limits.portsPerProcess })),
 });
 
+/** What the agent finds for `service connect`, with hashes and suspects. */
+export const agentSearchAnswer = Type.Object({ copies: Type.Array(tokenCopy), isComplete: Type.Boolean() });
+
 /** A file, directory or process that the agent did not search. */
 export const skippedPlace = Type.Object({
   place: sentence(limits.placeCharacters),

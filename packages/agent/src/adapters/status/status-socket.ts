@@ -14,6 +14,7 @@ import {
   type AgentProbeAnswer,
   type AgentReloadAnswer,
   type AgentStatusAnswer,
+  type AnswerOf,
   agentRoutes,
   type Route,
   routes,
@@ -29,6 +30,8 @@ import { listenPrivately } from '../sockets/listen-privately.ts';
 import { readBody } from '../sockets/read-body.ts';
 import { assertSocketPath } from '../sockets/unix-socket-path.ts';
 import { reportFailure } from '../system/failure-code.ts';
+
+type SearchAnswer = AnswerOf<typeof routes.agentSearch>;
 
 export interface StatusSocket {
   close(): Promise<void>;
@@ -47,6 +50,7 @@ export interface StatusAgent {
   /** Throws if there is nothing to probe. With a name, probes only that service. */
   readonly probe?: (service?: string) => Promise<AgentProbeAnswer>;
   readonly diagnose?: () => Promise<AgentDiagnosis>;
+  readonly search?: () => Promise<SearchAnswer>;
   /** Serves the host's own routes, which require the same credentials as over TCP. */
   readonly handle?: RequestListener;
 }
@@ -108,6 +112,10 @@ export async function askDiagnosis(directory: string): Promise<AgentDiagnosis> {
   return (await callRoute(directory, routes.diagnoseAgent)) as JsonValue & AgentDiagnosis;
 }
 
+export async function askSearch(directory: string): Promise<SearchAnswer> {
+  return (await callRoute(directory, routes.agentSearch)) as JsonValue & SearchAnswer;
+}
+
 export async function askProbe(directory: string, service?: string): Promise<AgentProbeAnswer> {
   const query = service === undefined ? '' : `?${new URLSearchParams({ service })}`;
   return (await callRoute(directory, {
@@ -158,6 +166,7 @@ const localRoutes: readonly Route[] = [
   routes.agentReload,
   routes.agentLeave,
   routes.diagnoseAgent,
+  routes.agentSearch,
   agentRoutes.probe,
   ...daemonRoutes,
 ];
@@ -168,7 +177,7 @@ interface Answered {
 }
 
 async function respond(
-  { describe, reload, probe, setInventory, lease, leave, diagnose }: StatusAgent,
+  { describe, reload, probe, setInventory, lease, leave, diagnose, search }: StatusAgent,
   asked: IncomingMessage,
   route: Route | undefined,
   log: Log,
@@ -181,6 +190,7 @@ async function respond(
     if (route === routes.agentReload) return { status: 200, json: await reload() };
     if (route === routes.agentLeave && leave !== undefined) return { status: 200, json: await leave() };
     if (route === routes.diagnoseAgent && diagnose !== undefined) return { status: 200, json: await diagnose() };
+    if (route === routes.agentSearch && search !== undefined) return { status: 200, json: await search() };
     if (route === agentRoutes.setInventory) {
       setInventory(parseJson(await readBody(asked, limits.inventoryBytes)));
       return { status: 200, json: {} };
@@ -213,6 +223,7 @@ async function ask(directory: string, route: Route): Promise<{ readonly status: 
 
 /** A probe takes longer because it sends one request per version, and the other two wait for remote systems. */
 function timeoutMs(route: Route): number {
+  if (route === routes.agentSearch) return limits.scanMs + limits.operatorCallMs;
   return route === routes.agentLeave || route === routes.diagnoseAgent || route.path.startsWith(agentRoutes.probe.path)
     ? limits.operatorCallMs
     : limits.headersTimeoutMs;

@@ -169,6 +169,7 @@ function answerLocally(
     lease,
     setInventory: inventory.set,
     diagnose: tokens.diagnose,
+    search: tokens.search,
   };
 }
 

@@ -144,7 +144,7 @@ export async function openDependents({ options, place, lock, log, state }: Conte
   };
 }
 
-export interface TokenPart extends Part, Required<Pick<StatusAgent, 'diagnose'>> {
+export interface TokenPart extends Part, Required<Pick<StatusAgent, 'diagnose' | 'search'>> {
   readonly scan: ReturnType<typeof createScans>['report'];
   readonly serviceStatus: SystemServices['status'];
 }
@@ -170,6 +170,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
   await issuers.start({ clock, log, place, takeLock: lock.take }, ending);
   return {
     scan: scans.report,
+    search: () => scans.now(state().durable.assignments),
     serviceStatus: () => inner.inStatus(services.status()),
     reports: joinReports(
       inner.inReports(services.reports),
