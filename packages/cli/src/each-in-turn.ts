@@ -1,7 +1,8 @@
 /** Runs one command for several names, and joins the results. */
-import { isRollcallError, type RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { describeFailure, failureJson, formatFailure } from './failure.ts';
+import { formatNames } from './output/page.ts';
 import type { Context, Result } from './verb.ts';
 
 export interface Outcome {
@@ -18,11 +19,11 @@ export function attempt(name: string, act: () => Promise<Result>): Promise<Outco
   );
 }
 
-/** The JSON has one entry for each name, under `key`. The exit code is that of the first failure. */
-export function joinOutcomes({ view }: Context, key: string, outcomes: readonly Outcome[]): Result & { json: object } {
+/** The JSON has a list `KINDs`, whose entries have their name as `KIND`. The command ends with the code of the first failure. */
+export function joinOutcomes({ view }: Context, kind: string, outcomes: readonly Outcome[]): Result & { json: object } {
   const failed = outcomes.flatMap(({ name, failure }) => (failure ? { name, ...describeFailure(failure) } : []));
   const entries = outcomes.map(({ name, result, failure }) => ({
-    name,
+    [kind]: name,
     ...(result?.json as object | undefined),
     ...(failure && { error: failureJson(describeFailure(failure)) }),
   }));
@@ -30,10 +31,12 @@ export function joinOutcomes({ view }: Context, key: string, outcomes: readonly 
     ...outcomes.map(({ result }) => result?.text ?? []),
     ...failed.map((one) => [view.style.bold(printable(one.name)), ...formatFailure(one, view, { details: true })]),
   ];
+  const first = outcomes.find(({ failure }) => failure)?.failure;
+  const hint = `The output has the next step for ${formatNames(failed.map(({ name }) => name))}.`;
   return {
-    json: { [key]: entries },
+    json: { [`${kind}s`]: entries },
     notes: outcomes.flatMap(({ result }) => result?.notes ?? []),
     text: paragraphs.filter(({ length }) => length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines])),
-    ...(failed[0] && { exit: failed[0].exit }),
+    ...(first && { failure: new RollcallError(first.code, { hint }, { cause: first.cause }) }),
   };
 }

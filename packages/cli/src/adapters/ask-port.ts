@@ -20,16 +20,21 @@ export function ownAddresses(): string[] {
 }
 
 export async function askPort(question: Question): Promise<Answer> {
-  const { host, port, path } = question;
+  const { host, port, path, headers = {} } = question;
   // Redis takes the header `Host` for an attack, so only a server that has answered in HTTP gets it.
   const bare = await exchange(question, `GET ${path} HTTP/1.0\r\n\r\n`);
   if (bare.kind !== 'http') return bare;
   const fields = `Host: ${isIPv6(host) ? `[${host}]` : host}:${port}\r\nUser-Agent: rollcall\r\nConnection: close`;
-  return exchange(question, `GET ${path} HTTP/1.1\r\n${fields}\r\n\r\n`);
+  const more = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  return exchange(question, `GET ${path} HTTP/1.1\r\n${fields}\r\n${more.join('')}\r\n`);
+}
+
+function isOwn(host: string): boolean {
+  return /^(?:127\.|::1$)/.test(host) || ownAddresses().includes(host);
 }
 
 function exchange({ host, port }: Question, request: string): Promise<Answer> {
-  const socket = connect({ host, port, localAddress: host });
+  const socket = connect({ host, port, ...(isOwn(host) && { localAddress: host }) });
   let bytes = Buffer.alloc(0);
   let ending: 'silent' | 'closed' = 'silent';
   const timers: NodeJS.Timeout[] = [];

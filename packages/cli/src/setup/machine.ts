@@ -53,7 +53,7 @@ export interface Machine {
   socketsOf(unit: string, ports: readonly number[]): Promise<UnitSockets>;
   /** Those at which other hosts may reach this one. */
   ownAddresses(): readonly string[];
-  /** Waits for a greeting, or else sends a GET without credentials. Never rejects. */
+  /** Waits for a greeting, or else sends a GET. Never rejects. */
   askPort(question: Question): Promise<Answer>;
   /** The listeners at this TCP port. Those of a process in the control group are its own. `pid` is in another network. */
   inspectPort(controlGroup: string, port: number, pid?: string): Promise<readonly PortListener[]>;

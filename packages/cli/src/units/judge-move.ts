@@ -1,10 +1,12 @@
 /** Judges what has changed for a program's callers since it moved to loopback. */
 
 export interface Question {
-  /** One of this host's addresses. The connection also comes from it. */
+  /** If it is one of this host's addresses, the connection also comes from it. */
   readonly host: string;
   readonly port: number;
   readonly path: string;
+  /** Only a server that has answered in HTTP gets them. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** `silent` also stands for a connection that failed. `closed` was accepted, and ended without a byte. */

@@ -11,15 +11,15 @@ import type { AgentSetup } from '../../services/local-agent.ts';
 import { connectPlain } from '../../units/connect-plain.ts';
 import { configOf } from '../../units/drop-in.ts';
 import type { Context, Result } from '../../verb.ts';
-import { formatUndo, jsonOf, type Options, showPlan } from './connect-output.ts';
+import { alreadyConnected, type Connecting, formatUndo, jsonOf, type Options } from './connect-output.ts';
 
-export async function withCompose(
+export async function prepareCompose(
   context: Context,
   setup: AgentSetup,
   id: string,
   paths: readonly string[],
   options: Options,
-): Promise<Result> {
+): Promise<Connecting> {
   const planned = await planCompose(context, setup, id, { paths, options }).catch(async (error: unknown) => {
     if (!isRollcallError(error, 'managed_file_tracked')) throw error;
     // Its hint leads to --force, which also consents to the loss of data.
@@ -27,24 +27,31 @@ export async function withCompose(
     const hint = `Take the file out of git, or repeat the command with --force. That also lets rotations discard the container's data in ${losses.join(', ')}.`;
     throw losses.length > 0 ? new RollcallError(error.code, { ...error.details, hint }) : error;
   });
-  const { from, to, files, losses, unit, isBehind } = planned;
+  const { from, to, files, losses } = planned;
   const isKept = planned.front && from && (await isInPlace(planned.front, configOf(from).front));
   const plan = isKept ? { ...planned, front: undefined } : planned;
   const { front } = plan;
   const changed = files.some(({ dropIns }) => dropIns.length > 0) || from?.text !== to.text || front !== undefined;
-  if (!changed) return { json: jsonOf(plan, false, false), text: [`${id} is already connected.`] };
-  const wrapAll = (lines: readonly string[]): string[] => lines.flatMap((line) => wrap(line, context.view.width));
-  showPlan(
-    context,
-    [
-      ...wrapAll(front ? describeFront(front) : []),
+  if (!changed) return alreadyConnected(id, jsonOf(plan, false, false));
+  return {
+    json: jsonOf(plan, true, false),
+    plan: [
+      ...wrapAll(context, front ? describeFront(front) : []),
       ...files.flatMap(({ lines }) => lines),
-      ...wrapAll(describeRotation(plan)),
+      ...wrapAll(context, describeRotation(plan)),
     ],
-    options,
-  );
-  if (losses.length > 0 && !options.force) await askForLoss(context, plan, options);
-  else if (front !== undefined) await context.confirm(`Connect ${id}?`, options);
+    ...(losses.length > 0 && !options.force ? askForLoss(plan) : { question: front && `Connect ${id}?` }),
+    apply: () => applyCompose(context, setup, plan, options),
+  };
+}
+
+function wrapAll({ view }: Context, lines: readonly string[]): string[] {
+  return lines.flatMap((line) => wrap(line, view.width));
+}
+
+async function applyCompose(context: Context, setup: AgentSetup, plan: ComposePlan, options: Options): Promise<Result> {
+  const { unit, front, isBehind } = plan;
+  const { id } = unit;
   using _held = context.io.machine.holdInterrupts();
   const { front: started } = await connectPlain(context, setup, plan);
   const outcome = !needsRestart(unit.properties)
@@ -54,7 +61,7 @@ export async function withCompose(
       : 'It keeps running.';
   return {
     json: jsonOf(plan, true, false),
-    notes: wrapAll(front && started ? describeBypass(front.to, started) : []),
+    notes: wrapAll(context, front && started ? describeBypass(front.to, started) : []),
     text: [`Connected ${id}. ${outcome}`, formatUndo(id, options)],
   };
 }
@@ -69,12 +76,12 @@ function describeRotation({ unit: { id }, isRecreated, losses }: ComposePlan): s
 }
 
 /** A script with --yes has not seen the paths. */
-async function askForLoss(context: Context, { unit: { id }, losses }: ComposePlan, { yes }: Options): Promise<void> {
-  const { stdin, stderr } = context.io;
-  if (!yes && stdin.isTerminal && stderr.isTerminal)
-    return context.confirm(`Connect ${shellWord(id)}, and let rotations discard that data?`, {});
-  throw new RollcallError('compose_data_at_risk', {
-    cause: `it has ${losses.join(', ')}`,
-    hint: 'Move the data to a volume. If it may be lost, repeat the command with --force.',
-  });
+function askForLoss({ unit: { id }, losses }: ComposePlan): Pick<Connecting, 'question' | 'risk'> {
+  return {
+    question: `Connect ${shellWord(id)}, and let rotations discard that data?`,
+    risk: new RollcallError('compose_data_at_risk', {
+      cause: `it has ${losses.join(', ')}`,
+      hint: 'Move the data to a volume. If it may be lost, repeat the command with --force.',
+    }),
+  };
 }

@@ -23,15 +23,15 @@ import { isUnitFile, readProperties, unitIdOf } from '../../units/read-unit.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context, Result } from '../../verb.ts';
 import { connectMounting } from './connect-mounting.ts';
-import { fileJson, formatUndo, type Options } from './connect-output.ts';
+import { type Connecting, fileJson, formatUndo, type Options } from './connect-output.ts';
 
-export async function withFiles(
+export async function prepareFiles(
   context: Context,
   setup: AgentSetup,
   paths: readonly string[],
   options: Options,
-): Promise<Result> {
-  const { secret: secrets, force, dropOldKey, place, skip, ...rest } = options;
+): Promise<Connecting> {
+  const { secret: secrets, force, dropOldKey, place, skip, dryRun: _dryRun, ...rest } = options;
   const given = readSettingFlags(rest, []);
   if (paths.some(isUnitFile) && given['reload_command'] === undefined)
     throw usageError(
@@ -68,29 +68,34 @@ export async function withFiles(
     plans.map(({ path }) => path),
   );
   await guardFileKeys(context, setup, plans, { dropOldKey });
-  const reloaded = plans.filter((plan) => plan.dropIns.some((one) => changes.includes(one)));
-  const warnings = await tryReload(
-    context,
-    setup,
-    settings,
-    reloaded.map(({ path }) => path),
-  );
+  const json = { changed: dropIns.length > 0 || to?.text !== from?.text, files: plans.map(fileJson) };
 
-  using _held = context.io.machine.holdInterrupts();
-  const text: string[] = [];
-  for (const plan of plans) {
-    await manageFile(context, setup, plan);
-    await detachFile(context, setup, plan.path, isReplaced);
-    text.push(...plan.lines, `Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
+  async function apply(): Promise<Result> {
+    const reloaded = plans.filter((plan) => plan.dropIns.some((one) => changes.includes(one)));
+    const warnings = await tryReload(
+      context,
+      setup,
+      settings,
+      reloaded.map(({ path }) => path),
+    );
+
+    using _held = context.io.machine.holdInterrupts();
+    const text: string[] = [];
+    for (const plan of plans) {
+      await manageFile(context, setup, plan);
+      await detachFile(context, setup, plan.path, isReplaced);
+      text.push(`Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
+    }
+    if (to !== undefined) await putConnection(context, setup, to);
+    for (const plan of plans) text.push(...(await connectMounting(context, setup, plan, options)));
+    const readers = await nameUnconnected(context, await reread(context, setup), plans, choiceFlags(options));
+    return {
+      json,
+      notes: warnings.flatMap((line) => wrap(line, context.view.width)),
+      text: [...text, ...readers],
+    };
   }
-  if (to !== undefined) await putConnection(context, setup, to);
-  for (const plan of plans) text.push(...(await connectMounting(context, setup, plan, options)));
-  const readers = await nameUnconnected(context, await reread(context, setup), plans, choiceFlags(options));
-  return {
-    json: { changed: dropIns.length > 0 || to?.text !== from?.text, files: plans.map(fileJson) },
-    notes: warnings.flatMap((line) => wrap(line, context.view.width)),
-    text: [...text, ...readers],
-  };
+  return { json, plan: plans.flatMap(({ lines }) => lines), apply };
 }
 
 /** The daemons that would keep the old version, each with its command. A file's own reload counts for all of them. */

@@ -7,8 +7,8 @@ import { type AgentSetup, choiceFlags, tokenFilesOf } from '../../services/local
 import { type ManagedFilePlan, reread } from '../../services/managed-files.ts';
 import { readConnections } from '../../units/drop-in.ts';
 import type { Context } from '../../verb.ts';
-import { withCompose } from './connect-compose.ts';
-import type { Options } from './connect-output.ts';
+import { prepareCompose } from './connect-compose.ts';
+import { connectNow, type Options } from './connect-output.ts';
 
 /** Without --yes, it only prints the commands, because rotations would then restart what nobody has named. */
 export async function connectMounting(
@@ -32,9 +32,11 @@ export async function connectMounting(
       ...(config && { config }),
     };
     const result = yes
-      ? await withCompose(context, setup, unit, [path], { ...own, yes }).catch((error: unknown) => {
-          if (!isRollcallError(error)) throw error;
-        })
+      ? await prepareCompose(context, setup, unit, [path], { ...own, yes })
+          .then((one) => connectNow(context, one, { yes }))
+          .catch((error: unknown) => {
+            if (!isRollcallError(error)) throw error;
+          })
       : undefined;
     text.push(
       ...(result?.text ?? [

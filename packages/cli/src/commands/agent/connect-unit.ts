@@ -19,28 +19,39 @@ import { planFront } from '../../units/plan-front.ts';
 import { type PlainPlan, planPlain } from '../../units/plan-plain.ts';
 import { readProperties, readUnit, type Unit } from '../../units/read-unit.ts';
 import type { Context, Result } from '../../verb.ts';
-import { formatUndo, jsonOf, type Options, showPlan } from './connect-output.ts';
-import { withWrapper } from './connect-wrapped.ts';
+import { alreadyConnected, type Connecting, formatUndo, jsonOf, type Options } from './connect-output.ts';
+import { prepareWrapper } from './connect-wrapped.ts';
 
-export async function withUnit(
+/** `ifWrapped` makes it refuse a wrapper, with this hint. */
+export async function prepareUnit(
   context: Context,
   setup: AgentSetup,
   name: string,
   paths: readonly string[],
   options: Options,
-): Promise<Result> {
+  ifWrapped?: string,
+): Promise<Connecting> {
   const unit = await readUnit(context, name);
   assertConnectable(unit);
   const survey = await surveyUnit(context, setup, { unit, paths, options });
   const { reason, front } = await chooseWay(context, setup, survey);
+  if (reason !== undefined && ifWrapped !== undefined)
+    throw new RollcallError('unit_needs_wrapper', { reason: reason.replace(/\.$/, ''), hint: ifWrapped });
   // A unit that is connected already has its old key only until its turn in a rotation.
   const late = survey.from === undefined ? await findLateKeys(context, survey) : [];
-  const result = await (reason === undefined
-    ? withoutWrapper(context, setup, survey, front, options)
-    : withWrapper(context, setup, survey, reason, options));
-  const warnings: string[] = [];
-  for (const key of late) warnings.push(...wrap((await moveOldData(context, survey, key)) ?? '', context.view.width));
-  return { ...result, notes: [...(result.notes ?? []), ...warnings.filter(Boolean)] };
+  const connecting = await (reason === undefined
+    ? preparePlain(context, setup, survey, front, options)
+    : prepareWrapper(context, setup, survey, reason, options));
+  return {
+    ...connecting,
+    async apply() {
+      const result = await connecting.apply();
+      const warnings: string[] = [];
+      for (const key of late)
+        warnings.push(...wrap((await moveOldData(context, survey, key)) ?? '', context.view.width));
+      return { ...result, notes: [...(result.notes ?? []), ...warnings.filter(Boolean)] };
+    },
+  };
 }
 
 /** `reason` says why the unit needs a wrapper. */
@@ -70,13 +81,13 @@ async function chooseWay(
   return { reason };
 }
 
-async function withoutWrapper(
+async function preparePlain(
   context: Context,
   setup: AgentSetup,
   survey: UnitSurvey,
   wanted: FrontChange | undefined,
   options: Options,
-): Promise<Result> {
+): Promise<Connecting> {
   const { unit, files, from } = survey;
   const paths = files.map(({ path }) => path);
   const planned = planPlain(setup, survey, await listChangedSinceStart(context, unit, paths), wanted);
@@ -84,11 +95,19 @@ async function withoutWrapper(
   const plan = isKept ? { ...planned, front: undefined } : planned;
   const { front, restart } = plan;
   const changed = files.some(({ dropIns }) => dropIns.length > 0) || from?.text !== plan.to.text || front !== undefined;
-  if (!changed) return { json: jsonOf(plan, false, false), text: [`${unit.id} is already connected.`] };
+  if (!changed) return alreadyConnected(unit.id, jsonOf(plan, false, false));
   const aboutFront = front ? describeFront(front).flatMap((line) => wrap(line, context.view.width)) : [];
-  showPlan(context, [...aboutFront, ...formatPlainPlan(plan)], options);
-  if ((restart ?? front) !== undefined)
-    await context.confirm(`Connect ${restart && !plan.mayProbe ? 'and restart ' : ''}${unit.id}?`, options);
+  const restarts = restart !== undefined && !plan.mayProbe;
+  return {
+    json: jsonOf(plan, true, restarts),
+    plan: [...aboutFront, ...formatPlainPlan(plan)],
+    question: (restart ?? front) && `Connect ${restarts ? 'and restart ' : ''}${unit.id}?`,
+    apply: () => applyPlain(context, setup, plan, options),
+  };
+}
+
+async function applyPlain(context: Context, setup: AgentSetup, plan: PlainPlan, options: Options): Promise<Result> {
+  const { unit, front } = plan;
   using _held = context.io.machine.holdInterrupts();
   const { hasRestarted, isSpared, openers, front: started } = await connectPlain(context, setup, plan);
   const outcome = isJob(unit.properties)

@@ -8,20 +8,20 @@ import type { UnitSurvey } from '../../units/plan-files.ts';
 import { findExposed } from '../../units/plan-ports.ts';
 import { planUnit, type UnitPlan } from '../../units/plan-unit.ts';
 import { hasPlaceholder } from '../../units/wrap-command.ts';
-import type { Context, Result } from '../../verb.ts';
-import { formatUndo, jsonOf, type Options, showPlan } from './connect-output.ts';
+import type { Context, Shown } from '../../verb.ts';
+import { alreadyConnected, type Connecting, formatUndo, jsonOf, type Options } from './connect-output.ts';
 import { runVerb } from './run.ts';
 
 const FROM_LOOPBACK =
   'Warning: the program will see every caller come from loopback. If it trusts local callers, as for a page such as /admin or a login without a password, it will trust everyone who passes Rollcall. Check its rules for addresses first.';
 
-export async function withWrapper(
+export async function prepareWrapper(
   context: Context,
   setup: AgentSetup,
   survey: UnitSurvey,
   reason: string,
   options: Options,
-): Promise<Result> {
+): Promise<Connecting> {
   const { id, properties, settings } = survey.unit;
   const plan = await planUnit(context, setup, survey, runVerb.options);
   const restarts = needsRestart(properties);
@@ -33,11 +33,25 @@ export async function withWrapper(
     unhonored.length === 0
       ? []
       : wrap(`Warning: ${describeUnhonored(id, unhonored)}${choiceFlags(options)}`, context.view.width);
-  if (!changed) return { json, notes: limits, text: [`${id} is already connected.`] };
+  if (!changed) return alreadyConnected(id, json, limits);
   const why = wrap(`${id} starts through a wrapper, because ${printable(reason)}`, context.view.width);
   const local = plan.to.ports.length === 0 ? [] : wrap(FROM_LOOPBACK, context.view.width);
-  showPlan(context, [...why, ...formatWrappedPlan(plan), ...limits, ...local], options);
-  await context.confirm(`Connect ${restarts ? 'and restart ' : ''}${id}?`, options);
+  return {
+    json,
+    plan: [...why, ...formatWrappedPlan(plan), ...limits, ...local],
+    question: `Connect ${restarts ? 'and restart ' : ''}${id}?`,
+    apply: async () => ({ json, ...(await wrapUnit(context, setup, plan, restarts, options)) }),
+  };
+}
+
+async function wrapUnit(
+  context: Context,
+  setup: AgentSetup,
+  plan: UnitPlan,
+  restarts: boolean,
+  options: Options,
+): Promise<Shown> {
+  const id = plan.to.unit;
   using _held = context.io.machine.holdInterrupts();
   await connectUnit(context, setup, plan, restarts);
   const outcome = restarts ? 'It has restarted, and stays up.' : 'The drop-in is untested until its next start.';
@@ -49,7 +63,6 @@ export async function withWrapper(
     ),
   );
   return {
-    json,
     notes: exposed,
     text: [
       `Connected ${id}. ${outcome}`,

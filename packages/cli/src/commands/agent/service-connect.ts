@@ -1,20 +1,30 @@
 /** `rollcall service connect`: keeps a systemd unit, a Compose service or a file on the current version of its secrets. */
 
 import { resolve } from 'node:path';
-import { isComposeUnit } from '@rollcall/core/internal/units';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import type { Target } from '../../programs/target.ts';
 import { readSetup, readStatus } from '../../services/local-agent.ts';
 import { settingFlags } from '../../services/settings.ts';
 import { dropOldKeyOption } from '../../units/guard-keys.ts';
-import type { UnitRequest } from '../../units/plan-files.ts';
 import { isFileArgument } from '../../units/read-unit.ts';
 import { usageError } from '../../usage-error.ts';
-import { defineVerb, optionKeyOf, type Verb, type VerbOptions, yesOption } from '../../verb.ts';
-import { withCompose } from './connect-compose.ts';
-import { withFiles } from './connect-files.ts';
-import { withUnit } from './connect-unit.ts';
+import {
+  type Context,
+  defineVerb,
+  optionKeyOf,
+  type Result,
+  type Verb,
+  type VerbOptions,
+  yesOption,
+} from '../../verb.ts';
+import { connectFound } from './connect-found.ts';
+import { type Connecting, connectNow, type Options } from './connect-output.ts';
+import { connectSeveral, type Prepared, refuse } from './connect-several.ts';
+import { prepare } from './connect-target.ts';
 import { runVerb } from './run.ts';
 
-type ConnectOptions = UnitRequest['options'] & { readonly yes?: boolean };
+/** The other flags are about one program. */
+const OF_SEVERAL = ['dryRun', 'yes', 'maxUnavailable', 'startTimeout', 'state', 'config'];
 
 const descriptions: Readonly<Record<string, string>> = {
   secret: 'NAME or VARIABLE=NAME (default: each secret of this host that the unit or the files have)',
@@ -36,13 +46,14 @@ const fileFlags = ['reload_unit', 'reload_pid_file', 'reload_command', 'restart_
   (key) => settingFlags[key] ?? [],
 );
 
-export const connectVerb: Verb = defineVerb<ConnectOptions>({
-  usage: 'connect <unit-or-file...>',
+export const connectVerb: Verb = defineVerb<Options>({
+  usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
-    'Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'Without a name, it proposes each program on this host that has a secret, and finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
-    'rollcall service connect worker',
+    'rollcall service connect',
+    'rollcall service connect web worker',
     'rollcall service connect mosquitto /etc/mosquitto/conf.d/bridge.conf',
     'rollcall service connect node-daemon /etc/node.env --listen :8080',
     'rollcall service connect web --hold :8000',
@@ -62,24 +73,68 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
         'also manage a file that git tracks, replace how it is reloaded, unwrap a unit with --listen, or discard the data in a container',
     },
     dropOldKeyOption,
+    { flags: '--dry-run', description: 'only show what would change' },
     yesOption,
   ],
   run: async (context, args, options) => {
-    const paths = [...new Set(args.filter(isFileArgument).map((text) => resolve(text)))];
-    const [unit, ...more] = args.filter((text) => !isFileArgument(text));
-    if (more.length > 0) throw usageError('connect one unit at a time', 'Write a file with a slash, as in ./app.env.');
-    const stray = (unit === undefined ? unitFlags : fileFlags).find((option) => optionKeyOf(option) in options);
-    if (stray !== undefined)
-      throw usageError(
-        `${stray.flags.split(' ')[0]} ${unit === undefined ? 'requires a unit' : 'is for files without a unit'}`,
-      );
-    if (unit !== undefined && context.io.configFiles.uid !== 0)
+    const targets = readTargets(args);
+    const [only] = targets.length === 1 ? targets : [];
+    assertFlags(only, options);
+    if ((only === undefined || only.unit !== undefined) && context.io.configFiles.uid !== 0)
       throw usageError('only root can connect a unit', 'Repeat the command with sudo.');
     const setup = await readSetup(context, options);
     // Fails before any change if the agent is not running.
     await readStatus(context, setup.stateDir);
-    return unit === undefined
-      ? withFiles(context, setup, paths, options)
-      : (isComposeUnit(unit) ? withCompose : withUnit)(context, setup, unit, paths, options);
+    if (only !== undefined) return connectOne(context, await prepare(context, setup, only, options), only, options);
+    if (targets.length === 0) return connectFound(context, setup, options);
+    const prepared: Prepared[] = [];
+    for (const target of targets) {
+      const connecting = await prepare(context, setup, target, options).catch((error: unknown) => {
+        if (!isRollcallError(error)) throw error;
+        const { name, failure } = refuse(target, error, options);
+        throw new RollcallError(failure.code, { program: name, ...failure.details });
+      });
+      prepared.push({ target, connecting });
+    }
+    return connectSeveral(context, setup, prepared, [], options);
   },
 });
+
+/** With several programs, each file belongs to the one before it. */
+function readTargets(args: readonly string[]): Target[] {
+  const starts = args.flatMap((text, at) => (isFileArgument(text) ? [] : at));
+  const pathsIn = (words: readonly string[]): string[] => [
+    ...new Set(words.filter(isFileArgument).map((text) => resolve(text))),
+  ];
+  if (starts.length < 2) return args.length === 0 ? [] : [{ unit: args[starts[0] ?? -1], paths: pathsIn(args) }];
+  if (starts[0] !== 0) throw usageError('with several programs, each file must follow its program');
+  return starts.map((at, next) => ({ unit: args[at], paths: pathsIn(args.slice(at, starts[next + 1])) }));
+}
+
+function assertFlags(only: Target | undefined, options: Options): void {
+  const [refused, because] =
+    only === undefined
+      ? [
+          connectVerb.options.filter((option) => !OF_SEVERAL.includes(optionKeyOf(option))),
+          'requires the name of one program',
+        ]
+      : only.unit === undefined
+        ? [unitFlags, 'requires a unit']
+        : [fileFlags, 'is for files without a unit'];
+  const stray = refused.find((option) => optionKeyOf(option) in options);
+  if (stray !== undefined) throw usageError(`${stray.flags.split(' ')[0]} ${because}`);
+}
+
+async function connectOne(
+  context: Context,
+  connecting: Connecting,
+  { unit }: Target,
+  options: Options,
+): Promise<Result> {
+  const { json, plan } = connecting;
+  if (options.dryRun)
+    return { json, text: [...(json.changed ? plan : ['It is already connected.']), 'Nothing was changed.'] };
+  if (unit !== undefined) return connectNow(context, connecting, options);
+  const result = await connecting.apply();
+  return { ...result, text: [...plan, ...result.text] };
+}

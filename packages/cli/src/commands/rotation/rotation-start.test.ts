@@ -34,7 +34,11 @@ it('rotation start takes several names, and goes on after a refusal', async () =
   expect(run).toMatchObject({
     exit: 3,
     json: {
-      secrets: [{ name: 'db', rotation: {} }, { name: 'api', error: { code: 'rotation_running' } }, { name: 'key' }],
+      secrets: [
+        { secret: 'db', rotation: {} },
+        { secret: 'api', error: { code: 'rotation_running' } },
+        { secret: 'key' },
+      ],
     },
   });
 });

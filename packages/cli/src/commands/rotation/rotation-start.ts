@@ -93,7 +93,7 @@ export const start: Verb = defineVerb<CommandOptions>({
     for (const name of [first, ...others]) await context.hub().call(routes.showSecret, { params: { name } });
     const outcomes: Outcome[] = [];
     for (const name of [first, ...others]) outcomes.push(await attempt(name, () => startOne(context, name, options)));
-    return joinOutcomes(context, 'secrets', outcomes);
+    return joinOutcomes(context, 'secret', outcomes);
   },
 });
 

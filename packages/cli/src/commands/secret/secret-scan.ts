@@ -2,10 +2,12 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { parseHostId, parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
+import { secretKind } from '@rollcall/core/rotation';
 import { routes, type ScanAnswer } from '@rollcall/protocol';
 import { formatNames } from '../../output/page.ts';
 import { formatRepository, lacksOnlyHistory } from '../../output/repository-scan.ts';
 import { formatScan, isCompleteScan, isOpen } from '../../output/scan.ts';
+import { formatScanOfAll, groupByHost, listFixes } from '../../output/scan-all.ts';
 import { formatCoverage } from '../../output/scan-coverage.ts';
 import { searchRepository } from '../../search-repository.ts';
 import { usageError } from '../../usage-error.ts';
@@ -18,11 +20,15 @@ interface ScanOptions {
 }
 
 export const scan = defineVerb<ScanOptions>({
-  usage: 'scan <secret>',
+  usage: 'scan [secret]',
   summary: 'Find copies of a shared token',
   details:
-    'Searches the hosts to which the token is assigned, or a local repository. Exits 3 if it finds copies or the search is incomplete.',
-  examples: ['rollcall secret scan fleet-token', 'rollcall secret scan fleet-token --repo ./infrastructure'],
+    'Searches the hosts to which the token is assigned, or a local repository. Without a name, it searches the hosts for all secrets, and lists the programs that have them. Exits 3 if it finds copies or the search is incomplete.',
+  examples: [
+    'rollcall secret scan',
+    'rollcall secret scan fleet-token',
+    'rollcall secret scan fleet-token --repo ./infrastructure',
+  ],
   options: [
     { flags: '--repo <dir>', description: 'search this local directory and its git history instead of the hosts' },
     { flags: '--history', description: 'with --repo, exit 3 if history is missing, as in a shallow clone' },
@@ -30,6 +36,9 @@ export const scan = defineVerb<ScanOptions>({
     { flags: '--verbose', description: 'also show what was searched, and in which encodings' },
   ],
   run: (context, [text], { repo, ...options }) => {
+    if (text === undefined && (repo ?? options.verbose) !== undefined)
+      throw usageError(`${repo === undefined ? '--verbose' : '--repo'} requires the name of a secret`);
+    if (text === undefined) return scanAll(context);
     const name = parseSecretName(text);
     return repo === undefined ? scanHosts(context, name, options) : scanRepository(context, name, repo, options);
   },
@@ -55,27 +64,59 @@ export const dismiss = defineVerb<{ readonly reason: string }>({
 });
 
 async function scanHosts(context: Context, name: string, { verbose: isVerbose = false }: ScanOptions): Promise<Result> {
+  const [answer] = (await searchHosts(context, [name])) as [ScanAnswer];
+  const [hasCopies, isComplete] = [hasOpenCopies(answer), isCompleteScan(answer)];
+  return {
+    json: { ...answer, isComplete },
+    text: [...formatScan(answer, context.view), ...formatCoverage(answer, context.view, { isVerbose, hasCopies })],
+    ...judgeScan(hasCopies, isComplete),
+  };
+}
+
+async function scanAll(context: Context): Promise<Result> {
+  const { secrets } = await context.hub().call(routes.listSecrets);
+  const names = secrets.map(({ name }) => name).filter((name) => secretKind(name).isShared);
+  const answers = (await searchHosts(context, names)).filter(({ hosts }) => hosts.length > 0);
+  if (answers.length === 0)
+    throw new RollcallError('scan_incomplete', {
+      hint: 'No host has a secret to search for. Run `rollcall secret import` first.',
+    });
+  const [hosts, isComplete] = [groupByHost(answers), answers.every(isCompleteScan)];
+  const { connect, scan: again } = listFixes(hosts, answers);
+  return {
+    json: { secrets: answers, hosts, fixes: [...connect, ...again], isComplete },
+    text: formatScanOfAll(hosts, answers, context.view),
+    ...judgeScan(answers.some(hasOpenCopies), isComplete),
+  };
+}
+
+/** A host searches for all its secrets at once, so the requests go out together. */
+async function searchHosts(context: Context, names: readonly string[]): Promise<ScanAnswer[]> {
   const { clock } = context.io;
-  const params = { name };
-  let answer = await context.hub().call(routes.scanHosts, { params });
+  const answers: ScanAnswer[] = [];
+  for (const name of names) answers.push(await context.hub().call(routes.scanHosts, { params: { name } }));
   const endMs = clock.monotonic() + WAIT_MS;
   let lastLine = '';
-  for (let waiting = waitingFor(answer); waiting.length > 0; waiting = waitingFor(answer)) {
-    const line = `searching ${formatNames(waiting)}`;
+  for (let waiting = answers.flatMap(waitingFor); waiting.length > 0; waiting = answers.flatMap(waitingFor)) {
+    const line = `searching ${formatNames([...new Set(waiting)])}`;
     if (line !== lastLine) context.progress(line);
     lastLine = line;
     if (clock.monotonic() >= endMs) break;
     await clock.sleep(limits.watchIntervalMs);
-    answer = await context.hub().call(routes.showScan, { params });
+    for (const [at, answer] of answers.entries())
+      if (waitingFor(answer).length > 0)
+        answers[at] = await context.hub().call(routes.showScan, { params: { name: names[at] as string } });
   }
-  const hasCopies = answer.hosts.some(({ copies, more }) => more > 0 || copies.some((copy) => isOpen(copy, answer)));
-  const isComplete = isCompleteScan(answer);
-  return {
-    json: { ...answer, isComplete },
-    text: [...formatScan(answer, context.view), ...formatCoverage(answer, context.view, { isVerbose, hasCopies })],
-    ...(hasCopies ? { exit: 3, failure: new RollcallError('copies_found') } : {}),
-    ...(hasCopies || isComplete ? {} : { exit: 3, failure: new RollcallError('scan_incomplete') }),
-  };
+  return answers;
+}
+
+function hasOpenCopies(answer: ScanAnswer): boolean {
+  return answer.hosts.some(({ copies, more }) => more > 0 || copies.some((copy) => isOpen(copy, answer)));
+}
+
+function judgeScan(hasCopies: boolean, isComplete: boolean): Pick<Result, 'exit' | 'failure'> {
+  if (hasCopies) return { exit: 3, failure: new RollcallError('copies_found') };
+  return isComplete ? {} : { exit: 3, failure: new RollcallError('scan_incomplete') };
 }
 
 /** A host learns of the scan in one heartbeat, may wait out the pause between scans, and reports in a later one. */

@@ -1,0 +1,75 @@
+/** `rollcall service connect` without a name: the agent searches its host, and the command proposes each program that it has found. */
+import { isRollcallError } from '@rollcall/core/errors';
+import { countOf, printable } from '@rollcall/core/wording';
+import { formatFix } from '@rollcall/protocol/internal/fixes';
+import type { Outcome } from '../../each-in-turn.ts';
+import { wrap } from '../../output/page.ts';
+import { type Findings, type FoundProgram, groupFindings } from '../../programs/group-findings.ts';
+import { proposeFront } from '../../programs/propose-front.ts';
+import { fixOf } from '../../programs/target.ts';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import { readHeldSecrets } from '../../services/managed-files.ts';
+import type { Context, Result } from '../../verb.ts';
+import { mayAsk, type Options } from './connect-output.ts';
+import { connectSeveral, type Prepared, refuse } from './connect-several.ts';
+import { prepare } from './connect-target.ts';
+
+export async function connectFound(context: Context, setup: AgentSetup, options: Options): Promise<Result> {
+  context.progress('Searching this host.');
+  const { copies, isComplete } = await (await import('@rollcall/agent/internal/readers')).askSearch(setup.stateDir);
+  const findings = groupFindings(copies);
+  const [prepared, refused]: [Prepared[], Outcome[]] = [[], []];
+  for (const program of findings.programs)
+    await propose(context, setup, program, options).then(
+      (one) => prepared.push(one),
+      (failure: unknown) => {
+        if (!isRollcallError(failure)) throw failure;
+        refused.push(refuse(program, failure, options));
+      },
+    );
+  const result = await connectSeveral(context, setup, prepared, refused, options);
+  const rest = describeRest(context, findings, isComplete, options);
+  const none = isComplete ? 'Each program that the search finds is connected.' : 'The search has found no program.';
+  return {
+    ...result,
+    json: { ...(result.json as object), unread: findings.unread.flatMap(({ paths }) => paths), isComplete },
+    text: [...(findings.programs.length === 0 ? [none] : result.text), ...(rest.length > 0 ? ['', ...rest] : [])],
+  };
+}
+
+/** Never proposes a wrapper, because that changes how the program runs. */
+async function propose(
+  context: Context,
+  setup: AgentSetup,
+  program: FoundProgram,
+  options: Options,
+): Promise<Prepared> {
+  const prepareWith = async (flags: FoundProgram['flags']): Promise<Prepared> => {
+    const target = { ...program, flags };
+    const ifWrapped = `To see what a wrapper would change, run \`${formatFix(fixOf(target, options))}\`.`;
+    return { target, connecting: await prepare(context, setup, target, options, ifWrapped) };
+  };
+  const plain = await prepareWith(program.flags);
+  const { secrets = [], front } = plain.connecting.json;
+  if (front || program.ports.length === 0) return plain;
+  const held = (await readHeldSecrets(context, setup)).filter(({ secret }) => secrets.includes(secret));
+  const flags = await proposeFront(context, program, held, { ...options, mayAsk: mayAsk(context, options) });
+  return flags === undefined ? plain : prepareWith(flags);
+}
+
+function describeRest(
+  { view }: Context,
+  { unread, others }: Findings,
+  isComplete: boolean,
+  options: Options,
+): string[] {
+  const commands = unread.map((target) => `  ${printable(formatFix(fixOf(target, options)))}`);
+  const ofOthers = `Rollcall cannot connect ${countOf(others.length, 'further copy', 'further copies')}.`;
+  const notes = [...(others.length > 0 ? [ofOthers] : []), ...(isComplete ? [] : ['The search is incomplete.'])];
+  return [
+    ...(unread.length > 0
+      ? ['No running program reads these files. Connect each that a job or script reads:', ...commands]
+      : []),
+    ...(notes.length > 0 ? wrap(`${notes.join(' ')} On the hub, run \`rollcall secret scan\`.`, view.width) : []),
+  ];
+}

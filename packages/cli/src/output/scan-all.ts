@@ -1,0 +1,117 @@
+/** Formats a scan of all secrets by program, with one command for each host. */
+import { countOf, printable } from '@rollcall/core/wording';
+import type { ScanAnswer } from '@rollcall/protocol';
+import { type Fix, formatFix } from '@rollcall/protocol/internal/fixes';
+import { type Findings, type FoundProgram, groupFindings } from '../programs/group-findings.ts';
+import { fixOf, nameOfTarget } from '../programs/target.ts';
+import { firstOf, formatNames, indented, type View } from './page.ts';
+import { isCompleteScan, isOpen } from './scan.ts';
+import { formatTable } from './table.ts';
+
+export interface HostFindings extends Findings {
+  readonly host: string;
+}
+
+export function groupByHost(answers: readonly ScanAnswer[]): HostFindings[] {
+  const found = answers.flatMap((answer) =>
+    answer.hosts.flatMap(({ host, copies, hashes = [], suspects = [] }) =>
+      [...copies, ...hashes, ...suspects]
+        .filter((one) => isOpen(one, answer))
+        .map((copy) => ({ ...copy, host, secret: answer.secret })),
+    ),
+  );
+  return [...Map.groupBy(found, ({ host }) => host)]
+    .sort(([a], [b]) => a.localeCompare(b, 'en'))
+    .map(([host, copies]) => ({ host, ...groupFindings(copies) }));
+}
+
+/** `unread` is for those files that a person knows to be in use. */
+export function listFixes(
+  hosts: readonly HostFindings[],
+  answers: readonly ScanAnswer[],
+): Record<'connect' | 'unread' | 'scan', Fix[]> {
+  const secrets = new Set([
+    ...hosts.flatMap(({ others }) => others.map(({ secret }) => secret)),
+    ...answers.filter((one) => !isCompleteScan(one)).map(({ secret }) => secret),
+  ]);
+  return {
+    connect: hosts.flatMap(({ host, programs }) =>
+      programs.length > 0 ? { host, command: 'service connect', args: [] } : [],
+    ),
+    unread: hosts.flatMap(({ host, unread }) => unread.map((file) => ({ host, ...fixOf(file) }))),
+    scan: [...secrets].sort().map((secret) => ({ command: 'secret scan', args: [secret] })),
+  };
+}
+
+export function formatScanOfAll(hosts: readonly HostFindings[], answers: readonly ScanAnswer[], view: View): string[] {
+  const { connect, unread, scan } = listFixes(hosts, answers);
+  const incomplete = answers.filter((one) => !isCompleteScan(one)).map(({ secret }) => secret);
+  const others = hosts.flatMap(({ host, others: copies }) =>
+    copies.map(({ place, secret }) => ({ host, name: place, secrets: [secret] })),
+  );
+  const rowsOf = (pick: (findings: Findings) => readonly FoundProgram[]): Row[] =>
+    hosts.flatMap((one) => pick(one).map((program) => ({ ...program, host: one.host, name: nameOfTarget(program) })));
+  const searched = countOf(new Set(answers.flatMap((one) => one.hosts.map(({ host }) => host))).size, 'host');
+  const finding =
+    hosts.length > 0 ? 'Found copies to fix.' : incomplete.length > 0 ? 'There may be copies.' : 'No copies to fix.';
+  const paragraphs = [
+    [view.style.bold(`Searched ${searched} for ${countOf(answers.length, 'secret')}. ${finding}`)],
+    formatRows(
+      'PROGRAM',
+      rowsOf(({ programs }) => programs),
+      view,
+    ),
+    // Connecting can restart a program.
+    formatByHost(connect.length > 1 ? 'Run as root, one host after another,' : 'Run as root', connect, view),
+    formatRows(
+      'FILE WITHOUT A RUNNING READER',
+      rowsOf((one) => one.unread),
+      view,
+    ),
+    unread.length > 0
+      ? [
+          'Delete or dismiss each file that nothing reads.',
+          ...formatByHost('For the others, run as root', unread, view),
+        ]
+      : [],
+    formatRows('OTHER COPY', others, view),
+    incomplete.length > 0 ? indented(`The search is incomplete for ${formatNames(incomplete)}.`, view, 0) : [],
+    scan.length > 0 ? ['To see the next steps:', ...firstOf(scan, (fix) => [`  ${printable(formatFix(fix))}`])] : [],
+    indented(
+      'If a program is missing, root on its host can add its folder to `scan_paths` in /etc/rollcall/agent.yaml.',
+      view,
+      0,
+    ),
+  ];
+  return paragraphs.filter(({ length }) => length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines]));
+}
+
+interface Row {
+  readonly host: string;
+  readonly name: string;
+  readonly secrets: readonly string[];
+}
+
+function formatRows(title: string, rows: readonly Row[], view: View): string[] {
+  const cells = [...Map.groupBy(rows, ({ name }) => name)].map(([name, same]) => ({
+    cells: [
+      name,
+      formatNames([...new Set(same.flatMap(({ secrets }) => secrets))]),
+      formatNames([...new Set(same.map(({ host }) => host))]),
+    ],
+  }));
+  const columns = [{ title }, { title: 'SECRETS', elastic: 20 }, { title: 'HOSTS', elastic: 20 }];
+  return rows.length === 0 ? [] : formatTable(columns, cells, view.width);
+}
+
+/** Each command once, for all hosts that need it. */
+function formatByHost(lead: string, fixes: readonly Fix[], view: View): string[] {
+  const commands = [...Map.groupBy(fixes, formatFix)].map(([line, same]) => ({
+    line,
+    hosts: formatNames(same.flatMap(({ host }) => host ?? [])),
+  }));
+  return [...Map.groupBy(commands, ({ hosts }) => hosts)].flatMap(([hosts, same]) => [
+    ...indented(`${lead} on ${hosts}:`, view, 0),
+    ...firstOf(same, ({ line }) => [`  ${printable(line)}`]),
+  ]);
+}

@@ -1,0 +1,101 @@
+/** Turns the copies of all secrets on one host into the programs that have them. */
+import { parseComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
+import { printable } from '@rollcall/core/wording';
+import type { ScanReport } from '@rollcall/protocol';
+import type { Target } from './target.ts';
+
+type Copy = ScanReport['copies'][number];
+type Reader = NonNullable<Copy['readers']>[number];
+
+export interface FoundProgram extends Target {
+  readonly secrets: readonly string[];
+  readonly ports: readonly number[];
+}
+
+export interface Findings {
+  readonly programs: readonly FoundProgram[];
+  /** Files without a running reader. One may be a backup, which must keep its value. */
+  readonly unread: readonly FoundProgram[];
+  /** What `service connect` cannot keep up to date. */
+  readonly others: readonly Copy[];
+}
+
+const POSTFIX_MAP = /^(\/(?:[\w.@+-]+\/)*postfix[\w.-]*\/[\w./@+-]+)\.(db|lmdb|cdb)$/;
+
+export function groupFindings(all: readonly Copy[]): Findings {
+  const copies = all.filter(({ innerOf }) => innerOf === undefined);
+  const maps = copies.flatMap(toPostfixMap);
+  const isOfMap = (copy: Copy): boolean =>
+    maps.some(({ paths: [source] }) => source === pathOf(copy) || source === POSTFIX_MAP.exec(copy.place)?.[1]);
+  const rest = copies.filter((copy) => !isOfMap(copy));
+  const plain = rest.filter((copy) => (copy.fileKind ?? 'runtime') === 'runtime' && isExact(pathOf(copy) ?? ''));
+  const uses = plain.flatMap((copy) => (copy.readers ?? []).map((reader) => ({ copy, reader })));
+  const ofUnits = uses.filter(({ reader }) => isUnit(reader));
+  const units = [...Map.groupBy(ofUnits, ({ reader }) => reader.name)].map(([unit, same]): FoundProgram => {
+    // The command finds the files of a unit's variables and of a Compose project itself.
+    const opened = same.filter(
+      ({ reader }) => reader.source === 'file' && (!parseComposeUnit(unit) || reader.hasFiles),
+    );
+    const addresses = same.flatMap(({ reader }) => reader.addresses ?? []);
+    return {
+      unit,
+      paths: distinct(opened.flatMap(({ copy }) => pathOf(copy) ?? [])),
+      secrets: distinct(same.map(({ copy }) => copy.secret)),
+      ports: distinct(addresses.map((address) => address.slice(address.lastIndexOf(':') + 1))).map(Number),
+    };
+  });
+  const files = plain.filter((copy) => copy.pid === undefined && pathOf(copy) !== undefined);
+  const ofJobs = files.filter(({ readers = [] }) => readers.length > 0 && readers.every(({ kind }) => kind === 'cron'));
+  const unread = files.filter(({ readers = [] }) => readers.length === 0);
+  const isCovered = (copy: Copy): boolean =>
+    plain.includes(copy) &&
+    (unread.includes(copy) ||
+      (copy.readers?.length ? copy.readers.every((one) => isUnit(one) || one.kind === 'cron') : false));
+  return {
+    programs: [
+      ...units.sort((a, b) => (a.unit ?? '').localeCompare(b.unit ?? '', 'en')),
+      ...byFile(ofJobs),
+      ...merge(maps),
+    ],
+    unread: byFile(unread),
+    others: rest.filter((copy) => !isCovered(copy)),
+  };
+}
+
+/** Hosts choose these names, and one must not pass for a flag. */
+function isUnit({ kind, name }: Reader): boolean {
+  const isNamed = parseComposeUnit(name) !== undefined || /^\w[^/]*\.service$/.test(name);
+  return (kind === 'unit' || kind === 'unwrappable') && isNamed && isExact(name);
+}
+
+/** A search shortens and redacts names. */
+function isExact(text: string): boolean {
+  return printable(text) === text && !/…|\uFFFD|\[redacted\]/.test(text);
+}
+
+/** The file that has the copy, or from which a daemon has read it. */
+function pathOf({ pid, place, readers, fileKind }: Copy): string | undefined {
+  const path = pid === undefined && parseContainerPlace(place) === undefined ? place : readers?.[0]?.file;
+  return fileKind !== 'runtime' && path?.startsWith('/') ? path : undefined;
+}
+
+/** Postfix notices a new map by itself. */
+function toPostfixMap({ fileKind, place, secret }: Copy): FoundProgram[] {
+  const [, source, type] = (fileKind === 'map' && POSTFIX_MAP.exec(place)) || [];
+  const reloadCommand = `/usr/sbin/postmap ${type === 'db' ? '' : `${type}:`}${source}`;
+  return source ? [{ unit: undefined, paths: [source], flags: { reloadCommand }, secrets: [secret], ports: [] }] : [];
+}
+
+function byFile(copies: readonly Copy[]): FoundProgram[] {
+  return merge(copies.map(({ place, secret }) => ({ unit: undefined, paths: [place], secrets: [secret], ports: [] })));
+}
+
+function merge(files: readonly FoundProgram[]): FoundProgram[] {
+  return [...Map.groupBy(files, ({ paths }) => paths.join())]
+    .sort(([a], [b]) => a.localeCompare(b, 'en'))
+    .map(([, same]) => ({ ...(same[0] as FoundProgram), secrets: distinct(same.flatMap(({ secrets }) => secrets)) }));
+}
+
+function distinct(texts: readonly string[]): string[] {
+  return [...new Set(texts)].sort();
+}
