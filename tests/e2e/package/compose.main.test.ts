@@ -100,7 +100,9 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
   it("lets the team's `up -d` and `down` go first if they meet a replacement", async () => {
     const slow = { image: 'app', command: ['/busybox', 'sleep', '3600'], stop_grace_period: '15s', env_file: '.env' };
     await host.deploy('met', { services: { web: slow } });
-    await host.run(`${CONNECT} compose:met/web`);
+    await host.run('systemd-run -u attached --working-directory /srv/met /usr/local/bin/docker-compose up');
+    expect(await host.refuse(`${CONNECT} compose:met/web`)).toContain('without -d');
+    await host.run(`systemctl kill -s KILL attached; ${CONNECT} compose:met/web`);
     const meet = async (words: string) => {
       const id = await host.run(`docker ps -q --no-trunc -f name=met-web`);
       await host.start('met');

@@ -109,6 +109,15 @@ describe('a service whose file has the new version', () => {
     expect(follow(sick).report.problem).toBeUndefined();
   });
 
+  it("does not go back to its old version during the team's command, when only its container would restart", () => {
+    const before = { activity: { addresses: [], hasProcesses: true }, holdings: { env: 2 } };
+    const failure = { cause: '', before, target: '', count: 1, retryAtMs: 0, isReturning: true, isDown: true };
+    const requests = [true, false].map(
+      (isQueued) => follow({ ...running, isQueued }, { ...NEW_UNIT, failure }).request,
+    );
+    expect(requests).toEqual([undefined, 'restart']);
+  });
+
   it('is started if a boot has cut off its restart, and stays stopped if a person has', () => {
     const facts = { ...factsOf(container({ Status: 'exited' }, 'unless-stopped')), settings: settings([]) };
     const { memory } = follow({ ...running, settings: settings(['env']) });

@@ -1,7 +1,7 @@
 /** A replacement that meets a command of the team. */
 import { describe, expect, it } from 'vitest';
 import { type Replacement, replaceContainers } from './replacement.ts';
-import { type Intent, intentOf } from './team-commands.ts';
+import { followIntent, type Intent, intentOf } from './team-commands.ts';
 
 const subject = { project: 'shop', service: 'web', directory: '/srv/shop', composeFiles: ['/srv/shop/compose.yaml'] };
 
@@ -10,7 +10,8 @@ describe('a command of Compose', () => {
     intentOf({ args: `/usr/libexec/docker-compose compose ${line}`.split(' '), directory, ageMs }, subject);
 
   it.each([
-    ['up -d', 'changes'],
+    ['up -d --pull never', 'starts'],
+    ['up web', 'attaches'],
     ['--profile down --env-file=stop up --wait worker', 'changes'],
     ['rm -f web', 'changes'],
     ['stop db', 'changes'],
@@ -30,13 +31,13 @@ describe('a command of Compose', () => {
     expect(lines.map((line) => judge(line, '/srv/shop/blog'))).toEqual([undefined, 'stops', 'stops', 'stops']);
   });
 
-  it('stops counting once it only shows logs, or hangs', () => {
-    const after = (ageMs: number) => ['up', 'up -d'].map((line) => judge(line, '/srv/shop', ageMs));
-    expect([0, 60_000, 600_000].map(after)).toEqual([
-      ['changes', 'changes'],
-      [undefined, 'changes'],
-      [undefined, undefined],
-    ]);
+  it('stops counting once it hangs', () => {
+    expect([60_000, 600_000].map((ageMs) => judge('up -d', '/srv/shop', ageMs))).toEqual(['starts', undefined]);
+  });
+
+  it('takes a stop back only if it starts that service', () => {
+    const after = (line: string) => followIntent(judge('down'), judge(line));
+    expect(['up -d db', 'ps', 'up -d'].map(after)).toEqual(['stops', 'stops', 'starts']);
   });
 });
 
@@ -85,6 +86,11 @@ describe('a replacement', () => {
   it('leaves the container that an `up` has created', async () => {
     const met = { during: 'stop', leaves: { theirs: true }, intent: 'changes' } as const;
     expect(await replace(met)).toEqual([true, 'stop', { theirs: true }]);
+  });
+
+  it('creates nothing from files that a command for another service may have brought', async () => {
+    const met = { during: 'stop', leaves: { old: false }, intent: 'changes' } as const;
+    expect(await replace(met)).toEqual([true, 'stop front start', { old: true }]);
   });
 
   it.each(['stop', 'create'])('does not undo a `down` or `stop` during its %s', async (during) => {

@@ -36,9 +36,12 @@ export async function replaceContainers(plan: Replacement, ports: ReplacementPor
   if ((await ports.yieldToTeam()) === 'stops') return true;
   if (stop !== undefined && (await listOld()).length > 0) await ports.run(stop);
 
-  if ((await ports.yieldToTeam()) === 'stops') return true;
+  const met = await ports.yieldToTeam();
+  if (met === 'stops') return true;
   const old = await listOld();
-  const mayCreate = create !== undefined && old.length > 0 && (stop !== undefined || !old.some(isRunning));
+  // A command of the team may come with an edit or an image that the agent has not checked. It then takes another turn.
+  const mayCreate =
+    create !== undefined && met === undefined && old.length > 0 && (stop !== undefined || !old.some(isRunning));
   const hasFailed = mayCreate && !(await ports.run(create));
 
   const intent = await ports.yieldToTeam();

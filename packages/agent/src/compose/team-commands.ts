@@ -11,16 +11,27 @@ export interface ComposeProcess {
 
 export type Subject = ComposeService & Pick<ComposeFiles, 'directory' | 'composeFiles'>;
 
-/** `stops`: it takes this service down. `changes`: it may create, start or remove containers of the project. */
-export type Intent = 'stops' | 'changes';
+/**
+ * `stops` and `starts` are about this service, and `changes` about any container of the project.
+ * `attaches` is an `up` without `-d`, which ends when its containers do.
+ */
+export type Intent = 'stops' | 'starts' | 'changes' | 'attaches';
 
-const STOPPING = ['down', 'stop'];
-const CHANGING = ['up', 'create', 'start', 'restart', 'rm', 'scale'];
-/** The options before the verb, and those of the stopping verbs, that have a value. */
-const WITH_VALUE = /^(?:-[fpt]|--(?:file|project-\w+|env-file|profile|ansi|progress|parallel|timeout|rmi))$/;
+const INTENTS: ReadonlyMap<string, Intent> = new Map([
+  ['down', 'stops'],
+  ['stop', 'stops'],
+  ['up', 'starts'],
+  ['start', 'starts'],
+  ['restart', 'starts'],
+  ['create', 'changes'],
+  ['rm', 'changes'],
+  ['scale', 'changes'],
+]);
+const WITH_VALUE =
+  /^(?:-[fpt]|--(?:file|project-\w+|env-file|profile|ansi|progress|parallel|(?:wait-)?timeout|rmi|pull|scale))$/;
 const DETACHES = /^(?:-[a-zA-Z]*d[a-zA-Z]*|--detach|--wait|--no-start)$/;
-/** A command may hang, and `up` without `-d` goes on to show logs. */
-const COUNTS_MS = { attached: 60_000, otherwise: 600_000 } as const;
+/** A command may hang. */
+const COUNTS_MS = 600_000;
 
 /** `undefined` if the process leaves the project's containers alone. */
 export function intentOf(process: ComposeProcess, subject: Subject): Intent | undefined {
@@ -29,11 +40,17 @@ export function intentOf(process: ComposeProcess, subject: Subject): Intent | un
   const [verb = '', ...services] = words
     .slice(words.findIndex((word) => /(?:^|\/)docker-compose$/.test(word)) + 1)
     .filter((word) => word !== 'compose');
-  const isAttached = verb === 'up' && !args.some((word) => DETACHES.test(word));
-  if (![...STOPPING, ...CHANGING].includes(verb) || args.includes('--dry-run')) return undefined;
-  if (process.ageMs >= COUNTS_MS[isAttached ? 'attached' : 'otherwise']) return undefined;
+  const intent = INTENTS.get(verb);
+  if (intent === undefined || args.includes('--dry-run')) return undefined;
   if (!isOfProject(args.slice(0, args.indexOf(verb)), process.directory, subject)) return undefined;
-  return STOPPING.includes(verb) && (services.length === 0 || services.includes(subject.service)) ? 'stops' : 'changes';
+  if (verb === 'up' && !args.some((word) => DETACHES.test(word))) return 'attaches';
+  if (process.ageMs >= COUNTS_MS) return undefined;
+  return services.length === 0 || services.includes(subject.service) ? intent : 'changes';
+}
+
+/** What the team wants after a further command. One for another service does not take a stop back. */
+export function followIntent(last: Intent | undefined, next: Intent | undefined): Intent | undefined {
+  return next === undefined || (last === 'stops' && next === 'changes') ? last : next;
 }
 
 function isOfProject(options: readonly string[], directory: string, subject: Subject): boolean {

@@ -249,7 +249,8 @@ function restartWith(
   if (!isDrained(memory, look)) return { memory, isDraining: true };
   const isReady = ({ name, holding, writes, isStuck }: UnitFile): boolean =>
     isStuck || (holding === awaits[name] && writes !== undefined);
-  if (!files.every(isReady)) return { memory, awaits, isDraining: true };
+  // Nothing is known about a container's settings while someone else is changing its project.
+  if (!files.every(isReady) || (facts.hasContainers && facts.isQueued)) return { memory, awaits, isDraining: true };
   const file = !purpose.isWayBack || memory.failure?.isOfReload ? findReloadable(memory, look) : undefined;
   const reloads = file && { reloads: byFile([file], ({ holding, writes }) => ({ holding, writes })) };
   return {

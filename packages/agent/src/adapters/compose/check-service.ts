@@ -5,12 +5,13 @@ import { type Container, composeFilesOf, settingsOf } from '@rollcall/core/inter
 import { askEngine, isContainerData, listContainers, readContainerFile } from '@rollcall/platforms/internal/docker';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import { compareSettings, hasUser, type KnownSecret, versionsIn } from '../../compose/compare-settings.ts';
-import type { Target } from '../../compose/compose-commands.ts';
+import { subjectOf, type Target } from '../../compose/compose-commands.ts';
 import { COPIED, type ComposeConfig, formatWith, MOUNTED, wantedSettings } from '../../compose/compose-config.ts';
 import { type Change, listOwnPaths, scopeOf } from '../../compose/layer-data.ts';
 import { findOtherProxy, findStrandedProxy } from '../../compose/unseen-changes.ts';
 import type { Obstacle } from '../../units/unit-facts.ts';
-import { findCompose, isDeployed, readConfig, readProxies } from './run-compose.ts';
+import { findCompose, isDeployed, readConfig, readProjectConfig, readProxies } from './run-compose.ts';
+import { findTeamCommand } from './watch-team.ts';
 
 /** One secret in one file of the service. */
 export interface ServiceFile extends KnownSecret {
@@ -77,6 +78,14 @@ export async function readService(
   return { project: { compose, config }, wanted, actual, unmounted, outdated: [...outdated] };
 }
 
+/** The settings of each other service of the project, in all profiles. `undefined` if Compose cannot tell. */
+export async function readOtherServices(target: Target): Promise<Map<string, Map<string, string>> | undefined> {
+  const compose = await findCompose(target);
+  const config = compose && (await readProjectConfig(compose, target));
+  const others = Object.keys(config?.services ?? {}).filter((name) => name !== target.service);
+  return config && new Map(others.map((name) => [name, wantedSettings(config, name)]));
+}
+
 function hasHolding(settings: ReadonlyMap<string, string>, file: ServiceFile): boolean {
   return file.holding === undefined || file.hasHash || holdsOnly(file.holding, versionsIn(settings, file));
 }
@@ -128,6 +137,8 @@ function findLostUser(files: readonly ServiceFile[], { wanted, unmounted }: Read
 async function findTie(target: Target): Promise<string | undefined> {
   const { containers, service } = target;
   if (containers.some(({ State }) => State.Status === 'paused')) return 'it is paused';
+  if (findTeamCommand(subjectOf(target)) === 'attaches')
+    return 'a `docker compose up` without -d runs its project, and could end with its container; start the project with -d';
   const names = containers.flatMap(({ Id, Name }) => [Id, Name.slice(1)]).map((one) => `container:${one}`);
   const all = await listContainers();
   const sharer = all.find(({ HostConfig: { NetworkMode, PidMode, IpcMode } }) =>

@@ -68,9 +68,10 @@ export class Compose implements Supervisor {
     const replacing = await readReplacing(config.unit);
     const target = await findTarget(config.unit);
     const containers = target?.containers ?? [];
+    const intent = replacing === 'running' ? undefined : target && findTeamCommand(subjectOf(target));
     const facts = containerFacts(containers, {
       nowMs: this.#clock.now(),
-      isQueued: replacing === 'running' || (target !== undefined && findTeamCommand(subjectOf(target)) !== undefined),
+      isQueued: replacing === 'running' || (intent !== undefined && intent !== 'attaches'),
       invocation: memory.run?.invocation,
     });
     const checked = target && (await this.#check(target, question, facts));

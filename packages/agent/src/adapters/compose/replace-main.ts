@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listContainersOf } from '@rollcall/platforms/internal/docker';
 import { type Command, type Replacement, replaceContainers } from '../../compose/replacement.ts';
-import type { Intent } from '../../compose/team-commands.ts';
+import { followIntent, type Intent } from '../../compose/team-commands.ts';
 import { findTeamCommand } from './watch-team.ts';
 
 const LOOK_MS = 200;
@@ -23,7 +23,7 @@ void replaceContainers(plan, {
 
 function look(): Intent | undefined {
   const now = findTeamCommand(plan.subject);
-  last = now ?? last;
+  last = followIntent(last, now);
   return now;
 }
 

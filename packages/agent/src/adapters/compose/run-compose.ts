@@ -51,6 +51,14 @@ export async function readConfig(compose: Command, target: Target): Promise<Comp
   return extra === undefined ? config : read(extra);
 }
 
+export async function readProjectConfig(compose: Command, target: Target): Promise<ComposeConfig | undefined> {
+  const output = await run(
+    [...compose, ...projectArguments(target), '--profile', '*', 'config', '--format', 'json'],
+    target,
+  );
+  return output && (JSON.parse(output.stdout) as ComposeConfig);
+}
+
 /** Whether `up` would leave the containers alone if the project had this one file. `undefined` if Compose fails. */
 export async function isDeployed(compose: Command, target: Target, file: string): Promise<boolean | undefined> {
   const ask = (...words: string[]) => run([...compose, ...projectArguments(target, ['-']), ...words], target, file);

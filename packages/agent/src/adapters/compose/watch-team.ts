@@ -13,7 +13,7 @@ export function findTeamCommand(subject: Subject): Intent | undefined {
       const process = { args, directory: workingDirectory(pid) ?? '/proc', ageMs: ageOfProcess(pid) };
       return intentOf(process, subject) ?? intentOf(process, withoutLinks(subject)) ?? [];
     });
-  return intents.includes('stops') ? 'stops' : intents[0];
+  return (['stops', 'attaches'] as const).find((one) => intents.includes(one)) ?? intents[0];
 }
 
 /** The labels have the path that the shell had, and the kernel has the real one. */
