@@ -102,7 +102,7 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('a database in Comp
       machine.write(`/srv/${name}/.env`, variables + more);
       await compose(name, 'up --detach --wait');
     }
-    await compose('wiki', 'exec -T web env > /root/wiki.env');
+    await compose('wiki', `exec -T web sh -c 'echo URL=$URL' > /root/wiki.env`);
   }, 1_200_000);
 
   afterAll(async () => {

@@ -21,14 +21,26 @@ function holding(...logins: string[]) {
 type Files = Record<string, string>;
 
 /** Connects the files, and returns them with the second login. */
-function rotate(variables: Files, files: Files, choices: Choices = {}, user = 'cms_a'): Files {
+function rotate(
+  variables: Files,
+  files: Files,
+  others: Record<string, Files> = {},
+  choices: Choices = {},
+  user = 'cms_a',
+): Files {
   const [first, both] = [holding(loginOf('cms', OLD)), holding(loginOf('cms', OLD), loginOf(user, NEW))];
   const read = Object.entries(files).map(([path, text]) => ({
     path,
     content: utf8(text),
     seenAs: `/run/secrets/${path}`,
   }));
-  const byPath = pairLogin(new Map(Object.entries(variables)), read, [valueIn(loginOf('cms', OLD))]);
+  const toMap = (all: Files) => new Map(Object.entries(all));
+  const project = {
+    files: read,
+    variables: toMap(variables),
+    others: new Map(Object.entries(others).map(([name, own]) => [name, toMap(own)])),
+  };
+  const byPath = pairLogin(project, [valueIn(loginOf('cms', OLD))]);
   const next = read.map(({ path, content }) => {
     const pairing = byPath.get(path);
     const { approval } = approvePlaces(path, content, first, {
@@ -119,12 +131,28 @@ describe('the user of a login', () => {
   });
 
   it('cannot add text around its place', () => {
-    expect(() => rotate(PAIR, files, {}, 'cms privileged')).toThrow(unsupported);
+    expect(() => rotate(PAIR, files, {}, {}, 'cms privileged')).toThrow(unsupported);
   });
 
-  it('can be skipped in another service', () => {
-    const withServer = (user: string) => `${service(`DB_USER: ${user}`)}  db:\n    environment:\n      DB_USER: cms\n`;
-    const skip = ['services.db.environment.DB_USER (user)'];
-    expect(rotate(PAIR, { ...files, compose: withServer('cms') }, { skip })['compose']).toBe(withServer('cms_a'));
+  const withSecond = (user: string, second: string) =>
+    `${service(`DB_USER: ${user}`)}  second:\n    environment:\n      DB_USER: ${second}\n`;
+  const both = { ...files, compose: withSecond('cms', 'cms') };
+  const stranger = { second: { ...PAIR, DB_PASSWORD: 'another' } };
+
+  it('changes in another service only if that gets the same password, and is not skipped', () => {
+    const skip = ['services.second.environment.DB_USER (user)'];
+    expect(rotate(PAIR, both, { second: PAIR })['compose']).toBe(withSecond('cms_a', 'cms_a'));
+    expect(rotate(PAIR, both, stranger)['compose']).toBe(withSecond('cms_a', 'cms'));
+    expect(rotate(PAIR, both, { second: PAIR }, { skip })['compose']).toBe(withSecond('cms_a', 'cms'));
+  });
+
+  it('does not change where a service with another password may share its setting', () => {
+    expect(() => rotate(PAIR, files, stranger)).toThrow(unsupported);
+  });
+
+  it('does not change in a URL without a database', () => {
+    const bare = (password: string) => urlOf('cms', password).replace(/\/cms$/, '');
+    const compose = service(`URL: ${bare('$DB_PASSWORD')}`);
+    expect(() => rotate({ URL: bare(OLD) }, { ...files, compose })).toThrow(unsupported);
   });
 });

@@ -1,5 +1,4 @@
 /** Joins the connected units with their managed files: a file changes in the turn of a unit, and is loaded after its restart. */
-import { hasOnlyUsers } from '@rollcall/core/internal/managed-files';
 import { parseComposeUnit } from '@rollcall/core/internal/units';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
@@ -10,6 +9,7 @@ import type { AgentState } from '../state/agent-state.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
+import { needsOf } from './file-needs.ts';
 import { programIdOf, withUnits } from './report-units.ts';
 import type { UnitFile } from './unit-facts.ts';
 import type { KnownFile } from './unit-ports.ts';
@@ -21,7 +21,7 @@ export interface Units {
   readonly files: TokenFiles;
   readonly configure: (units: readonly UnitConfig[]) => void;
   readonly mayReencrypt: (orders: AgentState['reencrypt']) => void;
-  readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret' | 'approval'>) => UnitNeeds;
+  readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret'>) => UnitNeeds;
 }
 
 const LOOK_MS = 500;
@@ -59,25 +59,6 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       return undefined;
     const hasHash = inFile.found.copies.some(({ hash }) => hash !== undefined);
     return { ...file, secret, values: valuesOf(assignment), hasHash };
-  }
-
-  function needsOf(file: Parameters<Units['needsOf']>[0]): UnitNeeds {
-    const readers = readersOf(file);
-    // A user changes when its password does, also in the turn of a unit that has only the password's file.
-    const password = hasOnlyUsers(file.approval?.places)
-      ? listManaged().find(
-          (one) =>
-            one.secret === file.secret &&
-            !hasOnlyUsers(one.shared?.places) &&
-            readers.some(({ config }) => unitReads(config, one)),
-        )?.inFile
-      : undefined;
-    return {
-      awaits: password ? [password.holding] : readers.flatMap(({ awaits }) => awaits?.[file.name] ?? []),
-      isRunning: readers.some(
-        ({ facts, memory }) => !facts || (!facts.isJob && (memory.run ?? memory.restart) !== undefined),
-      ),
-    };
   }
 
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
@@ -162,7 +143,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     mayReencrypt(next) {
       orders = next;
     },
-    needsOf,
+    needsOf: (file) => needsOf(file, readersOf(file).some(projectOf) ? listManaged() : [], units),
     files: {
       ...files,
       hold(next) {

@@ -50,7 +50,7 @@ export function findFilesOf(target: Target): typeof findFiles {
         cause: `it has ${lost}, but Rollcall finds no file of its project with that`,
         hint: 'Add the file to the command. A variable of your shell must be in the file .env.',
       });
-    return addUsers(files, target, new Map(settings), held).filter(
+    return (await addUsers(files, target, new Map(settings), held)).filter(
       ({ path, secrets }) => secrets.length > 0 || given.includes(path),
     );
   };

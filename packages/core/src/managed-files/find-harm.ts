@@ -9,11 +9,26 @@ import type { Value } from './value.ts';
 const URL_BEFORE = /([a-z][\w+:.-]*):\/\/([^\s:/@]*):$/i;
 const NO_DATABASE = /^@[^\s"'/?]*\/?(?![^\s"'?])/;
 
+function readUrl(
+  text: string,
+  { from }: Slot,
+  next: Value,
+): { isUrl: boolean; system?: string | undefined; userOfUrl: string } {
+  const [, scheme, userOfUrl = ''] = URL_BEFORE.exec(leadOf(text, from)) ?? [];
+  const system = scheme === undefined || scheme === 'ecto' ? next.system : systemNamedBy(scheme);
+  return { isUrl: scheme !== undefined, system, userOfUrl };
+}
+
+/** PostgreSQL then takes the name of the user. */
+export function namesNoDatabase(text: string, slot: Slot, next: Value): boolean {
+  const { isUrl, system } = readUrl(text, slot, next);
+  return isUrl && system === 'postgres' && NO_DATABASE.test(text.slice(slot.to));
+}
+
 /** `slots` are all those of the text. */
 export function findHarm(text: string, slot: Slot, slots: readonly Slot[], next: Value): string | undefined {
   const { value, user, hasUserElsewhere } = slot;
-  const [, scheme, userOfUrl = ''] = URL_BEFORE.exec(leadOf(text, slot.from)) ?? [];
-  const system = scheme === undefined || scheme === 'ecto' ? next.system : systemNamedBy(scheme);
+  const { system, userOfUrl } = readUrl(text, slot, next);
   // Redis's default user needs no name.
   const isNameless = ['', 'default'].includes(value.user);
   const lacksUser =
@@ -24,8 +39,7 @@ export function findHarm(text: string, slot: Slot, slots: readonly Slot[], next:
     return 'a field besides the user and the secret changes';
   if (value.user === next.user || (hasUserElsewhere && !user)) return undefined;
   if (user === undefined) return 'the user changes, but no single user stands beside the password';
-  if (scheme !== undefined && system === 'postgres' && NO_DATABASE.test(text.slice(slot.to)))
-    return 'the URL names no database, so that would change with the user';
+  if (namesNoDatabase(text, slot, next)) return 'the URL names no database, so that would change with the user';
   const left = findUnpaired(text, slot, value.user).find(({ from }) =>
     slots.every((one) => one.user?.from !== from && one.from !== from),
   );
