@@ -70,7 +70,8 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
     until grep -qs 'y/N' typed; do sleep 1; done; echo y; } | timeout 400 script -qefc '${CONNECT}' typed`);
   expect(typed.match(/\[y\/N\]/g)).toHaveLength(1);
   expect(typed.match(/Connected \w+/g)).toEqual(['Connected nginx', 'Connected site', 'Connected worker']);
-  expect(await json(`${CONNECT} --yes`)).toMatchObject({ changed: false, programs: [] });
+  expect(await json(`${CONNECT} --dry-run`)).toMatchObject({ changed: false, programs: [] });
+  expect(await json(`${CONNECT} --yes`)).toMatchObject({ error: { code: 'usage' } });
   expect(await json(`${CONNECT} --yes site worker`)).toMatchObject({ changed: false, programs: [{}, {}] });
   expect(await json(`${CONNECT} --yes site worker --hold :8001`)).toMatchObject({ error: { code: 'usage' } });
 

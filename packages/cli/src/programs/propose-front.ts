@@ -57,7 +57,7 @@ export async function proposeFront(
   if (!options.mayAsk)
     throw new RollcallError('unit_check_unclear', {
       cause: `Rollcall has found no path at which it checks ${names}`,
-      hint: `If it only sends that, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and without --yes, to answer one question.`,
+      hint: `If it only sends that, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and answer one question.`,
     });
   const question = `Does ${nameOfTarget(program)} check ${names} in requests to port ${ports.map(({ port }) => port).join(' or ')}?`;
   const answer = (

@@ -1,5 +1,5 @@
 /** `rollcall service connect` without a name: the agent searches its host, and the command proposes each program that it has found. */
-import { isRollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { countOf, printable } from '@rollcall/core/wording';
 import { formatFix } from '@rollcall/protocol/internal/fixes';
 import type { Outcome } from '../../each-in-turn.ts';
@@ -27,13 +27,17 @@ export async function connectFound(context: Context, setup: AgentSetup, options:
         refused.push(refuse(program, failure, options));
       },
     );
+  refused.push(...listDaemons(findings));
   const result = await connectSeveral(context, setup, prepared, refused, options);
   const rest = describeRest(context, findings, isComplete, options);
   const none = isComplete ? 'Each program that the search finds is connected.' : 'The search has found no program.';
   return {
     ...result,
     json: { ...(result.json as object), unread: findings.unread.flatMap(({ paths }) => paths), isComplete },
-    text: [...(findings.programs.length === 0 ? [none] : result.text), ...(rest.length > 0 ? ['', ...rest] : [])],
+    text: [
+      ...(prepared.length + refused.length === 0 ? [none] : result.text),
+      ...(rest.length > 0 ? ['', ...rest] : []),
+    ],
   };
 }
 
@@ -55,6 +59,19 @@ async function propose(
   const held = (await readHeldSecrets(context, setup)).filter(({ secret }) => secrets.includes(secret));
   const flags = await proposeFront(context, program, held, { ...options, mayAsk: mayAsk(context, options) });
   return flags === undefined ? plain : prepareWith(flags);
+}
+
+/** Those that keep running with their copy, and are no unit. */
+function listDaemons({ others }: Findings): Outcome[] {
+  const found = others.flatMap(({ secret, readers = [] }) =>
+    readers.flatMap(({ kind, name, isUnconnected }) =>
+      isUnconnected && kind !== 'unit' && kind !== 'unwrappable' ? { name, secret } : [],
+    ),
+  );
+  return [...new Map(found.map(({ name, secret }) => [name, secret]))].map(([name, secret]) => {
+    const hint = `On the hub, run \`${formatFix({ command: 'secret scan', args: [secret] })}\` for the next step.`;
+    return { name, failure: new RollcallError('copies_found', { hint }) };
+  });
 }
 
 function describeRest(

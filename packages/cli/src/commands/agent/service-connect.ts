@@ -18,7 +18,7 @@ import {
   yesOption,
 } from '../../verb.ts';
 import { connectFound } from './connect-found.ts';
-import { type Connecting, connectNow, type Options } from './connect-output.ts';
+import { type Connecting, connectNow, mayAsk, type Options } from './connect-output.ts';
 import { connectSeveral, type Prepared, refuse } from './connect-several.ts';
 import { prepare } from './connect-target.ts';
 import { runVerb } from './run.ts';
@@ -50,7 +50,7 @@ export const connectVerb: Verb = defineVerb<Options>({
   usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
-    'Without a name, it proposes each program on this host that has a secret, and finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret, and finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect',
     'rollcall service connect web worker',
@@ -80,6 +80,12 @@ export const connectVerb: Verb = defineVerb<Options>({
     const targets = readTargets(args);
     const [only] = targets.length === 1 ? targets : [];
     assertFlags(only, options);
+    // An empty variable in a script must not connect the whole host.
+    if (targets.length === 0 && !options.dryRun && !mayAsk(context, options))
+      throw usageError(
+        'a script must name its programs',
+        '`rollcall service connect --dry-run` prints their commands.',
+      );
     if ((only === undefined || only.unit !== undefined) && context.io.configFiles.uid !== 0)
       throw usageError('only root can connect a unit', 'Repeat the command with sudo.');
     const setup = await readSetup(context, options);
