@@ -29,12 +29,15 @@ export interface Peers {
 
 /** The other instance that keeps `own` from restarting now, if any. */
 export function findRestartObstacle(own: Instance, { others, size, batch }: Peers): Instance | undefined {
-  // A retry needs no more room in the budget.
-  const isCounted = own.state === 'failed' || (own.hasTurn && !own.isExcluded);
   const budgets = new Set([own.budget]);
   const down: Instance[] = [];
+  // A deadline gives turns beyond the budget. For a further restart in such a turn, their holders go one after another.
+  const listAhead = (): Instance[] =>
+    own.hasTurn && !own.isExcluded ? down.filter((other) => other.hasTurn && !waitsBehind(other, own)) : down;
+  // A retry needs no more room in the budget.
   const isFull = (instances: number): boolean =>
-    !isCounted && down.length >= Math.max(batch, Math.min(...[...budgets].map((one) => sizeOfBudget(one, instances))));
+    own.state !== 'failed' &&
+    listAhead().length >= Math.max(batch, Math.min(...[...budgets].map((one) => sizeOfBudget(one, instances))));
   let [count, healthy] = [1, 0];
   let unproven: Instance | undefined;
   for (const other of others) {
@@ -49,9 +52,9 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
     else if (hasFailed(other) && own.state !== 'failed') return other;
     else if (other.hasTurn || other.state !== 'up' || other.presence === 'unknown') down.push(other);
     else healthy += 1;
-    if (isFull(size)) return down[0];
+    if (isFull(size)) return listAhead()[0];
   }
-  if (isFull(count)) return down[0];
+  if (isFull(count)) return listAhead()[0];
   const isLastHealthy = healthy === 0 && own.isSilent !== true;
   if (!isLastHealthy || own.handover !== 'closes') return undefined;
   return down.find((other) => !waitsBehind(other, own)) ?? unproven;
