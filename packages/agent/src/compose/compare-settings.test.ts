@@ -1,3 +1,4 @@
+import { digestOf } from '@rollcall/core/internal/managed-files';
 import { describe, expect, it } from 'vitest';
 import { compareSettings, versionsIn } from './compare-settings.ts';
 import { askForVariables, formatWith, wantedSettings } from './compose-config.ts';
@@ -63,4 +64,15 @@ describe('the output of `compose config`', () => {
     expect(askForVariables(config, 'other')).toBeUndefined();
     expect(wantedSettings({ ...config, 'x-rollcall': { KEY: 'k' } }, 'web').get('content./run/secrets/key')).toBe('k');
   });
+});
+
+it('takes a destroyed version for a secret only if the file has had it', () => {
+  const [leaked, next] = ['0a', '1b'].map((pair) => pair.repeat(16)) as [string, string];
+  const settingsWith = (value: string) => new Map([['environment.URL', `postgres://app:${value}@db/app`]]);
+  const compare = (...had: string[]) => {
+    const earlier = had.map((value) => ({ bytes: value.length, digest: digestOf(value), user: '' }));
+    const secret = { values: new Map([[2, { secret: next, user: '' }]]), earlier, hasHash: false };
+    return compareSettings(settingsWith(next), settingsWith(leaked), [secret]).formerSettings;
+  };
+  expect([compare(leaked, next), compare(next)]).toEqual([settingsWith(leaked), new Map()]);
 });

@@ -1,6 +1,6 @@
 /** Tells what a rotation has changed in a service's settings from what a person has. */
 import { hash } from 'node:crypto';
-import { APR1, BCRYPT, type Value } from '@rollcall/core/internal/managed-files';
+import { APR1, BCRYPT, type Earlier, findEarlier, type Value } from '@rollcall/core/internal/managed-files';
 import { COPIED, MOUNTED } from './compose-config.ts';
 
 type Settings = ReadonlyMap<string, string>;
@@ -8,6 +8,8 @@ type Settings = ReadonlyMap<string, string>;
 export interface KnownSecret {
   /** By version, the disabled ones too. */
   readonly values: ReadonlyMap<number, Value>;
+  /** What its file has had. The host forgets a destroyed version, as after a leak, while a container may still have it. */
+  readonly earlier?: readonly Earlier[] | undefined;
   /** A file has a hash of it. */
   readonly hasHash: boolean;
 }
@@ -34,18 +36,24 @@ export function compareSettings<Secret extends KnownSecret>(
     const former = actual.get(key);
     return former === undefined || former === text ? [] : { key, text, former };
   });
-  const shapeOf = (text: string): string => withoutSecrets(text, secrets).replace(LIST, '');
+  const known = secrets.map((one) => withEarlier(one, actual));
+  const shapeOf = (text: string): string => withoutSecrets(text, known).replace(LIST, '');
   const { rotated = [], edited = [] } = Object.groupBy(differing, ({ text, former }) =>
     shapeOf(text) === shapeOf(former) ? 'rotated' : 'edited',
   );
-  const partsOf = (text: string, secret: Secret): string => listParts(text, [secret]).join('\0');
+  const partsOf = (text: string, at: number): string => listParts(text, known.slice(at, at + 1)).join('\0');
   return {
-    outdated: secrets.filter((one) =>
-      differing.some(({ text, former }) => partsOf(text, one) !== partsOf(former, one)),
+    outdated: secrets.filter((_, at) =>
+      differing.some(({ text, former }) => partsOf(text, at) !== partsOf(former, at)),
     ),
     formerSettings: new Map(rotated.map(({ key, former }) => [key, former])),
     editedFile: edited.find(({ key }) => key.startsWith(COPIED) || key.startsWith(MOUNTED))?.key.replace(/^\w+\./, ''),
   };
+}
+
+function withEarlier({ values, earlier = [], hasHash }: KnownSecret, settings: Settings): KnownSecret {
+  const found = [...findEarlier(Buffer.from(`\n${[...settings.values()].join('\n')}\n`), earlier)];
+  return { hasHash, values: new Map([...values, ...found.map(({ value }, at) => [-1 - at, value] as const)]) };
 }
 
 /** The versions whose secret part is in a setting. */

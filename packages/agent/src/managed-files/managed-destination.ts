@@ -153,7 +153,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
   }
 
   function describeContent(held: Assignment | undefined): InFile | undefined {
-    const { holding, writes = 0 } = record.get();
+    const { holding, writes = 0, earlier } = record.get();
     if (cached === undefined || holding === undefined || held === undefined) return undefined;
     const { byHolding, copies } = cached.editions;
     const { list } = cached.held;
@@ -163,6 +163,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       ...{ holding: shown(holding), wanted: shown(isDrop(held) ? holding : wantedOf(held)), writes, hasList },
       isFought: repairsWithin(HOUR_MS) > RESTARTS_PER_HOUR,
       found: { content: cached.content, copies },
+      earlier,
       contentWith: (version) => byHolding.get(version)?.content,
     };
   }

@@ -25,6 +25,8 @@ export type TokenFileGap = CoverageGap & { readonly code: keyof typeof gapErrors
 
 /** What a managed file has of its secret. It stays on the host. Without a place for a list, a holding is a version. */
 export interface InFile {
+  /** Digests of the values that it has had. */
+  readonly earlier?: readonly Earlier[];
   readonly holding: number;
   readonly wanted: number;
   /** How often the agent has written the secret there. */

@@ -58,7 +58,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     if (!assignment || inFile?.holding !== file.holding || inFile.writes !== (file.writes ?? inFile.writes))
       return undefined;
     const hasHash = inFile.found.copies.some(({ hash }) => hash !== undefined);
-    return { ...file, secret, values: valuesOf(assignment), hasHash };
+    return { ...file, secret, values: valuesOf(assignment), earlier: inFile.earlier, hasHash };
   }
 
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {

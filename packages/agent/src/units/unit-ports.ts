@@ -1,5 +1,5 @@
 /** What the agent asks of systemd and Compose for its connected units. */
-import type { Value } from '@rollcall/core/internal/managed-files';
+import type { Earlier, Value } from '@rollcall/core/internal/managed-files';
 import type { Properties } from '@rollcall/core/internal/units';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import type { FrontState, Order } from '@rollcall/run/internal/fronts';
@@ -13,6 +13,7 @@ export type Request = 'try-restart' | 'restart' | 'reload' | 'renew';
 export interface KnownFile extends UnitFile {
   readonly secret: string;
   readonly values: ReadonlyMap<number, Value>;
+  readonly earlier?: readonly Earlier[] | undefined;
   readonly hasHash: boolean;
 }
 
