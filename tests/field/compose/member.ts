@@ -11,8 +11,6 @@ import { underVisitors } from './visitors.ts';
 
 const RECIPE = 'Wagtail in Docker Compose';
 const SECRETS = ['cms-db', 'cms-token', 'cms-key'];
-/** The three secrets share their programs' turns, and need up to six restarts of each on each host. */
-const ROTATIONS_MS = 1_200_000;
 
 export const compose: Member = {
   recipe: RECIPE,
@@ -48,7 +46,7 @@ export const compose: Member = {
 
     await importSecrets(site);
     await underVisitors(site, 'while connecting', () => connect(site));
-    await underVisitors(site, 'while rotating', () => rotateOnSchedules(site, SECRETS, isShort ? 1 : 3, ROTATIONS_MS));
+    await underVisitors(site, 'while rotating', () => rotateOnSchedules(site, SECRETS, isShort ? 1 : 3));
     await judgeJobs(site);
     const [calls, isSame] = [site.calls().length, (await readDatabaseRun(first)) === database];
     site.report(

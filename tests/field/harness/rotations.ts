@@ -5,12 +5,7 @@ import type { Site } from './site.ts';
 const ROTATION_MS = 600_000;
 
 /** Lets the schedules run until each secret has rotated that many more times. Both legs of a database login are one rotation. */
-export async function rotateOnSchedules(
-  site: Site,
-  secrets: readonly string[],
-  times: number,
-  withinMs: number = ROTATION_MS,
-): Promise<void> {
+export async function rotateOnSchedules(site: Site, secrets: readonly string[], times: number): Promise<void> {
   const setPolicies = (flags: string): Promise<string[]> =>
     Promise.all(secrets.map((secret) => site.control.run(`rollcall secret policy ${secret} ${flags}`)));
   const earlier = new Map(secrets.map((secret) => [secret, countDone(site, secret)]));
@@ -20,19 +15,13 @@ export async function rotateOnSchedules(
   await setPolicies('--every 10s --unattended');
   for (let round = 1; round <= times; round += 1) {
     for (const secret of secrets)
-      await untilRotation(
-        site,
-        secret,
-        `rotation ${round} starts`,
-        async () => (await countStarts(secret)) >= round,
-        withinMs,
-      );
+      await untilRotation(site, secret, `rotation ${round} starts`, async () => (await countStarts(secret)) >= round);
     site.say(`each secret has started rotation ${round}`);
   }
   await setPolicies('--unset every');
   for (const secret of secrets) {
     const starts = await countStarts(secret);
-    await untilRotation(site, secret, 'the last rotation is done', () => countEnds(secret) >= starts, withinMs);
+    await untilRotation(site, secret, 'the last rotation is done', () => countEnds(secret) >= starts);
     const done = countEnds(secret);
     const measure = `Scheduled rotations of ${secret}`;
     site.report({ measure, result: `${done}`, bound: `at least ${times}`, isMet: done >= times });
@@ -93,15 +82,9 @@ export function untilDone(site: Site, secret: string, times: number): Promise<vo
 }
 
 /** A timeout has the status in its message. */
-async function untilRotation(
-  site: Site,
-  secret: string,
-  what: string,
-  probe: () => boolean | Promise<boolean>,
-  withinMs = ROTATION_MS,
-) {
+async function untilRotation(site: Site, secret: string, what: string, probe: () => boolean | Promise<boolean>) {
   try {
-    await site.until(`${what} for ${secret}`, probe, withinMs);
+    await site.until(`${what} for ${secret}`, probe, ROTATION_MS);
   } catch (error) {
     const status = await site.control.run(`rollcall rotation status ${secret} 2>&1 || true`);
     throw new Error(`${String(error)}\n${status}`, { cause: error });
