@@ -43,7 +43,9 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
     printf 'heartbeat: 1s\\nquiet_window: 4s\\n' >> /etc/rollcall/hub.yaml
     rollcall hub init --listen 127.0.0.1:7443 --start
     rollcall host add web --token-out join-token; rollcall agent join < join-token
-    printf 'scan_paths: [/etc]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent nginx worker site
+    printf 'scan_paths: [/etc]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent nginx worker site`);
+  expect(await json(`${CONNECT} --dry-run`)).toMatchObject({ error: { code: 'scan_incomplete' } });
+  await machine.run(`
     rollcall secret import api --env-file /etc/worker.env --variable TOKEN --format keep
     rollcall secret import mail --env-file /etc/worker.env --variable MAIL_KEY --format keep`);
   await eventually('rollcall agent status | grep -w mail');

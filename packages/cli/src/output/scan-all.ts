@@ -55,7 +55,7 @@ export function formatScanOfAll(hosts: readonly HostFindings[], answers: readonl
   const finding =
     hosts.length > 0 ? 'Found copies to fix.' : incomplete.length > 0 ? 'There may be copies.' : 'No copies to fix.';
   const paragraphs = [
-    [view.style.bold(`Searched ${searched} for ${countOf(answers.length, 'secret')}. ${finding}`)],
+    [view.style.bold(`Asked ${searched} to search for ${countOf(answers.length, 'secret')}. ${finding}`)],
     formatRows(
       'PROGRAM',
       rowsOf(({ programs }) => programs),
@@ -76,6 +76,9 @@ export function formatScanOfAll(hosts: readonly HostFindings[], answers: readonl
       : [],
     formatRows('OTHER COPY', others, view),
     incomplete.length > 0 ? indented(`The search is incomplete for ${formatNames(incomplete)}.`, view, 0) : [],
+    answers.some(({ unassignedHosts }) => unassignedHosts)
+      ? indented('Each host was searched only for the secrets that are assigned to it.', view, 0)
+      : [],
     scan.length > 0 ? ['To see the next steps:', ...firstOf(scan, (fix) => [`  ${printable(formatFix(fix))}`])] : [],
     indented(
       'If a program is missing, root on its host can add its folder to `scan_paths` in /etc/rollcall/agent.yaml.',

@@ -111,7 +111,7 @@ describe('secret scan without a name', () => {
       [
         3,
         [
-          "Searched 2 hosts for 2 secrets. Found copies to fix.",
+          "Asked 2 hosts to search for 2 secrets. Found copies to fix.",
           "",
           "PROGRAM              SECRETS  HOSTS",
           "compose:shop/worker  db       web-1, web-2",

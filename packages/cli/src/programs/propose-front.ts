@@ -33,8 +33,7 @@ export async function proposeFront(
 ): Promise<Flags | undefined> {
   const candidates = held.flatMap(toCandidate);
   const ports = candidates.length > 0 ? await listHttpPorts(context, program) : [];
-  const [first] = ports;
-  if (first === undefined) return undefined;
+  if (ports.length === 0) return undefined;
   const search = async (paths: readonly string[]): Promise<Flags | undefined> => {
     const checks = await Promise.all(ports.map(({ get }) => findCheck(get, paths, candidates)));
     const check = checks.find(Boolean);
@@ -71,7 +70,7 @@ export async function proposeFront(
   if (asked !== undefined) return asked;
   throw new RollcallError('unit_check_unclear', {
     cause: path
-      ? `a GET of ${path} does not show that it takes ${names} in a usual header`
+      ? `a GET of that path does not show that it takes ${names} in a usual header`
       : 'a path begins with a slash',
   });
 }
@@ -100,7 +99,8 @@ async function listHttpPorts(context: Context, { unit = '', ports }: FoundProgra
     const host = isComposeUnit(unit) ? wide && ContainerAddress : (LOOPBACK_OF[address] ?? address);
     if (!host || listeners.some((one) => !one.isOwn && (wide !== undefined || one.address === address))) continue;
     const ask = (path: string, headers = {}) => machine.askPort({ host, port, path, headers });
-    if ((await ask('/')).kind !== 'http') continue;
+    // A server that is silent may only be slow.
+    if (!['http', 'silent'].includes((await ask('/')).kind)) continue;
     const get: Get = (path, headers) =>
       ask(path, headers).then((one) => (one.kind === 'http' ? one.status : undefined));
     found.push({ port, get, listen: `${wide ? '' : address.includes(':') ? `[${address}]` : address}:${port}` });

@@ -31,7 +31,7 @@ export async function prepareFiles(
   paths: readonly string[],
   options: Options,
 ): Promise<Connecting> {
-  const { secret: secrets, force, dropOldKey, place, skip, dryRun: _dryRun, ...rest } = options;
+  const { secret: secrets, force, dropOldKey, place, skip, ...rest } = options;
   const given = readSettingFlags(rest, []);
   if (paths.some(isUnitFile) && given['reload_command'] === undefined)
     throw usageError(

@@ -15,6 +15,10 @@ import { connectSeveral, type Prepared, refuse } from './connect-several.ts';
 import { prepare } from './connect-target.ts';
 
 export async function connectFound(context: Context, setup: AgentSetup, options: Options): Promise<Result> {
+  if ((await readHeldSecrets(context, setup)).length === 0)
+    throw new RollcallError('scan_incomplete', {
+      hint: 'This host has no secret to search for. On the hub, run `rollcall secret assign NAME HOST`.',
+    });
   context.progress('Searching this host.');
   const { copies, isComplete } = await (await import('@rollcall/agent/internal/readers')).askSearch(setup.stateDir);
   const findings = groupFindings(copies);
@@ -32,6 +36,7 @@ export async function connectFound(context: Context, setup: AgentSetup, options:
   const rest = describeRest(context, findings, isComplete, options);
   const none = isComplete ? 'Each program that the search finds is connected.' : 'The search has found no program.';
   return {
+    ...(!isComplete && { failure: new RollcallError('scan_incomplete') }),
     ...result,
     json: { ...(result.json as object), unread: findings.unread.flatMap(({ paths }) => paths), isComplete },
     text: [
