@@ -89,6 +89,14 @@ const settled = (): Host => new Host().pass(1);
 const inTurn = (changes: Partial<Host> = {}): Host => Object.assign(settled().switchTo(2), { hasTurn: true }, changes);
 
 describe('a connected daemon', () => {
+  it('is never missing among the programs that its file names', () => {
+    const { file, memory, facts } = settled();
+    const state = { name: 'file', state: 'reloaded', programs: [{ id: 'run-1' }] } as never;
+    const reader = { config: { unit: 'app.service', files: [] }, memory, isWriting: false };
+    expect(withUnits(state, file, [{ ...reader, facts }]).programs).toHaveLength(2);
+    expect(withUnits(state, file, [{ ...reader, facts: undefined }]).programs).toBeUndefined();
+  });
+
   it('keeps its file until its turn, and has switched only once it has stayed up', () => {
     const host = settled().switchTo(2).pass(60);
     expect([host.file.holding, host.runs]).toEqual([1, [1]]);

@@ -1,6 +1,12 @@
 /** Adds the connected units of a managed file to its state. The file is loaded once none of them is behind it. */
 import { hash } from 'node:crypto';
-import { DEFAULT_BUDGET, type ProgramState, type Reencryption, versionIn } from '@rollcall/core/internal/run';
+import {
+  DEFAULT_BUDGET,
+  type ProgramState,
+  type Reencryption,
+  UNIT_ID_PREFIX,
+  versionIn,
+} from '@rollcall/core/internal/run';
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ProgramReport } from '@rollcall/protocol';
@@ -28,14 +34,16 @@ const LONG_STOP_MS = 120_000;
 const UNHEALTHY: Obstacle = { problem: 'compose_unusable', cause: 'it fails its health check' };
 
 export function programIdOf({ unit }: UnitConfig): string {
-  return `unit-${hash('sha256', unit).slice(0, 16)}`;
+  return `${UNIT_ID_PREFIX}${hash('sha256', unit).slice(0, 16)}`;
 }
 
 /** `file` is absent while the agent does not know what the managed file has. */
 export function withUnits(state: TokenFileState, file: UnitFile | undefined, all: readonly Reader[]): TokenFileState {
   const hasList = state.inFile?.hasList === true;
+  // The hub takes a unit that is missing among the programs for disconnected, so they are named together or not at all.
+  const { programs: others = [], ...rest } = state;
   const known = {
-    ...state,
+    ...rest,
     units: all.map(({ config }) => config.unit),
     // A wrapper that reads the same file gives the list only to its own program.
     ...(state.hasList !== undefined && state.inFile && { hasList }),
@@ -51,7 +59,7 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   const reported = {
     ...known,
     restartsAtSwitch: state.restartsAtSwitch === true || (!hasList && programs.some((one) => one.state !== 'stopped')),
-    programs: [...(state.programs ?? []), ...programs].slice(0, limits.programsPerTokenFile),
+    programs: [...others, ...programs].slice(0, limits.programsPerTokenFile),
   };
   const isPending = (reader: Reader): boolean => lacksFile(reader, file);
   const restartsAgain =

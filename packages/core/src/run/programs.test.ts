@@ -5,11 +5,11 @@ import { followPrograms, type Program } from './programs.ts';
 function follow(...reports: string[]): string {
   let known: Program[] = [];
   for (const [nowMs, report] of reports.entries()) {
-    const programs = (report.match(/\w+:\w+/g) ?? []).map((text) => {
+    const programs = (report.match(/(?:unit-)?\w+:\w+/g) ?? []).map((text) => {
       const [id, state] = text.split(':');
       return { id, service: id === 'x' ? 'other' : 'web', state, isBehind: false } as Program;
     });
-    known = followPrograms(known, programs, nowMs, new Set(report.match(/(?<=-)\w+/g)));
+    known = followPrograms(known, programs, nowMs, new Set(report.match(/(?<=(?:^| )-)\w+/g)));
   }
   return known.map(({ id, state }) => `${id}:${state}`).join(' ');
 }
@@ -39,6 +39,9 @@ it.each([
   ['keeps a failure through a shutdown', ['a:failed', 'a:failed -a', '-a'], 'a:lost'],
   ['keeps a crash through a shutdown', ['a:up', '', 'b:starting', 'b:starting -b', '-b'], 'a:crashed'],
   ['misses one that crashes after the boot', ['a:up', 'a:up -a', 'b:crashed', ''], 'b:crashed'],
+  ['forgets a unit that was disconnected', ['unit-a:up x:up', 'x:up'], 'x:up'],
+  ['forgets one that was disconnected after a crash', ['unit-a:up x:up', 'unit-a:crashed x:up', 'x:up'], 'x:up'],
+  ['misses a connected unit that has crashed', ['unit-a:up x:up', 'unit-a:crashed x:up'], 'x:up unit-a:crashed'],
   ['finds a program again', ['a:up', '', 'a:up'], 'a:up'],
 ])('%s', (_what, reports, expected) => {
   expect(follow(...reports)).toBe(expected);

@@ -29,6 +29,9 @@ export function hasEnded(state: ProgramState): boolean {
   return state === 'stopped' || state === 'crashed' || state === 'lost';
 }
 
+/** Begins the id of a connected unit. Its agent names it in any state, for as long as it is connected. */
+export const UNIT_ID_PREFIX = 'unit-';
+
 export const DEFAULT_BUDGET = '1';
 /** How many instances of a service may be unavailable: a number, or a share such as `25%`. */
 export const BUDGET_PATTERN: RegExp = /^(?:[1-9]\d{0,4}|(?:[1-9]\d?|100)%)$/;
@@ -70,7 +73,8 @@ export interface Program {
 }
 
 /**
- * Returns the running programs of a token file, and those that are missed because they have ended without being stopped.
+ * Returns the running programs of a token file, and those that are missed because they have ended without being stopped
+ * or disconnected.
  * A missed program stays until a new one of its service has stayed up on the host. So does one whose id is in `shutDown`,
  * but as `stopped`: its machine has shut down in order, which excuses its end, but no earlier failure.
  */
@@ -98,7 +102,8 @@ export function followPrograms<P extends Program>(
   const running = alive.map(
     (one): P => (one.state === 'starting' && added.includes(one) ? { ...one, isAdded: true } : one),
   );
-  const isRetired = (id: string): boolean => reports.get(id)?.state === 'stopped' && !isShutDown(id);
+  const isRetired = (id: string): boolean =>
+    reports.has(id) ? reports.get(id)?.state === 'stopped' && !isShutDown(id) : id.startsWith(UNIT_ID_PREFIX);
   const expected = before.filter(({ id, state }) => state !== 'starting' && !isRetired(id));
   const ended = new Map<string, P>();
   for (const last of [...expected, ...reported]) {
