@@ -29,6 +29,14 @@ export function isSupervisor(unit: string): boolean {
   return /^supervisord?[.@]/.test(unit);
 }
 
+const SHELL = /^-?(?:(?:ba|da|fi|k|z)?sh(?: -[il]+| --login)*|(?:sudo|su)(?: .*)?)$/;
+
+/** Rollcall's own commands, and a person's shell. What either has started is searched like any other process. */
+export function isOperators({ args: [program = '', ...rest] }: RunningProcess, hasTerminal: () => boolean): boolean {
+  const name = program.slice(program.lastIndexOf('/') + 1);
+  return name === 'rollcall' ? !rest.includes('run') : SHELL.test([name, ...rest].join(' ')) && hasTerminal();
+}
+
 /** The process, and then its ancestors. */
 export function lineageOf(first: RunningProcess, processes: Processes): RunningProcess[] {
   const lineage = new Set([first]);

@@ -2,7 +2,8 @@
  * Searches this host for copies of tokens: first processes and the settings of containers, then files. It reads one file
  * at a time and sleeps half of the time. It blocks its thread, so `search-main.ts` runs it in a separate process.
  */
-import { closeSync, constants, openSync, readSync } from 'node:fs';
+
+import { closeSync, constants, openSync, readlinkSync, readSync } from 'node:fs';
 import { kindOfFile } from '@rollcall/core/internal/managed-files';
 import type { Container } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
@@ -14,6 +15,7 @@ import { createFindings, type Findings, tokensIn } from '../../scan/findings.ts'
 import { isDatabaseServer, listUsedSettings } from '../../scan/first-start.ts';
 import { createHashSearch, type HashSearch } from '../../scan/hashes.ts';
 import { isCronFile, unitOfFile } from '../../scan/launchers.ts';
+import { isOperators } from '../../scan/process-owners.ts';
 import type { SearchedPlaces, SearchedToken, SearchRequest, SearchResult, TokenCopy } from '../../scan/search.ts';
 import { findUntracked } from '../run/find-untracked.ts';
 import {
@@ -100,7 +102,9 @@ function* listSources(
 ): Generator<Source, void> {
   const { running, containers } = programs;
   const containerOf = new Map(containers.flatMap((one) => one.members.map(({ pid }) => [pid, one] as const)));
-  for (const { pid } of running) {
+  for (const one of running) {
+    const { pid } = one;
+    if (isOperators(one, () => readsTerminal(pid))) continue;
     const container = containerOf.get(pid);
     // They have inherited the password for the first start.
     if (container !== undefined && isDatabaseServer(container)) continue;
@@ -177,6 +181,10 @@ function readStart(path: string | Buffer): Buffer {
   } finally {
     closeSync(fd);
   }
+}
+
+function readsTerminal(pid: number): boolean {
+  return /^\/dev\/(?:pts\/|tty)/.test(attempt(() => readlinkSync(`/proc/${pid}/fd/0`)) ?? '');
 }
 
 function describeProcess(pid: number): Pick<TokenCopy, 'place' | 'pid' | 'ports'> {
