@@ -31,6 +31,7 @@ import { poolRoutes } from './fleet/pools.ts';
 import { recoveryRoutes } from './fleet/recovery.ts';
 import { releaseRoutes } from './fleet/releases.ts';
 import { setupRoutes } from './fleet-file/routes.ts';
+import { turnAnswer, turnRequest } from './heartbeat/asked-turns.ts';
 import { certificateAnswer, certificateBody, challengeAnswer, challengeBody } from './heartbeat/certificates.ts';
 import { heartbeatAnswer, heartbeatBody } from './heartbeat/heartbeat.ts';
 import { agentSearchAnswer } from './heartbeat/host-reports.ts';
@@ -332,6 +333,7 @@ export const routes = {
     nothing,
     agentSearchAnswer,
   ),
+  agentTurn: post('agent', '/v1/turn', 'local', 'Hold a turn to restart a unit', turnRequest, turnAnswer),
   agentReload: post('agent', '/v1/reload', 'local', 'Reload the configuration', nothing, agentReloadAnswer),
 } as const;
 

@@ -48,6 +48,7 @@ const reencryptionOrder = decode.object({
   program: decode.text(64),
   order: decode.where(decode.integer(), (order) => order <= MAX_ORDER),
 });
+const turnHolder = decode.object({ id: decode.text(64), host: decode.text(limits.hostIdCharacters) });
 const secretVariable = decode.object({
   secret: decode.text(limits.secretNameCharacters),
   variable: decode.ifValid(decode.matching(/^[A-Za-z_]\w*$/, 64)),
@@ -87,6 +88,7 @@ const heartbeatAnswer = decode.object({
   urgentRestart: tokenFileNames,
   /** The ids of the programs that may restart now. Absent if the hub grants no such turns. */
   turns: decode.optional(tokenFileNames),
+  turnHolders: decode.optional(decode.list(turnHolder, limits.tokenFilesPerHost)),
   reencrypt: decode.optional(decode.list(reencryptionOrder, limits.tokenFilesPerHost)),
   variables: decode.map(decode.listOrEmpty(secretVariable, limits.tokenFilesPerHost), (all) =>
     all.length === 0 ? undefined : new Map(all.map(({ secret, variable }) => [secret, variable ?? null])),

@@ -1,5 +1,6 @@
 /** What `rollcall service connect` shares with the agent, so that both judge and run a unit in the same way. */
 export { withFile } from '../adapters/managed-files/with-file.ts';
+export { askTurn } from '../adapters/status/status-socket.ts';
 export { runAsRoot } from '../adapters/units/run-side-unit.ts';
 export { systemd } from '../adapters/units/systemd.ts';
 export { unitOfCgroup } from '../scan/launchers.ts';

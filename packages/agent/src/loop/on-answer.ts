@@ -169,6 +169,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
       showLists: parsed.showLists,
       ...(parsed.showCertificates === true && { shownCertificates: showCertificates(durable.certificates) }),
       ...(parsed.issued === undefined && { needsValues: true }),
+      ...(parsed.turnHolders && { turnHolders: parsed.turnHolders }),
       ...(parsed.testLogins && { testLogins: parsed.testLogins }),
       ...(parsed.scan === undefined ? {} : { scan: parsed.scan }),
       ...(parsed.upgrade === undefined ? {} : { upgrade: parsed.upgrade }),

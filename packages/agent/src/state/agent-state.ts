@@ -130,6 +130,7 @@ export interface AgentState {
     /** The id of the scan for token copies that the hub requests. */
     readonly scan?: number;
     readonly testLogins?: { readonly secrets: readonly string[]; readonly withinMs: number };
+    readonly turnHolders?: readonly { readonly id: string; readonly host: string }[];
     readonly upgrade?: UpgradeOffer;
   };
   /** The hub has refused this host since it last accepted a heartbeat. */
@@ -252,6 +253,7 @@ export type HeartbeatReports = Pick<
   | 'adoptions'
   | 'wantsVariables'
   | 'shutDown'
+  | 'askedTurns'
 >;
 
 export type AgentEvent =

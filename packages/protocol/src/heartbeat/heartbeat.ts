@@ -23,6 +23,7 @@ import {
   word,
 } from '../schema/text-kinds.ts';
 import { adoptionAnswers, adoptionQuestions } from './adoptions.ts';
+import { askedTurn, turnHolder } from './asked-turns.ts';
 import { servedCertificates, svidAnswerFields } from './certificates.ts';
 import {
   agentClock,
@@ -129,6 +130,7 @@ export const heartbeatBody = Type.Object({
   tokenFiles: Type.Optional(Type.Array(tokenFileReport, { maxItems: limits.tokenFilesPerHost })),
   /** The ids of programs that end, or have ended, because their machine shuts down in order. */
   shutDown: Type.Optional(Type.Array(name(), { maxItems: limits.tokenFilesPerHost })),
+  askedTurns: Type.Optional(Type.Array(askedTurn, { maxItems: limits.tokenFilesPerHost })),
   /** Asks for the environment variables that these secrets were imported from. */
   wantsVariables: Type.Optional(Type.Array(name(), { maxItems: limits.tokenFilesPerHost })),
   services: Type.Optional(Type.Array(serviceReport, { maxItems: limits.tokenFilesPerHost })),
@@ -262,6 +264,8 @@ export const heartbeatAnswer = Type.Object({
   urgentRestart: Type.Optional(Type.Array(name())),
   /** The ids of the programs that may restart now. Absent before 0.5. */
   turns: Type.Optional(Type.Array(name())),
+  /** For each of `askedTurns` that must wait: a host on which an instance of its service has a turn. */
+  turnHolders: Type.Optional(Type.Array(turnHolder)),
   /** The programs that may re-encrypt the data of a key now. Their reports repeat `order`. */
   reencrypt: Type.Optional(Type.Array(Type.Object({ secret: name(), program: name(), order: count(1) }))),
   /** Answers `wantsVariables`. A secret that was not imported from a variable has none. */

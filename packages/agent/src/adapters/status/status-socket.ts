@@ -23,6 +23,7 @@ import {
 } from '@rollcall/protocol';
 import { keepSocketFile } from '@rollcall/protocol/adapters/file-info';
 import type { AgentDiagnosis } from '@rollcall/protocol/internal/platform-checks';
+import type { TurnAnswer, TurnRequest } from '@rollcall/protocol/internal/units';
 import type { LeaseWatch } from '../../hub/lease.ts';
 import { SOCKET_NAME, systemCode, unwritable } from '../../state/files-on-disk.ts';
 import { harden, httpOptions, type ServerPorts } from '../listener/host-server.ts';
@@ -51,6 +52,8 @@ export interface StatusAgent {
   readonly probe?: (service?: string) => Promise<AgentProbeAnswer>;
   readonly diagnose?: () => Promise<AgentDiagnosis>;
   readonly search?: () => Promise<SearchAnswer>;
+  /** Throws if the request is invalid. */
+  readonly askTurn?: (request: JsonValue) => TurnAnswer;
   /** Serves the host's own routes, which require the same credentials as over TCP. */
   readonly handle?: RequestListener;
 }
@@ -116,6 +119,10 @@ export async function askSearch(directory: string): Promise<SearchAnswer> {
   return (await callRoute(directory, routes.agentSearch)) as JsonValue & SearchAnswer;
 }
 
+export async function askTurn(directory: string, turn: TurnRequest): Promise<TurnAnswer> {
+  return (await callRoute(directory, routes.agentTurn, JSON.stringify(turn))) as JsonValue & TurnAnswer;
+}
+
 export async function askProbe(directory: string, service?: string): Promise<AgentProbeAnswer> {
   const query = service === undefined ? '' : `?${new URLSearchParams({ service })}`;
   return (await callRoute(directory, {
@@ -124,8 +131,8 @@ export async function askProbe(directory: string, service?: string): Promise<Age
   })) as JsonValue & AgentProbeAnswer;
 }
 
-async function callRoute(directory: string, route: Route): Promise<JsonValue> {
-  const { status, json } = await ask(directory, route);
+async function callRoute(directory: string, route: Route, sent?: string): Promise<JsonValue> {
+  const { status, json } = await ask(directory, route, sent);
   const { code, problems } = decode.anyObject(json, 'answer');
   if (status === 200) return json;
   // An older agent without this route returns a 404 with no error code.
@@ -167,6 +174,7 @@ const localRoutes: readonly Route[] = [
   routes.agentLeave,
   routes.diagnoseAgent,
   routes.agentSearch,
+  routes.agentTurn,
   agentRoutes.probe,
   ...daemonRoutes,
 ];
@@ -177,7 +185,7 @@ interface Answered {
 }
 
 async function respond(
-  { describe, reload, probe, setInventory, lease, leave, diagnose, search }: StatusAgent,
+  { describe, reload, probe, setInventory, lease, leave, diagnose, search, askTurn: holdTurn }: StatusAgent,
   asked: IncomingMessage,
   route: Route | undefined,
   log: Log,
@@ -191,6 +199,8 @@ async function respond(
     if (route === routes.agentLeave && leave !== undefined) return { status: 200, json: await leave() };
     if (route === routes.diagnoseAgent && diagnose !== undefined) return { status: 200, json: await diagnose() };
     if (route === routes.agentSearch && search !== undefined) return { status: 200, json: await search() };
+    if (route === routes.agentTurn && holdTurn !== undefined)
+      return { status: 200, json: holdTurn(parseJson(await readBody(asked, limits.inventoryBytes))) };
     if (route === agentRoutes.setInventory) {
       setInventory(parseJson(await readBody(asked, limits.inventoryBytes)));
       return { status: 200, json: {} };
@@ -214,10 +224,14 @@ function listen(server: NetServer, path: string): Promise<void> {
   });
 }
 
-async function ask(directory: string, route: Route): Promise<{ readonly status: number; readonly json: JsonValue }> {
+async function ask(
+  directory: string,
+  route: Route,
+  sent?: string,
+): Promise<{ readonly status: number; readonly json: JsonValue }> {
   const socketPath = `${directory}/${SOCKET_NAME}`;
   assertSocketPath(socketPath);
-  const { status, body } = await send(socketPath, route);
+  const { status, body } = await send(socketPath, route, sent);
   return { status, json: parseJson(body) };
 }
 
@@ -231,11 +245,15 @@ function timeoutMs(route: Route): number {
 
 const ANSWER_MAX_BYTES = 67_108_864; // 64 MiB
 
-async function send(socketPath: string, route: Route): Promise<Answer> {
+async function send(socketPath: string, route: Route, body?: string): Promise<Answer> {
   const signal = AbortSignal.timeout(timeoutMs(route));
   try {
     const sent = request({ socketPath, path: route.path, method: route.method });
-    return await exchange(sent, { signal, read: (response) => readAnswer(response, ANSWER_MAX_BYTES) });
+    return await exchange(sent, {
+      signal,
+      send: (unsent) => unsent.end(body),
+      read: (response) => readAnswer(response, ANSWER_MAX_BYTES),
+    });
   } catch (error) {
     const cause = signal.aborted ? 'ETIMEDOUT' : (systemCode(error) ?? 'unknown');
     const isForeign = cause === 'EACCES' || cause === 'EPERM';

@@ -170,6 +170,7 @@ function answerLocally(
     setInventory: inventory.set,
     diagnose: tokens.diagnose,
     search: tokens.search,
+    askTurn: tokens.askTurn,
   };
 }
 

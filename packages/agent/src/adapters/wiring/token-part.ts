@@ -15,6 +15,7 @@ import { createStoreQuestions } from '../../stores/ask-hub.ts';
 import { createDestinations } from '../../stores/run-destinations.ts';
 import { openOnce } from '../../stores/store-ports.ts';
 import { isStateConfirmed } from '../../token-files/is-current.ts';
+import { createAskedTurns } from '../../units/asked-turns.ts';
 import { runUnits, type Units } from '../../units/run-units.ts';
 import { EditWatch } from '../../units/watch-edits.ts';
 import { withUnhonored } from '../../units/wrapped-units.ts';
@@ -144,7 +145,7 @@ export async function openDependents({ options, place, lock, log, state }: Conte
   };
 }
 
-export interface TokenPart extends Part, Required<Pick<StatusAgent, 'diagnose' | 'search'>> {
+export interface TokenPart extends Part, Required<Pick<StatusAgent, 'diagnose' | 'search' | 'askTurn'>> {
   readonly scan: ReturnType<typeof createScans>['report'];
   readonly serviceStatus: SystemServices['status'];
 }
@@ -167,14 +168,17 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
     { clock, log, random: systemRandom, tryLogin: tryLoginInProcess, locate, assignments },
     ending,
   );
+  const turns = createAskedTurns({ clock, systemd, state }, ending);
   await issuers.start({ clock, log, place, takeLock: lock.take }, ending);
   return {
     scan: scans.report,
     search: () => scans.now(state().durable.assignments),
+    askTurn: turns.ask,
     serviceStatus: () => inner.inStatus(services.status()),
     reports: joinReports(
       inner.inReports(services.reports),
       tokenFiles.reports,
+      turns.reports,
       storeQuestions.reports,
       adoptions?.reports ?? plainReport(),
       issuers.reports,

@@ -12,6 +12,7 @@ import type { Openers } from '../../setup/machine.ts';
 import { chooseWrapper } from '../../units/choose-wrapper.ts';
 import { connectPlain } from '../../units/connect-plain.ts';
 import { configOf, hasFront } from '../../units/drop-in.ts';
+import { inTurn } from '../../units/in-turn.ts';
 import { assertConnectable, findObstacle } from '../../units/judge-unit.ts';
 import { findLateKeys, moveOldData } from '../../units/move-old-data.ts';
 import { surveyUnit, type UnitSurvey } from '../../units/plan-files.ts';
@@ -98,11 +99,12 @@ async function preparePlain(
   if (!changed) return alreadyConnected(unit.id, jsonOf(plan, false, false));
   const aboutFront = front ? describeFront(front).flatMap((line) => wrap(line, context.view.width)) : [];
   const restarts = restart !== undefined && !plan.mayProbe;
+  const apply = (): Promise<Result> => applyPlain(context, setup, plan, options);
   return {
     json: jsonOf(plan, true, restarts),
     plan: [...aboutFront, ...formatPlainPlan(plan)],
     question: (restart ?? front) && `Connect ${restarts ? 'and restart ' : ''}${unit.id}?`,
-    apply: () => applyPlain(context, setup, plan, options),
+    apply: restart === undefined ? apply : () => inTurn(context, setup, plan.to, options.maxUnavailable, apply),
   };
 }
 

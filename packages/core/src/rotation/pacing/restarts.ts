@@ -16,6 +16,8 @@ export interface Instance extends Program {
   readonly isSilent?: boolean;
   /** An operator has told a running rotation to continue without it. */
   readonly isExcluded: boolean;
+  /** An operator's command restarts it. So it waits only for turns, and not for instances that are down anyway. */
+  readonly isAsked?: boolean;
 }
 
 export interface Peers {
@@ -45,6 +47,7 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
     if (other.isExcluded && !own.isExcluded) continue;
     count += 1;
     budgets.add(other.budget);
+    if (isBesideAsked(other, own)) continue;
     // Some fleets always have an offline host, so one whose state is unknown uses no budget. It proves no health either.
     if ((other.presence === 'offline' || other.isSilent === true) && !other.hasTurn) unproven = other;
     // Its host has shut down, which is the same as being offline.
@@ -58,6 +61,13 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
   const isLastHealthy = healthy === 0 && own.isSilent !== true;
   if (!isLastHealthy || own.handover !== 'closes') return undefined;
   return down.find((other) => !waitsBehind(other, own)) ?? unproven;
+}
+
+/** An instance on the same host may be the unit itself, which the command may repair. */
+function isBesideAsked(other: Instance, own: Instance): boolean {
+  if (!own.isAsked) return false;
+  if (other.hasTurn) return other.host === own.host && hasFailed(other);
+  return other.host === own.host || other.state !== 'up' || other.presence !== 'online' || other.isSilent === true;
 }
 
 /** Instances that got their turns while a third one was healthy would wait for each other once that one has left. */

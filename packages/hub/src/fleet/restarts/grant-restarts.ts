@@ -18,20 +18,22 @@ export function grantRestarts(
   { sender: { entry }, body, isFollowed }: RecordedHeartbeat,
   held: readonly string[] = [],
 ): Part {
+  const { askedTurns = [] } = body;
   const answer = (granted: readonly HostInstance[]): string => {
     const urgent = listUrgentRestarts(hub, entry, body);
     const names = new Set([...granted.flatMap(({ tokenFiles }) => tokenFiles), ...urgent]);
     return (
       field('restart', [...names]) +
       field('urgentRestart', urgent) +
+      field('turnHolders', askedTurns.length > 0 ? hub.restartTurns.listHolders(entry, askedTurns) : []) +
       (field(
         'turns',
         granted.map(({ id }) => id),
       ) || NO_TURNS)
     );
   };
-  const granted = isFollowed ? hub.restartTurns.take(entry, (write) => queueWrite(hub, write), held) : [];
-  if (Array.isArray(granted)) return body.tokenFiles === undefined ? NO_TURNS : answer(granted);
+  const granted = isFollowed ? hub.restartTurns.take(entry, (write) => queueWrite(hub, write), held, askedTurns) : [];
+  if (Array.isArray(granted)) return (body.tokenFiles ?? body.askedTurns) === undefined ? NO_TURNS : answer(granted);
   return granted
     .catch((error: unknown) => postpone(hub, 'the hub cannot grant a restart', entry.id, error))
     .then(answer);

@@ -2,6 +2,7 @@
 import type { Instance, ProgramSecret } from '@rollcall/core/internal/restarts';
 import { isHostFresh } from '@rollcall/core/liveness';
 import { GROWING_BATCH, isExcluded, isRunning, serviceId } from '@rollcall/core/rotation';
+import type { AskedTurn } from '@rollcall/protocol/internal/units';
 import { assignmentOf, hasToken } from '../../secrets/assignments/assignment-entries.ts';
 import type { HostReport, HostReports, ReportedService } from '../../secrets/evidence/host-reports.ts';
 import type { ProgramRecord, TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
@@ -38,6 +39,21 @@ export function listInstances(sources: InstanceSources, entry: HostEntry): HostI
   if (entry.status !== 'suspended') return [];
   // A suspension does not stop a restart. For agents from before 0.5, it still ends the turn, as released.
   return listReported(sources, entry).filter(({ hasTurn, isInferred }) => hasTurn && !isInferred);
+}
+
+/** The units that a command on this host wants to restart. */
+export function listAsked(
+  { hasTurn }: Pick<InstanceSources, 'hasTurn'>,
+  entry: HostEntry,
+  asked: readonly AskedTurn[],
+): HostInstance[] {
+  return asked.map(({ id, service, budget, secrets }) => ({
+    ...{ id, service, budget, host: entry.id, hasTurn: hasTurn(entry.id, id), isAsked: true },
+    ...({ state: 'up', handover: 'closes', presence: 'online' } as const),
+    ...{ isBehind: true, isExcluded: false, isReportCurrent: true, isBack: false, isInferred: false },
+    ...{ tokenFiles: [], secrets: [], batch: 1 },
+    keys: [...new Set(secrets)].filter((secret) => hasToken(entry, secret)).map((secret) => `${secret} ${service}`),
+  }));
 }
 
 /** Leaves out the token files whose secret is not assigned to the host. */

@@ -30,6 +30,9 @@ interface Machine {
   hasTurn: boolean;
   restarts: number;
   shutDown?: string[];
+  /** A command on it wants to restart a unit. */
+  asks?: { service?: string; budget?: string } | undefined;
+  waitsFor?: string | undefined;
 }
 
 let hub: TestHub;
@@ -69,7 +72,11 @@ async function beat(machine: Machine): Promise<void> {
       programs: program === undefined ? [] : [own],
     };
   });
-  machine.hasTurn = (await host.heartbeat(hub, { body: { tokenFiles, shutDown } })).turns?.length === 1;
+  const asked = machine.asks && {
+    askedTurns: [{ id: 'connect-1', service: 'web', secrets: SECRETS, budget: '1', ...machine.asks }],
+  };
+  const { turns, turnHolders } = await host.heartbeat(hub, { body: { tokenFiles, shutDown, ...asked } });
+  [machine.hasTurn, machine.waitsFor] = [turns?.length === 1, turnHolders?.[0]?.host];
 }
 
 /** Lets the hub and the hosts do all that they can without a restart. */
@@ -122,6 +129,37 @@ it('restarts one instance at a time, once for two secrets that are due together'
   await rotate('queue');
   expect(await restartAll()).toEqual(['a', 'b', 'c']);
   expect(machines.map(({ versions }) => versions.join())).toEqual(['2,2', '2,2', '2,2']);
+});
+
+it('gives commands that connect a service their turns one after another, and names the holder', async () => {
+  const [a, b, c] = machines;
+  for (const machine of machines) machine.asks = { service: machine === c ? 'other' : 'new', budget: '3' };
+  await settle();
+  expect([holders(), b.waitsFor]).toEqual([['a', 'c'], 'a']);
+  a.asks = undefined;
+  await settle();
+  expect([holders(), b.waitsFor]).toEqual([['b', 'c'], undefined]);
+});
+
+it('lets a command and a rotation wait for each other', async () => {
+  const [a, , c] = machines;
+  c.asks = {};
+  await settle();
+  await rotate('db');
+  await settle();
+  expect(holders()).toEqual(['c']);
+  c.asks = undefined;
+  await settle();
+  c.asks = {};
+  await settle();
+  expect([holders(), c.waitsFor]).toEqual([[a.host.id], a.host.id]);
+});
+
+it('does not let a command wait for instances that are down anyway', async () => {
+  const [a, b, c] = machines;
+  [a.program, b.program, c.asks] = [{ state: 'crashed' }, { state: 'starting' }, {}];
+  await settle();
+  expect(holders()).toEqual(['c']);
 });
 
 it('keeps the budget for a secret that becomes due during a restart', async () => {

@@ -9,13 +9,14 @@ import { awaitsOtherSecret, findRestartObstacle, hasFailed, isLastMoment } from 
 import { sizeOfBudget } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { isRunning } from '@rollcall/core/rotation';
+import type { AskedTurn } from '@rollcall/protocol/internal/units';
 import { upsertRows } from '../../database/batches.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import type { TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
 import type { HostEntry } from '../registry/host-entry.ts';
 import type { Registry } from '../registry/registry.ts';
-import { type HostInstance, type InstanceSources, listInstances, type ServiceIndex } from './instances.ts';
+import { type HostInstance, type InstanceSources, listAsked, listInstances, type ServiceIndex } from './instances.ts';
 
 interface Deps extends Pick<InstanceSources, 'clock' | 'reports' | 'secrets'> {
   readonly db: Db;
@@ -65,13 +66,14 @@ export class RestartTurns {
     entry: HostEntry,
     queue: <T>(write: () => Promise<T>) => Promise<T>,
     held: readonly string[] = [],
+    asked: readonly AskedTurn[] = [],
   ): HostInstance[] | Promise<HostInstance[]> {
-    if (!this.#deps.services.has(entry.id) && !this.hasTurn(entry.id)) return [];
-    const { granted, added, ended } = this.#decide(entry, held);
+    if (!this.#deps.services.has(entry.id) && !this.hasTurn(entry.id) && asked.length === 0) return [];
+    const { granted, added, ended } = this.#decide(entry, held, asked);
     if (added.length + ended.length === 0) return granted;
     return queue(async () => {
       try {
-        return await transact(this.#deps.db, (tx) => this.#write(tx, entry, held));
+        return await transact(this.#deps.db, (tx) => this.#write(tx, entry, held, asked));
       } finally {
         // A commit may have happened even if it reports an error.
         await this.reload();
@@ -94,6 +96,15 @@ export class RestartTurns {
         (other) =>
           other !== undefined && (other.host !== entry.id || other.state === 'crashed' || other.state === 'stopped'),
       );
+  }
+
+  /** For each asked turn that must wait, the host that it waits for. */
+  listHolders(entry: HostEntry, asked: readonly AskedTurn[]): { readonly id: string; readonly host: string }[] {
+    const local = this.#listWithAsked(entry, asked);
+    return local.flatMap((own) => {
+      const host = own.isAsked && !own.hasTurn ? this.#findObstacle(own, local)?.host : undefined;
+      return host === undefined ? [] : { id: own.id, host };
+    });
   }
 
   /** The programs of a host that await a turn with a pending edit, while no other instance of a service of theirs is up. */
@@ -154,9 +165,14 @@ export class RestartTurns {
     this.#byKey = Map.groupBy(turns, ({ key }) => key);
   }
 
-  async #write(tx: Tx, entry: HostEntry, held: readonly string[]): Promise<HostInstance[]> {
+  async #write(
+    tx: Tx,
+    entry: HostEntry,
+    held: readonly string[],
+    asked: readonly AskedTurn[],
+  ): Promise<HostInstance[]> {
     await this.reload(tx);
-    const { granted, added, ended } = this.#decide(entry, held);
+    const { granted, added, ended } = this.#decide(entry, held, asked);
     for (const { row } of ended) await tx.deleteFrom('restart_turns').where('token_file', '=', row).execute();
     const rows = added.flatMap(({ keys, host, id }) =>
       keys.map((key) => ({ token_file: `${key} ${host} ${id}`, host })),
@@ -168,9 +184,10 @@ export class RestartTurns {
   #decide(
     entry: HostEntry,
     held: readonly string[],
+    asked: readonly AskedTurn[],
   ): { granted: HostInstance[]; added: HostInstance[]; ended: Turn[] } {
     // A restart that has begun must count, even if the hub has lost its turn or a deadline has replaced it.
-    const local = listInstances(this.#sources, entry).map((own) => ({
+    const local = this.#listWithAsked(entry, asked).map((own) => ({
       ...own,
       hasTurn:
         own.state === 'restarting' || own.state === 'lost' || (own.hasTurn && !own.isBack && own.state !== 'stopped'),
@@ -184,11 +201,14 @@ export class RestartTurns {
     // This also ends the turns of programs that were stopped or removed, which will never report that they are back.
     const lasts = ({ program }: Turn): boolean => local.some(({ id, hasTurn }) => id === program && hasTurn);
     const ended = (this.#byHost.get(entry.id) ?? []).filter((turn) => !lasts(turn));
-    return { granted, added: local.filter(({ id, hasTurn }) => hasTurn && !this.hasTurn(entry.id, id)), ended };
+    const isNew = ({ id, hasTurn, keys }: HostInstance): boolean =>
+      hasTurn && keys.length > 0 && !this.hasTurn(entry.id, id);
+    return { granted, added: local.filter(isNew), ended };
   }
 
   /** Whether a new restart may begin. A running restart needs no permission, but a newer version can cause another one. */
   #mayRestart(own: HostInstance, local: readonly HostInstance[]): boolean {
+    if (own.isAsked && own.hasTurn) return true;
     // A turn ends with the current assignment, so a host that cannot store it would keep the turn.
     if (!own.isBehind || !(own.hasTurn || own.isReportCurrent)) return false;
     // The hub may have lost the turn of a program that such an agent does not report.
@@ -209,7 +229,7 @@ export class RestartTurns {
     const size = own.keys.reduce((sum, key) => sum + this.#deps.services.sizeOf(key), 0);
     const find = (): Instance | undefined =>
       findRestartObstacle(own, { others: this.#listOthers(own, local), size, batch: own.batch });
-    if (size < LARGE_SERVICE || own.hasTurn || own.state !== 'up') return find();
+    if (size < LARGE_SERVICE || own.hasTurn || own.isAsked || own.state !== 'up') return find();
     // Thousands of instances can wait for the same reason. An outdated obstacle only delays a restart.
     const nowMs = this.#deps.clock.monotonic();
     if (nowMs >= this.#obstaclesUntilMs) {
@@ -254,6 +274,10 @@ export class RestartTurns {
     return secrets.some(
       ({ rotation }) => rotation !== undefined && isRunning(rotation) && rotation.excluded.includes(host),
     );
+  }
+
+  #listWithAsked(entry: HostEntry, asked: readonly AskedTurn[]): HostInstance[] {
+    return [...listInstances(this.#sources, entry), ...listAsked(this.#sources, entry, asked)];
   }
 
   #instancesOn(host: string): HostInstance[] {

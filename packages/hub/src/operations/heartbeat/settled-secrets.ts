@@ -137,6 +137,7 @@ function hasOpenWork(hub: Deps, { sender: { entry }, body }: ReceivedHeartbeat):
     entry.usedVersions?.secrets.some(({ reversion }) => reversion !== null) === true ||
     hub.scans.due(entry) !== undefined ||
     body.scan !== undefined ||
+    body.askedTurns !== undefined ||
     typeof body.pods === 'object'
   );
 }
