@@ -2,9 +2,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorTable } from '@rollcall/core/errors';
-import { describeReverted, explanations, templatesOf } from '@rollcall/core/wording';
+import { readFix } from '@rollcall/core/internal/fixes';
+import { listFixes } from '@rollcall/core/internal/next-steps';
+import { describeReverted, explanations, fillIn, templatesOf } from '@rollcall/core/wording';
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
+import { unverifiedExplanations } from '../../core/src/wording/unverified.ts';
 import { commandTree } from './completion/command-tree.ts';
 import { createProgram } from './program.ts';
 
@@ -88,6 +91,57 @@ it.each(['web-1', 'web-1/api'])('every command in the explanation of a blocker o
   const texts = Object.keys(explanations).flatMap((code) => templatesOf({ code, names: [name] }));
   expect(texts.flatMap(namedIn).length).toBeGreaterThan(30);
   expect(texts.flatMap(faultsIn)).toEqual([]);
+});
+
+/** Whether the real parser hands the line to a command. */
+async function parses(line: string): Promise<boolean> {
+  const { command, args } = readFix(line);
+  let isPerformed = false;
+  const silent = { write: () => true };
+  const parser = await createProgram({ ...io, stdout: silent, stderr: silent } as never, async () => {
+    isPerformed = true;
+  });
+  await parser.parseAsync([...command.split(' '), ...args], { from: 'user' }).catch(() => undefined);
+  return isPerformed;
+}
+
+const CODES = Object.keys({ ...explanations, ...unverifiedExplanations });
+
+it('the parser takes every command of a finding, which names its host and secret', async () => {
+  const lines = CODES.flatMap((code) => {
+    const problem = { code, names: ['web-1/api'], place: 'shop', waitsFor: 'web-2' };
+    const text = templatesOf(problem).map((template) => fillIn(template, problem, 'api-token', 0));
+    return [...text.join(' ').matchAll(/`(rollcall [^`]+)`/g)].map(([, line = '']) => line);
+  });
+  const refused = [];
+  for (const line of new Set(lines)) if (!(await parses(line))) refused.push(line);
+  expect(refused).toEqual([]);
+  expect(await parses('rollcall rotation exclude api-token web-1')).toBe(false);
+  expect(lines.filter((line) => /\b(?:SECRET|HOST|PLACE)\b|\{/.test(line))).toEqual([]);
+});
+
+it('lists each next step once, with its host, and none that needs a decision', () => {
+  const findings = [
+    { code: 'copy_found', who: 'web-1' },
+    { code: 'no_program', who: 'api' },
+    { code: 'restart_waiting', who: 'web-1', waitsFor: 'web-2' },
+    { code: 'host_data_damaged', who: 'web-3' },
+    { code: 'host_not_joined', who: 'web-4' },
+    { code: 'instance_down', who: 'web-1', waitsFor: 'web-2' },
+  ];
+  expect(listFixes(findings, 'api')).toEqual([
+    { command: 'secret scan', args: ['api'], codes: ['copy_found', 'no_program'] },
+    { host: 'web-2', command: 'agent status', args: [], codes: ['restart_waiting'] },
+    { command: 'host show', args: ['web-3'], codes: ['host_data_damaged'] },
+  ]);
+});
+
+it.each([
+  [['web-1'], `'web-1:/srv/a b; rm'`],
+  [['web-1', 'web-2'], 'HOST:PLACE'],
+])('quotes a path in the command for %j', (names, word) => {
+  const problem = { code: 'path_unreadable', names, place: '/srv/a b; rm' };
+  expect(fillIn(templatesOf(problem)[1] ?? '', problem, 'api', 0)).toContain(`secret dismiss api ${word} --reason`);
 });
 
 it('the command in the fix for a reverted host is complete', () => {

@@ -73,11 +73,22 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
   expect(typed.match(/\[y\/N\]/g)).toHaveLength(1);
   expect(typed.match(/Connected \w+/g)).toEqual(['Connected nginx', 'Connected site', 'Connected worker']);
   expect(await json(`${CONNECT} --dry-run`)).toMatchObject({ changed: false, programs: [] });
+  // With a name, it finds the check too.
+  await machine.run(`rollcall service remove nginx --yes
+    { until grep -qs 'y/N' named; do sleep 1; done; echo y; } |
+      timeout 400 script -qefc '${CONNECT} nginx /etc/nginx/conf.d/api.conf' named`);
+  expect(await json(`${CONNECT} --yes nginx ${front.join(' ')}`)).toMatchObject({ changed: false });
   expect(await json(`${CONNECT} --yes`)).toMatchObject({ error: { code: 'usage' } });
   expect(await json(`${CONNECT} --yes site worker`)).toMatchObject({ changed: false, programs: [{}, {}] });
   expect(await json(`${CONNECT} --yes site worker --hold :8001`)).toMatchObject({ error: { code: 'usage' } });
 
-  await machine.run(`rm /etc/worker.env.bak; rollcall secret scan
+  expect(await json('rollcall secret scan api >&2 || true; rollcall rotation plan api')).toMatchObject({
+    isSelfReported: true,
+    copies: [{ place: '/etc/worker.env.bak' }],
+    fixes: [{ command: 'secret scan', args: ['api'] }],
+  });
+  // The shell and the command have the token, and are no findings.
+  await machine.run(`rm /etc/worker.env.bak; echo 'rollcall secret scan; exit' | TOKEN=${API} script -qec 'exec bash' /dev/null
     rollcall rotation accept mail no_service --for all --reason 'The programs only send it' --yes
     rollcall secret policy api --unattended --yes; rollcall rotation start api mail --auto all`);
   for (const secret of ['api', 'mail'])

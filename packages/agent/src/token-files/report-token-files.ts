@@ -140,7 +140,7 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
   const program = {
     checksTokens,
     ...list,
-    ...(tokenFile.inPlace && { inPlace: true }),
+    ...(tokenFile.inPlace && { inPlace: true, path: forHub(path) }),
     ...(tokenFile.onlySigns && { onlySigns: true }),
     ...cause,
     restartsAtSwitch: tokenFile.restartsAtSwitch === true,

@@ -107,8 +107,8 @@ export function formatHost(answer: ShowHostAnswer, view: View, isVerbose = false
     ...answer.refused.flatMap(({ secret, reason }) =>
       indented(`The host rejected ${secret}: ${reason}`, view, 2).map(style.bad),
     ),
-    ...(answer.tokenFileProblems ?? []).flatMap(({ name, message, hint }) =>
-      indented(`Token file ${name}: ${message} ${hint}`, view, 2).map(style.bad),
+    ...(answer.tokenFileProblems ?? []).flatMap(({ name, path = name, message, hint }) =>
+      indented(`Token file ${path}: ${message} ${hint}`, view, 2).map(style.bad),
     ),
     ...formatDependents(withoutFileProblems(answer), view, nameWithSecret),
     ...formatReverted(answer.reverted, view),

@@ -42,7 +42,7 @@ it('shows the fix of a blocker before the warnings of the issuer', async () => {
     blockers: [{ who: 'web-1/api', code: 'old_version_used', version: 1, address: '10.0.0.7', since }],
   };
   const { stdout } = await transcript(['rotation', 'status', 'db'], { answers: { showRotation } });
-  expect(stdout).toMatch(/service connect.*Jobs stop\./s);
+  expect(stdout).toMatch(/secret scan.*Jobs stop\./s);
 });
 
 it('says that a leaked token sends heartbeats, and a leaked login does not', () => {
@@ -65,7 +65,7 @@ it.each(['leak', 'planned'] as const)('offers an earlier deadline only after a l
   const blockers = [{ ...caller, isLeaked: reason === 'leak' }];
   const answers = { showRotation: { ...token({ phase: 'observe', reason }), blockers } };
   const { stdout } = await transcript(['rotation', 'status', 'db'], { answers });
-  const offers = ['rollcall rotation set-deadline db --until 0s', 'rollcall run', 'service connect'].map((text) =>
+  const offers = ['rollcall rotation set-deadline db --until 0s', 'connect it', 'secret scan'].map((text) =>
     stdout.includes(text),
   );
   expect(offers).toEqual([reason === 'leak', reason !== 'leak', reason !== 'leak']);

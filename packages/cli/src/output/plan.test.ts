@@ -17,13 +17,10 @@ const plan: PlanAnswer = {
 };
 
 it.each<[string, Partial<PlanAnswer>]>([
-  ['rotation start api --exclude HOST', {}],
-  ['rotation start api --value-file FILE --exclude HOST', { kind: 'issued_by_hand' }],
-  ['authority rotate FILE --exclude HOST', { kind: 'authority' }],
-  [
-    'rotation exclude api HOST --reason TEXT',
-    { refusal: { code: 'rotation_running', message: '', hint: '', hosts: [] } },
-  ],
+  ['rotation start api --exclude a', {}],
+  ['rotation start api --value-file FILE --exclude a', { kind: 'issued_by_hand' }],
+  ['authority rotate FILE --exclude a', { kind: 'authority' }],
+  ['rotation exclude api a --reason TEXT', { refusal: { code: 'rotation_running', message: '', hint: '', hosts: [] } }],
 ])('a plan with an offline host suggests `%s`', (command, more) => {
   const text = formatPlan({ ...plan, ...more }, { width: 80, style: plainStyle, nowMs: 0 }).join(' ');
   expect(text.match(/`rollcall [^`]*exclude[^`]*`/g)).toEqual([`\`rollcall ${command}\``]);

@@ -1,8 +1,10 @@
 /** Formats what a rotation would depend on. */
+import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { describeOutcome, describePlan, isOfAgents, isOnlyHeld, startOf } from '@rollcall/core/internal/plan-wording';
 import { serviceId } from '@rollcall/core/rotation';
 import { describeWaiting, judgePhase } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
+import { formatCopies } from './copies.ts';
 import { formatLikelyKey } from './declaration.ts';
 import { formatIssuerNotes } from './issuer.ts';
 import { firstOf, formatFields, formatNames, indented, type View, wrap } from './page.ts';
@@ -22,6 +24,7 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
     ...formatLikelyKey(secret, plan, view),
     ...formatRefusal(plan, view),
     ...formatCauses('To fix:', toFix, secret, view),
+    ...formatKnownCopies(plan, view),
     ...formatUnverified(unverified, secret, view),
     ...formatWarnings(plan.unverified, secret, view),
     ...formatAcceptances(plan.acceptances, view),
@@ -33,6 +36,11 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
           `The rotation itself finds ${seesCallers ? 'forgotten callers and ' : ''}copies of the old token.`,
         ]),
   ];
+}
+
+function formatKnownCopies({ secret, copies = [] }: PlanAnswer, view: View): string[] {
+  if (copies.length === 0) return [];
+  return [view.style.warn('To fix before it can end:'), ...formatCopies(groupBlockers(copies), secret, view)];
 }
 
 function formatRefusal({ refusal }: PlanAnswer, view: View): string[] {

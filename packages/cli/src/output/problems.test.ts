@@ -39,7 +39,7 @@ describe('a problem', () => {
       '    The hub is waiting for a heartbeat from this host. Last seen: never.',
       '    Check `rollcall hub status` first: the hub needs its database to record',
       '    heartbeats. Then start the agent, or continue without the host:',
-      '    `rollcall rotation exclude master HOST --reason TEXT`. Requests to and from',
+      '    `rollcall rotation exclude master b --reason TEXT`. Requests to and from',
       '    programs that still run there can then fail.',
     ]);
   });

@@ -13,35 +13,32 @@ export interface Problem extends KnownProblem {
 
 /** Groups identical problems, and prints each one once below the affected names. */
 export function formatProblems(problems: readonly Problem[], secret: string, view: View): string[] {
-  const groups = new Map<
-    string,
-    { readonly texts: readonly string[]; readonly names: string[]; readonly label: string }
-  >();
-  for (const problem of problems) {
-    const texts = explain(problem, secret, view.nowMs);
-    const key = texts.join('\n');
-    const group = groups.get(key) ?? {
-      texts,
-      names: [],
-      label: problem.label === undefined ? '' : ` (${problem.label})`,
-    };
-    for (const name of problem.names) group.names.push(name);
-    groups.set(key, group);
-  }
-  return firstOf([...groups.values()], ({ texts, names, label }) => [
-    ...indented(formatNames(names.map(nameOf)) + label, view, 2).map(view.style.bold),
-    ...texts.flatMap((text) =>
-      indented(names.length === 1 ? text.replace('HOST/NAME', names[0] ?? '') : text, view, 4),
-    ),
-  ]);
+  const groups = Map.groupBy(problems, (problem) => explain(problem, [], secret, view.nowMs).join('\n'));
+  return firstOf([...groups.values()], (same) => {
+    const [first, names] = [same[0] as Problem, same.flatMap((one) => one.names)];
+    const label = first.label === undefined ? '' : ` (${first.label})`;
+    return [
+      ...indented(formatNames(names.map(nameOf)) + label, view, 2).map(view.style.bold),
+      ...explain(first, names, secret, view.nowMs).flatMap((text) =>
+        indented(text, view, 4).flatMap((line) => fold(line, view)),
+      ),
+    ];
+  });
+}
+
+/** Continues a long command before its last flag, as a shell allows. */
+function fold(line: string, { width }: View): string[] {
+  const [, start, end] = (line.length > width && /^( *`rollcall [^`]*) (--[^`']*`\S*)$/.exec(line)) || [];
+  return start === undefined ? [line] : [`${start} \\`, `      ${end}`];
 }
 
 const EXCLUDE = /rollcall rotation exclude SECRET (\S+) --reason TEXT/;
 
-function explain(problem: Problem, secret: string, nowMs: number): readonly string[] {
+/** `names` go into the commands. */
+function explain(problem: Problem, names: readonly string[], secret: string, nowMs: number): readonly string[] {
   if (problem.text !== undefined) return [problem.text];
   const { start } = problem;
   return templatesOf(problem)
     .map((template) => (start === undefined ? template : template.replace(EXCLUDE, `${start} --exclude $1`)))
-    .map((template) => fillIn(template, problem, secret, nowMs));
+    .map((template) => fillIn(template, { ...problem, names }, secret, nowMs));
 }

@@ -1,7 +1,8 @@
 /** Formats a scan of all secrets by program, with one command for each host. */
+
+import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
 import type { ScanAnswer } from '@rollcall/protocol';
-import { type Fix, formatFix } from '@rollcall/protocol/internal/fixes';
 import { type Findings, type FoundProgram, groupFindings } from '../programs/group-findings.ts';
 import { fixOf, nameOfTarget } from '../programs/target.ts';
 import { firstOf, formatNames, indented, type View } from './page.ts';
@@ -61,8 +62,7 @@ export function formatScanOfAll(hosts: readonly HostFindings[], answers: readonl
       rowsOf(({ programs }) => programs),
       view,
     ),
-    // Connecting can restart a program.
-    formatByHost(connect.length > 1 ? 'Run as root, one host after another,' : 'Run as root', connect, view),
+    formatByHost('Run as root', connect, view),
     formatRows(
       'FILE WITHOUT A RUNNING READER',
       rowsOf((one) => one.unread),

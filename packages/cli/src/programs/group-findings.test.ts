@@ -1,6 +1,6 @@
 /** The programs of a host, and the commands for them. */
 import { execFileSync } from 'node:child_process';
-import { formatFix } from '@rollcall/protocol/internal/fixes';
+import { formatFix } from '@rollcall/core/internal/fixes';
 import { describe, expect, it } from 'vitest';
 import { createProgram } from '../program.ts';
 import { at, transcript } from '../transcript.fixture.ts';
@@ -29,15 +29,11 @@ describe('the findings of a host', () => {
   const { programs, unread, others } = groupFindings(copies);
 
   it('are one command for each program, with all its secrets', () => {
-    expect(programs.map((one) => [formatFix(fixOf(one)), one.secrets.join(), one.ports.join()])).toEqual([
-      ['rollcall service connect compose:shop/worker', 'db', ''],
-      ["rollcall service connect web.service '/etc/web/my db.conf'", 'api,db', '8000'],
-      ['rollcall service connect /etc/cron.d/report', 'api,db', ''],
-      [
-        "rollcall service connect /etc/postfix/sasl --reload-command '/usr/sbin/postmap lmdb:/etc/postfix/sasl'",
-        'db',
-        '',
-      ],
+    expect(programs.map((one) => [formatFix(fixOf(one)), one.secrets.join()])).toEqual([
+      ['rollcall service connect compose:shop/worker', 'db'],
+      ["rollcall service connect web.service '/etc/web/my db.conf'", 'api,db'],
+      ['rollcall service connect /etc/cron.d/report', 'api,db'],
+      ["rollcall service connect /etc/postfix/sasl --reload-command '/usr/sbin/postmap lmdb:/etc/postfix/sasl'", 'db'],
     ]);
   });
 
@@ -118,7 +114,7 @@ describe('secret scan without a name', () => {
           "web.service          api, db  web-1, web-2",
           "/etc/cron.d/report   api, db  web-1, web-2",
           "",
-          "Run as root, one host after another, on web-1, web-2:",
+          "Run as root on web-1, web-2:",
           "  rollcall service connect",
           "",
           "FILE WITHOUT A RUNNING READER  SECRETS  HOSTS",

@@ -9,7 +9,6 @@ type Reader = NonNullable<Copy['readers']>[number];
 
 export interface FoundProgram extends Target {
   readonly secrets: readonly string[];
-  readonly ports: readonly number[];
 }
 
 export interface Findings {
@@ -36,12 +35,10 @@ export function groupFindings(all: readonly Copy[]): Findings {
     const opened = same.filter(
       ({ reader }) => reader.source === 'file' && (!parseComposeUnit(unit) || reader.hasFiles),
     );
-    const addresses = same.flatMap(({ reader }) => reader.addresses ?? []);
     return {
       unit,
       paths: distinct(opened.flatMap(({ copy }) => pathOf(copy) ?? [])),
       secrets: distinct(same.map(({ copy }) => copy.secret)),
-      ports: distinct(addresses.map((address) => address.slice(address.lastIndexOf(':') + 1))).map(Number),
     };
   });
   const files = plain.filter((copy) => copy.pid === undefined && pathOf(copy) !== undefined);
@@ -83,11 +80,11 @@ function pathOf({ pid, place, readers, fileKind }: Copy): string | undefined {
 function toPostfixMap({ fileKind, place, secret }: Copy): FoundProgram[] {
   const [, source, type] = (fileKind === 'map' && POSTFIX_MAP.exec(place)) || [];
   const reloadCommand = `/usr/sbin/postmap ${type === 'db' ? '' : `${type}:`}${source}`;
-  return source ? [{ unit: undefined, paths: [source], flags: { reloadCommand }, secrets: [secret], ports: [] }] : [];
+  return source ? [{ unit: undefined, paths: [source], flags: { reloadCommand }, secrets: [secret] }] : [];
 }
 
 function byFile(copies: readonly Copy[]): FoundProgram[] {
-  return merge(copies.map(({ place, secret }) => ({ unit: undefined, paths: [place], secrets: [secret], ports: [] })));
+  return merge(copies.map(({ place, secret }) => ({ unit: undefined, paths: [place], secrets: [secret] })));
 }
 
 function merge(files: readonly FoundProgram[]): FoundProgram[] {

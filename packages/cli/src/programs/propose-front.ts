@@ -1,16 +1,15 @@
 /** Decides whether a program needs a front, by asking its own ports, and else the operator. */
 import { RollcallError } from '@rollcall/core/errors';
+import { formatFix } from '@rollcall/core/internal/fixes';
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import { secretOf, withWrongSecret } from '@rollcall/core/issuers';
 import { printable } from '@rollcall/core/wording';
-import { formatFix } from '@rollcall/protocol/internal/fixes';
 import type { AgentChoice } from '../services/local-agent.ts';
 import type { HeldSecret } from '../services/managed-files.ts';
 import { readProperties } from '../services/unit-properties.ts';
 import type { Context } from '../verb.ts';
 import { type Candidate, findCheck, type Get, USUAL_PATHS } from './find-check.ts';
-import type { FoundProgram } from './group-findings.ts';
-import { type Flags, fixOf, nameOfTarget } from './target.ts';
+import { type Flags, fixOf, nameOfTarget, type Target } from './target.ts';
 
 interface Port {
   /** As `--listen` takes it. */
@@ -27,7 +26,7 @@ const LOOPBACK_OF: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', 
  */
 export async function proposeFront(
   context: Context,
-  program: FoundProgram,
+  program: Target,
   held: readonly HeldSecret[],
   options: AgentChoice & { readonly mayAsk: boolean },
 ): Promise<Flags | undefined> {
@@ -84,11 +83,15 @@ function toCandidate({ secret, versions, assignment }: HeldSecret): Candidate[] 
 }
 
 /** Only those at which nothing but the program listens, because they get the token. */
-async function listHttpPorts(context: Context, { unit = '', ports }: FoundProgram): Promise<Port[]> {
+async function listHttpPorts(context: Context, { unit }: Target): Promise<Port[]> {
+  if (unit === undefined) return [];
   const { machine } = context.io;
   const { ControlGroup = '', ContainerPID, ContainerAddress } = await readProperties(context, unit);
+  const { systemd } = await import('@rollcall/agent/internal/units');
+  const { addresses: own } = await systemd.readActivity({ ControlGroup });
+  const ports = new Set(own.map((address) => Number(address.slice(address.lastIndexOf(':') + 1))));
   const found: Port[] = [];
-  for (const port of ports) {
+  for (const port of [...ports].sort((a, b) => a - b)) {
     const listeners = await machine.inspectPort(ControlGroup, port, ContainerPID);
     const addresses = listeners
       .filter(({ isOwn }) => isOwn)

@@ -1,5 +1,5 @@
 /** One program as `service connect` takes it, and the command that names it. */
-import type { Fix } from '@rollcall/protocol/internal/fixes';
+import type { Fix } from '@rollcall/core/internal/fixes';
 import type { AgentChoice } from '../services/local-agent.ts';
 
 /** The flags that Rollcall can find out itself. */

@@ -1,8 +1,9 @@
 /** Forecasts about unverified items. */
 export { describeEdit } from '../rotation/evidence/edit-items.ts';
+export { findCopy } from '../rotation/evidence/host-scan.ts';
 export type { PoolRule } from '../rotation/evidence/orphan-items.ts';
 export { awaitsReaders, readersDueMs } from '../rotation/evidence/reader-items.ts';
-export { isVanishingAccepted, predictStop } from '../rotation/evidence/unverified.ts';
+export { isOnlySelfReported, isVanishingAccepted, predictStop } from '../rotation/evidence/unverified.ts';
 export type { UnconnectedReader } from '../rotation/model/participant.ts';
 export {
   BUNDLE_REFRESH_MS,

@@ -6,7 +6,7 @@ const askAgent = 'Run `rollcall agent status` on the host, and fix what it repor
 const probe = 'Check which program listens there: run `rollcall agent probe` on the host.';
 const readLog = 'If this persists, check the hub’s log.';
 
-/** `fillIn` replaces SECRET and the words in braces. HOST stays: the output names the hosts above the sentence. */
+/** `fillIn` replaces SECRET and the words in braces, and in commands also HOST. Commands have no quotes, because it adds them. */
 export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: string, fix: string]>> = {
   host_not_joined: [
     'The host has not joined yet.',
@@ -85,7 +85,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   usage_unknown: ['The host has not recently reported whether callers still use the old version.', wait],
   old_version_used: [
     'It received {version} from {program}, {at}.',
-    'Unless that program has just switched, connect its unit or file on its host: `rollcall service connect UNIT_OR_FILE`. If it has neither, start it with `rollcall run --secret SECRET -- PROGRAM`. If {version} stays unused, the phase can end at {until}.',
+    'Unless that program has just switched, connect it: `rollcall secret scan SECRET` prints the command. If {version} stays unused, the phase can end at {until}.',
   ],
   quiet_window: [
     'The quiet window has not elapsed yet.',

@@ -5,6 +5,7 @@ import type { WrapperNotes } from '../run/port-claims.ts';
 import { judgePlan } from '../summary/summary.ts';
 import type { FormatRisk } from '../uses/next-value.ts';
 import { formatSpan } from './age.ts';
+import { formatFix } from './fix.ts';
 import { adviseFormat } from './format-change.ts';
 import { REVOKED_JWTS } from './jwt.ts';
 import { countOf } from './phrases.ts';
@@ -34,6 +35,8 @@ export interface Plan {
   readonly reencrypts?: readonly string[];
   readonly restarts?: readonly PlannedRestart[];
   readonly blockers: readonly { readonly code: string }[];
+  readonly copies?: readonly object[];
+  readonly isSelfReported?: boolean;
   readonly unverified: readonly { readonly code: string }[];
   readonly duration: {
     readonly batch: number;
@@ -48,7 +51,8 @@ export function describeOutcome(plan: Plan): string {
   const readiness = judgePlan(plan);
   if (readiness === 'fixed') return `${printable(plan.secret)} is a fixed value, and is never rotated.`;
   const warnings = countOf(plan.issuer?.warnings?.length ?? 0, 'warning');
-  return `A rotation of ${printable(plan.secret)} ${readinessWords[readiness].replace('warnings', warnings)}.`;
+  const but = plan.copies?.length && ['ready', 'warnings'].includes(readiness) ? ', but would stop at copies' : '';
+  return `A rotation of ${printable(plan.secret)} ${readinessWords[readiness].replace('warnings', warnings)}${but}.`;
 }
 
 /** Whether only Rollcall's agents have the credential. */
@@ -105,8 +109,14 @@ export function describePlan(
     ],
     [plan.formatRisk ? 'warning' : 'next value', describeFormatChange(plan)],
     ['to start', describeStart(plan)],
+    ['to end', plan.isSelfReported ? describeSelfReported(plan) : ''],
   ] as const;
   return fields.filter(([, text]) => text !== '');
+}
+
+function describeSelfReported({ secret }: Plan): string {
+  const command = formatFix({ command: 'secret policy', args: [secret, '--unattended'] });
+  return `waits for you, also with --auto all, unless you trust the agents’ probes: \`${command}\``;
 }
 
 function describeFormatChange({ secret, formatChange, formatRisk }: Plan): string {

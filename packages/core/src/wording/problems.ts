@@ -11,6 +11,7 @@ import { portGaps } from '../run/port-claims.ts';
 import { nameCopy } from '../units/container-places.ts';
 import { formatAge, formatInstant } from './age.ts';
 import { explanations, serviceExplanations } from './explanations.ts';
+import { type Fix, formatFix, readFix } from './fix.ts';
 import { fixAfterLeak } from './leak.ts';
 import { countOf } from './phrases.ts';
 import { TAKE_OVER_STORE, unverifiedExplanations } from './unverified.ts';
@@ -52,6 +53,12 @@ export function nameOf(participant: string): string {
   return at < 0 ? participant : `${participant.slice(at + 1)} on ${participant.slice(0, at)}`;
 }
 
+/** `undefined` for a name that is no host and no service of one. */
+export function hostOf(who: string, secret: string): string | undefined {
+  const isOther = [secret, 'registry', 'hub'].includes(who) || /:|^\d+\.\d+\.\d+\.\d+$/.test(who);
+  return isOther ? undefined : who.split('/')[0];
+}
+
 /** The sentence and the fix, with placeholders for `fillIn`. Commands are in backticks. */
 export function templatesOf(problem: Problem): readonly string[] {
   const templates = usualTemplatesOf(problem);
@@ -74,6 +81,14 @@ function fixInCluster({ code, place = '', until, address = '' }: Problem): strin
     : 'If a copy or an old pod of this workload is listed, fix that. The hub waits for its next call until {until}.';
 }
 
+const OF_SERVICE = /^(compose:[\w-]+\/([\w.-]+)): /;
+
+/** Names the Compose service in a hint, if the cause begins with one. */
+export function fillUnit(hint: string, cause = ''): string {
+  const [, unit = 'UNIT', service = 'SERVICE'] = OF_SERVICE.exec(cause) ?? [];
+  return hint.replace('SERVICE`', `${service}\``).replace('UNIT', unit);
+}
+
 function usualTemplatesOf({ code, names, problem = '', place, until }: Problem): readonly string[] {
   if (code === 'caller_not_switched' && until !== undefined) return awaitedCaller;
   if (code === 'caller_ambiguous' && until !== undefined) return awaitedJob;
@@ -81,10 +96,9 @@ function usualTemplatesOf({ code, names, problem = '', place, until }: Problem):
     const [, , text, hint] = runRows[problem as keyof typeof runRows];
     return [place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint];
   }
-  const [, unit, service] = /^(compose:[\w-]+\/([\w.-]+)): /.exec(place ?? '') ?? [];
-  if (unit !== undefined && service !== undefined && Object.hasOwn(unitRows, problem)) {
+  if (OF_SERVICE.test(place ?? '') && Object.hasOwn(unitRows, problem)) {
     const [, , text, hint] = unitRows[problem as keyof typeof unitRows];
-    return [`${text.slice(0, -1)} ({place}).`, hint.replace('SERVICE`', `${service}\``).replace('UNIT', unit)];
+    return [`${text.slice(0, -1)} ({place}).`, fillUnit(hint, place)];
   }
   const [, ofPort] = portGaps.find(([, gap]) => gap === code) ?? [];
   if (ofPort !== undefined) return [runRows[`run_${ofPort}`][2], runRows[`run_${ofPort}`][3]];
@@ -108,6 +122,24 @@ function describeAge({ at, earliestAt = at }: Problem, nowMs: number): string {
   return first === last ? last : `between ${first} and ${last}`;
 }
 
+/** Puts in the names that the problem has. HOST stays if it is about several. */
+export function fillFix({ command, args }: Fix, { names, place, waitsFor }: Problem, secret: string): Fix {
+  const [host, ...others] = new Set(names.map((who) => hostOf(who, secret)));
+  const only = others.length === 0 ? host : undefined;
+  const known: Readonly<Record<string, string | undefined>> = {
+    SECRET: secret,
+    HOST: only,
+    'HOST/NAME': names.length === 1 ? names[0] : undefined,
+    'HOST:PLACE': only && place && `${only}:${place}`,
+    '{waitsFor}': waitsFor ?? 'HOST',
+    '{place}': place ?? 'NAME',
+  };
+  return { command, args: args.map((word) => known[word] || word) };
+}
+
+/** A command is between backticks, or is the whole text. */
+const FILLED = /(?<=^|`)rollcall [a-z][^`]*(?=`|$)|\{\w+\}|\bSECRET\b/g;
+
 /** The result contains text from hosts and callers, which may include backticks and control characters. */
 export function fillIn(template: string, problem: Problem, secret: string, nowMs: number): string {
   const { version, until, address, userAgent, tokenFile, problem: cause } = problem;
@@ -119,7 +151,7 @@ export function fillIn(template: string, problem: Problem, secret: string, nowMs
     '{at}': () => describeAge(problem, nowMs),
     '{until}': () => (until === undefined ? 'an unknown time' : formatInstant(until, nowMs)),
     '{program}': () => `${userAgent || 'a program'} at ${address}${place === '' ? '' : ` (${place})`}`,
-    '{tokenFile}': () => tokenFile ?? '',
+    '{tokenFile}': () => problem.path ?? tokenFile ?? '',
     '{waitsFor}': () => problem.waitsFor ?? 'HOST',
     '{place}': () => `${nameCopy(place, isProcess)}${pid === undefined ? '' : ` (PID ${pid})`}`,
     '{more}': () => (more === 0 ? '' : ` and in ${countOf(more, 'more place')}`),
@@ -128,5 +160,7 @@ export function fillIn(template: string, problem: Problem, secret: string, nowMs
     '{count}': () => String(problem.count ?? 'some'),
     '{problem}': () => (cause === undefined ? '' : ` (${tokenFile && place ? `${cause}: ${place}` : cause})`),
   };
-  return template.replaceAll(/\{\w+\}|\bSECRET\b/g, (word) => facts[word]?.() ?? word);
+  return template.replaceAll(FILLED, (found) =>
+    found.startsWith('rollcall ') ? formatFix(fillFix(readFix(found), problem, secret)) : (facts[found]?.() ?? found),
+  );
 }

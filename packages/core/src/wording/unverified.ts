@@ -11,7 +11,7 @@ const staysListed = 'This stays listed until the rotation ends, so check the job
 export const unverifiedExplanations: Readonly<Record<string, readonly [sentence: string, fix: string]>> = {
   no_service: [
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',
-    'Connect each program that checks the token: `rollcall service connect UNIT --listen ADDRESS`. Without a unit, use `rollcall run --secret SECRET --listen ADDRESS --to NEW_PORT -- PROGRAM`. If it does not speak HTTP, use --hold, and accept this item. For a proxy or a library, use `rollcall service add`: see docs/guides/connect-a-service.md. For an adopted Kubernetes Secret, set `rollcall/probe`.',
+    'If your own server checks it, run `rollcall service connect UNIT` in a terminal there: see docs/guides/connect-a-service.md. A vendor cannot know a generated value, so for its key run `rollcall secret declare SECRET --expires never`.',
   ],
   probe_missing: [
     'A program checks tokens with this token file, but nothing probes it or reports its callers.',
@@ -19,7 +19,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   no_program: [
     'No program gets this secret from Rollcall, so none would learn its new version.',
-    'Find its programs with `rollcall secret scan SECRET`, and connect each: `rollcall service connect UNIT`. Without a unit, use `rollcall run --secret SECRET --restart -- PROGRAM`.',
+    'Run `rollcall secret scan SECRET`, and the commands that it prints.',
   ],
   host_unconnected: [
     'The secret is assigned here by name, but no program is connected, and the search has found no copy. One may be encrypted, hashed, or in a database.',
@@ -63,11 +63,11 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   caller_not_switched: [
     'The last request from {program} used {version}, {at}. If it still has that version, it will be rejected.',
-    'Connect its unit or file on its host: `rollcall service connect UNIT_OR_FILE`. If it has neither, start it with `rollcall run --secret SECRET -- PROGRAM`. Then run it once. If it already reads the current token, its next run clears this.',
+    'Connect it: `rollcall secret scan SECRET` prints the command. Its next call with the current token clears this.',
   ],
   caller_ambiguous: [
     'Both versions came from {program}, {version} last {at}. These may be two programs, of which one has not switched.',
-    'Unless you have just fixed it, find the job with `rollcall secret scan SECRET`, and connect its unit or file: `rollcall service connect UNIT_OR_FILE`. If it has neither, start it with `rollcall run --secret SECRET -- PROGRAM`. After a quiet window without {version}, the status says when this clears.',
+    'Unless you have just fixed it, find the job with `rollcall secret scan SECRET`. After a quiet window without {version}, the status says when this clears.',
   ],
   callers_forgotten: [
     'The hub’s list of callers was full or damaged, so it may lack one that has not switched.',
@@ -95,7 +95,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   names_unused: [
     'No host has joined under {count} of the names in a join token. Such a machine may have the imported token.',
-    'Start their agents, or remove the spare names with `rollcall host remove`.',
+    'Start their agents, or remove each spare name: `rollcall host remove NAME`.',
   ],
   period_missed: ['This verifier recorded its callers for only a part of the rehearsal.', 'Rehearse again.'],
   coverage_unknown: ['The agent is too old to say what its evidence covers.', `Upgrade the agent, ${scanAgain}`],

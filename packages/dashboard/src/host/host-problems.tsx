@@ -34,11 +34,11 @@ export function HostProblems({ answer, keys }: { readonly answer: ShowHostAnswer
             </Notice>
           );
         })}
-      {answer.tokenFileProblems?.map(({ name, secret, code, message, hint }) => (
+      {answer.tokenFileProblems?.map(({ name, path = name, secret, code, message, hint }) => (
         <Notice key={name} tone={attentions.token_file_problem.tone} title={<Prose text={message} />}>
           <Prose text={hint} fill={fill} />
           <p class="muted">
-            <Untrusted text={`Token file ${name} · secret ${secret} · ${code}`} />
+            <Untrusted text={`Token file ${path} · secret ${secret} · ${code}`} />
           </p>
         </Notice>
       ))}

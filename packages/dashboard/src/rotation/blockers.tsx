@@ -1,5 +1,6 @@
+import { hostOf } from '@rollcall/core/internal/fixes';
 import { fillIn, nameOf, needsFix, type Problem, templatesOf } from '@rollcall/core/wording';
-import type { RotationRow, RotationStatus } from '@rollcall/protocol';
+import type { RotationStatus } from '@rollcall/protocol';
 import { type ComponentChildren, Fragment } from 'preact';
 import { ActionButton } from '../actions/action-button.tsx';
 import { links } from '../app/address.ts';
@@ -8,7 +9,7 @@ import { resumeHost } from '../host/host-actions.tsx';
 import { counted, formatNumber } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
-import { type BlockerGroup, groupsOf, hostOf } from './group-blockers.ts';
+import { type BlockerGroup, groupsOf } from './group-blockers.ts';
 import { dismiss, exclude, scan } from './rotation-actions.tsx';
 
 const LISTED_NAMES = 6;
@@ -97,7 +98,7 @@ function Blocker({ problem, status, prefix }: Props & { readonly prefix: string 
   const { rotation } = status;
   const nowMs = useNowMs();
   const [sentence = '', fix = ''] = templatesOf(problem);
-  const fill = (part: string) => fillIn(fillInHost(part, problem, rotation), problem, rotation.secret, nowMs);
+  const fill = (part: string) => fillIn(part, problem, rotation.secret, nowMs);
   return (
     <Notice
       tone={problem.accepted ? 'neutral' : needsFix(problem) ? 'warn' : 'busy'}
@@ -121,13 +122,6 @@ function Blocker({ problem, status, prefix }: Props & { readonly prefix: string 
       </p>
     </Notice>
   );
-}
-
-/** A command for one host names it. PLACE stays a placeholder, because the host chooses its paths. */
-function fillInHost(template: string, { names: [who = '', ...others] }: Problem, { secret }: RotationRow): string {
-  const host = hostOf(who, secret);
-  if (others.length > 0) return template;
-  return template.replaceAll(/HOST(?:\/NAME)?/g, (word) => (word === 'HOST' ? (host ?? word) : who));
 }
 
 function Names({ problem: { names, size }, status: { rotation } }: Props) {

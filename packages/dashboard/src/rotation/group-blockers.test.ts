@@ -1,6 +1,7 @@
+import { hostOf } from '@rollcall/core/internal/fixes';
 import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { callersAt, groupsOf, hostOf } from './group-blockers.ts';
+import { callersAt, groupsOf } from './group-blockers.ts';
 
 it.each([
   ['web-1', 'web-1'],

@@ -25,12 +25,6 @@ function readGroups(status: RotationStatus, list: 'blockers' | 'unverified'): Gr
   return { groups, total: groups.length };
 }
 
-/** `web-1` for `web-1` and its service `web-1/api`. Replicas, other callers, addresses and the secret have no host. */
-export function hostOf(who: string, secret: string): string | undefined {
-  const isOther = [secret, 'registry', 'hub'].includes(who) || /:|^\d+\.\d+\.\d+\.\d+$/.test(who);
-  return isOther ? undefined : who.split('/')[0];
-}
-
 /** The callers that were seen at one of `names`. A host includes its services. */
 export function callersAt<T extends { readonly verifier: string }>(
   names: readonly string[],

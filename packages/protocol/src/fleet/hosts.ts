@@ -178,6 +178,8 @@ export type RefusedRequest = Static<typeof refusedRequest>;
 /** What a host last reported about one of its token files. The host chooses the names and the code, the hub the texts. */
 const tokenFileProblem = Type.Object({
   name: name(),
+  /** Of a managed file. */
+  path: Type.Optional(sentence()),
   secret: name(),
   code: word(),
   message: sentence(),

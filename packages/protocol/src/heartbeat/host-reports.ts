@@ -172,6 +172,8 @@ export const tokenFileReport = Type.Object({
   hasList: Type.Optional(Type.Boolean()),
   /** It is a managed file. */
   inPlace: Type.Optional(Type.Boolean()),
+  /** Of a managed file, whose name means nothing to people. */
+  path: Type.Optional(sentence(limits.placeCharacters)),
   /** For a key without a list: the file has `send_only`. */
   onlySigns: Type.Optional(Type.Boolean()),
   /** A program restarts when the host switches, and in no other phase. Older agents do not say. */

@@ -1,5 +1,6 @@
 /** Findings of `rollcall doctor` for hub and agent, each with the command that fixes it. */
 
+import { shellWord } from '@rollcall/core/internal/fixes';
 import type { PlatformCheck } from './platform-checks.ts';
 
 export interface Finding {
@@ -46,12 +47,7 @@ export type FileInfo =
       readonly uid: number;
     };
 
-const PLAIN_PATH = /^[A-Za-z0-9_./:@%+,=-]+$/;
-
-/** Quotes a path for the shell, so that a remedy can be pasted. */
-export function shellWord(path: string): string {
-  return PLAIN_PATH.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
-}
+export { shellWord };
 
 /** Checks the owner and mode of a private file. */
 export function judgePrivacy(

@@ -50,6 +50,10 @@ export const planAnswer = Type.Object({
       Type.Object({ host: sentence(200), name: sentence(limits.placeCharacters), ports: Type.Array(count(1)) }),
     ),
   ),
+  /** The copies from each host's last scan, which would keep the old version from ending. For a key, they are blockers. */
+  copies: Type.Optional(Type.Array(blocker)),
+  /** A person would have to end the observe phase, also with `auto: all`, because agents run some of the probes. */
+  isSelfReported: Type.Optional(Type.Boolean()),
   /** For an encryption key: the programs that re-encrypt their data, as `HOST/SERVICE`. */
   reencrypts: Type.Optional(Type.Array(sentence(400))),
   /** The services that Rollcall would restart. Absent if there are none. */

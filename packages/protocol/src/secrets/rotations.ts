@@ -80,6 +80,8 @@ export const blocker = Type.Object({
   address: Type.Optional(networkAddress()),
   userAgent: Type.Optional(sentence(limits.userAgentCharacters)),
   tokenFile: Type.Optional(name()),
+  /** Of that token file, if it is a managed file. */
+  path: Type.Optional(sentence(limits.placeCharacters)),
   waitsFor: Type.Optional(sentence(200)),
   place: Type.Optional(sentence(limits.placeCharacters)),
   pid: Type.Optional(count(1)),

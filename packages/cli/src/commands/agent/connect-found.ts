@@ -1,18 +1,17 @@
 /** `rollcall service connect` without a name: the agent searches its host, and the command proposes each program that it has found. */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { formatFix } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
-import { formatFix } from '@rollcall/protocol/internal/fixes';
 import type { Outcome } from '../../each-in-turn.ts';
 import { wrap } from '../../output/page.ts';
-import { type Findings, type FoundProgram, groupFindings } from '../../programs/group-findings.ts';
-import { proposeFront } from '../../programs/propose-front.ts';
-import { fixOf } from '../../programs/target.ts';
+import { type Findings, groupFindings } from '../../programs/group-findings.ts';
+import { fixOf, type Target } from '../../programs/target.ts';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import { readHeldSecrets } from '../../services/managed-files.ts';
 import type { Context, Result } from '../../verb.ts';
-import { mayAsk, type Options } from './connect-output.ts';
-import { connectSeveral, type Prepared, refuse } from './connect-several.ts';
-import { prepare } from './connect-target.ts';
+import type { Options } from './connect-output.ts';
+import { connectSeveral, refuse } from './connect-several.ts';
+import { hintOfWrapper, type Prepared, prepare, withFront } from './connect-target.ts';
 
 export async function connectFound(context: Context, setup: AgentSetup, options: Options): Promise<Result> {
   if ((await readHeldSecrets(context, setup)).length === 0)
@@ -47,23 +46,9 @@ export async function connectFound(context: Context, setup: AgentSetup, options:
 }
 
 /** Never proposes a wrapper, because that changes how the program runs. */
-async function propose(
-  context: Context,
-  setup: AgentSetup,
-  program: FoundProgram,
-  options: Options,
-): Promise<Prepared> {
-  const prepareWith = async (flags: FoundProgram['flags']): Promise<Prepared> => {
-    const target = { ...program, flags };
-    const ifWrapped = `To see what a wrapper would change, run \`${formatFix(fixOf(target, options))}\`.`;
-    return { target, connecting: await prepare(context, setup, target, options, ifWrapped) };
-  };
-  const plain = await prepareWith(program.flags);
-  const { secrets = [], front } = plain.connecting.json;
-  if (front || program.ports.length === 0) return plain;
-  const held = (await readHeldSecrets(context, setup)).filter(({ secret }) => secrets.includes(secret));
-  const flags = await proposeFront(context, program, held, { ...options, mayAsk: mayAsk(context, options) });
-  return flags === undefined ? plain : prepareWith(flags);
+async function propose(context: Context, setup: AgentSetup, target: Target, options: Options): Promise<Prepared> {
+  const connecting = await prepare(context, setup, target, options, hintOfWrapper(target, options));
+  return withFront(context, setup, { target, connecting }, options);
 }
 
 /** Those that keep running with their copy, and are no unit. */

@@ -1,7 +1,7 @@
 /** Connects several programs: it shows all plans, asks once, and goes through them one after another. */
 import { RollcallError } from '@rollcall/core/errors';
+import { formatFix } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
-import { formatFix } from '@rollcall/protocol/internal/fixes';
 import { attempt, joinOutcomes, type Outcome } from '../../each-in-turn.ts';
 import { describeFailure } from '../../failure.ts';
 import { fixOf, nameOfTarget, type Target } from '../../programs/target.ts';
@@ -9,12 +9,7 @@ import type { AgentSetup } from '../../services/local-agent.ts';
 import { reread } from '../../services/managed-files.ts';
 import type { Context, Result } from '../../verb.ts';
 import { type Connecting, mayAsk, type Options, showPlan } from './connect-output.ts';
-import { prepare } from './connect-target.ts';
-
-export interface Prepared {
-  readonly target: Target;
-  readonly connecting: Connecting;
-}
+import { type Prepared, prepare } from './connect-target.ts';
 
 /** `refused` are the programs that stay as they are. After a failure, the remaining ones do too. */
 export async function connectSeveral(

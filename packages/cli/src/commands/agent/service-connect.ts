@@ -18,9 +18,9 @@ import {
   yesOption,
 } from '../../verb.ts';
 import { connectFound } from './connect-found.ts';
-import { type Connecting, connectNow, mayAsk, type Options } from './connect-output.ts';
-import { connectSeveral, type Prepared, refuse } from './connect-several.ts';
-import { prepare } from './connect-target.ts';
+import { connectNow, mayAsk, type Options } from './connect-output.ts';
+import { connectSeveral, refuse } from './connect-several.ts';
+import { type Prepared, prepare, withFront } from './connect-target.ts';
 import { runVerb } from './run.ts';
 
 /** The other flags are about one program. */
@@ -50,7 +50,7 @@ export const connectVerb: Verb = defineVerb<Options>({
   usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
-    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret, and finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret. There, and on a terminal for a program without flags, it finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect',
     'rollcall service connect web worker',
@@ -91,16 +91,22 @@ export const connectVerb: Verb = defineVerb<Options>({
     const setup = await readSetup(context, options);
     // Fails before any change if the agent is not running.
     await readStatus(context, setup.stateDir);
-    if (only !== undefined) return connectOne(context, await prepare(context, setup, only, options), only, options);
+    // A script gets exactly what it names, and so does a person who has chosen flags.
+    const findsChecks = mayAsk(context, options) && listOwnFlags(options).length === 0;
+    const propose = async (target: Target): Promise<Prepared> => {
+      const plain = { target, connecting: await prepare(context, setup, target, options) };
+      return findsChecks ? withFront(context, setup, plain, options) : plain;
+    };
+    if (only !== undefined) return connectOne(context, await propose(only), options);
     if (targets.length === 0) return connectFound(context, setup, options);
     const prepared: Prepared[] = [];
     for (const target of targets) {
-      const connecting = await prepare(context, setup, target, options).catch((error: unknown) => {
+      const one = await propose(target).catch((error: unknown) => {
         if (!isRollcallError(error)) throw error;
         const { name, failure } = refuse(target, error, options);
         throw new RollcallError(failure.code, { program: name, ...failure.details });
       });
-      prepared.push({ target, connecting });
+      prepared.push(one);
     }
     return connectSeveral(context, setup, prepared, [], options);
   },
@@ -117,13 +123,14 @@ function readTargets(args: readonly string[]): Target[] {
   return starts.map((at, next) => ({ unit: args[at], paths: pathsIn(args.slice(at, starts[next + 1])) }));
 }
 
+function listOwnFlags(options: Options): VerbOptions[] {
+  return connectVerb.options.filter((one) => optionKeyOf(one) in options && !OF_SEVERAL.includes(optionKeyOf(one)));
+}
+
 function assertFlags(only: Target | undefined, options: Options): void {
   const [refused, because] =
     only === undefined
-      ? [
-          connectVerb.options.filter((option) => !OF_SEVERAL.includes(optionKeyOf(option))),
-          'requires the name of one program',
-        ]
+      ? [listOwnFlags(options), 'requires the name of one program']
       : only.unit === undefined
         ? [unitFlags, 'requires a unit']
         : [fileFlags, 'is for files without a unit'];
@@ -133,8 +140,7 @@ function assertFlags(only: Target | undefined, options: Options): void {
 
 async function connectOne(
   context: Context,
-  connecting: Connecting,
-  { unit }: Target,
+  { connecting, target: { unit } }: Prepared,
   options: Options,
 ): Promise<Result> {
   const { json, plan } = connecting;

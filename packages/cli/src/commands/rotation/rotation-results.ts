@@ -2,9 +2,11 @@
 
 import { isDisabling } from '@rollcall/core/auth-methods';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { listFixes } from '@rollcall/core/internal/next-steps';
 import { limits } from '@rollcall/core/limits';
 import { isRehearsal } from '@rollcall/core/rotation';
-import { type RotationStatus, routes } from '@rollcall/protocol';
+import { judgePhase } from '@rollcall/core/wording';
+import { type PlanAnswer, type RotationStatus, routes } from '@rollcall/protocol';
 import { describeFailure, formatAffectedHosts } from '../../failure.ts';
 import { attackerFacts, formatAttacker } from '../../output/attacker.ts';
 import { formatRotation, formatSummary, isEnded } from '../../output/rotation.ts';
@@ -88,6 +90,13 @@ export async function withBlockers(context: Context, id: string, act: () => Prom
   }
 }
 
+/** Adds the commands that come next, if there are any. */
+export function withFixes<Answer extends PlanAnswer | RotationStatus>(answer: Answer, secret: string): Answer {
+  const { blocked: toFix, unverified } = judgePhase(answer);
+  const fixes = listFixes([...toFix, ...('copies' in answer ? (answer.copies ?? []) : []), ...unverified], secret);
+  return fixes.length === 0 ? answer : { ...answer, fixes };
+}
+
 /** Adds what an attacker with the leaked secret can still do. */
 export function withAttacker({ view }: Context, status: RotationStatus, text: readonly string[]): Result {
   // An auth method has no value that could be stolen.
@@ -102,5 +111,6 @@ function blocked(context: Context, failure: RollcallError, status: RotationStatu
   if (status === undefined) throw failure;
   const { view } = context;
   const text = failure.code === 'phase_blocked' ? formatSummary(status, view) : formatRotation(status, view);
-  return { json: status, text: [...text, ...formatAffectedHosts(failure, view)], exit: 3, failure };
+  const json = withFixes(status, status.rotation.secret);
+  return { json, text: [...text, ...formatAffectedHosts(failure, view)], exit: 3, failure };
 }

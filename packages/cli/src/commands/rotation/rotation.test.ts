@@ -126,7 +126,9 @@ describe('rollcall rotation status', () => {
     expect(stdout).toContain(
       `  ${LONG_ID}\n    The hub is waiting for a heartbeat from this host. Last seen: 3 d ago.\n`,
     );
-    expect(stdout).toContain('`rollcall rotation exclude master HOST --reason TEXT`');
+    expect(stdout).toContain(
+      '`rollcall rotation exclude master build-runner-eu-1b-rack42-unit07 \\\n      --reason TEXT`',
+    );
     expect(stdout.match(/The host has not used version 4 yet/g)).toHaveLength(1);
     expect(stdout).toContain('(see --json)');
   });

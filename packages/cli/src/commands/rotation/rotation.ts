@@ -23,6 +23,7 @@ import {
   excludeOption,
   readRotation,
   withBlockers,
+  withFixes,
 } from './rotation-results.ts';
 import { unschedule } from './rotation-schedule.ts';
 import { start } from './rotation-start.ts';
@@ -40,7 +41,7 @@ export const plan: Verb = defineVerb<{ readonly batch?: string }>({
     const query = batch === undefined ? {} : { batch: String(wholeNumber('--batch', batch, 1)) };
     const params = { name: isDisabling(name) ? name : parseSecretName(name) };
     const answer = await context.hub().call(routes.planRotation, { params, query });
-    return { json: answer, text: formatPlan(answer, context.view) };
+    return { json: withFixes(answer, answer.secret), text: formatPlan(answer, context.view) };
   },
 });
 
@@ -110,7 +111,7 @@ const status = defineVerb<{ readonly verbose?: boolean }>({
     const { view, global } = context;
     const copies = global.json === true ? [] : await createCopyList(context)(answer);
     return {
-      json: answer,
+      json: withFixes(answer, answer.rotation.secret),
       text: isVerbose ? formatRotation(answer, view, { isVerbose, copies }) : formatSummary(answer, view, copies),
     };
   },

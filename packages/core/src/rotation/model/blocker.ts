@@ -18,6 +18,8 @@ export interface Reason {
   readonly address?: string;
   readonly userAgent?: string;
   readonly tokenFile?: string;
+  /** Of that token file, if it is a managed file. */
+  readonly path?: string;
   /** The host that has the turn to restart the program of the token file. */
   readonly waitsFor?: string;
   /** The path or process name of a copy of the old version, a path that could not be searched, or an issuer's error. With `tokenFile`: the cause. */
@@ -140,4 +142,14 @@ const waitsForTime: ReadonlySet<BlockerCode> = new Set([
 
 export function isActionable({ code }: Reason): boolean {
   return !waitsForTime.has(code);
+}
+
+export function nameFile({
+  name,
+  path,
+}: {
+  readonly name: string;
+  readonly path?: string | undefined;
+}): Pick<Reason, 'tokenFile' | 'path'> {
+  return { tokenFile: name, ...(path && { path }) };
 }

@@ -80,6 +80,8 @@ export interface Probe {
 
 export interface TokenFileState {
   readonly name: string;
+  /** Of a managed file. */
+  readonly path?: string | undefined;
   /** The file contains the version that the host should send. Compared by digest. */
   readonly isCurrent: boolean;
   /** The program that reads the file was reloaded after the current assignment. */

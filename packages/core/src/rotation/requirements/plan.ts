@@ -1,7 +1,7 @@
 /** Predicts a rotation from what the hub knows before it starts. */
 
 import { listFronted } from '../../uses/key-items.ts';
-import type { Blocker, Reason } from '../model/blocker.ts';
+import { type Blocker, nameFile, type Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
 import { type Participant, serviceId, type TokenFileState } from '../model/participant.ts';
 import { isEvicted, type RegisteredHost } from '../model/registry.ts';
@@ -62,7 +62,7 @@ function findFault({ tokenFiles, isClosed, problem, probe, reportsUsage }: Parti
 function findFileFault(file: TokenFileState): Reason | undefined {
   const { problem, cause } = file.programs?.find(({ obstacle }) => obstacle)?.obstacle ?? file;
   if (problem === null) return undefined;
-  return { code: 'token_file_not_reloaded', tokenFile: file.name, problem, ...(cause && { place: cause }) };
+  return { code: 'token_file_not_reloaded', ...nameFile(file), problem, ...(cause && { place: cause }) };
 }
 
 export interface Pace {

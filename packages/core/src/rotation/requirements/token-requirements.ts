@@ -5,7 +5,7 @@ import { callerKey } from '../evidence/callers.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
 import { findCopy, findScanGap, scanDueMs, withoutLists } from '../evidence/host-scan.ts';
 import { awaitsReaders, readersDueMs } from '../evidence/reader-items.ts';
-import type { Reason } from '../model/blocker.ts';
+import { nameFile, type Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
 import {
@@ -122,7 +122,7 @@ function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): R
       (isStartFailure(problem) || problem === 'rollout_failed') && !excluded.includes(serviceId(id, name)),
   );
   if (failed?.problem)
-    return { code, tokenFile: failed.name, problem: failed.problem, ...(failed.cause && { place: failed.cause }) };
+    return { code, ...nameFile(failed), problem: failed.problem, ...(failed.cause && { place: failed.cause }) };
   const store = tokenFiles?.find((file) => hasOldPods(file) && !excluded.includes(serviceId(id, file.name)));
   if (store !== undefined) {
     const { name, problem, cause } = store;
@@ -132,17 +132,18 @@ function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): R
     ({ restartsAtSwitch, isReloaded, problem }) =>
       restartsAtSwitch && !isReloaded && [null, 'unreloaded', WAITING].includes(problem),
   );
-  return restarting && (findTurnWait(restarting) ?? { code, tokenFile: restarting.name });
+  return restarting && (findTurnWait(restarting) ?? { code, ...nameFile(restarting) });
 }
 
 const WAITING = 'token_file_restart_waiting';
 
 /** A program that waits for no other host gets its turn with a later heartbeat. */
-function findTurnWait({ name: tokenFile, problem, waitsFor, downService }: TokenFileState): Reason | undefined {
+function findTurnWait(file: TokenFileState): Reason | undefined {
+  const { problem, waitsFor, downService } = file;
   if (problem !== WAITING) return undefined;
-  if (waitsFor === undefined) return { code: 'token_file_not_reloaded', tokenFile };
-  if (downService !== undefined) return { code: 'instance_down', tokenFile, waitsFor, place: downService };
-  return { code: 'restart_waiting', tokenFile, waitsFor };
+  if (waitsFor === undefined) return { code: 'token_file_not_reloaded', ...nameFile(file) };
+  if (downService !== undefined) return { code: 'instance_down', ...nameFile(file), waitsFor, place: downService };
+  return { code: 'restart_waiting', ...nameFile(file), waitsFor };
 }
 
 /** A Secret that the agent cannot write, or keep written, gives new pods the old version too. */
@@ -313,10 +314,10 @@ function everyTokenFile(missing: Reason, isDone: (tokenFile: TokenFileState) => 
       if (first === undefined) return null;
       const wait = findTurnWait(first);
       if (wait !== undefined) return reasonOf(participant, wait);
-      const { name: tokenFile, problem, cause } = first;
+      const { problem, cause } = first;
       return reasonOf(participant, {
         ...missing,
-        tokenFile,
+        ...nameFile(first),
         ...(problem === null ? {} : { problem }),
         ...(cause && { place: cause }),
       });

@@ -1,6 +1,7 @@
 /** The token files of a host that need an operator. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import { judgeTokenFile } from '@rollcall/core/internal/dependents';
+import { fillUnit } from '@rollcall/core/internal/fixes';
 import type { TokenFileProblem } from '@rollcall/protocol';
 import type { Using } from '../../hub.ts';
 import type { TokenFileReport } from '../../secrets/evidence/host-reports.ts';
@@ -22,22 +23,24 @@ export function listTokenFileProblems(hub: Using<'evidence'>, entry: HostEntry):
     const obstacle = hub.restartTurns.findObstacle(entry, file);
     if (obstacle !== undefined) return describeWait(file, obstacle.host);
     if (!needsOperator(file)) return [];
-    const { name, secret, problem: code } = file;
+    const { name, path, secret, problem: code } = file;
     const { text, hint } = Object.hasOwn(errorTable, code) ? errorTable[code as ErrorCode] : unknownProblem;
     const cause = file.cause ?? file.store?.cause;
     return {
       name,
+      ...(path && { path }),
       secret,
       code,
       message: cause === undefined ? text : `${text} (${cause.replaceAll('`', "'")})`,
-      hint,
+      hint: fillUnit(hint, cause),
     };
   });
 }
 
-function describeWait({ name, secret }: TokenFileReport, holder: string): TokenFileProblem {
+function describeWait({ name, path, secret }: TokenFileReport, holder: string): TokenFileProblem {
   return {
     name,
+    ...(path && { path }),
     secret,
     code: 'token_file_restart_waiting',
     message: `The program waits for its turn to restart, until its service is up on ${holder}.`,

@@ -4,7 +4,7 @@ import { isRollcallError } from '@rollcall/core/errors';
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
 import { concernsKey, listReencrypters, listSigners, predictCopies } from '@rollcall/core/internal/key-rotation';
 import { withoutAccepted } from '@rollcall/core/internal/risks';
-import { predictStop } from '@rollcall/core/internal/unverified';
+import { findCopy, isOnlySelfReported, predictStop } from '@rollcall/core/internal/unverified';
 import {
   type Acceptance,
   callerKey,
@@ -20,6 +20,7 @@ import {
   type Rotation,
   secretKind,
   sortBlockers,
+  type TokenEvidence,
   UNVERIFIED_PROBE,
 } from '@rollcall/core/rotation';
 import { type PlanAnswer, type ScanReport, type StartRotationAnswer, version } from '@rollcall/protocol';
@@ -172,11 +173,29 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
       reencrypts: listReencrypters(evidence.participants, []).map(({ host, service }) => `${host}/${service}`),
     }),
     ...(restarts.length > 0 && { restarts }),
+    ...predictEnd(hub, secret, evidence),
     blockers: sortBlockers(blockers).map(toJudgedRow),
     unverified: predictUnverified(secret, evidence, nowMs).map(toUnverifiedRow),
     acceptances: evidence.acceptances.map(toAcceptanceRow),
     duration: { ...duration, totalMs: duration.totalMs * (originalLogin?.legs ?? 1) },
   };
+}
+
+/** What lets a rotation start and switch, but not finish by itself. */
+function predictEnd(
+  hub: Deps,
+  secret: string,
+  { participants, isKey }: Pick<TokenEvidence, 'participants' | 'isKey'>,
+): Pick<PlanAnswer, 'copies' | 'isSelfReported'> {
+  const { current } = hub.secrets.stateOf(secret);
+  const rotation: Rotation = { ...imagine(hub, secret), from: current, to: current + 1, phase: 'observe' };
+  const present = participants.filter((one) => !isEvicted(one));
+  const copies = (isKey ? [] : present).flatMap(({ id, kind, scan }) => {
+    const reason = kind === 'host' && scan !== null ? findCopy(rotation, scan) : null;
+    return reason?.code === 'copy_found' ? toJudgedRow({ who: id, sinceMs: rotation.startedAtMs, ...reason }) : [];
+  });
+  const isSelfReported = !policyOf(hub, secret).unattended && present.some((one) => isOnlySelfReported(one, rotation));
+  return { ...(copies.length > 0 && { copies }), ...(isSelfReported && { isSelfReported }) };
 }
 
 async function planAuthority(hub: Deps, secret: string): Promise<PlanAnswer> {

@@ -249,6 +249,7 @@ function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile
     ...(restartsAtSwitch !== undefined && { restartsAtSwitch }),
     ...(file.hasList !== undefined && { hasList: file.hasList }),
     ...(file.inPlace && { inPlace: true }),
+    ...(file.path && { path: file.path }),
     ...(file.onlySigns && { onlySigns: true }),
     ...(file.skipsTurns && { skipsTurns: true }),
     ...(cause && { cause }),

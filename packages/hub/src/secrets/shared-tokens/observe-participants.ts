@@ -242,6 +242,7 @@ function toTokenFile(
     (!obstacle.hasTurn || obstacle.endedAtMs !== undefined);
   return {
     name,
+    path: file.path,
     problem,
     cause: cause ?? store?.cause,
     store: store && changesOfStore(store),

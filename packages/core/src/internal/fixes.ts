@@ -1,0 +1,2 @@
+export * from '../wording/fix.ts';
+export { fillUnit, hostOf } from '../wording/problems.ts';
