@@ -85,8 +85,8 @@ async function wrapPrograms(): Promise<number> {
   await until('no service is known', async () =>
     JSON.stringify(await ask('/v1/secrets/fleet/plan')).includes('no_service'),
   );
-  expect(commandIn(await run('rollcall rotation plan fleet || test $? = 3'), 'run')).toBe(
-    commandIn(printed, 'run .*--listen'),
+  expect(commandIn(await run('rollcall rotation plan fleet || test $? = 3'), 'service connect')).toBe(
+    'rollcall service connect UNIT',
   );
   const moved = await freePort();
   await stop(child);

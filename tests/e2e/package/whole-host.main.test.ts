@@ -13,7 +13,7 @@ const unitOf = (words: string): string =>
   `[Service]\nEnvironmentFile=/etc/${words.split(' ')[0]}.env\nExecStart=/usr/bin/python3 /srv/reader.py ${words}\n`;
 const FILES = {
   '/etc/nginx/conf.d/api.conf': `server {
-    listen 8003;
+    listen 61003;
     location / { return 200 public; }
     location /status { if ($http_authorization != "Bearer ${API}") { return 401; } return 200 private; }
   }\n`,
@@ -35,7 +35,7 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
     waitUntil(script, () => machine.run(script), { refusals: ['exited with'], withinMs: 300_000, everyMs: 2_000 });
   const json = async (line: string): Promise<unknown> => JSON.parse(await machine.run(`${line} --json || true`));
   const status = (token: string): Promise<string> =>
-    machine.run(`curl -so /dev/null -w '%{http_code}' -H 'Authorization: Bearer ${token}' 127.0.0.1:8003/status`);
+    machine.run(`curl -so /dev/null -w '%{http_code}' -H 'Authorization: Bearer ${token}' 127.0.0.1:61003/status`);
 
   await linkReleaseFiles(join(dir, 'web/root'));
   for (const [path, text] of Object.entries(FILES)) machine.write(path, text);
@@ -55,7 +55,7 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
   expect(scan).toContain('Run as root on web:\n  rollcall service connect\n');
 
   const before = await machine.run('ls -R /etc/rollcall /etc/systemd/system');
-  const front = ['--listen', ':8003', '--header', 'Authorization', '--share-port', '--ready-path', '/status'];
+  const front = ['--listen', ':61003', '--header', 'Authorization', '--share-port', '--ready-path', '/status'];
   expect(await json(`${CONNECT} --dry-run`)).toMatchObject({
     changed: true,
     programs: [
@@ -94,7 +94,7 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
   for (const secret of ['api', 'mail'])
     await eventually(`rollcall rotation status ${secret} | tee /dev/stderr | grep ': done'`);
   const [api = '', mail] = (await machine.run('tail -qn 1 /srv/notes/worker /srv/notes/site')).split('\n');
-  expect([await status(api), await status(API), await machine.run('curl -s 127.0.0.1:8003')]).toEqual([
+  expect([await status(api), await status(API), await machine.run('curl -s 127.0.0.1:61003')]).toEqual([
     '200',
     '401',
     'public',

@@ -49,7 +49,7 @@ export class Operator {
   async connect(): Promise<void> {
     await this.#follow(await this.#type(this.#bench.control, `rollcall secret scan ${this.#program.name}`));
     const plan = await this.#type(this.#bench.control, `rollcall rotation plan ${this.#program.name}`);
-    const declare = /`(rollcall secret declare [^`]+)`/.exec(plan.replaceAll(/\s+/g, ' '))?.[1];
+    const declare = /`(rollcall secret declare \S+ --format [^`]+)`/.exec(plan.replaceAll(/\s+/g, ' '))?.[1];
     if (declare !== undefined) await this.#type(this.#bench.control, declare);
   }
 

@@ -7,7 +7,11 @@ const turn = { id: 'connect-1', service: 'web', secrets: ['db'], budget: '1' };
 function setUp() {
   const clock = new FakeClock();
   const host = { state: {}, unit: { ActiveState: 'failed', InvocationID: 'a', ActiveEnterTimestampMonotonic: '0' } };
-  const systemd = { show: async () => host.unit, uptimeMs: () => 60_000 };
+  const systemd = {
+    show: async () => host.unit,
+    uptimeMs: () => 60_000,
+    readEnding: async () => ({ wasStopped: false, exit: undefined }),
+  };
   const turns = createAskedTurns({ clock, systemd, state: () => host.state }, new AbortController().signal);
   const ask = (step: string, changes = {}) => turns.ask({ ...turn, unit: 'web.service', step, ...changes });
   return { clock, host, ask, asked: () => turns.reports.take().askedTurns };
@@ -44,6 +48,22 @@ it('keeps the turn of a unit that is down, until another run has stayed up', asy
   await clock.advance(10_000);
   expect(asked()).toBeUndefined();
 });
+
+it.each([
+  ['failed', undefined],
+  ['active', [turn]],
+])(
+  'of a unit that was %s and is now inactive, keeps the turn only if it has ended by itself',
+  async (was, expected) => {
+    const { clock, host, ask, asked } = setUp();
+    host.unit = { ...host.unit, ActiveState: was };
+    ask('down');
+    await clock.advance(10_000);
+    host.unit = { ...host.unit, ActiveState: 'inactive' };
+    await clock.advance(10_000);
+    expect(asked()).toEqual(expected);
+  },
+);
 
 it('refuses a name for which the hub would refuse its heartbeats', () => {
   const { ask, asked } = setUp();

@@ -1,6 +1,6 @@
 /**
  * Holds the turns in which `rollcall service connect` restarts a unit. A unit that such a restart has left down keeps
- * its turn until it has stayed up again, so that the same fault does not take down its other instances.
+ * its turn until it has stayed up in a new run, or is stopped, so that the same fault does not take down its other instances.
  */
 import * as decode from '@rollcall/core/internal/decode';
 import { BUDGET_PATTERN } from '@rollcall/core/internal/run';
@@ -10,13 +10,13 @@ import type { Clock } from '@rollcall/core/ports';
 import type { TurnAnswer, TurnRequest } from '@rollcall/protocol/internal/units';
 import { createWakeup, type ReportsPort } from '../reports/reports.ts';
 import type { AgentState } from '../state/agent-state.ts';
-import { factsOf } from './unit-facts.ts';
+import { factsOf, type UnitFacts } from './unit-facts.ts';
 import type { Systemd } from './unit-ports.ts';
 import { DEFAULT_START_TIMEOUT_MS } from './watch-unit.ts';
 
 interface Ports {
   readonly clock: Clock;
-  readonly systemd: Pick<Systemd, 'show' | 'uptimeMs'>;
+  readonly systemd: Pick<Systemd, 'show' | 'uptimeMs' | 'readEnding'>;
   readonly state: () => Pick<AgentState, 'turns' | 'lastAnswer'>;
 }
 
@@ -45,12 +45,18 @@ export function createAskedTurns({ clock, systemd, state }: Ports, ending: Abort
   const byUnit = new Map<string, TurnRequest & { readonly untilMs: number }>();
 
   async function awaitRepair({ id, unit }: TurnRequest): Promise<void> {
-    let failedRun: string | undefined;
-    while (!ending.aborted && byUnit.get(unit)?.id === id) {
+    let failed: UnitFacts | undefined;
+    const isOver = async (): Promise<boolean> => {
       const properties = await systemd.show(unit);
-      const facts = properties && factsOf(properties, clock.now(), systemd.uptimeMs());
-      failedRun ??= facts?.invocation;
-      if (facts && facts.invocation !== failedRun && facts.runningForMs >= DEFAULT_START_TIMEOUT_MS) end(id, unit);
+      if (properties === undefined) return false;
+      const { state: now, invocation, runningForMs } = factsOf(properties, clock.now(), systemd.uptimeMs());
+      failed ??= factsOf(properties, clock.now(), systemd.uptimeMs());
+      if (now !== 'inactive') return invocation !== failed.invocation && runningForMs >= DEFAULT_START_TIMEOUT_MS;
+      // Only a person takes a unit from failed to inactive.
+      return failed.state === 'failed' || (await systemd.readEnding(properties, failed.invocation)).wasStopped;
+    };
+    while (!ending.aborted && byUnit.get(unit)?.id === id) {
+      if (await isOver()) end(id, unit);
       else await clock.sleep(LOOK_MS, ending);
     }
   }

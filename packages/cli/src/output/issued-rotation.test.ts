@@ -65,7 +65,7 @@ it.each(['leak', 'planned'] as const)('offers an earlier deadline only after a l
   const blockers = [{ ...caller, isLeaked: reason === 'leak' }];
   const answers = { showRotation: { ...token({ phase: 'observe', reason }), blockers } };
   const { stdout } = await transcript(['rotation', 'status', 'db'], { answers });
-  const offers = ['rollcall rotation set-deadline db --until 0s', 'connect it', 'secret scan'].map((text) =>
+  const offers = ['rollcall rotation set-deadline db --until 0s', 'rollcall run', 'secret scan'].map((text) =>
     stdout.includes(text),
   );
   expect(offers).toEqual([reason === 'leak', reason !== 'leak', reason !== 'leak']);

@@ -88,8 +88,9 @@ describe('the status of a rotation with services', () => {
       '  api on web-1 (caller_not_switched)',
       '    The last request from nightly-report/1 at 10.0.4.7 used version 1, 3 d ago.',
       '    If it still has that version, it will be rejected.',
-      '    Connect it: `rollcall secret scan fleet-token` prints the command. Its next',
-      '    call with the current token clears this.',
+      '    Connect it: `rollcall secret scan fleet-token` prints the command. If that',
+      '    finds no copy, start it with `rollcall run --secret fleet-token -- PROGRAM`.',
+      '    Then run it once.',
       'To continue without proof:',
       '  rollcall rotation advance fleet-token --from observe',
     ]);

@@ -87,8 +87,8 @@ async function listHttpPorts(context: Context, { unit }: Target): Promise<Port[]
   if (unit === undefined) return [];
   const { machine } = context.io;
   const { ControlGroup = '', ContainerPID, ContainerAddress } = await readProperties(context, unit);
-  const { systemd } = await import('@rollcall/agent/internal/units');
-  const { addresses: own } = await systemd.readActivity({ ControlGroup });
+  const { listAddresses } = await import('@rollcall/agent/internal/units');
+  const own = await listAddresses(ControlGroup);
   const ports = new Set(own.map((address) => Number(address.slice(address.lastIndexOf(':') + 1))));
   const found: Port[] = [];
   for (const port of [...ports].sort((a, b) => a - b)) {

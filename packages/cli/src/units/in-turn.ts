@@ -61,7 +61,8 @@ export async function holdTurn<Result>(ports: TurnPorts, unit: string, change: (
 async function awaitTurn({ clock, ask, say }: TurnPorts, unit: string): Promise<void> {
   let last: { readonly holder?: string; readonly sinceMs: number } = { sinceMs: clock.monotonic() };
   for (; ; await clock.sleep(POLL_MS)) {
-    const { hasTurn, holder = last.holder } = await ask('hold');
+    // The agent may be restarting, or be older than this command.
+    const { hasTurn, holder = last.holder } = await ask('hold').catch((): TurnAnswer => ({ hasTurn: false }));
     if (hasTurn) return;
     if (holder !== undefined && holder !== last.holder) {
       say(`Waiting for the restart of ${unit} on ${holder}.`);
@@ -69,7 +70,7 @@ async function awaitTurn({ clock, ask, say }: TurnPorts, unit: string): Promise<
     }
     if (clock.monotonic() - last.sinceMs < (holder === undefined ? HUB_MS : HOLDER_MS)) continue;
     if (holder !== undefined) throw new RollcallError('unit_turn_held', { host: holder });
-    say(`Warning: the hub does not answer, so ${unit} restarts without a turn.`);
+    say(`Warning: ${unit} restarts without a turn. That needs a hub of 0.6 that answers.`);
     return;
   }
 }

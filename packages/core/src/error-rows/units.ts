@@ -15,7 +15,7 @@ export const unitRows = {
   unit_state_unknown: [500, 1, 'The agent cannot ask systemd or Docker about a connected unit, so it cannot tell which version that has.', 'Check that `systemctl show UNIT` or `docker ps` works on this host, and that the agent runs as root.', 'retry'],
   unit_depends: [409, 2, 'A connected unit needs this file or grant.', 'Remove the unit instead: `rollcall service remove UNIT`.'],
   unit_rotating: [409, 3, 'A rotation is running, and without Rollcall the program would accept only one version.', 'Finish the rotation or roll it back. To remove the unit anyway, add --force to `rollcall service remove UNIT`.'],
-  unit_turn_held: [409, 3, 'Another instance of this service has not come back from its restart for ten minutes, so nothing was changed.', 'Repair the unit on that host, and repeat the command.'],
+  unit_turn_held: [409, 3, 'Another instance of this service has not come back from its restart for ten minutes, so nothing was changed.', 'On that host, repair and restart the unit, or stop it. If the host is gone, run `rollcall host suspend HOST`. Then repeat the command.'],
   unit_check_unclear: [409, 3, 'The program may check a token, and would then refuse callers during a rotation.', 'Connect it by its name, with --listen and the place of the token: see docs/guides/connect-a-service.md.'],
   front_unsupported: [500, 1, 'The kernel does not let the front divert a port.', 'It needs Linux 5.9, cgroup v2 and /sys/fs/bpf. On a host without those, run `rollcall service remove UNIT`, and connect the unit again.'],
   front_failed: [409, 1, 'The front did not work with this server, so the unit is as before.', 'Read `journalctl -u "rollcall-front-*"`, correct the flags, and repeat the command.'],

@@ -85,7 +85,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   usage_unknown: ['The host has not recently reported whether callers still use the old version.', wait],
   old_version_used: [
     'It received {version} from {program}, {at}.',
-    'Unless that program has just switched, connect it: `rollcall secret scan SECRET` prints the command. If {version} stays unused, the phase can end at {until}.',
+    'Unless that program has just switched, connect it: `rollcall secret scan SECRET` prints the command. If that finds no copy, start it with `rollcall run --secret SECRET -- PROGRAM`. If {version} stays unused, the phase can end at {until}.',
   ],
   quiet_window: [
     'The quiet window has not elapsed yet.',

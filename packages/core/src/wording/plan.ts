@@ -51,7 +51,8 @@ export function describeOutcome(plan: Plan): string {
   const readiness = judgePlan(plan);
   if (readiness === 'fixed') return `${printable(plan.secret)} is a fixed value, and is never rotated.`;
   const warnings = countOf(plan.issuer?.warnings?.length ?? 0, 'warning');
-  const but = plan.copies?.length && ['ready', 'warnings'].includes(readiness) ? ', but would stop at copies' : '';
+  const but =
+    plan.copies?.length && ['ready', 'warnings'].includes(readiness) ? ', but the last scan found copies' : '';
   return `A rotation of ${printable(plan.secret)} ${readinessWords[readiness].replace('warnings', warnings)}${but}.`;
 }
 

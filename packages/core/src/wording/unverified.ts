@@ -63,7 +63,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   caller_not_switched: [
     'The last request from {program} used {version}, {at}. If it still has that version, it will be rejected.',
-    'Connect it: `rollcall secret scan SECRET` prints the command. Its next call with the current token clears this.',
+    'Connect it: `rollcall secret scan SECRET` prints the command. If that finds no copy, start it with `rollcall run --secret SECRET -- PROGRAM`. Then run it once.',
   ],
   caller_ambiguous: [
     'Both versions came from {program}, {version} last {at}. These may be two programs, of which one has not switched.',

@@ -12,7 +12,7 @@ it.each([
   ],
   ['copy_found', { place: '/etc/crontab' }, /^See the fix/],
   ['old_version_used', { address: 'shop/job/once' }, /secretKeyRef/],
-  ['old_version_used', { address: '10.0.0.1' }, /rollcall secret scan/],
+  ['old_version_used', { address: '10.0.0.1' }, /rollcall run/],
   ['caller_not_switched', { address: 'shop/cronjob/report' }, /secretKeyRef/],
   ['caller_not_switched', { address: 'shop/cronjob/report', until }, /^If a copy or an old pod/],
   ['caller_not_switched', { address: '10.0.0.1', until }, /^Nothing to do yet/],

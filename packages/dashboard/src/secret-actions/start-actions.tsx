@@ -92,6 +92,7 @@ function Plan({ plan }: { readonly plan: PlanAnswer }) {
         <Notice key={warning} tone="warn" title={<Untrusted text={warning} />} />
       ))}
       <Findings label="Would wait for" rows={blockers} secret={secret} />
+      <Findings label="Would stop at" rows={plan.copies ?? []} secret={secret} />
       <Findings label="Unverified" rows={unverified} secret={secret} />
     </>
   );

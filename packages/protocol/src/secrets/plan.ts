@@ -50,7 +50,7 @@ export const planAnswer = Type.Object({
       Type.Object({ host: sentence(200), name: sentence(limits.placeCharacters), ports: Type.Array(count(1)) }),
     ),
   ),
-  /** The copies from each host's last scan, which would keep the old version from ending. For a key, they are blockers. */
+  /** The copies in files, from each host's last scan, which would keep the old version from ending. For a key, they are blockers. */
   copies: Type.Optional(Type.Array(blocker)),
   /** A person would have to end the observe phase, also with `auto: all`, because agents run some of the probes. */
   isSelfReported: Type.Optional(Type.Boolean()),

@@ -42,9 +42,18 @@ export const systemd: Systemd = {
   runBeside,
 };
 
+/** Also those at ports that the kernel may have chosen. */
+export async function listAddresses(controlGroup: string): Promise<readonly string[]> {
+  return listeningAddresses(await listProcessesOf(controlGroup));
+}
+
+async function listProcessesOf(controlGroup: string | undefined): Promise<number[]> {
+  const found = controlGroup ? await Promise.all(CGROUP_ROOTS.map((root) => listMembers(root + controlGroup))) : [];
+  return [...new Set(found.flat())];
+}
+
 async function readActivity({ ControlGroup, KillMode, MainPID = '0' }: Properties): Promise<Activity> {
-  const found = ControlGroup ? await Promise.all(CGROUP_ROOTS.map((root) => listMembers(root + ControlGroup))) : [];
-  const pids = [...new Set(found.flat())];
+  const pids = await listProcessesOf(ControlGroup);
   // Children that outlive a restart, such as virtual machines, open and close their ports as they like.
   const own = KillMode === 'process' && MainPID !== '0' ? [Number(MainPID)] : pids;
   const isChosen = (address: string): boolean => Number(address.split(':').at(-1)) < FIRST_RANDOM_PORT;

@@ -89,12 +89,10 @@ const planners: Record<CredentialKind, (hub: Deps, secret: string, batch: number
   shared_token: planToken,
   signing_key: planToken,
   encryption_key: planToken,
-  fixed: async (hub, secret, batch) => ({
-    ...(await planToken(hub, secret, batch)),
-    restarts: [],
-    blockers: [],
-    unverified: [],
-  }),
+  fixed: async (hub, secret, batch) => {
+    const { copies: _copies, isSelfReported: _isSelfReported, ...plan } = await planToken(hub, secret, batch);
+    return { ...plan, restarts: [], blockers: [], unverified: [] };
+  },
   issued: planToken,
   issued_by_hand: planToken,
   master_key: planMaster,
@@ -191,7 +189,9 @@ function predictEnd(
   const rotation: Rotation = { ...imagine(hub, secret), from: current, to: current + 1, phase: 'observe' };
   const present = participants.filter((one) => !isEvicted(one));
   const copies = (isKey ? [] : present).flatMap(({ id, kind, scan }) => {
-    const reason = kind === 'host' && scan !== null ? findCopy(rotation, scan) : null;
+    // A process may have been connected since that search.
+    const files = scan?.copies.filter(({ pid }) => pid === undefined) ?? [];
+    const reason = kind === 'host' && scan !== null ? findCopy(rotation, { ...scan, copies: files }) : null;
     return reason?.code === 'copy_found' ? toJudgedRow({ who: id, sinceMs: rotation.startedAtMs, ...reason }) : [];
   });
   const isSelfReported = !policyOf(hub, secret).unattended && present.some((one) => isOnlySelfReported(one, rotation));
