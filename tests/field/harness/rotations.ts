@@ -57,7 +57,8 @@ export async function untilAdvanced(site: Site, secret: string, phase: RotationR
   await untilRotation(site, secret, `the ${phase} phase ends`, async () => {
     const { rotation, blockers, unverified = [] } = await readStatus(site, secret);
     if (rotation.phase !== phase) return rotation.phase !== 'planned';
-    if (blockers.length + unverified.length > 0) return false;
+    // A warning stays for as long as its cause, and the status then says that the phase can end.
+    if (blockers.length > 0 || unverified.some(({ isWarning }) => !isWarning)) return false;
     return site.control.run(`rollcall rotation advance ${secret} --from ${phase}`).then(
       () => true,
       () => false,
