@@ -7,7 +7,6 @@ import { listFixes } from '@rollcall/core/internal/next-steps';
 import { describeReverted, explanations, fillIn, templatesOf } from '@rollcall/core/wording';
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
-import { unverifiedExplanations } from '../../core/src/wording/unverified.ts';
 import { commandTree } from './completion/command-tree.ts';
 import { createProgram } from './program.ts';
 
@@ -105,7 +104,8 @@ async function parses(line: string): Promise<boolean> {
   return isPerformed;
 }
 
-const CODES = Object.keys({ ...explanations, ...unverifiedExplanations });
+const unverified = readFileSync(join(packages, 'core/src/wording/unverified.ts'), 'utf8');
+const CODES = [...Object.keys(explanations), ...(unverified.match(/(?<=^ {2})\w+(?=: \[)/gm) ?? [])];
 
 it('the parser takes every command of a finding, which names its host and secret', async () => {
   const lines = CODES.flatMap((code) => {
@@ -115,6 +115,7 @@ it('the parser takes every command of a finding, which names its host and secret
   });
   const refused = [];
   for (const line of new Set(lines)) if (!(await parses(line))) refused.push(line);
+  expect(CODES).toContain('no_service');
   expect(refused).toEqual([]);
   expect(await parses('rollcall rotation exclude api-token web-1')).toBe(false);
   expect(lines.filter((line) => /\b(?:SECRET|HOST|PLACE)\b|\{/.test(line))).toEqual([]);
