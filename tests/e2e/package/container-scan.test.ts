@@ -130,6 +130,9 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
       ),
     );
 
+    // That unit could end with a container, so connecting is refused until the project runs detached.
+    await expect(follow(commands.slice(0, 1))).rejects.toThrow('compose_unusable');
+    await machine.run('systemctl stop shop; cd /data/shop; docker compose up -d; docker stop shop-standby-1');
     await follow(commands.slice(0, -1));
     await start('ways');
     await shows('ways', 'would probably keep the old version: compose:shop/web');
@@ -140,7 +143,7 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
     expect(await machine.run('docker exec shop-web-1 sh -c "echo \\$TOKEN"')).toBe(await valueIn('/data/shop/.env'));
     expect(await valueIn('/data/shop/.env')).not.toBe(first('ways'));
     expect(await scan('ways')).toEqual([]);
-    await machine.run('systemctl stop shop; docker compose -p shop down');
+    await machine.run('docker compose -p shop down');
   });
 
   it('finds the old version in a mounted file that the host has replaced', async () => {

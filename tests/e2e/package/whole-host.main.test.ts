@@ -88,7 +88,8 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
     fixes: [{ command: 'secret scan', args: ['api'] }],
   });
   // The shell and the command have the token, and are no findings.
-  await machine.run(`rm /etc/worker.env.bak; echo 'rollcall secret scan; exit' | TOKEN=${API} script -qec 'exec bash' /dev/null
+  await machine.run(`rm /etc/worker.env.bak; echo 'rollcall secret scan; exit' |
+      script -qec 'set -a; . /etc/worker.env; exec bash' /dev/null
     rollcall rotation accept mail no_service --for all --reason 'The programs only send it' --yes
     rollcall secret policy api --unattended --yes; rollcall rotation start api mail --auto all`);
   for (const secret of ['api', 'mail'])
