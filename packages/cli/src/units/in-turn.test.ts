@@ -22,7 +22,7 @@ async function connect(answerAt: (minutes: number) => object, change = async () 
   const result = await holdTurn(ports, 'web.service', () => {
     changedAtMs = nowMs;
     return change();
-  }).catch(({ code, details }) => ({ code, ...details }));
+  }).catch((error: unknown) => ({ code: (error as RollcallError).code, ...(error as RollcallError).details }));
   return { result, minutes: changedAtMs && changedAtMs / MINUTE_MS, last: steps.at(-1), said };
 }
 

@@ -32,7 +32,7 @@ export async function inTurn<Result>(
   const { askTurn } = await import('@rollcall/agent/internal/units');
   const id = `connect-${Buffer.from(random(8)).toString('hex')}`;
   const turn = { id, unit, service, secrets: [...secrets], budget: budget ?? DEFAULT_BUDGET };
-  const say = (text: string): void => void stderr.write(`${printable(text)}\n`);
+  const say = (text: string): void => stderr.write(`${printable(text)}\n`);
   return holdTurn({ clock, say, ask: (step) => askTurn(stateDir, { ...turn, step }) }, unit, change);
 }
 
