@@ -138,10 +138,11 @@ it('lists each next step once, with its host, and none that needs a decision', (
 });
 
 it.each([
-  [['web-1'], `'web-1:/srv/a b; rm'`],
-  [['web-1', 'web-2'], 'HOST:PLACE'],
-])('quotes a path in the command for %j', (names, word) => {
-  const problem = { code: 'path_unreadable', names, place: '/srv/a b; rm' };
+  [['web-1'], '/srv/a', 'web-1:/srv/a'],
+  [['web-1'], '/srv/a`; rm', 'web-1:PLACE'],
+  [['web-1', 'web-2'], '/srv/a', 'HOST:PLACE'],
+])('puts only a plain path of one host into a command: %j, %s', (names, place, word) => {
+  const problem = { code: 'path_unreadable', names, place };
   expect(fillIn(templatesOf(problem)[1] ?? '', problem, 'api', 0)).toContain(`secret dismiss api ${word} --reason`);
 });
 

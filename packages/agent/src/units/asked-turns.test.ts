@@ -22,6 +22,8 @@ it('asks the hub until the command is done, and passes on its answers', () => {
   expect([ask('hold'), asked()]).toEqual([{ hasTurn: false }, [turn]]);
   host.state = { turns: [], lastAnswer: { turnHolders: [{ id: turn.id, host: 'web-2' }] } };
   expect(ask('hold')).toEqual({ hasTurn: false, holder: 'web-2' });
+  host.state = { turns: 'ungranted' };
+  expect(ask('hold')).toEqual({ hasTurn: false });
   host.state = { turns: [turn.id] };
   expect(ask('hold')).toEqual({ hasTurn: true });
   ask('done');

@@ -49,9 +49,10 @@ export function createAskedTurns({ clock, systemd, state }: Ports, ending: Abort
     const isOver = async (): Promise<boolean> => {
       const properties = await systemd.show(unit);
       if (properties === undefined) return false;
-      const { state: now, invocation, runningForMs } = factsOf(properties, clock.now(), systemd.uptimeMs());
-      failed ??= factsOf(properties, clock.now(), systemd.uptimeMs());
-      if (now !== 'inactive') return invocation !== failed.invocation && runningForMs >= DEFAULT_START_TIMEOUT_MS;
+      const now = factsOf(properties, clock.now(), systemd.uptimeMs());
+      failed ??= now;
+      if (now.state !== 'inactive')
+        return now.invocation !== failed.invocation && now.runningForMs >= DEFAULT_START_TIMEOUT_MS;
       // Only a person takes a unit from failed to inactive.
       return failed.state === 'failed' || (await systemd.readEnding(properties, failed.invocation)).wasStopped;
     };
@@ -77,7 +78,7 @@ export function createAskedTurns({ clock, systemd, state }: Ports, ending: Abort
       }
       const { turns, lastAnswer } = state();
       const holder = lastAnswer?.turnHolders?.find((one) => one.id === id)?.host;
-      return { hasTurn: turns === 'ungranted' || turns?.includes(id) === true, ...(holder && { holder }) };
+      return { hasTurn: turns !== 'ungranted' && turns?.includes(id) === true, ...(holder && { holder }) };
     },
     reports: {
       take() {

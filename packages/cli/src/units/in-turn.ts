@@ -70,7 +70,7 @@ async function awaitTurn({ clock, ask, say }: TurnPorts, unit: string): Promise<
     }
     if (clock.monotonic() - last.sinceMs < (holder === undefined ? HUB_MS : HOLDER_MS)) continue;
     if (holder !== undefined) throw new RollcallError('unit_turn_held', { host: holder });
-    say(`Warning: ${unit} restarts without a turn. That needs a hub of 0.6 that answers.`);
+    say(`Warning: the hub is unreachable or older than 0.6, so ${unit} restarts without waiting for other hosts.`);
     return;
   }
 }

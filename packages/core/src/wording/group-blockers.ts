@@ -103,7 +103,7 @@ function keyOf(row: Groupable): string {
   if (address !== undefined) return JSON.stringify([cause, address, userAgent]);
   const { problem, tokenFile, place, waitsFor, count, more = 0, pid, at } = row;
   const form = [pid === undefined, at === undefined, isServiceName(who)];
-  return JSON.stringify([cause, form, problem, tokenFile, row.path, place, waitsFor, count, more]);
+  return JSON.stringify([cause, form, problem, tokenFile, place, waitsFor, count, more]);
 }
 
 /** Paths that differ only in a number or in the host's name come from one playbook, so none of them is unusual. */

@@ -11,7 +11,7 @@ import { portGaps } from '../run/port-claims.ts';
 import { nameCopy } from '../units/container-places.ts';
 import { formatAge, formatInstant } from './age.ts';
 import { explanations, serviceExplanations } from './explanations.ts';
-import { type Fix, formatFix, readFix } from './fix.ts';
+import { type Fix, formatFix, readFix, shellWord } from './fix.ts';
 import { fixAfterLeak } from './leak.ts';
 import { countOf } from './phrases.ts';
 import { TAKE_OVER_STORE, unverifiedExplanations } from './unverified.ts';
@@ -130,7 +130,8 @@ export function fillFix({ command, args }: Fix, { names, place, waitsFor }: Prob
     SECRET: secret,
     HOST: only,
     'HOST/NAME': names.length === 1 ? names[0] : undefined,
-    'HOST:PLACE': only && place && `${only}:${place}`,
+    // The host chooses its paths, and a backtick in one would end the command that the reader sees.
+    'HOST:PLACE': only && `${only}:${place && shellWord(place) === place ? place : 'PLACE'}`,
     '{waitsFor}': waitsFor ?? 'HOST',
     '{place}': place ?? 'NAME',
   };

@@ -20,7 +20,7 @@ export const turnHolder = Type.Object({ id: name(), host: hostId() });
 export const turnRequest = Type.Object({
   ...fields,
   unit: unitName(),
-  /** `hold`, repeated every second; then `done`, or `down` if the unit does not work. */
+  /** `hold`, repeated while the command waits or works; then `done`, or `down` if the unit does not work. */
   step: word(),
 });
 export type TurnRequest = Static<typeof turnRequest>;

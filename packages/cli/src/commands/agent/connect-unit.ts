@@ -104,7 +104,7 @@ async function preparePlain(
     json: jsonOf(plan, true, restarts),
     plan: [...aboutFront, ...formatPlainPlan(plan)],
     question: (restart ?? front) && `Connect ${restarts ? 'and restart ' : ''}${unit.id}?`,
-    apply: restart === undefined ? apply : () => inTurn(context, setup, plan.to, options.maxUnavailable, apply),
+    apply: restart === undefined ? apply : () => inTurn(context, setup, plan.to, plan.options.maxUnavailable, apply),
   };
 }
 
