@@ -8,6 +8,7 @@ export const noConfigFiles: ConfigFiles = {
   list: async () => [],
   read: refuse,
   put: refuse,
+  append: refuse,
   realPath: refuse,
   touch: refuse,
   makeDirectory: refuse,

@@ -16,6 +16,8 @@ export interface ConfigFiles {
   read(path: string): Promise<ConfigFile | undefined>;
   /** Replaces a file atomically, and creates its directory. Resolves to whether content or permissions differed. */
   put(file: ConfigFile): Promise<boolean>;
+  /** Refuses a file whose content is not `before`. Resolves to an undo, which does the same. */
+  append(path: string, before: Buffer, text: string): Promise<() => Promise<void>>;
   /** Creates an empty file that other users cannot read, unless the path exists. */
   touch(path: string): Promise<void>;
   realPath(path: string): Promise<string>;

@@ -1,7 +1,21 @@
 /** Implements `ConfigFiles` on the real file system. */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { chmod, mkdir, readdir, readFile, realpath, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  constants,
+  type FileHandle,
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  realpath,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { unreadableFile } from '@rollcall/core/text';
@@ -19,6 +33,10 @@ export const nodeConfigFiles: ConfigFiles = {
     }),
   read,
   put,
+  async append(path, before, text) {
+    await edit(path, before, (file) => file.write(text, before.length));
+    return () => edit(path, Buffer.concat([before, Buffer.from(text)]), (file) => file.truncate(before.length));
+  },
   async touch(path) {
     await makeDirectory(dirname(path));
     await writeFile(path, '', { flag: 'wx', mode: 0o640 }).catch((error: unknown) => {
@@ -41,6 +59,15 @@ async function read(path: string): Promise<ConfigFile | undefined> {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw error;
   }
+}
+
+/** Its owner can replace the path with a link, so the open file itself must have the content. */
+async function edit(path: string, content: Buffer, change: (file: FileHandle) => Promise<unknown>): Promise<void> {
+  await using file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  if ((await file.stat()).size !== content.length || !content.equals(await file.readFile()))
+    throw usageError(`${path} has changed since the plan`, 'Repeat the command.');
+  await change(file);
+  await file.sync();
 }
 
 async function put({ path, text, readers }: ConfigFile): Promise<boolean> {

@@ -38,7 +38,7 @@ describe('the check of a server', { concurrent: true, timeout: 60_000 }, () => {
       if (url !== '/api/status') return url === '/' ? 200 : 404;
       return headers.authorization === `token ${TOKEN}` || headers['x-api-key'] === TOKEN ? 200 : 403;
     });
-    expect(check).toEqual({ secret: 'api', path: '/api/status', headers: ['Authorization', 'X-API-Key'] });
+    expect(check).toEqual({ secret: 'api', path: '/api/status', places: { header: ['Authorization', 'X-API-Key'] } });
   });
 
   it('is not claimed for a server that takes any token, or only another', async (test) => {
@@ -50,6 +50,9 @@ describe('the check of a server', { concurrent: true, timeout: 60_000 }, () => {
     const judge = ({ url, headers }: IncomingMessage) =>
       url !== '/orders' ? 404 : headers['x-node-token'] === TOKEN ? 204 : 401;
     expect(await search(test, judge)).toBeUndefined();
-    expect(await search(test, judge, ['/orders'])).toMatchObject({ secret: 'api', headers: ['X-Node-Token'] });
+    expect(await search(test, judge, ['/orders'])).toMatchObject({
+      secret: 'api',
+      places: { header: ['X-Node-Token'] },
+    });
   });
 });

@@ -5,9 +5,13 @@ import type { Connection } from './drop-in.ts';
 import { readWrapperFlag } from './earlier-options.ts';
 import { variableFor } from './find-secrets.ts';
 import { findObstacle } from './judge-unit.ts';
+import type { ListLine } from './list-lines.ts';
 import type { UnitSurvey } from './plan-files.ts';
 
-type Choice = Pick<UnitSurvey, 'unit' | 'options' | 'from' | 'held' | 'files'>;
+interface Choice extends Pick<UnitSurvey, 'unit' | 'options' | 'from' | 'held' | 'files'> {
+  /** What connecting adds to the files. */
+  readonly lines?: readonly Pick<ListLine, 'path' | 'secret'>[];
+}
 
 /** Something that the program gets only from a wrapper, and how it could do without. */
 interface Need {
@@ -82,10 +86,12 @@ function findLostVariable(choice: Choice, from: Connection): Need | undefined {
   return findMissingVariable({ ...choice, options: { secret } });
 }
 
-function findMissingList({ held, files }: Choice): Need | undefined {
+function findMissingList({ held, files, lines = [] }: Choice): Need | undefined {
   for (const { secret, assignment } of held) {
     const variable = assignment.list?.variable;
-    const lacking = files.find(({ secrets, withList }) => secrets.includes(secret) && !withList.includes(secret));
+    const lacking = files
+      .filter(({ secrets, withList }) => secrets.includes(secret) && !withList.includes(secret))
+      .find(({ path }) => !lines.some((line) => line.path === path && line.secret === secret));
     if (variable !== undefined && lacking !== undefined)
       return {
         reason: `the unit has no ${variable} for the other version of ${secret}`,

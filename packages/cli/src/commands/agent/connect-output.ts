@@ -3,7 +3,7 @@ import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import { choiceFlags } from '../../services/local-agent.ts';
 import type { ManagedFilePlan } from '../../services/managed-files.ts';
-import { configOf } from '../../units/drop-in.ts';
+import { type Connection, configOf } from '../../units/drop-in.ts';
 import type { UnitRequest } from '../../units/plan-files.ts';
 import type { PlainPlan } from '../../units/plan-plain.ts';
 import type { UnitPlan } from '../../units/plan-unit.ts';
@@ -11,11 +11,14 @@ import type { Context, Result } from '../../verb.ts';
 
 export type Options = UnitRequest['options'] & { readonly yes?: boolean; readonly dryRun?: boolean };
 
+type FileJson = Pick<ManagedFilePlan, 'path' | 'secrets' | 'copies'>;
+
 /** What connecting one program would do. Nothing has changed until `apply`. */
 export interface Connecting {
   readonly json: {
     readonly changed: boolean;
     readonly secrets?: readonly string[];
+    readonly files?: readonly FileJson[];
     readonly front?: string | null;
     readonly wrapped?: boolean;
   };
@@ -26,6 +29,13 @@ export interface Connecting {
   readonly risk?: RollcallError | undefined;
   /** The result leaves out the plan. */
   apply(): Promise<Result>;
+}
+
+/** The same for a unit. Its `apply` takes no turn. */
+export interface Restarting extends Connecting {
+  readonly to: Connection;
+  /** `apply` may restart it. */
+  readonly restarts: boolean;
 }
 
 export function alreadyConnected(id: string, json: Connecting['json'], notes: readonly string[] = []): Connecting {
@@ -65,7 +75,7 @@ export function jsonOf({ to, files }: PlainPlan | UnitPlan, changed: boolean, re
   return json;
 }
 
-export function fileJson({ path, secrets, copies }: ManagedFilePlan): object {
+export function fileJson({ path, secrets, copies }: ManagedFilePlan): FileJson {
   return { path, secrets, copies };
 }
 

@@ -38,10 +38,16 @@ export async function withFront(
   plain: Prepared,
   options: Options,
 ): Promise<Prepared> {
-  const { secrets = [], front, wrapped } = plain.connecting.json;
+  const { secrets = [], files = [], front, wrapped } = plain.connecting.json;
   if (front || wrapped) return plain;
   const held = (await readHeldSecrets(context, setup)).filter(({ secret }) => secrets.includes(secret));
-  const flags = await proposeFront(context, plain.target, held, { ...options, mayAsk: mayAsk(context, options) });
+  const copies = files.flatMap((file) => file.copies);
+  const flags = await proposeFront(
+    context,
+    plain.target,
+    { held, copies },
+    { ...options, mayAsk: mayAsk(context, options) },
+  );
   if (flags === undefined) return plain;
   const target = { ...plain.target, flags };
   return { target, connecting: await prepare(context, setup, target, options, hintOfWrapper(target, options)) };

@@ -8,20 +8,38 @@ import { describeBypass, describeFront } from '../../fronts/describe-front.ts';
 import { readFront } from '../../fronts/front-files.ts';
 import { wrap } from '../../output/page.ts';
 import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
+import { reread } from '../../services/managed-files.ts';
 import type { Openers } from '../../setup/machine.ts';
 import { chooseWrapper } from '../../units/choose-wrapper.ts';
 import { connectPlain } from '../../units/connect-plain.ts';
 import { configOf, hasFront } from '../../units/drop-in.ts';
 import { inTurn } from '../../units/in-turn.ts';
 import { assertConnectable, findObstacle } from '../../units/judge-unit.ts';
+import { type ListLine, planListLines, withListLines } from '../../units/list-lines.ts';
 import { findLateKeys, moveOldData } from '../../units/move-old-data.ts';
 import { surveyUnit, type UnitSurvey } from '../../units/plan-files.ts';
 import { planFront } from '../../units/plan-front.ts';
 import { type PlainPlan, planPlain } from '../../units/plan-plain.ts';
 import { readProperties, readUnit, type Unit } from '../../units/read-unit.ts';
 import type { Context, Result } from '../../verb.ts';
-import { alreadyConnected, type Connecting, formatUndo, jsonOf, type Options } from './connect-output.ts';
+import {
+  alreadyConnected,
+  type Connecting,
+  formatUndo,
+  jsonOf,
+  type Options,
+  type Restarting,
+} from './connect-output.ts';
 import { prepareWrapper } from './connect-wrapped.ts';
+
+const REPEAT = 'Repeat the command.';
+
+type Survey = UnitSurvey & Pick<Way, 'lines'>;
+
+interface Way extends Restarting {
+  readonly survey: UnitSurvey;
+  readonly lines: readonly ListLine[];
+}
 
 /** `ifWrapped` makes it refuse a wrapper, with this hint. */
 export async function prepareUnit(
@@ -32,21 +50,22 @@ export async function prepareUnit(
   options: Options,
   ifWrapped?: string,
 ): Promise<Connecting> {
-  const unit = await readUnit(context, name);
-  assertConnectable(unit);
-  const survey = await surveyUnit(context, setup, { unit, paths, options });
-  const { reason, front } = await chooseWay(context, setup, survey);
-  if (reason !== undefined && ifWrapped !== undefined)
-    throw new RollcallError('unit_needs_wrapper', { reason: reason.replace(/\.$/, ''), hint: ifWrapped });
+  const { survey, lines, to, restarts, ...connecting } = await planWay(context, setup, name, paths, options, ifWrapped);
   // A unit that is connected already has its old key only until its turn in a rotation.
   const late = survey.from === undefined ? await findLateKeys(context, survey) : [];
-  const connecting = await (reason === undefined
-    ? preparePlain(context, setup, survey, front, options)
-    : prepareWrapper(context, setup, survey, reason, options));
+  // The wait for a turn can be long, and someone may stop or edit the unit meanwhile.
+  const planAgain = async (): Promise<Way> =>
+    planWay(context, await reread(context, setup), name, paths, options, to.isWrapped ? undefined : REPEAT);
+  const change = async (): Promise<Result> =>
+    withListLines(context, lines.length > 0 ? (await planAgain()).lines : [], async () => (await planAgain()).apply());
   return {
     ...connecting,
     async apply() {
-      const result = await connecting.apply();
+      const result = await (restarts
+        ? inTurn(context, setup, to, survey.options.maxUnavailable, change)
+        : lines.length > 0
+          ? change()
+          : connecting.apply());
       const warnings: string[] = [];
       for (const key of late)
         warnings.push(...wrap((await moveOldData(context, survey, key)) ?? '', context.view.width));
@@ -55,11 +74,31 @@ export async function prepareUnit(
   };
 }
 
+async function planWay(
+  context: Context,
+  setup: AgentSetup,
+  name: string,
+  paths: readonly string[],
+  options: Options,
+  ifWrapped: string | undefined,
+): Promise<Way> {
+  const unit = await readUnit(context, name);
+  assertConnectable(unit);
+  const survey = await surveyUnit(context, setup, { unit, paths, options });
+  const lines = await planListLines(context, survey);
+  const { reason, front } = await chooseWay(context, setup, { ...survey, lines });
+  if (reason === undefined)
+    return { survey, lines, ...(await preparePlain(context, setup, { ...survey, lines }, front, options)) };
+  if (ifWrapped !== undefined)
+    throw new RollcallError('unit_needs_wrapper', { reason: reason.replace(/\.$/, ''), hint: ifWrapped });
+  return { survey, lines: [], ...(await prepareWrapper(context, setup, survey, reason, options)) };
+}
+
 /** `reason` says why the unit needs a wrapper. */
 async function chooseWay(
   context: Context,
   setup: AgentSetup,
-  survey: UnitSurvey,
+  survey: Survey,
 ): Promise<{ readonly reason?: string | undefined; readonly front?: FrontChange }> {
   const { unit, options } = survey;
   const need = chooseWrapper(survey);
@@ -85,26 +124,29 @@ async function chooseWay(
 async function preparePlain(
   context: Context,
   setup: AgentSetup,
-  survey: UnitSurvey,
+  survey: Survey,
   wanted: FrontChange | undefined,
   options: Options,
-): Promise<Connecting> {
-  const { unit, files, from } = survey;
+): Promise<Restarting> {
+  const { unit, files, from, lines } = survey;
   const paths = files.map(({ path }) => path);
-  const planned = planPlain(setup, survey, await listChangedSinceStart(context, unit, paths), wanted);
+  const edited = [...(await listChangedSinceStart(context, unit, paths)), ...lines.map(({ path }) => path)];
+  const planned = planPlain(setup, survey, edited, wanted);
   const isKept = wanted !== undefined && from?.isWrapped === false && (await isInPlace(wanted, configOf(from).front));
   const plan = isKept ? { ...planned, front: undefined } : planned;
-  const { front, restart } = plan;
-  const changed = files.some(({ dropIns }) => dropIns.length > 0) || from?.text !== plan.to.text || front !== undefined;
-  if (!changed) return alreadyConnected(unit.id, jsonOf(plan, false, false));
+  const { front, restart, to } = plan;
+  const changed = files.some(({ dropIns }) => dropIns.length > 0) || from?.text !== to.text || front !== undefined;
+  if (!changed && lines.length === 0)
+    return { ...alreadyConnected(unit.id, jsonOf(plan, false, false)), to, restarts: false };
   const aboutFront = front ? describeFront(front).flatMap((line) => wrap(line, context.view.width)) : [];
   const restarts = restart !== undefined && !plan.mayProbe;
-  const apply = (): Promise<Result> => applyPlain(context, setup, plan, options);
   return {
     json: jsonOf(plan, true, restarts),
-    plan: [...aboutFront, ...formatPlainPlan(plan)],
+    plan: [...aboutFront, ...lines.map(describeListLine), ...formatPlainPlan(plan)],
     question: (restart ?? front) && `Connect ${restarts ? 'and restart ' : ''}${unit.id}?`,
-    apply: restart === undefined ? apply : () => inTurn(context, setup, plan.to, plan.options.maxUnavailable, apply),
+    apply: () => applyPlain(context, setup, plan, options),
+    to,
+    restarts: restart !== undefined,
   };
 }
 
@@ -138,6 +180,10 @@ async function listChangedSinceStart({ io }: Context, unit: Unit, paths: readonl
   const startedAtMs = startOf(unit.properties, io.clock.now(), systemd.uptimeMs());
   const times = await Promise.all(paths.map((path) => systemd.modifiedAtMs(path)));
   return paths.filter((_, at) => (times[at] ?? startedAtMs) >= startedAtMs);
+}
+
+function describeListLine({ path, variable, secret }: ListLine): string {
+  return printable(`Add ${variable} to ${path}, for the other version of ${secret}.`);
 }
 
 function formatPlainPlan({ unit, from, to, files, restart, mayProbe, options }: PlainPlan): string[] {

@@ -4,13 +4,12 @@ import { printable } from '@rollcall/core/wording';
 import { wrap } from '../../output/page.ts';
 import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import { connectUnit, isApplied } from '../../units/change-unit.ts';
-import { inTurn } from '../../units/in-turn.ts';
 import type { UnitSurvey } from '../../units/plan-files.ts';
 import { findExposed } from '../../units/plan-ports.ts';
 import { planUnit, type UnitPlan } from '../../units/plan-unit.ts';
 import { hasPlaceholder } from '../../units/wrap-command.ts';
-import type { Context, Result, Shown } from '../../verb.ts';
-import { alreadyConnected, type Connecting, formatUndo, jsonOf, type Options } from './connect-output.ts';
+import type { Context, Shown } from '../../verb.ts';
+import { alreadyConnected, formatUndo, jsonOf, type Options, type Restarting } from './connect-output.ts';
 import { runVerb } from './run.ts';
 
 const FROM_LOOPBACK =
@@ -22,7 +21,7 @@ export async function prepareWrapper(
   survey: UnitSurvey,
   reason: string,
   options: Options,
-): Promise<Connecting> {
+): Promise<Restarting> {
   const { id, properties, settings } = survey.unit;
   const plan = await planUnit(context, setup, survey, runVerb.options);
   const restarts = needsRestart(properties);
@@ -34,15 +33,16 @@ export async function prepareWrapper(
     unhonored.length === 0
       ? []
       : wrap(`Warning: ${describeUnhonored(id, unhonored)}${choiceFlags(options)}`, context.view.width);
-  if (!changed) return alreadyConnected(id, json, limits);
+  if (!changed) return { ...alreadyConnected(id, json, limits), to: plan.to, restarts: false };
   const why = wrap(`${id} starts through a wrapper, because ${printable(reason)}`, context.view.width);
   const local = plan.to.ports.length === 0 ? [] : wrap(FROM_LOOPBACK, context.view.width);
-  const apply = async (): Promise<Result> => ({ json, ...(await wrapUnit(context, setup, plan, restarts, options)) });
   return {
     json,
     plan: [...why, ...formatWrappedPlan(plan), ...limits, ...local],
     question: `Connect ${restarts ? 'and restart ' : ''}${id}?`,
-    apply: restarts ? () => inTurn(context, setup, plan.to, options.maxUnavailable, apply) : apply,
+    apply: async () => ({ json, ...(await wrapUnit(context, setup, plan, restarts, options)) }),
+    to: plan.to,
+    restarts,
   };
 }
 
