@@ -8,10 +8,10 @@ import { buildDeb, canLaunch, catchInterrupts, launch, NEEDS } from './harness/l
 import { RECIPES, readHeading } from './harness/recipe.ts';
 import { readResults } from './harness/results.ts';
 import { updateTable } from './harness/table.ts';
-import { members } from './members.ts';
+import { members, unaidedMembers } from './members.ts';
 import { releasedMembers } from './released/members.ts';
 
-const known = new Map([...members, ...releasedMembers]);
+const known = new Map([...members, ...unaidedMembers, ...releasedMembers]);
 const USAGE = `Usage: npm run field -- [--short] [--deb FILE] [--table | --table-only] [${[...known.keys()].join('|')}]...`;
 
 const { values, positionals } = readArguments();

@@ -33,5 +33,12 @@ export const members: ReadonlyMap<string, Member> = new Map([
   ['stock', stock],
 ]);
 
+/** Such as `serf-unaided`. The operators of `adopt` and `stock` follow printed commands anyway. */
+export const unaidedMembers: ReadonlyMap<string, Member> = new Map(
+  [...members].flatMap(([name, { runUnaided: run, ...member }]) =>
+    run ? [[`${name}-unaided`, { ...member, isShortWithoutConda: false, run }] as const] : [],
+  ),
+);
+
 /** Each member takes minutes to install and boot, so the tests are a sweep whose sample is `django`. */
-export const testedMembers: readonly (readonly [string, Member])[] = firstOf([...members]);
+export const testedMembers: readonly (readonly [string, Member])[] = firstOf([...members, ...unaidedMembers]);

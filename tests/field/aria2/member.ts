@@ -19,6 +19,7 @@ export const aria2: Member = behindFront({
   name: 'aria2',
   packages: ['aria2'],
   port: 6_800,
+  request: `curl http://localhost:6800/jsonrpc -d '{"method":"aria2.getVersion","params":["token:TOKEN"]}'`,
   install: (host, secret) =>
     startUnit(host, 'aria2', '/usr/bin/aria2c --conf-path=/etc/aria2.conf', {
       '/etc/aria2.conf': `enable-rpc=true\nrpc-listen-all=true\nrpc-secret=${secret}\n${NO_PEERS}`,

@@ -21,6 +21,7 @@ export const etcd: Member = behindFront({
   name: 'etcd',
   packages: ['etcd-server', 'etcd-client'],
   port: 2_379,
+  request: "curl -H 'token: JWT' :2379/etcdserverpb.Auth/UserList",
   use: '--use signs --lifetime 10s',
   async install(host, secret) {
     await host.run('mkdir -p /etc/etcd');

@@ -1,11 +1,12 @@
 /** Two hosts share data under Fernet keys. It must stay readable through rotations, a leak, and a restore of the hub. */
 import { join } from 'node:path';
-import { connectKey } from '../harness/connect-key.ts';
+import { type Application, connectKey, deployKey } from '../harness/connect-key.ts';
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
 import { rotateOnSchedules, untilPhase } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
 import { underTraffic } from '../harness/traffic.ts';
+import { rotateUnaided } from '../unaided/operator.ts';
 
 const RECIPE = 'Flask with Fernet';
 const KEY = 'data-key';
@@ -18,7 +19,7 @@ export const fernet: Member = {
   hosts: ['app-1', 'app-2'],
   async run(site, isShort) {
     const { control, hosts, report } = site;
-    await deploy(site);
+    await connectKey(site, await prepare(site));
     await control.run('redis-cli copy notes archive');
     const urlOf = (number: number): string => `http://${hosts[number % hosts.length]?.address}:8000/`;
     const answers = await underTraffic(4, urlOf, async () => {
@@ -54,16 +55,35 @@ export const fernet: Member = {
     );
     await readArchive(site, host);
   },
+  async runUnaided(site) {
+    const [host] = site.hosts as [Host];
+    const application = await prepare(site);
+    await deployKey(site, application);
+    await rotateUnaided(site, {
+      source: `${KEY} --env-file app.env --variable FERNET_KEY --use encrypts --list comma`,
+      declaration:
+        "rollcall service connect notes --reencrypt 'python3 notes.py reencrypt' --verify 'python3 notes.py read'",
+    });
+    const stored = await site.control.run('redis-cli llen notes');
+    const readable = await host.run(`cd /srv; set -a; . /etc/app.env; python3 notes.py read notes`);
+    const isNew = !host.read('/etc/app.env').includes(application.variables.trim().replace('FERNET_KEY=', ''));
+    site.report({
+      measure: 'Notes that the file reads without the first key',
+      result: `${isNew ? readable : 0} of ${stored}`,
+      bound: 'all',
+      isMet: isNew && readable === stored && stored !== '0',
+    });
+  },
 };
 
-async function deploy(site: Site): Promise<void> {
+async function prepare(site: Site): Promise<Application> {
   const { control } = site;
   const key =
     await control.run(`printf 'bind 127.0.0.1 ${control.address}\\nprotected-mode no\\n' >> /etc/redis/redis.conf
     systemctl start redis-server
     python3 -c 'from cryptography.fernet import Fernet; print(Fernet.generate_key().decode())'`);
   const files = join(import.meta.dirname, 'files');
-  await connectKey(site, { recipe: RECIPE, unit: 'notes', files, variables: `FERNET_KEY=${key}\n`, path: '/' });
+  return { recipe: RECIPE, unit: 'notes', files, variables: `FERNET_KEY=${key}\n`, path: '/' };
 }
 
 /** The backup lacks the new key, and the hub is lost while the data is under both. */

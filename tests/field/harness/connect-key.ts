@@ -15,19 +15,26 @@ export interface Application {
   readonly path: string;
 }
 
-export async function connectKey(site: Site, { recipe, unit, files, variables, path }: Application): Promise<void> {
-  const { control, hosts, eventually } = site;
-  const request = `curl -fsS http://127.0.0.1:8000${path}`;
+const requestOf = ({ path }: Application): string => `curl -fsS http://127.0.0.1:8000${path}`;
+
+/** Leaves a copy of `app.env` on `control`. */
+export async function deployKey({ control, hosts, eventually }: Site, application: Application): Promise<void> {
+  const { unit, files, variables } = application;
   for (const host of hosts) {
     host.copy(files, '/srv');
     host.write('/etc/app.env', variables);
     await host.run(`chmod 600 /etc/app.env; chmod -R a+rX /srv
       mv /srv/${unit}.service /etc/systemd/system; systemctl start ${unit}`);
-    await eventually(host, request);
+    await eventually(host, requestOf(application));
   }
   control.write('/root/app.env', variables);
+}
+
+export async function connectKey(site: Site, application: Application): Promise<void> {
+  const [{ control, hosts }, { recipe, unit }] = [site, application];
+  await deployKey(site, application);
   await control.run(withLifetime(readRecipe(recipe, 'sh'), LIFETIME_S));
   for (const command of readCommands(recipe, 1))
-    await Promise.all(hosts.map((host) => host.run(`${command} --yes; ${request}`)));
+    await Promise.all(hosts.map((host) => host.run(`${command} --yes; ${requestOf(application)}`)));
   site.say(`connected ${unit}`);
 }

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { rotateUnaided } from '../unaided/operator.ts';
 import { type Call, type Caller, Refused } from './calls.ts';
 import { connectFronts, removeFronts } from './connect-front.ts';
 import type { Host } from './hosts.ts';
@@ -17,6 +18,8 @@ export interface Program extends Pick<Member, 'packages' | 'condaPackages'> {
   readonly port: number;
   /** Further flags of `secret import`. */
   readonly use?: string;
+  /** A request from its manual, for the question of `service connect`. */
+  readonly request?: string;
   /** Sets the program up as its manual says, with that secret, and starts its unit. */
   readonly install: (host: Host, secret: string, site: Site) => Promise<unknown>;
   /** Fills the running program with data. */
@@ -50,7 +53,12 @@ const PAUSE_MS = 250;
 const MARGIN_MS = 2_000;
 
 export function behindFront(program: Program): Member {
-  return { ...program, hosts: ['app-1', 'app-2'], run: (site, isShort) => run(program, site, isShort) };
+  return {
+    ...program,
+    hosts: ['app-1', 'app-2'],
+    run: (site, isShort) => run(program, site, isShort),
+    runUnaided: (site) => runUnaided(program, site),
+  };
 }
 
 /** For a program whose package has no unit. Its user owns `files`, which have the secret. */
@@ -68,7 +76,11 @@ export async function startUnit(host: Host, name: string, command: string, files
 
 async function run(program: Program, site: Site, isShort: boolean): Promise<void> {
   const first = randomBytes(24).toString('hex');
+  const { name: secret, use = '' } = program;
   await deploy(program, site, first);
+  await site.control.run(`rollcall secret import ${secret} --file secret ${use}; rm secret
+    rollcall service add callers --secret ${secret} --send-only
+    rollcall secret policy ${secret} --unattended`);
   site.say(`deployed ${program.name}`);
   await underCallers(program, site, 'while connecting', (callers) => connect(program, callers));
   const { stop, ...front } = createCallers(program, site);
@@ -93,8 +105,29 @@ async function run(program: Program, site: Site, isShort: boolean): Promise<void
   await judgeVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
 }
 
+/** The operator's example shows the first of the calls. */
+async function runUnaided(program: Program, site: Site): Promise<void> {
+  const [first, { name, use = '', request, calls }] = [randomBytes(24).toString('hex'), program];
+  await deploy(program, site, first);
+  const shown = { ...program, calls: Object.fromEntries(Object.entries(calls).slice(0, 1)) };
+  await rotateUnaided(site, {
+    source: `${name} --file secret ${use}`,
+    answers: request === undefined ? [] : [[/Request: $/, request]],
+    async during(rotate) {
+      await site.control.run(`rollcall service add callers --secret ${name} --send-only`);
+      await site.eventually(site.control, 'test -s /etc/rollcall/tokens/callers/send');
+      await underCallers(shown, site, 'while rotating', rotate);
+    },
+  });
+  const front = createCallers(program, site);
+  await removeFronts(site, name);
+  await judgeVersion(program, front, 'The first version, without the front', first, 'refused');
+  await judgeVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
+}
+
+/** Leaves the secret in a file on `control`. */
 async function deploy(program: Program, site: Site, secret: string): Promise<void> {
-  const { name, port, use = '', calls, install, seed } = program;
+  const { port, calls, install, seed } = program;
   const start = async (host: Host): Promise<void> => {
     await install(host, secret, site);
     await site.eventually(host, `bash -c ': < /dev/tcp/${host.address}/${port}'`);
@@ -102,9 +135,6 @@ async function deploy(program: Program, site: Site, secret: string): Promise<voi
   };
   await Promise.all(site.hosts.map(start));
   site.control.write('/root/secret', secret);
-  await site.control.run(`rollcall secret import ${name} --file secret ${use}; rm secret
-    rollcall service add callers --secret ${name} --send-only
-    rollcall secret policy ${name} --unattended`);
 }
 
 /** The callers keep their connections, unless the command warns of those. */

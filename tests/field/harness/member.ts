@@ -20,4 +20,6 @@ export interface Member {
   readonly upgradesFrom?: string;
   /** Deploys the system, rotates its secrets, and passes each result to `site.report`. `isShort` asks for one rotation. */
   readonly run: (site: Site, isShort: boolean) => Promise<void>;
+  /** Deploys it too, and lets an operator without the recipe rotate it once. */
+  readonly runUnaided?: (site: Site) => Promise<void>;
 }

@@ -1,14 +1,14 @@
 /** Runs one member, and prints its table. `main.ts` starts this in an empty network namespace. */
 import { networkInterfaces } from 'node:os';
 import { buildReleasedDeb } from '../../e2e/package/released-deb.ts';
-import { members } from '../members.ts';
+import { members, unaidedMembers } from '../members.ts';
 import { releasedMembers } from '../released/members.ts';
 import { catchInterrupts } from './launch.ts';
 import { listRotatedSecrets, type RotatedSecret, reportsOf, saveResults } from './results.ts';
 import { type Row, startSite } from './site.ts';
 
 const [name = '', size, image = '', deb = '', dir = ''] = process.argv.slice(2);
-const member = members.get(name) ?? releasedMembers.get(name);
+const member = members.get(name) ?? unaidedMembers.get(name) ?? releasedMembers.get(name);
 if (member === undefined || Object.keys(networkInterfaces()).length > 0) throw new Error('Run `npm run field`.');
 
 const logs = reportsOf(name);

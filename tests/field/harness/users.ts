@@ -8,12 +8,12 @@ export const LIFETIME_S = 40;
 /** Each visit renews the cookie. The slowest users return shortly before it would expire. */
 const PAUSES_MS = [200, 500, 1_000, 5_000, 20_000, 28_000, 31_000, 34_000];
 
-/** Reports whether they stay logged in while `rotate` replaces the key. */
-export async function underUsers(site: Site, rotate: () => Promise<void>): Promise<void> {
+/** Reports whether they stay logged in while `rotate` replaces the key. With `retries`, they try the other host if one is down, as a load balancer would. */
+export async function underUsers(site: Site, rotate: () => Promise<void>, { retries = false } = {}): Promise<void> {
   const [host] = site.hosts as [Host];
   const first = await visit(host, '/login?name=absent');
   const ending = new AbortController();
-  const users = PAUSES_MS.map((pauseMs) => browse(site, pauseMs, ending.signal));
+  const users = PAUSES_MS.map((pauseMs) => browse(site, pauseMs, retries, ending.signal));
   try {
     await rotate();
   } finally {
@@ -40,12 +40,14 @@ export async function underUsers(site: Site, rotate: () => Promise<void>): Promi
 }
 
 /** Logs in once, and then alternates between the hosts. Returns the status of each visit. */
-async function browse({ hosts }: Site, pauseMs: number, signal: AbortSignal): Promise<number[]> {
+async function browse({ hosts }: Site, pauseMs: number, retries: boolean, signal: AbortSignal): Promise<number[]> {
   let { cookie } = await visit(hosts[0] as Host, `/login?name=user-${pauseMs}`);
   const statuses: number[] = [];
   while (!signal.aborted) {
     await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
-    const answer = await visit(hosts[statuses.length % hosts.length] as Host, '/me', cookie);
+    const visitNext = (step: number) => visit(hosts[(statuses.length + step) % hosts.length] as Host, '/me', cookie);
+    const first = await visitNext(0);
+    const answer = retries && first.status === 0 ? await visitNext(1) : first;
     statuses.push(answer.status);
     cookie = answer.cookie;
   }

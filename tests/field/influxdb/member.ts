@@ -23,6 +23,7 @@ export const influxdb: Member = behindFront({
   name: 'influxdb',
   packages: ['influxdb'],
   port: 8_086,
+  request: "curl -H 'Authorization: Bearer JWT' 'localhost:8086/query?q=SHOW+DATABASES'",
   async install(host, secret, { eventually }) {
     const query = `curl -fsS -u admin:${PASSWORD} 127.0.0.1:8086/query --data-urlencode`;
     host.write('/etc/default/influxdb', SETTINGS);

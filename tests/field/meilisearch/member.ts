@@ -20,6 +20,7 @@ export const meilisearch: Member = behindFront({
   packages: [],
   condaPackages: ['meilisearch=1.5.1'],
   port: 7_700,
+  request: "curl -X GET 'http://localhost:7700/keys' -H 'Authorization: Bearer TOKEN'",
   install: (host, secret) =>
     startUnit(host, 'meilisearch', '/usr/local/bin/meilisearch --config-file-path /etc/meilisearch.toml', {
       '/etc/meilisearch.toml': configOf(secret),

@@ -6,11 +6,13 @@ import type { Member } from '../harness/member.ts';
 import { readCommands, readRecipe } from '../harness/recipe.ts';
 import { rotateOnSchedules } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
+import { rotateUnaided } from '../unaided/operator.ts';
 
 const RECIPE = 'node_exporter';
 const UNIT = 'prometheus-node-exporter';
 const WEB_CONFIG = '/etc/prometheus/web.yml';
 const PASSWORD_FILE = '/etc/rollcall/tokens/prometheus/send';
+const OWN_FILE = '/etc/prometheus/node-password';
 /** A scrape must end within its interval. Several jobs give each host a scrape a second, without so short a timeout. */
 const JOBS = 5;
 
@@ -22,6 +24,9 @@ export const nodeExporter: Member = {
   async run(site, isShort) {
     const first = randomBytes(24).toString('hex');
     await deploy(site, first);
+    await site.control.run(`rollcall secret import fleet-token --file password; rm password
+      ${readRecipe('prometheus', 'sh')}`);
+    await startPrometheus(site, PASSWORD_FILE);
     site.say('deployed Prometheus and the exporters');
     await connect(site);
     await rotateOnSchedules(site, ['fleet-token'], isShort ? 1 : 3);
@@ -48,6 +53,20 @@ export const nodeExporter: Member = {
     await judgePassword(site, 'The first password, without the front', first, '401');
     await judgePassword(site, 'The last password, without the front', last, '200');
   },
+  async runUnaided(site) {
+    const first = randomBytes(24).toString('hex');
+    await deploy(site, first);
+    await site.control.run(`install -m 600 -o prometheus password ${OWN_FILE}`);
+    await startPrometheus(site, OWN_FILE);
+    await rotateUnaided(site, {
+      source: 'fleet-token --file password',
+      answers: [[/prometheus\.service check.*Request: $/, '']],
+    });
+    await untilScraped(site);
+    await removeFronts(site, UNIT);
+    await judgePassword(site, 'The first password, without the front', first, '401');
+    await judgePassword(site, 'The last password, without the front', site.control.read(OWN_FILE), '200');
+  },
 };
 
 async function deploy(site: Site, password: string): Promise<void> {
@@ -65,12 +84,14 @@ async function deploy(site: Site, password: string): Promise<void> {
     await site.eventually(host, 'curl -sS 127.0.0.1:9100');
   }
   control.write('/root/password', password);
-  await control.run(`rollcall secret import fleet-token --file password; rm password
-    ${readRecipe('prometheus', 'sh')}`);
+}
+
+async function startPrometheus(site: Site, passwordFile: string): Promise<void> {
+  const { control, hosts } = site;
   const jobs = Array.from({ length: JOBS }, (_, at) => ({
     job_name: `node-${at}`,
     scrape_interval: `${JOBS}s`,
-    basic_auth: { username: 'prometheus', password_file: PASSWORD_FILE },
+    basic_auth: { username: 'prometheus', password_file: passwordFile },
     static_configs: [{ targets: hosts.map(({ name }) => `${name}:9100`) }],
   }));
   control.write('/etc/prometheus/prometheus.yml', JSON.stringify({ scrape_configs: jobs }));

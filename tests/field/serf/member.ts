@@ -6,7 +6,9 @@ import type { Member } from '../harness/member.ts';
 import { readRecipe, withLifetime } from '../harness/recipe.ts';
 import { rotateOnSchedules } from '../harness/rotations.ts';
 import type { Row, Site } from '../harness/site.ts';
+import { rotateUnaided } from '../unaided/operator.ts';
 
+const KEYRING = '/etc/serf/keyring';
 const UNREADABLE = /No installed keys could decrypt|Decrypt packet failed/i;
 
 export const serf: Member = {
@@ -25,7 +27,24 @@ export const serf: Member = {
       none('Notifications of a problem', site.calls().length),
       judgeRestarts(journal, 3 * rotations * site.hosts.length),
     );
-    await judgeKeys(site, first);
+    await judgeKeys(site, first, await (site.hosts[0] as Host).run('cat /etc/rollcall/tokens/serf/send'));
+  },
+  async runUnaided(site) {
+    const first = await site.control.run('serf keygen');
+    site.control.write('/root/gossip', first);
+    for (const host of site.hosts) {
+      host.copy(join(import.meta.dirname, 'files'), '/etc/serf');
+      host.write(KEYRING, JSON.stringify([first]));
+      await host.run(`sed -i 's|/etc/rollcall/[a-z/]*|${KEYRING}|' /etc/serf/serf.json
+        chmod -R go-w /etc/serf; systemctl start serf`);
+    }
+    await untilAllAlive(site);
+    await rotateUnaided(site, { source: 'gossip --file gossip --use signs --lifetime 5s --list json' });
+    await untilAllAlive(site);
+    site.report(
+      none('Messages that a node could not decrypt', count(await readJournal(site.hosts, 'serf'), UNREADABLE)),
+    );
+    await judgeKeys(site, first, JSON.parse(site.hosts[0]?.read(KEYRING) ?? '[]')[0]);
   },
 };
 
@@ -63,9 +82,8 @@ function judgeRestarts(journal: readonly Line[], least: number): Row {
   };
 }
 
-async function judgeKeys(site: Site, first: string): Promise<void> {
+async function judgeKeys(site: Site, first: string, last: string): Promise<void> {
   const node = site.hosts[0] as Host;
-  const last = await node.run('cat /etc/rollcall/tokens/serf/send');
   const listed = [...(await node.run('serf keys -list')).matchAll(/(\S+)\s+\[(\d\/\d)\]/g)];
   const isNew =
     last !== first && last.length === first.length && Buffer.from(last, 'base64').toString('base64') === last;

@@ -18,6 +18,7 @@ export const webhook: Member = behindFront({
   name: 'webhook',
   packages: ['webhook'],
   port: 9_000,
+  request: "curl -H 'X-Hub-Signature-256: sha256=HMAC' /hooks/deploy",
   async install(host, secret) {
     host.write('/etc/webhook.conf', hooksOf(secret));
     await host.run('systemctl start webhook');

@@ -1,0 +1,103 @@
+/** An operator without a recipe. After the import, it runs only commands that Rollcall prints, and answers their questions. */
+import type { Host } from '../harness/hosts.ts';
+import { countDone, readStatus } from '../harness/rotations.ts';
+import type { Site } from '../harness/site.ts';
+import { type Answers, typeOnTerminal } from '../harness/terminal.ts';
+
+export interface Application {
+  /** The arguments of `rollcall secret import`, whose file is on the hub's host. */
+  readonly source: string;
+  /** What the program's manual says. */
+  readonly answers?: Answers;
+  /** For each host: the commands that re-encrypt its data. */
+  readonly declaration?: string;
+  /** Runs around the rotation, once the programs are connected. */
+  readonly during?: (rotate: () => Promise<void>) => Promise<unknown>;
+}
+
+/** Copying the file to the hub's host is one of them, and the same command on each host is one. */
+const MOST_ACTIONS = 8;
+const ROTATION_MS = 900_000;
+/** A rotation can be blocked briefly, as between a write and the scan that follows it. */
+const STOPPED_MS = 60_000;
+/** It confirms a plan, and trusts its own agents. It accepts a risk only if the application's answers do. */
+const CONSENT: Answers = [[/(?:Connect|Import|Continue|Set up|unattended)[^?]*\? \[y\/N\] $/i, 'y']];
+const PRINTED = /^(?:\S.* on (.+):| +(rollcall [a-z][^`#]*?)(?: +# on (\S+))?)$/gm;
+
+export async function rotateUnaided(site: Site, application: Application): Promise<void> {
+  const { source, declaration, during = (rotate) => rotate() } = application;
+  const operator = new Operator(site, [...(application.answers ?? []), ...CONSENT]);
+  const imported = await operator.type([site.control], `rollcall secret import ${source}`);
+  await operator.follow(imported, 'agent issuer-setup');
+  await site.control.run(`rm ${/file (\S+)/.exec(source)?.[1]}`);
+  const [scan = ''] = await operator.follow(imported, 'secret scan');
+  await operator.follow(scan, 'service connect');
+  if (declaration !== undefined) await operator.type(site.hosts, declaration);
+  const secrets = /rollcall rotation start (.*?) --/.exec(scan)?.[1]?.split(' ') ?? [];
+  await during(async () => {
+    await operator.follow(scan, 'rotation start');
+    await Promise.all(secrets.map((secret) => operator.finish(secret)));
+  });
+  const { actions, questions } = operator;
+  site.report({
+    measure: 'Actions after joining',
+    result: `${actions}, with ${questions} answers, for ${secrets.join(', ')}`,
+    bound: `at most ${MOST_ACTIONS}`,
+    isMet: actions <= MOST_ACTIONS && secrets.length > 0,
+  });
+}
+
+class Operator {
+  actions = 1;
+  questions = 0;
+  readonly #site: Site;
+  readonly #answers: Answers;
+
+  constructor(site: Site, answers: Answers) {
+    this.#site = site;
+    this.#answers = answers;
+  }
+
+  /** On all hosts at once. A command that only looks has status 3 if it finds something to do. */
+  async type(hosts: readonly Host[], command: string): Promise<string> {
+    this.actions += 1;
+    const all = await Promise.all(hosts.map((host) => typeOnTerminal(this.#site, host, command, this.#answers)));
+    const failed = all.find(({ status }) => status !== 0 && !(status === 3 && / (?:scan|status)\b/.test(command)));
+    const { output = '', questions = 0 } = failed ?? all[0] ?? {};
+    this.questions += questions;
+    this.#site.say(`${hosts.map(({ name }) => name).join(', ')}# ${command}\n${output}\n`);
+    if (failed !== undefined) throw new Error(`\`${command}\` has failed.`);
+    return output;
+  }
+
+  /** Runs each printed command of that kind as it is, on the hosts that are named above it or beside it. */
+  async follow(output: string, kind: string): Promise<string[]> {
+    const { control, hosts } = this.#site;
+    const outputs: string[] = [];
+    let heading = '';
+    for (const [, above, command = '', beside] of output.matchAll(PRINTED)) {
+      heading = above ?? heading;
+      if (!command.startsWith(`rollcall ${kind}`)) continue;
+      const named = [control, ...hosts].filter(({ name }) => (beside ?? heading).split(/[ ,]+/).includes(name));
+      outputs.push(await this.type(/^(?:service|agent) /.test(kind) ? named : [control], command));
+    }
+    return outputs;
+  }
+
+  /** It looks at the status only when the rotation has stopped. */
+  async finish(secret: string): Promise<void> {
+    let movingAtMs = Date.now();
+    const isDone = async (): Promise<boolean> => {
+      if (countDone(this.#site, secret) > 0) return true;
+      const { verdict, outlook } = await readStatus(this.#site, secret);
+      if (verdict !== 'blocked' && verdict !== 'unverified' && outlook !== 'ready') movingAtMs = Date.now();
+      if (Date.now() - movingAtMs < STOPPED_MS) return false;
+      const status = await this.type([this.#site.control], `rollcall rotation status ${secret}`);
+      if (outlook !== 'ready' || (await this.follow(status, 'rotation advance')).length === 0)
+        throw new Error(`The rotation of ${secret} has stopped.`);
+      movingAtMs = Date.now();
+      return false;
+    };
+    await this.#site.until(`the rotation of ${secret} ends`, isDone, ROTATION_MS);
+  }
+}
