@@ -61,7 +61,7 @@ async function rotateToken(): Promise<void> {
   await type('secret', 'scan', 'fleet-token');
   say(
     'These daemons check the token, so on a real host you would now run',
-    '`rollcall service connect UNIT --listen :PORT`, which puts a front before',
+    '`rollcall service connect`, which finds that out and puts a front before',
     'each. The demo has no systemd, so it starts them through `rollcall run`.',
     'The code of the daemons stays the same.',
   );

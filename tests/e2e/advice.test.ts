@@ -88,17 +88,11 @@ async function wrapPrograms(): Promise<number> {
   expect(commandIn(await run('rollcall rotation plan fleet || test $? = 3'), 'service connect')).toBe(
     'rollcall service connect UNIT',
   );
-  const moved = await freePort();
+  const [, moved] = /--to 127\.0\.0\.1:(\d+)/.exec(printed) ?? [];
   await stop(child);
-  start(
-    commandIn(printed, 'run .*--listen', {
-      ADDRESS: `127.0.0.1:${port}`,
-      NEW_PORT: moved,
-      PROGRAM: `${DAEMON} ${moved}`,
-    }),
-  );
+  start(commandIn(printed, 'run .*--listen', { PROGRAM: `${DAEMON} ${moved}` }));
   await until('the daemon is back', async () => (await call(port, OLD, 'app/1')) === 200);
-  // As the advice says, the port is closed during this restart.
+  // The port is closed during this restart.
   expect((await stopCaller()).filter((status) => status !== 0)).toEqual([200]);
   return port;
 }

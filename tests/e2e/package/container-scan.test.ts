@@ -122,7 +122,7 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
       'compose:shop/standby compose:shop/standby',
       'compose:shop/web compose:shop/web!',
     ]);
-    expect(await advise('ways')).toMatch(/add\s--listen\s:8000\./);
+    expect(await advise('ways')).not.toContain('--listen');
     const commands = await commandsOf('ways');
     expect(commands).toEqual(
       ['copied', 'folder', 'labeled', 'listed', 'standby', 'web'].map(

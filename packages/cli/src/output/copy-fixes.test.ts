@@ -1,9 +1,10 @@
 import { isPortMovable } from '@rollcall/agent/internal/readers';
+import { formatFix } from '@rollcall/core/internal/fixes';
 import type { ScanAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { movePort } from '../units/move-port.ts';
-import { chooseFixes } from './copy-fixes.ts';
-import { formatScan } from './scan.ts';
+import { listSteps } from './copy-fixes.ts';
+import { formatScan, listScanFixes } from './scan.ts';
 import { plainStyle } from './style.ts';
 
 const older = { kind: 'unit', name: 'web.service', source: 'file', addresses: [':80'] };
@@ -12,15 +13,19 @@ const fixed = { ...older, canMovePort: false };
 const job = { kind: 'cron', name: '/etc/cron.d/a:1', source: 'file' };
 const service = { ...older, name: 'compose:shop/web' };
 const bare = { kind: 'container', name: 'docker:web', source: 'file', pid: 7 };
+const daemon = { kind: 'process', name: 'api', source: 'environment', pid: 7, addresses: ['10.0.0.2:8080'] };
+const ofProcess = (...readers: object[]) => readers.map((one) => ({ place: 'api', pid: 7, readers: [one] }));
 const map = { place: '/etc/postfix/a.db', fileKind: 'map' };
 
 it.each<[object, string[], boolean?]>([
-  [{ readers: [unit, job] }, ['web.service /a --listen :80']],
+  [{ readers: [unit, job] }, ['web.service /a']],
   [{ readers: [older] }, ['web.service /a --listen :80']],
   [{ readers: [unit] }, ['web.service /a'], false],
   [{ readers: [{ ...unit, source: 'environment' }], isLogin: true }, ['web.service']],
-  [{ readers: [{ ...unit, secrets: ['a', 'api'] }] }, ['web.service /a --listen :80 --secret api --secret a']],
-  [{ readers: [{ ...older, addresses: [':80', ':81'] }] }, ['web.service /a']],
+  [{ readers: [{ ...unit, secrets: ['a', 'api'] }] }, ['web.service /a']],
+  [{ readers: [{ ...older, secrets: ['a', 'api'] }] }, ['web.service /a --listen :80 --secret api --secret a']],
+  [{ readers: [{ ...older, addresses: [':80', ':81'] }] }, ['web.service /a --listen ADDRESS']],
+  [{ readers: [older] }, ['web.service /a'], false],
   [{ readers: [fixed], place: '/etc/nginx/sites-available/a' }, ['web.service /etc/nginx/sites-available/a']],
   [{ readers: [{ ...fixed, kind: 'unwrappable' }] }, ['web.service /a']],
   [{ readers: [{ ...older, kind: 'unwrappable' }] }, ['/a --restart-unit web.service']],
@@ -28,7 +33,7 @@ it.each<[object, string[], boolean?]>([
     { readers: [{ ...older, kind: 'unwrappable' }], place: '/etc/systemd/system/web.service' },
     ['FILE --restart-unit web.service'],
   ],
-  [{ readers: [{ ...unit, file: '/b' }], pid: 7 }, ['web.service /b --listen :80']],
+  [{ readers: [{ ...unit, file: '/b' }], pid: 7 }, ['web.service /b']],
   [{ readers: [fixed], fileKind: 'runtime' }, ['web.service']],
   [{ readers: [{ ...unit, kind: 'wrapped' }] }, []],
   [{ readers: [{ ...job, kind: 'process' }] }, ['/a', 'run --secret api --file /a --restart -- PROGRAM']],
@@ -36,6 +41,16 @@ it.each<[object, string[], boolean?]>([
     { readers: [fixed, { ...job, kind: 'process' }] },
     ['web.service /a', 'run --secret api --file /a --restart -- PROGRAM'],
   ],
+  [ofProcess(daemon), ['run --secret api --listen 10.0.0.2:8080 --to 127.0.0.1:18080 -- PROGRAM']],
+  [ofProcess(daemon), ['run --secret api --hold 10.0.0.2:8080 --to 127.0.0.1:18080 -- PROGRAM'], false],
+  [
+    ofProcess({ ...daemon, addresses: ['[::1]:80', ':80'] }, { ...daemon, pid: 8, addresses: [':10080', '--yes'] }),
+    [':80 --to 127.0.0.1:10081', 'ADDRESS --to 127.0.0.1:10082'].map(
+      (to) => `run --secret api --listen ${to} -- PROGRAM`,
+    ),
+  ],
+  [{ place: 'api', pid: 7, ports: [80] }, ['run --secret api --listen ADDRESS --to 127.0.0.1:10080 -- PROGRAM']],
+  [{ readers: [job], place: '/a\nb' }, ['FILE']],
   [{ readers: [job], place: '/a $(b)' }, ["'/a $(b)'"]],
   [{ readers: [{ ...unit, name: '--x.service', addresses: ['--yes'] }], place: '/a\nb' }, ['UNIT FILE']],
   [{ readers: [fixed], hash: 'bcrypt' }, ['web.service /a']],
@@ -58,26 +73,27 @@ it.each<[object, string[], boolean?]>([
     commands,
   );
   expect(lines.join()).toContain('On a, b');
+  const printed = lines.filter((line) => /^ {2}rollcall (?:service|run)/.test(line));
+  expect(listScanFixes(answer).map((fix) => `${fix.host}  ${formatFix(fix)}`)).toEqual(
+    ['a', 'b'].flatMap((host) => printed.map((line) => host + line)),
+  );
 });
 
-it.each<[object, RegExp, boolean?]>([
-  [unit, /^Connect the unit\. --listen refuses/],
-  [older, /^Connect the unit, which restarts it once\./],
-  [fixed, /in HTTP requests, add --listen :80\. --listen refuses .* --header NAME/],
-  [{ ...fixed, addresses: ['127.0.0.1:53', '127.0.0.1:80', ':80'] }, /add --listen 127.0.0.1:53 or --listen :80\./],
-  [{ ...fixed, secrets: ['a', 'api'] }, /add --listen :80, and --secret api --secret a\./],
-  [{ ...fixed, addresses: ['--yes'] }, /add --listen ADDRESS\./],
-  [{ ...fixed, addresses: ['127.0.0.1:80', '[::1]:80'] }, /add --hold 127.0.0.1:80, unless/, false],
-  [{ ...fixed, addresses: [] }, /^Connect the unit\.$/],
-  [older, /^Connect the unit\.$/, false],
-  [{ ...service, addresses: ['127.0.0.1:9', '10.0.0.2:80'] }, /^Connect the Compose service\. .* add --listen :80\. /],
-  [service, /^Connect the Compose service\.$/, false],
-  [bare, /run `docker restart web`/],
-  [{ ...bare, name: 'podman:--all' }, /run `podman restart NAME`/],
-  [{ ...bare, source: 'environment', isUnconnected: true }, /--env-file FILE.* accept api reader_unconnected/],
-])('advises the flags that the host can serve: %j', (reader, text, isToken = true) => {
-  const copies = [{ version: 1, place: '/a', readers: [reader] }] as unknown as Parameters<typeof chooseFixes>[1];
-  expect(chooseFixes({ secret: 'api', isToken }, copies)[0]?.text).toMatch(text);
+it.each<[object | undefined, RegExp, boolean | undefined]>([
+  [unit, /^Connect each program as root, on a terminal\.$/, false],
+  [service, /^Connect each program as root, on a terminal\.$/, false],
+  [job, /^Connect each program/, false],
+  [undefined, /^No running program reads/, true],
+  [older, /too old .* Leave out --listen/, true],
+  [{ ...older, kind: 'unwrappable' }, /upgrade the agent/, true],
+  [daemon, /replace --listen with --hold/, true],
+  [bare, /run `docker restart web`/, undefined],
+  [{ ...bare, name: 'podman:--all' }, /run `podman restart NAME`/, undefined],
+  [{ ...bare, source: 'environment' }, /--env-file/, undefined],
+])('explains the step, and says whether it needs a person: %j', (reader, text, needsPerson) => {
+  const copies = [{ secret: 'api', version: 1, place: '/a', readers: reader ? [reader] : [] }];
+  const step = listSteps({ secret: 'api' }, copies as Parameters<typeof listSteps>[1]).at(-1);
+  expect([step?.text, step?.fix && step.fix.needsPerson === true]).toEqual([expect.stringMatching(text), needsPerson]);
 });
 
 it.each<[string[], string[], boolean]>([

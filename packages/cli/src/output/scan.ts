@@ -1,12 +1,13 @@
 /** Formats the copies of a shared token that a scan found, with a fix for each. */
 
+import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
 import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { DEPLOYED_FIX, isHelmHistory } from '@rollcall/core/internal/workloads';
 import { limits } from '@rollcall/core/limits';
 import { findScanGap } from '@rollcall/core/rotation';
 import { countOf, printable } from '@rollcall/core/wording';
 import { type ScanAnswer, shellWord } from '@rollcall/protocol';
-import { chooseFixes, type Fix } from './copy-fixes.ts';
+import { listSteps, type Step } from './copy-fixes.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
 import { formatNames, indented, type View } from './page.ts';
 import { formatProblems } from './problems.ts';
@@ -67,9 +68,9 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
       ? []
       : [
           '',
-          ...formatFixes(
+          ...formatSteps(
             answer,
-            open.filter(({ copy }) => !isHelmRevision(copy)),
+            open.map(({ copy }) => copy).filter((copy) => !isHelmRevision(copy)),
             view,
           ),
           ...formatHelmRevisions(
@@ -102,26 +103,28 @@ function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy
   return `No copies of ${secret} to fix on ${countOf(hosts.length, 'searched host')}${isNarrowed ? ', except maybe in processes' : ''}.`;
 }
 
+function listStepsByHost(answer: ScanAnswer): (Step & { readonly host: string })[] {
+  const { secret, hosts } = answer;
+  return hosts.flatMap(({ host, copies, hashes = [], suspects = [] }) => {
+    const open = [...copies, ...hashes, ...suspects].filter((copy) => isOpen(copy, answer) && !isInStore(copy));
+    const own = open.map((copy) => ({ ...copy, secret }));
+    return listSteps(answer, own).map((step) => ({ ...step, host }));
+  });
+}
+
+/** The commands of Rollcall that the scan prints for the copies on hosts. */
+export function listScanFixes(answer: ScanAnswer): Fix[] {
+  return listStepsByHost(answer).flatMap(({ host, fix }) => (fix ? { host, ...fix } : []));
+}
+
 /** Never suggests pasting the new version: services may not accept it yet, and a daemon would refuse the old one. */
-function formatFixes(answer: ScanAnswer, found: readonly { host: string; copy: Copy }[], view: View): string[] {
-  const copies = found.map(({ copy }) => copy);
-  const onHosts = Map.groupBy(
-    found.filter(({ copy }) => !isInStore(copy)),
-    ({ host }) => host,
-  );
-  const fixes = [...onHosts].flatMap(([host, own]) =>
-    chooseFixes(
-      answer,
-      own.map(({ copy }) => copy),
-    ).map((fix) => ({ host, ...fix })),
-  );
+function formatSteps(answer: ScanAnswer, copies: readonly Copy[], view: View): string[] {
   const inStore =
     'replace, in a store or in Kubernetes: make its readers use a key that an agent writes, restart them, then remove the copy. In a workload, replace the value with a secretKeyRef. See docs/guides/secret-stores.md.';
-  const inProxy =
-    'The command for a proxy fits if the proxy sends the token. If it checks the token, add the service instead, and then remove that old check: see docs/reference/proxies.md.';
+  const inProxy = 'If a proxy checks the token, follow docs/reference/proxies.md instead, and remove that old check.';
   return [
     ...(copies.some(isInStore) ? indented(inStore, view, 0) : []),
-    ...[...Map.groupBy(fixes, ({ text }) => text)].flatMap(([text, same]) => [
+    ...[...Map.groupBy(listStepsByHost(answer), ({ text }) => text)].flatMap(([text, same]) => [
       ...indented(text, view, 0),
       ...formatCommands(same, view),
       '',
@@ -131,14 +134,12 @@ function formatFixes(answer: ScanAnswer, found: readonly { host: string; copy: C
 }
 
 /** Each command once, for all hosts that need it. */
-function formatCommands(fixes: readonly (Fix & { readonly host: string })[], view: View): string[] {
-  const blocks = [...Map.groupBy(fixes, ({ commands }) => commands.join('\n')).values()].map((same) => ({
-    hosts: formatNames([...new Set(same.map(({ host }) => host))]),
-    lines: same[0]?.commands.map((command) => `  ${printable(command)}`) ?? [],
-  }));
-  return blocks.flatMap(({ hosts, lines }, at) => [
-    ...(hosts === blocks[at - 1]?.hosts ? [] : indented(`On ${hosts}${lines.length > 0 ? ':' : '.'}`, view, 0)),
-    ...lines,
+function formatCommands(steps: readonly (Step & { readonly host: string })[], view: View): string[] {
+  const byLine = Map.groupBy(steps, ({ fix, shell = '' }) => (fix ? formatFix(fix) : shell));
+  const hostsOf = (line: string): string => formatNames([...new Set(byLine.get(line)?.map(({ host }) => host))]);
+  return [...Map.groupBy(byLine.keys(), hostsOf)].flatMap(([hosts, lines]) => [
+    ...indented(`On ${hosts}${lines.some(Boolean) ? ':' : '.'}`, view, 0),
+    ...lines.filter(Boolean).map((line) => `  ${printable(line)}`),
   ]);
 }
 

@@ -4,8 +4,8 @@ import { printable } from '@rollcall/core/wording';
 import type { ScanReport } from '@rollcall/protocol';
 import type { Target } from './target.ts';
 
-type Copy = ScanReport['copies'][number];
-type Reader = NonNullable<Copy['readers']>[number];
+export type Copy = ScanReport['copies'][number];
+export type Reader = NonNullable<Copy['readers']>[number];
 
 export interface FoundProgram extends Target {
   readonly secrets: readonly string[];
@@ -60,18 +60,18 @@ export function groupFindings(all: readonly Copy[]): Findings {
 }
 
 /** Hosts choose these names, and one must not pass for a flag. */
-function isUnit({ kind, name }: Reader): boolean {
+export function isUnit({ kind, name }: Reader): boolean {
   const isNamed = parseComposeUnit(name) !== undefined || /^\w[^/]*\.service$/.test(name);
   return (kind === 'unit' || kind === 'unwrappable') && isNamed && isExact(name);
 }
 
 /** A search shortens and redacts names. */
-function isExact(text: string): boolean {
+export function isExact(text: string): boolean {
   return printable(text) === text && !/…|\uFFFD|\[redacted\]/.test(text);
 }
 
 /** The file that has the copy, or from which a daemon has read it. */
-function pathOf({ pid, place, readers, fileKind }: Copy): string | undefined {
+export function pathOf({ pid, place, readers, fileKind }: Copy): string | undefined {
   const path = pid === undefined && parseContainerPlace(place) === undefined ? place : readers?.[0]?.file;
   return fileKind !== 'runtime' && path?.startsWith('/') ? path : undefined;
 }

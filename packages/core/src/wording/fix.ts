@@ -6,6 +6,8 @@ export interface Fix {
   /** A command of `rollcall`, such as `service connect`. */
   readonly command: string;
   readonly args: readonly string[];
+  /** A script must not run it: it has a placeholder, or needs a decision or a terminal. */
+  readonly needsPerson?: true;
 }
 
 const PLAIN_WORD = /^[A-Za-z0-9_./:@%+,=-]+$/;

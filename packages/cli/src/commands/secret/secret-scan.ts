@@ -6,7 +6,7 @@ import { secretKind } from '@rollcall/core/rotation';
 import { routes, type ScanAnswer } from '@rollcall/protocol';
 import { formatNames } from '../../output/page.ts';
 import { formatRepository, lacksOnlyHistory } from '../../output/repository-scan.ts';
-import { formatScan, isCompleteScan, isOpen } from '../../output/scan.ts';
+import { formatScan, isCompleteScan, isOpen, listScanFixes } from '../../output/scan.ts';
 import { formatScanOfAll, groupByHost, listFixes } from '../../output/scan-all.ts';
 import { formatCoverage } from '../../output/scan-coverage.ts';
 import { searchRepository } from '../../search-repository.ts';
@@ -67,7 +67,7 @@ async function scanHosts(context: Context, name: string, { verbose: isVerbose = 
   const [answer] = (await searchHosts(context, [name])) as [ScanAnswer];
   const [hasCopies, isComplete] = [hasOpenCopies(answer), isCompleteScan(answer)];
   return {
-    json: { ...answer, isComplete },
+    json: { ...answer, fixes: listScanFixes(answer), isComplete },
     text: [...formatScan(answer, context.view), ...formatCoverage(answer, context.view, { isVerbose, hasCopies })],
     ...judgeScan(hasCopies, isComplete),
   };
