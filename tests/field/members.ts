@@ -33,9 +33,9 @@ export const members: ReadonlyMap<string, Member> = new Map([
   ['stock', stock],
 ]);
 
-/** Such as `serf-unaided`. The operators of `adopt` and `stock` follow printed commands anyway. */
+/** Such as `serf-unaided`. */
 export const unaidedMembers: ReadonlyMap<string, Member> = new Map(
-  [...members].flatMap(([name, { runUnaided: run, ...member }]) =>
+  [...members].flatMap(([name, { runUnaided: run, startsHub: _startsHub, ...member }]) =>
     run ? [[`${name}-unaided`, { ...member, isShortWithoutConda: false, run }] as const] : [],
   ),
 );

@@ -5,6 +5,7 @@ import type { Member } from '../harness/member.ts';
 import { rollBack } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
 import { underTraffic } from '../harness/traffic.ts';
+import { rotateUnaided } from '../unaided/operator.ts';
 import { deploy, envFileOf, readToken } from './deploy.ts';
 import { adoptAndRotate, RECIPE, SECRET } from './operator.ts';
 import { connectBroken, connectOthers, holds, listSetup, readArguments, removeOthers } from './other-units.ts';
@@ -43,6 +44,21 @@ export const adopt: Member = {
         reports.every((status) => status === '200'),
       ),
       holds('The first token is refused', old.status === 401),
+    );
+  },
+  async runUnaided(site) {
+    const [{ control, hosts }, first] = [site, randomBytes(24).toString('hex')];
+    const withCron = hosts[1] as Host;
+    await deploy(site, withCron, first);
+    await control.run('cp /etc/node.env .');
+    await rotateUnaided(site, { source: '--env-file node.env', answers: [[/What is NODE_TOKEN for/, 'sent']] });
+    const ask = async (token: string): Promise<number> =>
+      (await fetch(URL, { headers: { 'x-node-token': token } })).status;
+    const last = readToken(control);
+    site.report(
+      holds('The first token is refused', (await ask(first)) === 401),
+      holds('The last token is accepted', (await ask(last)) === 200),
+      holds('The cron job has it', withCron.read('/etc/cron.d/report').includes(last)),
     );
   },
 };

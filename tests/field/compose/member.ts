@@ -5,6 +5,7 @@ import { readCommands, withLifetime } from '../harness/recipe.ts';
 import { rotateOnSchedules } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
 import { LIFETIME_S } from '../harness/users.ts';
+import { rotateUnaided, signing } from '../unaided/operator.ts';
 import { deploy, PROJECT, readVariable, compose as runCompose } from './deploy.ts';
 import { accepts, disturbEachPhase, readRunning } from './disturb.ts';
 import { underVisitors } from './visitors.ts';
@@ -31,18 +32,7 @@ export const compose: Member = {
     await deploy(site);
     site.say('deployed the site');
     const [first] = site.hosts as [Host];
-    const [url, token] = [readVariable(first, 'DATABASE_URL'), readVariable(first, 'API_TOKEN')];
-    const firstValues = readRunning(first)[0]?.used ?? [];
-    const countFirst = async (): Promise<number> => {
-      const login = runCompose(first, `exec -T db psql -w ${url} -c ''`).then(
-        () => true,
-        () => false,
-      );
-      const works = await Promise.all([login, ...site.hosts.map((host) => accepts(host, token))]);
-      const held = site.hosts.flatMap(readRunning).flatMap(({ used, fallbacks }) => [...used, ...fallbacks]);
-      return works.filter(Boolean).length + held.filter((one) => firstValues.includes(one)).length;
-    };
-    const [before, database] = [await countFirst(), await readDatabaseRun(first)];
+    const [judgeFirst, database] = [await watchFirstValues(site), await readDatabaseRun(first)];
 
     await importSecrets(site);
     await underVisitors(site, 'while connecting', () => connect(site));
@@ -54,6 +44,42 @@ export const compose: Member = {
       { measure: 'Restarts of the database', result: isSame ? '0' : 'some', bound: '0', isMet: isSame },
     );
     if (!isShort) await disturbEachPhase(site, SECRETS);
+    await judgeFirst();
+  },
+  async runUnaided(site) {
+    await deploy(site);
+    const judgeFirst = await watchFirstValues(site);
+    site.control.write('/root/cms.env', site.hosts[0]?.read(`${PROJECT}/.env`) ?? '');
+    await rotateUnaided(site, {
+      source: '--env-file cms.env',
+      folder: PROJECT,
+      answers: [
+        [/Which host manages the login/, 'web-1'],
+        [/What is API_TOKEN for/, 'sent'],
+        ...signing('SECRET_KEY', LIFETIME_S),
+        [/Request: $/, "curl -H 'Authorization: Bearer TOKEN' /api/pages/"],
+      ],
+    });
+    await judgeFirst();
+  },
+};
+
+/** Call the result after the rotations. */
+async function watchFirstValues(site: Site): Promise<() => Promise<void>> {
+  const [first] = site.hosts as [Host];
+  const [url, token] = [readVariable(first, 'DATABASE_URL'), readVariable(first, 'API_TOKEN')];
+  const firstValues = readRunning(first)[0]?.used ?? [];
+  const countFirst = async (): Promise<number> => {
+    const login = runCompose(first, `exec -T db psql -w ${url} -c ''`).then(
+      () => true,
+      () => false,
+    );
+    const works = await Promise.all([login, ...site.hosts.map((host) => accepts(host, token))]);
+    const held = site.hosts.flatMap(readRunning).flatMap(({ used, fallbacks }) => [...used, ...fallbacks]);
+    return works.filter(Boolean).length + held.filter((one) => firstValues.includes(one)).length;
+  };
+  const before = await countFirst();
+  return async () => {
     const after = await countFirst();
     site.report({
       measure: 'First values that work or that a program has, before and after',
@@ -61,8 +87,8 @@ export const compose: Member = {
       bound: '15 and 0',
       isMet: before === 15 && after === 0,
     });
-  },
-};
+  };
+}
 
 async function importSecrets(site: Site): Promise<void> {
   const { control, hosts } = site;

@@ -6,7 +6,8 @@ import type { Member } from '../harness/member.ts';
 import { countRestarts } from '../harness/restarts.ts';
 import { rehearse, rollBack, rotateOnSchedules } from '../harness/rotations.ts';
 import type { Row, Site } from '../harness/site.ts';
-import { underUsers } from '../harness/users.ts';
+import { LIFETIME_S, underUsers } from '../harness/users.ts';
+import { accepting, rotateUnaided, signing } from '../unaided/operator.ts';
 import { adopt, alternateLogins, CACHE, DATABASE, SESSION_KEY } from './adopt.ts';
 import { breakRelease } from './broken-release.ts';
 import { deploy, readEvents, services } from './deploy.ts';
@@ -56,15 +57,35 @@ export const django: Member = {
     const removal = judgeRequests('web', await underShoppers(() => removeFronts(site, 'web')));
     site.report({ ...removal, measure: `${removal.measure}, while removing`, requests: undefined });
     // Last, because the hub rightly reports these logins.
-    const acceptedAfter = await tryFirstLogins(site);
-    site.report({
-      measure: 'First passwords that work, before and after',
-      result: `${acceptedBefore} and ${acceptedAfter}`,
-      bound: '2 and 0',
-      isMet: acceptedBefore === 2 && acceptedAfter === 0,
+    await judgeFirstLogins(site, acceptedBefore);
+  },
+  async runUnaided(site) {
+    await deploy(site);
+    const acceptedBefore = await tryFirstLogins(site);
+    site.control.write('/root/shop.env', site.hosts[0]?.read('/etc/shop.env') ?? '');
+    await rotateUnaided(site, {
+      source: '--env-file shop.env',
+      answers: [
+        [/Which host manages the login/, 'control'],
+        ...signing('SECRET_KEY', LIFETIME_S),
+        [/password[^?]*: $/i, await site.control.run('cat /run/redis-admin')],
+        accepting('logins_unseen'),
+      ],
+      during: (rotate) => underUsers(site, rotate, { retries: true }),
     });
+    await judgeFirstLogins(site, acceptedBefore);
   },
 };
+
+async function judgeFirstLogins(site: Site, acceptedBefore: number): Promise<void> {
+  const acceptedAfter = await tryFirstLogins(site);
+  site.report({
+    measure: 'First passwords that work, before and after',
+    result: `${acceptedBefore} and ${acceptedAfter}`,
+    bound: '2 and 0',
+    isMet: acceptedBefore === 2 && acceptedAfter === 0,
+  });
+}
 
 /**
  * A stopping worker of Debian 12 leaves one BRPOP unanswered, and loses the job that Redis gives to it, whoever stops

@@ -14,6 +14,7 @@ import { hasFront, judgePort, readUnit, removeFront } from './ports.ts';
 import type { Bench, Program } from './program.ts';
 import { startRecorder } from './recorder.ts';
 import { senders } from './senders.ts';
+import { rotateWholeHost } from './whole-host.ts';
 
 const LEAST_ROTATED = 17;
 const GUEST_ROTATIONS = 3;
@@ -60,6 +61,24 @@ export const stock: Member = {
       },
       { measure: 'Falsely done', result: `${count('falsely done')}`, bound: '0', isMet: count('falsely done') === 0 },
     );
+  },
+  async runUnaided(site) {
+    await using cleanup = new AsyncDisposableStack();
+    const { control } = site;
+    const bench = { control, web: site.hosts[0] as Host, recorder: await startRecorder(control.address, cleanup) };
+    const values = await deploy(bench, programs);
+    const trials = [...values].map(([program, first]): Trial => ({ site, bench, program, first }));
+    if ((await Promise.all(trials.map((trial) => uses(trial, trial.first)))).includes(false))
+      throw new Error('A program lacks its first value.');
+    const secrets = await rotateWholeHost(site, bench, values);
+    const hasNew = async (trial: Trial): Promise<Row> => {
+      const { program, first } = trial;
+      const name = secrets.find((secret) => secret.includes(`-${program.name}`)) ?? '';
+      const current = await readCurrent(bench.web, { ...program, name });
+      const isMet = !(await uses(trial, first)) && (await uses(trial, current));
+      return { measure: program.name, result: `${isMet ? 'has' : 'lacks'} the new value`, isMet };
+    };
+    for (const trial of trials) site.report(await hasNew(trial));
   },
 };
 

@@ -2,13 +2,15 @@
 import type { Host } from '../harness/hosts.ts';
 import { countDone, readStatus } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
-import { type Answers, typeOnTerminal } from '../harness/terminal.ts';
+import { type Answers, type Typed, typeOnTerminal } from '../harness/terminal.ts';
 
 export interface Application {
   /** The arguments of `rollcall secret import`, whose file is on the hub's host. */
   readonly source: string;
   /** What the program's manual says. */
   readonly answers?: Answers;
+  /** The folder of that file on the other hosts, where the operator types there. */
+  readonly folder?: string;
   /** For each host: the commands that re-encrypt its data. */
   readonly declaration?: string;
   /** Runs around the rotation, once the programs are connected. */
@@ -21,12 +23,26 @@ const ROTATION_MS = 900_000;
 /** A rotation can be blocked briefly, as between a write and the scan that follows it. */
 const STOPPED_MS = 60_000;
 /** It confirms a plan, and trusts its own agents. It accepts a risk only if the application's answers do. */
-const CONSENT: Answers = [[/(?:Connect|Import|Continue|Set up|unattended)[^?]*\? \[y\/N\] $/i, 'y']];
-const PRINTED = /^(?:\S.* on (.+):| +(rollcall [a-z][^`#]*?)(?: +# on (\S+))?)$/gm;
+const CONSENT: Answers = [[/(?:Connect|Import|Continue|Set up|Run|Trust)[^?]*\? \[y\/N\] $/, 'y']];
+const PRINTED = /^(?:(?:\S.* o|O)n (.+):| +(rollcall [a-z][^`#]*?)(?: +# on (\S+))?)$/gm;
 
-export async function rotateUnaided(site: Site, application: Application): Promise<void> {
-  const { source, declaration, during = (rotate) => rotate() } = application;
-  const operator = new Operator(site, [...(application.answers ?? []), ...CONSENT]);
+/** Agrees to that risk when `rotation start` asks. */
+export function accepting(code: string): Answers[number] {
+  return [new RegExp(`would stop for ${code}:.*Accept this risk[^?]*\\? \\[y/N\\] $`), 'y'];
+}
+
+/** Declares a variable as a signing key. */
+export function signing(variable: string, lifetimeS: number): Answers {
+  return [
+    [new RegExp(`What is ${variable} for\\?`), 'signs'],
+    [/How long must a signature stay valid/, `${lifetimeS}s`],
+  ];
+}
+
+/** Resolves to the names of the rotated secrets. */
+export async function rotateUnaided(site: Site, application: Application): Promise<string[]> {
+  const { source, folder = '/root', declaration, during = (rotate) => rotate() } = application;
+  const operator = new Operator(site, [...(application.answers ?? []), ...CONSENT], folder);
   const imported = await operator.type([site.control], `rollcall secret import ${source}`);
   await operator.follow(imported, 'agent issuer-setup');
   await site.control.run(`rm ${/file (\S+)/.exec(source)?.[1]}`);
@@ -45,6 +61,7 @@ export async function rotateUnaided(site: Site, application: Application): Promi
     bound: `at most ${MOST_ACTIONS}`,
     isMet: actions <= MOST_ACTIONS && secrets.length > 0,
   });
+  return secrets;
 }
 
 class Operator {
@@ -52,8 +69,10 @@ class Operator {
   questions = 0;
   readonly #site: Site;
   readonly #answers: Answers;
+  readonly #folder: string;
 
-  constructor(site: Site, answers: Answers) {
+  constructor(site: Site, answers: Answers, folder: string) {
+    this.#folder = folder;
     this.#site = site;
     this.#answers = answers;
   }
@@ -61,7 +80,14 @@ class Operator {
   /** On all hosts at once. A command that only looks has status 3 if it finds something to do. */
   async type(hosts: readonly Host[], command: string): Promise<string> {
     this.actions += 1;
-    const all = await Promise.all(hosts.map((host) => typeOnTerminal(this.#site, host, command, this.#answers)));
+    const typeOn = (host: Host): Promise<Typed> =>
+      typeOnTerminal(
+        this.#site,
+        host,
+        `cd ${host === this.#site.control ? '/root' : this.#folder}; ${command}`,
+        this.#answers,
+      );
+    const all = await Promise.all(hosts.map(typeOn));
     const failed = all.find(({ status }) => status !== 0 && !(status === 3 && / (?:scan|status)\b/.test(command)));
     const { output = '', questions = 0 } = failed ?? all[0] ?? {};
     this.questions += questions;
