@@ -40,13 +40,18 @@ export function isEnded(phase: Phase): boolean {
 type Field = readonly [string, Cell];
 
 /** One sentence, then what the operator must do. */
-export function formatSummary(status: RotationStatus, view: View, copies: readonly string[] = []): string[] {
+export function formatSummary(
+  status: RotationStatus,
+  view: View,
+  copies: readonly string[] = [],
+  detail: Detail = {},
+): string[] {
   const { rotation, verifyUntil } = status;
   const fields = [
     ...(verifyUntil !== null || isEnded(rotation.phase) || status.oldRevoked ? [windowField(status, view)] : []),
     ...formatExceptions(status, view),
   ];
-  return formatPage(status, fields, view, { copies });
+  return formatPage(status, fields, view, { ...detail, copies });
 }
 
 /** Adds the progress and the evidence. `isVerbose` also lists everything that needs only time. */

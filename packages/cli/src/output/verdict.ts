@@ -1,4 +1,5 @@
 /** What an operator must do about a phase: one entry for each cause, and one line for all that needs only time. */
+import { formatFix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { lastingScope } from '@rollcall/core/internal/risks';
 import { describeWaiting, formatInstant, judgePhase, printable } from '@rollcall/core/wording';
@@ -17,6 +18,8 @@ import type { Cell } from './table.ts';
 
 export interface Detail {
   readonly isVerbose?: boolean;
+  /** Only names what is unverified. */
+  readonly isBrief?: boolean;
   /** Lines that replace the blockers about copies. */
   readonly copies?: readonly string[];
 }
@@ -24,7 +27,7 @@ export interface Detail {
 export function formatVerdict(
   status: RotationStatus,
   view: View,
-  { isVerbose = false, copies = [] }: Detail = {},
+  { isVerbose = false, isBrief = false, copies = [] }: Detail = {},
 ): string[] {
   const { secret } = status.rotation;
   const { blocked, waiting, unverified, accepted: passed } = judgePhase(status);
@@ -39,7 +42,7 @@ export function formatVerdict(
   );
   return [
     ...formatToFix(blocked, copies, secret, view),
-    ...formatUnverified(others, secret, view),
+    ...(isBrief ? formatUnverifiedCodes : formatUnverified)(others, secret, view),
     ...formatWarnings(passed, secret, view),
     ...formatAcceptances(decisions, view),
     // An accepted address and user agent can hide a new job, so its old uses stay visible.
@@ -107,23 +110,42 @@ export function formatUnverified(items: readonly UnverifiedRow[], secret: string
   const acceptable = items.filter(
     ({ code, address, until }) => (address ?? until) === undefined && !retirable.has(code),
   );
-  const [first, ...others] = new Set(
-    acceptable.filter((item) => lastingScope(item) === undefined).map(({ code }) => code),
+  const present = [
+    ...new Set(acceptable.filter((item) => lastingScope(item) === undefined).map(({ code }) => code)),
+  ].map(
+    (code) => `    ${printable(formatFix({ command: 'rotation accept', args: [secret, code, '--reason', 'TEXT'] }))}`,
   );
+  const lasting = formatLastingHints(acceptable, secret, view);
   const pools = new Set(
     items.flatMap(({ code, who }) => (code === 'service_vanished' && /^pool:([^/]+)/.exec(who)?.[1]) || []),
   );
-  const accept = `rollcall rotation accept ${secret} ${others.length === 0 ? first : 'CODE'} --reason TEXT`;
   const causes = groupBlockers(items).map((cause) => ({ ...cause, label: cause.code }));
   return [
     view.style.warn('Unverified:'),
     ...formatProblems(causes, secret, view),
-    ...formatLastingHints(acceptable, secret, view),
-    ...(first === undefined ? [] : indented(`To accept only the present items: \`${accept}\``, view, 2)),
+    ...(present.length === 0 ? lasting : ['  To accept the risk for all rotations:', ...lasting.slice(1), ...present]),
     ...[...pools].flatMap((pool) =>
       indented(`To let rotations pass vanished hosts: \`rollcall pool set ${pool} --vanished-hosts warn\``, view, 2),
     ),
   ];
+}
+
+/** `plan` and `status` explain the codes. A caller that was seen with the old version is named, because the next step would cut it off. */
+export function formatUnverifiedCodes(items: readonly UnverifiedRow[], secret: string, view: View): string[] {
+  const codes = listCodes(items.filter(({ address }) => address === undefined));
+  const explain = formatFix({ command: 'rotation status', args: [secret] });
+  return [
+    ...formatUnverified(
+      items.filter(({ address }) => address !== undefined),
+      secret,
+      view,
+    ),
+    ...(codes === '' ? [] : wrap(`Unverified: ${codes}. See \`${explain}\`.`, view.width).map(view.style.warn)),
+  ];
+}
+
+function listCodes(items: readonly UnverifiedRow[]): string {
+  return [...new Set(items.map(({ code }) => code))].join(', ');
 }
 
 /** Shows those of the items that the hub lets pass without an operator's decision. */
@@ -168,12 +190,17 @@ const SELF_REPORTED =
   'The hub waits for you, or for a deadline: agents ran some of the probes, and it cannot check their reports.';
 
 /** For a rotation that has just started. */
-export function formatStop({ willStop }: StartRotationAnswer, { width }: View): string[] {
+export function formatStop({ willStop, rotation }: StartRotationAnswer, { width }: View): string[] {
   if (willStop === undefined) return [];
-  const codes = [...new Set(willStop.unverified.map(({ code }) => code))].join(', ');
+  const codes = listCodes(willStop.unverified);
+  // The status has only the items of the present phase.
+  const explain = formatFix({
+    command: willStop.phase === rotation.phase ? 'rotation status' : 'rotation plan',
+    args: [rotation.secret],
+  });
   const notices = [
     codes !== '' &&
-      `Despite --auto, this rotation will stop in the ${willStop.phase} phase, until you fix or accept what is unverified: ${codes}.`,
+      `Despite --auto, ${rotation.secret} will stop in the ${willStop.phase} phase for what is unverified: ${codes}. See \`${explain}\`.`,
     willStop.isSelfReported && `You must end the observe phase with \`rollcall rotation advance\`. ${SELF_REPORTED}`,
   ];
   return notices.flatMap((notice) => (notice ? wrap(printable(notice), width) : []));

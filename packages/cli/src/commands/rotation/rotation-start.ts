@@ -5,6 +5,7 @@ import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
 import { secretKind } from '@rollcall/core/rotation';
 import { judgePhase } from '@rollcall/core/wording';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';
+import { isDialog } from '../../ask.ts';
 import { warn } from '../../confirm-change.ts';
 import { readCredentialFile } from '../../credential-file.ts';
 import { attempt, joinOutcomes, type Outcome } from '../../each-in-turn.ts';
@@ -13,10 +14,11 @@ import { formatIssuerNotes } from '../../output/issuer.ts';
 import { formatFields, type View, wrap } from '../../output/page.ts';
 import { formatVerifierToReview } from '../../output/restore.ts';
 import { formatReturnWarning, formatRotation, isDisabling, titleOf } from '../../output/rotation.ts';
-import { formatStop, formatUnverified, formatWarnings } from '../../output/verdict.ts';
+import { formatStop, formatUnverifiedCodes, formatWarnings } from '../../output/verdict.ts';
 import { timeOption } from '../../time-option.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, type VerbOptions, yesOption } from '../../verb.ts';
+import { askBeforeStart } from './ask-before-start.ts';
 import { excludeOption, overwriteOption, withAttacker, withRotationHints } from './rotation-results.ts';
 import { type ScheduleOptions, scheduleOption, scheduleRotations } from './rotation-schedule.ts';
 
@@ -53,7 +55,7 @@ export const start: Verb = defineVerb<CommandOptions>({
   usage: 'start <secret...>',
   summary: 'Create and roll out a new version of a secret',
   details:
-    'With several names, starts an ordinary rotation of each, also if the hub refuses another. With --reason leak, lists the verifier URLs that will receive the new token, and asks if there are any.',
+    'With several names, starts an ordinary rotation of each, also if the hub refuses another. With --auto all on a terminal, first asks about what would stop them. With --reason leak, lists the verifier URLs that will receive the new token, and asks if there are any.',
   examples: [
     'rollcall rotation start master',
     'rollcall rotation start master --exclude agent-9 agent-12',
@@ -87,15 +89,24 @@ export const start: Verb = defineVerb<CommandOptions>({
     const [first = '', ...others] = new Set(names.map(parseSecretName));
     if (options.expires !== undefined && options.valueFile === undefined)
       throw usageError('--expires requires --value-file');
+    if (others.length > 0) {
+      if (options.valueFile !== undefined) throw usageError('--value-file takes one secret');
+      // A misspelled name starts none.
+      for (const name of [first, ...others]) await context.hub().call(routes.showSecret, { params: { name } });
+    }
+    if (isDialog(context) && isMeantToFinish(options))
+      await askBeforeStart(context, [first, ...others], options.exclude?.map(parseExcluded) ?? []);
     if (others.length === 0) return startOne(context, first, options);
-    if (options.valueFile !== undefined) throw usageError('--value-file takes one secret');
-    // A misspelled name starts none.
-    for (const name of [first, ...others]) await context.hub().call(routes.showSecret, { params: { name } });
     const outcomes: Outcome[] = [];
     for (const name of [first, ...others]) outcomes.push(await attempt(name, () => startOne(context, name, options)));
     return joinOutcomes(context, 'secret', outcomes);
   },
 });
+
+/** After a leak, no question may delay the start. */
+function isMeantToFinish({ auto, reason, deadline, schedule }: CommandOptions): boolean {
+  return auto === 'all' && reason !== 'leak' && (deadline ?? schedule) === undefined;
+}
 
 async function startOne(context: Context, secret: string, options: CommandOptions): Promise<Result> {
   const { expires } = options;
@@ -178,7 +189,8 @@ function formatStarted(status: StartRotationAnswer, view: View): string[] {
     view.style.bold(`${titleOf(rotation)}: ${rotation.phase}`),
     ...formatFields(formatIssuerNotes(status, view), view),
     ...(terms?.auto === 'to_disable' && willStop === undefined ? wrap(auto, view.width) : []),
-    ...formatUnverified(willStop?.unverified ?? judgePhase(status).unverified, secret, view),
+    // `formatStop` names the items that stop the rotation.
+    ...formatUnverifiedCodes(willStop ? [] : judgePhase(status).unverified, secret, view),
     ...formatWarnings(status.unverified, secret, view),
     'To see its progress:',
     `  rollcall rotation status ${secret}`,

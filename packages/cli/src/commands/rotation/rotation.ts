@@ -10,7 +10,7 @@ import { unverifiedOf } from '../../legacy/old-hubs.ts';
 import { formatPlan } from '../../output/plan.ts';
 import { formatRotation, formatRotations, formatSummary, isEnded, phaseOrder } from '../../output/rotation.ts';
 import { formatUnassigned } from '../../output/scan.ts';
-import { formatAcceptances, formatUnverified, formatWarnings } from '../../output/verdict.ts';
+import { formatAcceptances, formatUnverifiedCodes, formatWarnings } from '../../output/verdict.ts';
 import { durationOption } from '../../time-option.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
 import { type Context, defineVerb, type Noun, type Verb, yesOption } from '../../verb.ts';
@@ -160,7 +160,7 @@ const advance = defineVerb<AdvanceOptions>({
       const from = id === 'master' ? options.from : await confirmAdvance(context, id, options);
       const body = from === undefined ? {} : { from };
       const answer = await context.hub().call(routes.advanceRotation, { params: { id }, body });
-      return { json: answer, text: formatSummary(answer, context.view) };
+      return { json: answer, text: formatSummary(answer, context.view, [], { isBrief: true }) };
     });
   },
 });
@@ -178,7 +178,7 @@ async function confirmAdvance(context: Context, id: string, options: AdvanceOpti
     throw new RollcallError('phase_blocked', { blockers: [...new Set(blockers.map(({ who }) => who))] });
   for (const line of formatUnassigned(secret, status.unassignedHosts, context.view).slice(1)) context.progress(line);
   for (const line of formatWarnings(status.unverified, secret, context.view)) context.progress(line);
-  const risks = formatUnverified(
+  const risks = formatUnverifiedCodes(
     judgePhase({ blockers, unverified: unverifiedOf(status) }).unverified,
     secret,
     context.view,

@@ -1,0 +1,78 @@
+/** Before `rotation start --auto all` on a terminal: asks now what would otherwise stop the rotations later. */
+import { isRollcallError } from '@rollcall/core/errors';
+import { formatFix } from '@rollcall/core/internal/fixes';
+import { groupBlockers } from '@rollcall/core/internal/group-blockers';
+import { fillIn, templatesOf } from '@rollcall/core/wording';
+import { type PlanAnswer, routes } from '@rollcall/protocol';
+import { askYesOrNo, tell } from '../../ask.ts';
+import { firstOf, indented, wrap } from '../../output/page.ts';
+import { formatProblems } from '../../output/problems.ts';
+import type { Context } from '../../verb.ts';
+import { foreseeStops, type Offer } from './foreseen-stops.ts';
+
+const REASON = 'Answered at the start of a rotation';
+
+export async function askBeforeStart(
+  context: Context,
+  secrets: readonly string[],
+  excluded: readonly string[],
+): Promise<void> {
+  const { view } = context;
+  let plans = await readPlans(context, secrets);
+  const selfReported = plans.filter(({ isSelfReported }) => isSelfReported).map(({ secret }) => secret);
+  // Warnings become stops for an unattended secret.
+  if (selfReported.length > 0 && (await askToTrustAgents(context, selfReported)))
+    plans = await readPlans(context, secrets);
+  const { offers, toFix } = foreseeStops(plans, excluded);
+  for (const offer of offers) await askToAccept(context, offer);
+  for (const { secret, items } of toFix) {
+    const causes = groupBlockers(items).map((cause) => ({ ...cause, label: cause.code }));
+    tell(context, ['', `${secret} will stop until you fix this:`, ...formatProblems(causes, secret, view)]);
+  }
+  if (selfReported.length + offers.length + toFix.length > 0) tell(context, ['']);
+}
+
+/** Only those that can start, and that this operator may change. The start itself reports every refusal. */
+async function readPlans(context: Context, secrets: readonly string[]): Promise<PlanAnswer[]> {
+  const plans: PlanAnswer[] = [];
+  for (const name of secrets) {
+    try {
+      const plan = await context.hub().call(routes.planRotation, { params: { name } });
+      if (plan.refusal !== undefined || (!plan.isSelfReported && plan.unverified.every(({ accepted }) => accepted)))
+        continue;
+      // No route tells an operator's role. This changes nothing, and needs the same role as both answers.
+      await context.hub().call(routes.changePolicy, { params: { name }, body: { set: {} } });
+      plans.push(plan);
+    } catch (error) {
+      if (!isRollcallError(error)) throw error;
+    }
+  }
+  return plans;
+}
+
+async function askToTrustAgents(context: Context, secrets: readonly string[]): Promise<boolean> {
+  const undo = formatFix({ command: 'secret policy', args: [secrets[0] ?? '', '--no-unattended'] });
+  const text = `For ${secrets.join(', ')}, agents test the services on their own hosts, and the hub cannot check their reports. If you trust them, the hub disables the old version without you, and a compromised host could make that happen too early. This lasts for later rotations, until you withdraw it, as with \`${undo}\`.`;
+  tell(context, ['', ...wrap(text, context.view.width)]);
+  if (!(await askYesOrNo(context, 'Trust the reports of agents?'))) return false;
+  for (const name of secrets)
+    await context.hub().call(routes.changePolicy, { params: { name }, body: { set: { unattended: true } } });
+  return true;
+}
+
+async function askToAccept(context: Context, { code, secrets }: Offer): Promise<void> {
+  const { view } = context;
+  const sentences = secrets.flatMap(({ secret, items }) =>
+    groupBlockers(items).map((cause) => fillIn(templatesOf(cause)[0] ?? code, cause, secret, view.nowMs)),
+  );
+  tell(context, [
+    '',
+    ...wrap(`${secrets.map(({ secret }) => secret).join(', ')} would stop for ${code}:`, view.width),
+    ...firstOf([...new Set(sentences)], (sentence) => indented(sentence, view, 2)),
+  ]);
+  if (!(await askYesOrNo(context, 'Accept this risk, also for later rotations and hosts?'))) return;
+  for (const { secret: name, scopes } of secrets) {
+    const body = { code, who: [...scopes], inAdvance: true, reason: REASON };
+    await context.hub().call(routes.acceptUnverified, { params: { name }, body });
+  }
+}
