@@ -12,12 +12,13 @@ import {
   shapedOf,
   unlessMalformed,
 } from '@rollcall/core/internal/credentials';
-import { parseEnvFile, parseTokenFile } from '@rollcall/core/keys';
+import { parseTokenFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { decodeText } from '@rollcall/core/text';
 import { WHOLE_VALUE } from '@rollcall/platforms/secret-store';
 import { routes, shellWord } from '@rollcall/protocol';
 import { type CommandWith, withAnswers } from './credential-questions.ts';
+import { type FileVariables, readEnvFile, readFileVariables, valuesOf } from './file-variables.ts';
 import { assertOneSource, chooseEntry, type ImportSource, readEntries, readVariable } from './imported-value.ts';
 import { readSecretFile } from './input-file.ts';
 import { readAsBefore } from './legacy/earlier-import.ts';
@@ -93,8 +94,12 @@ async function openSource(
   commandWith: (changes: CredentialSource) => string,
 ): Promise<Opened> {
   const { file, envFile, store, key, variable } = source;
-  const open = (bytes: Uint8Array): Opened => openVariables(context, bytes, variable, commandWith);
-  if (envFile !== undefined) return open(await readSecretFile(context, envFile));
+  const open = (bytes: Uint8Array, variables = readEnvFile(bytes)): Opened =>
+    openVariables(context, bytes, variables, variable, commandWith);
+  if (envFile !== undefined) {
+    const bytes = await readSecretFile(context, envFile);
+    return open(bytes, await readFileVariables(envFile, bytes));
+  }
   if (store === undefined) {
     const text = textOf(await readSecretFile(context, file as string));
     return { parse: (answers) => parseCredential(text, answers), asBefore: readAsBefore(text, 'file') };
@@ -124,10 +129,11 @@ async function openSource(
 function openVariables(
   context: Context,
   bytes: Uint8Array,
+  file: FileVariables,
   variable: string | undefined,
   commandWith: (changes: CredentialSource) => string,
 ): Opened {
-  const all = parseEnvFile(bytes);
+  const all = valuesOf(file.named);
   const read = (name: string | undefined): Uint8Array =>
     readVariable(
       {
@@ -137,7 +143,9 @@ function openVariables(
         note: (text) => context.progress(`note: ${text}`),
       },
       name,
+      file,
     );
+  if (file.isConfig && variable === undefined) return { parse: (answers) => parseConfig(file, answers) };
   if (all.size > 0 && (variable === undefined || variable.includes(',')))
     return { parse: (answers) => parseVariables(all, variable?.split(','), answers) };
   const text = textOf(read(variable));
@@ -145,6 +153,16 @@ function openVariables(
   if (user !== undefined)
     context.progress(`note: ${user} is not imported; a login needs --variable ${user},${variable}`);
   return { parse: (answers) => parseValue(text, answers, variable), asBefore: readAsBefore(text, 'variable') };
+}
+
+/** A file that also reads as an environment file, such as my.cnf, keeps those names for its fields. */
+function parseConfig({ asEnvironment, listed }: FileVariables, answers: Answers): string {
+  try {
+    return parseVariables(valuesOf(asEnvironment), undefined, answers);
+  } catch (error) {
+    if (!isRollcallError(error)) throw error;
+    return parseVariables(valuesOf(listed), undefined, answers);
+  }
 }
 
 function offeringOneWord(parse: Parse, answers: Answers, commandWith: CommandWith): string {

@@ -2,10 +2,11 @@
 
 import { utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { isEnvFile, parseMasterFile, parseTokenFile, readEnvVariables } from '@rollcall/core/keys';
+import { isEnvFile, parseMasterFile, parseTokenFile } from '@rollcall/core/keys';
 import { decodeLossyText, decodeText } from '@rollcall/core/text';
 import { type Entries, WHOLE_VALUE } from '@rollcall/platforms/secret-store';
 import { parseStoreAddress, STORE_FORMS, shellWord } from '@rollcall/protocol';
+import { type FileVariables, readEnvFile, readFileVariables } from './file-variables.ts';
 import { readSecretFile } from './input-file.ts';
 import { usageError } from './usage-error.ts';
 import type { Context } from './verb.ts';
@@ -39,7 +40,8 @@ export async function readImportedValue(context: Context, secret: string, source
     note: (text) => context.progress(`note: ${text}`),
   };
   if (file !== undefined && !literal) assertOnlyValue(input);
-  const bytes = file === undefined ? readVariable(input, variable) : input.bytes;
+  const bytes =
+    file === undefined ? readVariable(input, variable, await readFileVariables(path, input.bytes)) : input.bytes;
   return secret === 'master' ? readMaster({ ...input, bytes }) : utf8(parseTokenFile(bytes));
 }
 
@@ -168,21 +170,28 @@ function readMaster({ bytes, note }: Input): Uint8Array {
   return master;
 }
 
-export function readVariable(input: Omit<Input, 'orLiteral'>, name: string | undefined): Uint8Array {
-  const variables = readEnvVariables(input.bytes);
+export function readVariable(
+  input: Omit<Input, 'orLiteral'>,
+  name: string | undefined,
+  file: FileVariables = readEnvFile(input.bytes),
+): Uint8Array {
+  const variables = file.named;
   if (variables.size === 0)
     throw usageError('the file has no variables', `If the file contains only the value, use ${input.flags.value}.`);
   const variable = variables.get(name ?? '');
   if (variable === undefined) {
     const missing = `the file has no variable ${PLAIN_NAME.test(name ?? '') ? name : 'of this name'}`;
     const reason = name === undefined ? `${input.flags.variable} is missing` : missing;
-    const names = printableNames(input.bytes).slice(0, LISTED_NAMES).join(', ');
-    throw usageError(names === '' ? reason : `${reason}; the file has ${names}`, `Choose one: ${commandFor(input)}`);
+    const names = listNames(input.bytes, file).join(', ');
+    throw usageError(
+      names === '' ? reason : `${reason}; the file has ${names}`,
+      `Choose one: ${commandFor(input, file)}`,
+    );
   }
   if (variable.value === null) {
     throw usageError(
       `the value on line ${variable.line} is ambiguous: ${variable.problem}`,
-      `Set the variable once, in single quotes. Or pass the value that your service uses to ${input.flags.value}.`,
+      `${file.isConfig ? 'Pass' : 'Set the variable once, in single quotes. Or pass'} the value that your service uses to ${input.flags.value}.`,
     );
   }
   if (variable.note !== undefined) input.note(variable.note);
@@ -193,14 +202,25 @@ export function readVariable(input: Omit<Input, 'orLiteral'>, name: string | und
 const PLAIN_NAME = /^(?:[A-Z]{1,12}\d?(?:_[A-Z0-9]{1,14})*|[a-z]{1,12}(?:_[a-z]{1,14})*)$/;
 const LISTED_NAMES = 30;
 
-function printableNames(bytes: Uint8Array): string[] {
+/** A configuration has many settings, so those that look like secrets come first. */
+function listNames(bytes: Uint8Array, file: FileVariables): string[] {
+  const rank = (name: string): number => Number(file.isConfig && !SECRET_WORD.test(name));
+  return printableNames(bytes, file)
+    .toSorted((a, b) => rank(a) - rank(b))
+    .slice(0, LISTED_NAMES);
+}
+
+function printableNames(bytes: Uint8Array, { listed, isConfig }: FileVariables): string[] {
   // A single word may be a token with an inner `=`.
-  const isOneWord = !/\s/.test(decodeLossyText(bytes)?.trim() ?? '');
-  return isOneWord ? [] : [...readEnvVariables(bytes).keys()].filter((name) => PLAIN_NAME.test(name));
+  const isOneWord = !isConfig && !/\s/.test(decodeLossyText(bytes)?.trim() ?? '');
+  return isOneWord ? [] : [...listed.keys()].filter((name) => PLAIN_NAME.test(name));
 }
 
 /** Names the variable that looks most like a secret. */
-function commandFor({ commandWith, bytes }: Pick<Input, 'commandWith' | 'bytes'>): string {
-  const likely = printableNames(bytes).find((name) => SECRET_WORD.test(name)) ?? 'NAME';
+function commandFor(
+  { commandWith, bytes }: Pick<Input, 'commandWith' | 'bytes'>,
+  file: FileVariables = readEnvFile(bytes),
+): string {
+  const likely = printableNames(bytes, file).find((name) => SECRET_WORD.test(name)) ?? 'NAME';
   return commandWith(likely);
 }

@@ -13,7 +13,7 @@ import { wrap } from './output/page.ts';
 import { usageError } from './usage-error.ts';
 import type { Context } from './verb.ts';
 
-const meanings: Readonly<Record<Use, string>> = {
+export const meanings: Readonly<Record<Use, string>> = {
   sent: 'programs send it, like a token or password',
   signs: 'it signs sessions, cookies or messages',
   encrypts: 'it encrypts stored data',

@@ -27,6 +27,8 @@ export interface SetupOptions extends AgentChoice, AdminOptions {
   readonly yes?: boolean;
   readonly file?: string | undefined;
   readonly envFile?: string | undefined;
+  /** The import runs this setup, and names the next step itself. */
+  readonly isImported?: boolean;
 }
 
 /** Names the connections like a host's test of a login, which a running issuer does not take for a caller. */
@@ -97,7 +99,11 @@ export async function setUpIssuer(
   const next = `Once the login is imported with this host as its issuer: \`rollcall rotation plan ${secret}\``;
   return {
     json,
-    text: [...text, `The issuer of ${secret} works, and the agent runs it.`, ...wrap(next, context.view.width)],
+    text: [
+      ...text,
+      `The issuer of ${secret} works, and the agent runs it.`,
+      ...(options.isImported ? [] : wrap(next, context.view.width)),
+    ],
   };
 }
 

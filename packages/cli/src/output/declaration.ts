@@ -1,11 +1,19 @@
 /** What is declared about a secret, and the steps that follow from it. */
 import { adviseDeclaring, describeDeclaration, isKey } from '@rollcall/core/internal/declaring';
+import type { Fix } from '@rollcall/core/internal/fixes';
 import type { SecretRow } from '@rollcall/protocol';
+import { formatAfterImport } from './after-import.ts';
 import { formatFields, type View, wrap } from './page.ts';
 
 export function formatDeclared(secret: SecretRow, view: View): string[] {
   const fields = describeDeclaration(secret);
   return fields.length === 0 ? [] : [...formatFields(fields, view), ...formatNextSteps(secret)];
+}
+
+/** The scan shows how each program gets the secret, so an import leaves the other steps to it. */
+export function formatImported(secret: SecretRow, view: View, setups: readonly Fix[] = []): string[] {
+  const hasHosts = secret.usedBy?.some((one) => !one.startsWith('caller:')) ?? false;
+  return [...formatFields(describeDeclaration(secret), view), ...formatAfterImport(setups, view, { hasHosts })];
 }
 
 export function formatLikelyKey(secret: string, { likelyUse }: Pick<SecretRow, 'likelyUse'>, view: View): string[] {

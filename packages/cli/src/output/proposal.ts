@@ -1,24 +1,22 @@
 /** A proposed fleet file, with its open decisions and the next commands as comments. */
+import { formatFix } from '@rollcall/core/internal/fixes';
 import { printable } from '@rollcall/core/wording';
-import { shellWord } from '@rollcall/protocol';
 import { END_LINE, writeSecretEntry } from '@rollcall/protocol/internal/fleet-file';
 import type { Entry, Proposal } from '../proposal/propose.ts';
+import { setupFix } from '../proposal/setup-fix.ts';
 import { wrap } from './page.ts';
 
 const WIDTH = 96;
 
 export function formatProposal({ entries, settings }: Proposal, envFile: string): string[] {
   const ready = entries.filter(({ isLeftOut }) => !isLeftOut);
-  const weak = ready.some(({ isWeak }) => isWeak) ? ' --weak' : '';
-  const source = `--env-file ${shellWord(envFile)}`;
+  const weak = ready.some(({ isWeak }) => isWeak) ? ['--weak'] : [];
   const commands = [
-    ...ready.flatMap(({ name, secret: { issuer, variables = [] } }) =>
-      issuer === undefined
-        ? []
-        : `rollcall agent issuer-setup ${name} ${source} --variable ${variables.join()}    # on ${issuer}`,
-    ),
-    `rollcall apply --file fleet.yaml ${source}${weak}`,
-    ...ready.map(({ name }) => `rollcall secret scan ${name}`),
+    ...ready
+      .map((entry) => setupFix(entry, envFile))
+      .flatMap((fix) => (fix.host ? `${formatFix(fix)}    # on ${fix.host}` : [])),
+    formatFix({ command: 'apply', args: ['--file', 'fleet.yaml', '--env-file', envFile, ...weak] }),
+    formatFix({ command: 'secret scan', args: [] }),
   ];
   return [
     '# Review this proposal, and save it as fleet.yaml. Then run:',

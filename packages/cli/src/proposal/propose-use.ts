@@ -7,6 +7,12 @@ import { findListVariable } from './find-secrets.ts';
 export interface Proposed {
   readonly secret: DeclaredSecret;
   readonly comment: string;
+  /** Only a person knows its use. */
+  readonly isUseOpen?: boolean;
+  /** The list that the file has for it, in case it is a key. */
+  readonly list?: string;
+  /** Of a login that an issuer can manage: equal for the logins of one database server. It is never shown. */
+  readonly server?: string;
 }
 
 export const MONTHLY = { every: '30d' } as const;
@@ -20,13 +26,14 @@ export function proposeUse(variables: readonly string[], values: Members): Propo
   const likely = new Set(variables.map((one) => findLikelyUse('', one, text)));
   const format = canKeepFormat(text) && !text.includes('://') ? { format: 'keep' } : undefined;
   const fixed = (comment: string): Proposed => ({ secret: { use: 'fixed', ...format }, comment });
+  const open = (comment: string): Proposed => ({ ...fixed(comment), isUseOpen: true });
   if (variables.some((one) => /(?:SALT|PEPPER|DETERMINISTIC_KEY)S?$/i.test(one)))
     return fixed('Stored data usually depends on such a value. Keep it fixed.');
   if (/PRIVATE_KEY$/i.test(name)) return fixed('Rollcall cannot generate a key pair. Keep it fixed.');
   if (likely.size === 1 && likely.has(undefined))
     return isOwnToken(text) && /TOKEN$/i.test(name)
       ? { secret: { use: 'sent', policy: MONTHLY }, comment: 'A token that Rollcall has generated.' }
-      : fixed(format ? IF_SENT : IF_SENT.replace('replace `format` with', 'set'));
+      : open(format ? IF_SENT : IF_SENT.replace('replace `format` with', 'set'));
 
   const list = findList(name, values);
   if (format && likely.has('encrypts'))
@@ -37,12 +44,14 @@ export function proposeUse(variables: readonly string[], values: Members): Propo
   if (format && variables.length === 1 && list?.includes('SECRET_KEY_FALLBACKS='))
     return {
       secret: { use: 'signs', lifetime: '31d', list, ...format, policy: { every: '90d' } },
+      isUseOpen: true,
       comment:
         'A session key, as in Django or Flask. Check that no session outlasts `lifetime`, that it encrypts nothing, and that the program reads the list from its environment.',
     };
-  return fixed(
+  const undecided = open(
     `Decide what it protects. Only sessions or messages: set \`use: signs\`, and their \`lifetime\`, such as 14d. Stored data: set \`use: encrypts\`. Both need the \`list\` in which the program takes a second key, such as ${list ?? 'OLD_KEYS=comma'}${format ? '' : ', and a `format`, such as hex:32'}.`,
   );
+  return { ...undecided, ...(list && { list }) };
 }
 
 /** Only while the list has no other key, which Rollcall would drop. */

@@ -13,6 +13,8 @@ export interface Application {
   readonly variables: ReadonlyMap<string, EnvVariable>;
   readonly usedBy: readonly string[];
   readonly issuer?: string | undefined;
+  /** The variables are the settings of a configuration file. */
+  readonly isConfig?: boolean;
 }
 
 export interface Entry extends Proposed {
@@ -20,6 +22,8 @@ export interface Entry extends Proposed {
   readonly isWeak?: boolean;
   /** It cannot be imported until a person has acted on its comment. */
   readonly isLeftOut?: boolean;
+  /** It is left out only because the login names no kind of database. */
+  readonly isDatabaseOpen?: boolean;
 }
 
 export interface Proposal {
@@ -34,7 +38,7 @@ const SHORTEST_SECRET = 9;
 export function propose(application: Application): Proposal {
   // Other text before `=` may be a secret, such as the last line of a PEM key.
   const named = [...application.variables].filter(
-    ([name]) => isPlainName(name) || /^[A-Z\d]+(?:_+[A-Z\d]+)+$/.test(name),
+    ([name]) => application.isConfig || isPlainName(name) || /^[A-Z\d]+(?:_+[A-Z\d]+)+$/.test(name),
   );
   // The name stands in for a value in doubt, so that its entry appears, and says what to correct.
   const values = Object.fromEntries(named.map(([name, { value }]) => [name, value ?? name]));
@@ -66,9 +70,9 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
   const source = { variables, ...(database && { database }) };
   try {
     const { text, variable } = readFirstText(new Map(Object.entries(values)), source);
-    const { secret, comment } =
+    const { secret, ...proposed } =
       variable === undefined ? proposeLogin(group, groups, database && application) : proposeUse(variables, values);
-    return { secret: { ...source, ...secret }, comment, isWeak: text.length < limits.importedTokenMinCharacters };
+    return { secret: { ...source, ...secret }, ...proposed, isWeak: text.length < limits.importedTokenMinCharacters };
   } catch (error) {
     if (!isRollcallError(error)) throw error;
     if (error.code !== 'credential_ambiguous')
@@ -76,10 +80,10 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
         variables,
         `Rollcall cannot store it: ${String(error.details['cause'] ?? error.details['reason'])}.`,
       );
-    const { secret } = proposeLogin(group, groups, application);
+    const { secret, ...proposed } = proposeLogin(group, groups, application);
     const comment =
       'Decide which database it is for: uncomment it, and add `database: postgres`, mysql, redis or other.';
-    return { secret: { variables, ...secret }, comment, isLeftOut: true };
+    return { ...proposed, secret: { variables, ...secret }, comment, isLeftOut: true, isDatabaseOpen: true };
   }
 }
 
@@ -97,13 +101,21 @@ function proposeLogin(group: Group, groups: readonly Group[], ofDatabase: Applic
   const differs = (part: 'host' | 'port'): boolean => new Set(group.flatMap(({ login }) => login[part] || [])).size > 1;
   if (differs('host') || differs('port'))
     return undecided('Decide whether these addresses share their users. If not, split this entry before you apply.');
-  if (issuer === undefined) return undecided('Decide which host manages this login.');
-  return { secret: { issuer, policy: MONTHLY }, comment: 'Check that nothing outside `used_by` has this login.' };
+  const [{ login }] = group;
+  const server = `${login.host} ${login.port || group[0].system}`;
+  if (issuer === undefined) return { ...undecided('Decide which host manages this login.'), server };
+  return {
+    server,
+    secret: { issuer, policy: MONTHLY },
+    comment: 'Check that nothing outside `used_by` has this login.',
+  };
 }
 
-function whyUnread(names: readonly string[], { variables }: Application): string | undefined {
+function whyUnread(names: readonly string[], { variables, isConfig }: Application): string | undefined {
   const read = names.map((name) => variables.get(name)).find((one) => one?.value === null);
   if (read?.value !== null) return undefined;
+  if (isConfig)
+    return `Line ${read.line} is ambiguous: ${read.problem}. If it is a secret, import the value that the program uses with --file.`;
   return `Line ${read.line} is ambiguous: ${read.problem}. Unless it only repeats other variables, put it in single quotes, and propose again.`;
 }
 

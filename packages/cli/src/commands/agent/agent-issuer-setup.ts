@@ -22,7 +22,7 @@ export const issuerSetup: Verb = defineVerb<SetupOptions & CredentialSource>({
     'rollcall agent issuer-setup app-db > setup.sql',
   ],
   options: [
-    { flags: '--env-file <file>', description: 'environment file with the application’s login' },
+    { flags: '--env-file <file>', description: 'environment or configuration file with the application’s login' },
     { flags: '--variable <name>', description: 'its variable in --env-file, or several with commas' },
     { flags: '--file <file>', description: 'file with only that login, or - for standard input' },
     ...answerOptions,

@@ -2,8 +2,8 @@
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type FileProblem, type FleetFile, findNamed } from '@rollcall/core/internal/fleet-file';
-import { parseEnvFile, readEnvVariables } from '@rollcall/core/keys';
 import type { FirstValue, ReadFleetFile } from '@rollcall/protocol/internal/fleet-file';
+import { type Readings, readFileVariables, valuesOf } from '../../file-variables.ts';
 import { readSecretFile } from '../../input-file.ts';
 import { readFirstText } from '../../proposal/first-value.ts';
 import { usageError } from '../../usage-error.ts';
@@ -24,15 +24,24 @@ export function withoutVariables(file: FleetFile): FleetFile {
 
 export async function readEnvValues(
   context: Context,
-  { file, locate }: ReadFleetFile,
+  read: ReadFleetFile,
   secrets: readonly string[],
   envFile: string | undefined,
 ): Promise<FirstValue[]> {
   if (secrets.length === 0) return [];
   if (envFile === undefined)
     throw usageError(`these new secrets need a value: ${secrets.join(', ')}`, 'Add --env-file with their variables.');
-  const bytes = await readSecretFile(context, envFile);
-  const [all, readings] = [parseEnvFile(bytes), readEnvVariables(bytes)];
+  const { named } = await readFileVariables(envFile, await readSecretFile(context, envFile));
+  return pickFirstValues(context, read, secrets, { envFile, readings: named });
+}
+
+export function pickFirstValues(
+  context: Pick<Context, 'progress'>,
+  { file, locate }: Pick<ReadFleetFile, 'file' | 'locate'>,
+  secrets: readonly string[],
+  { envFile, readings }: { readonly envFile: string; readonly readings: Readings },
+): FirstValue[] {
+  const all = valuesOf(readings);
   const problems: FileProblem[] = [];
   const values = secrets.flatMap((secret) => {
     const declared = findNamed(file.secrets, secret) ?? {};

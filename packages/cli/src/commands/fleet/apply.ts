@@ -49,7 +49,10 @@ export const applyVerb: Verb = defineVerb<ApplyOptions>({
       flags: '--import <secret=file...>',
       description: 'value of a new secret; FILE#VARIABLE reads an environment file',
     },
-    { flags: '--env-file <file>', description: 'environment file with the `variables` of new secrets' },
+    {
+      flags: '--env-file <file>',
+      description: 'environment or configuration file with the `variables` of new secrets',
+    },
     { flags: '--weak', description: 'allow guessable values (under 22 characters)' },
     yesOption,
   ],

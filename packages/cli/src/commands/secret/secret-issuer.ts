@@ -1,15 +1,16 @@
 /** `rollcall secret issuer`, and `secret import --issuer`. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { namedOf, shapedOf, urlWithPassword } from '@rollcall/core/internal/credentials';
+import { namedOf, shapedOf, systemOf, urlWithPassword } from '@rollcall/core/internal/credentials';
 import { assertDeclaration, type Declaration, mergeDeclaration } from '@rollcall/core/internal/declaring';
 import { fieldsOf } from '@rollcall/core/issuers';
 import { parseHostId, parseParticipant, parseSecretName } from '@rollcall/core/keys';
-import { routes, type SetIssuerBody } from '@rollcall/protocol';
+import { routes } from '@rollcall/protocol';
 import { confirmChange, type YesOptions } from '../../confirm-change.ts';
 import { type IssuedImport, openImportedCredential } from '../../credential-file.ts';
 import { importOrFallBack } from '../../legacy/earlier-import.ts';
-import { formatDeclared } from '../../output/declaration.ts';
+import { formatImported } from '../../output/declaration.ts';
+import { namedSetupFix } from '../../proposal/setup-fix.ts';
 import { type Context, defineVerb, type Result, type VerbOptions, yesOption } from '../../verb.ts';
 import { sendDeclaration } from './secret-declare.ts';
 
@@ -28,7 +29,7 @@ export const issuer = defineVerb<YesOptions>({
   run: async (context, [name, id], options) => {
     const [secret, host] = [parseSecretName(name), parseHostId(id)];
     await confirmChange(context, { setIssuer: { secret, host } }, options);
-    return setIssuer(context, secret, { host }, []);
+    return setIssuer(context, secret, host);
   },
 });
 
@@ -43,15 +44,22 @@ export async function importIssued(
   assertDeclaration(declared);
   const { usedBy = ['all'], weak = false } = options;
   const body = { host: parseHostId(options.issuer), usedBy: usedBy.map(parseParticipant), weak };
-  const imported = await importOrFallBack(context, await openImportedCredential(context, name, options), (value) =>
-    setIssuer(context, name, { ...body, value }, [
+  const opened = await openImportedCredential(context, name, options);
+  const { value, row } = await importOrFallBack(context, opened, async (value) => ({
+    value,
+    row: await context.hub().call(routes.setIssuer, { params: { name }, body: { ...body, value } }),
+  }));
+  const secret = Object.keys(declared).length === 0 ? row : await sendDeclaration(context, name, declared);
+  const needsSetup = systemOf(value) !== undefined && row.issuer?.kind === undefined;
+  return {
+    json: secret,
+    text: [
       `Imported ${name}: version 1, used by ${usedBy.join(', ')}.`,
       ...describeReading(value),
-    ]),
-  );
-  if (Object.keys(declared).length === 0) return imported;
-  const secret = await sendDeclaration(context, name, declared);
-  return { json: secret, text: [...imported.text, ...formatDeclared(secret, context.view)] };
+      `The issuer runs on ${body.host}.`,
+      ...formatImported(secret, context.view, needsSetup ? [namedSetupFix(name, body.host, options)] : []),
+    ],
+  };
 }
 
 function describeReading(value: string): string[] {
@@ -65,24 +73,14 @@ function describeReading(value: string): string[] {
   ];
 }
 
-async function setIssuer(
-  context: Context,
-  name: string,
-  body: SetIssuerBody,
-  lines: readonly string[],
-): Promise<Result> {
-  const json = await context.hub().call(routes.setIssuer, { params: { name }, body });
+async function setIssuer(context: Context, name: string, host: string): Promise<Result> {
+  const json = await context.hub().call(routes.setIssuer, { params: { name }, body: { host } });
   const canceled =
     json.canceled === undefined
       ? []
       : ['Canceled the rotation that waited for its new version. Start it again if needed.'];
   return {
     json,
-    text: [
-      ...lines,
-      ...canceled,
-      `The issuer runs on ${body.host}. To see whether it works:`,
-      `  rollcall secret show ${name}`,
-    ],
+    text: [...canceled, `The issuer runs on ${host}. To see whether it works:`, `  rollcall secret show ${name}`],
   };
 }

@@ -1,14 +1,17 @@
-/** `rollcall secret import --env-file` without a name: proposes a fleet file, and needs no hub. */
+/** `rollcall secret import --env-file` without a name: proposes a fleet file, which needs no hub. On a terminal, it imports. */
 import { resolve } from 'node:path';
-import { parseHostId, parseParticipant, readEnvVariables } from '@rollcall/core/keys';
+import { parseHostId, parseParticipant } from '@rollcall/core/keys';
 import { isStandardInput } from '@rollcall/core/text';
 import { countOf } from '@rollcall/core/wording';
+import { isDialog } from '../../ask.ts';
 import type { IssuedImport } from '../../credential-file.ts';
+import { readFileVariables } from '../../file-variables.ts';
 import { readSecretFile } from '../../input-file.ts';
 import { formatProposal } from '../../output/proposal.ts';
 import { propose } from '../../proposal/propose.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context, Result } from '../../verb.ts';
+import { importAll } from './secret-import-all.ts';
 
 const MOST_VARIABLES = 1_000;
 const ONE_BY_ONE =
@@ -17,11 +20,13 @@ const ONE_BY_ONE =
 export async function proposeFleetFile(context: Context, envFile: string, options: IssuedImport): Promise<Result> {
   const usedBy = options.usedBy?.map(parseParticipant) ?? ['all'];
   const issuer = options.issuer === undefined ? undefined : parseHostId(options.issuer);
-  const variables = readEnvVariables(await readSecretFile(context, envFile));
+  const { listed: variables, isConfig } = await readFileVariables(envFile, await readSecretFile(context, envFile));
   if (variables.size > MOST_VARIABLES) throw usageError(`the file has over ${MOST_VARIABLES} variables`, ONE_BY_ONE);
-  const proposal = propose({ name: nameApplication(envFile), variables, usedBy, issuer });
+  const application = { name: nameApplication(envFile, isConfig), variables, usedBy, issuer, isConfig };
+  const proposal = propose(application);
   const { entries } = proposal;
   if (entries.length === 0) throw usageError('no variable of the file looks like a secret', ONE_BY_ONE);
+  if (isDialog(context)) return importAll(context, proposal, application, envFile);
   const ready = entries.filter(({ isLeftOut }) => !isLeftOut);
   const scheduled = ready.filter(({ secret }) => secret.policy).length;
   const leftOut = entries.filter(({ isLeftOut }) => isLeftOut).map(({ secret }) => secret.variables?.[0]);
@@ -36,9 +41,15 @@ export async function proposeFleetFile(context: Context, envFile: string, option
   };
 }
 
-/** `shop` for `shop.env`, and for `/srv/shop/current/.env.production`. */
-function nameApplication(path: string): string {
+const GENERIC = /^(?:app|application|appsettings|conf|configuration|custom|data|home|root|secrets?|settings|tmp)$/i;
+
+/** `shop` for `shop.env`, `/srv/shop/current/.env.production` and `/etc/shop/app.ini`. */
+function nameApplication(path: string, isConfig: boolean): string {
   const parts = isStandardInput(path) || path.startsWith('/dev/fd/') ? [] : resolve(path).split('/');
   const isName = (part: string): boolean => /^(?!(?:env|environment|etc|config|current|shared|live)$)[a-z]/i.test(part);
+  if (isConfig)
+    return (
+      parts.map((part) => part.replace(/\..*/, '')).findLast((part) => isName(part) && !GENERIC.test(part)) ?? 'app'
+    );
   return parts.map((part) => part.replace(/\.env\b/, '')).findLast(isName) ?? 'app';
 }

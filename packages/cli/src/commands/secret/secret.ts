@@ -12,7 +12,7 @@ import { confirmChange, warn, type YesOptions } from '../../confirm-change.ts';
 import { answerOptions } from '../../credential-questions.ts';
 import { type ImportSource, readImportedValue, storeOptions } from '../../imported-value.ts';
 import { askForUse, warnOfLikelyKey } from '../../likely-key.ts';
-import { formatDeclared } from '../../output/declaration.ts';
+import { formatDeclared, formatImported } from '../../output/declaration.ts';
 import { firstOf } from '../../output/page.ts';
 import { formatSecret, formatSecrets } from '../../output/secrets.ts';
 import { usageError } from '../../usage-error.ts';
@@ -80,8 +80,9 @@ const importSecret = defineVerb<ImportOptions>({
   usage: 'import [name]',
   summary: 'Import a secret that the fleet already uses',
   details:
-    'Without a name, it imports nothing, and prints a fleet file with all secrets of --env-file for `rollcall apply`.',
+    'Without a name, it finds all secrets of --env-file, asks what they are for, and imports them. With redirected output, --json or --yes, it only prints a fleet file for `rollcall apply`.',
   examples: [
+    'rollcall secret import --env-file /etc/gitea/app.ini --used-by git-1 git-2',
     'rollcall secret import --env-file app.env --issuer db-1 > fleet.yaml',
     'rollcall secret import master --file /root/fleet-secret',
     'rollcall secret import master --file - < /root/fleet-secret',
@@ -95,7 +96,7 @@ const importSecret = defineVerb<ImportOptions>({
   options: [
     { flags: '--file <file>', description: 'file that contains only the value, or - for standard input' },
     { flags: '--literal', description: 'accept one word that looks like NAME=value, a URL, JSON or quoted text' },
-    { flags: '--env-file <file>', description: 'environment file in shell, systemd or Docker format' },
+    { flags: '--env-file <file>', description: 'environment file, or a configuration in INI, TOML, YAML or JSON' },
     { flags: '--variable <name>', description: 'variable to read from --env-file or --store; for an issuer also A,B' },
     ...storeOptions,
     {
@@ -122,7 +123,7 @@ const importSecret = defineVerb<ImportOptions>({
     const size = `The value has ${countOf(length, name === 'master' ? 'byte' : 'character')}.`;
     return {
       json: { ...secret, length },
-      text: [...formatCreated('Imported', secret), size, ...formatDeclared(secret, context.view)],
+      text: [...formatCreated('Imported', secret), size, ...formatImported(secret, context.view)],
     };
   },
 });
@@ -224,7 +225,7 @@ async function propose(context: Context, options: ImportOptions): Promise<Result
   if (envFile === undefined || [...ofOneSecret, ...Object.values(pickDeclaration(options))].some(Boolean))
     throw usageError(
       'the name of the secret is missing',
-      'Put it after `import`. To propose a fleet file instead, pass only --env-file, --issuer and --used-by.',
+      'Put it after `import`. For all secrets of a file, pass only --env-file, --issuer and --used-by.',
     );
   // Other commands start faster without the YAML library.
   const { proposeFleetFile } = await import('./secret-propose.ts');

@@ -1,0 +1,17 @@
+/** The commands that follow an import. */
+import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
+import { printable } from '@rollcall/core/wording';
+import { type View, wrap } from './page.ts';
+
+/** `setups` are the issuers that may not be ready yet. A secret without hosts has nothing to scan. */
+export function formatAfterImport(setups: readonly Fix[], view: View, { hasHosts = true } = {}): string[] {
+  const setUp = [
+    ...wrap('Unless the issuer is set up, run this as root, with a copy of the login:', view.width),
+    ...setups.map((fix) => `  ${printable(formatFix(fix))}  # on ${fix.host}`),
+  ];
+  const scan = [
+    `${setups.length === 0 ? 'Next' : 'Then, here'}, find the programs that have a copy:`,
+    `  ${formatFix({ command: 'secret scan', args: [] })}`,
+  ];
+  return [...(setups.length === 0 ? [] : setUp), ...(hasHosts ? scan : [])];
+}

@@ -1,0 +1,89 @@
+/** Asks what the names and values of a file do not say about a secret. */
+import { systems } from '@rollcall/core/internal/credentials';
+import { assertDeclaration, parseKeyList } from '@rollcall/core/internal/declaring';
+import { limits } from '@rollcall/core/limits';
+import { askToChoose, askUntilValid } from '../ask.ts';
+import { meanings } from '../likely-key.ts';
+import type { Context } from '../verb.ts';
+import type { Decision } from './decide.ts';
+import type { Entry } from './propose.ts';
+
+export interface Known {
+  /** The ids of all hosts. */
+  readonly hosts: readonly string[];
+  /** From --issuer. */
+  readonly issuer: string | undefined;
+  /** The earlier answers, by database server. */
+  readonly issuers: Map<string, string | undefined>;
+}
+
+const USES = [
+  ['sent', 'programs send it, and my own servers check it'],
+  ['vendor', 'programs send it, and a vendor’s or someone else’s server checks it'],
+  ['signs', meanings.signs],
+  ['encrypts', meanings.encrypts],
+  ['fixed', meanings.fixed],
+  ['skip', 'do not import it'],
+] as const;
+
+const LISTS = [
+  ['none', 'it takes only one key'],
+  ['comma', 'the same setting takes several keys, with commas'],
+  ['space', 'the same, with spaces'],
+  ['json', 'the same, as a JSON list'],
+] as const;
+
+/** `undefined`: the operator skips this secret. */
+export async function askDecision(context: Context, entry: Entry, known: Known): Promise<Decision | undefined> {
+  const { secret, isUseOpen, isDatabaseOpen, server } = entry;
+  const [variable = ''] = secret.variables ?? [];
+  if (isDatabaseOpen || server !== undefined) {
+    const database = isDatabaseOpen ? await askDatabase(context, variable) : secret.database;
+    if (database === 'skip') return undefined;
+    if (database === 'other' || server === undefined) return { database };
+    if (!known.issuers.has(server)) known.issuers.set(server, await askIssuer(context, variable, known));
+    return { database, issuer: known.issuers.get(server) };
+  }
+  const use = isUseOpen
+    ? await askToChoose(context, `What is ${variable} for? If it also encrypts, choose 4.`, USES, 'fixed')
+    : secret.use;
+  if (use === 'skip') return undefined;
+  if (use !== 'signs' && use !== 'encrypts') return use === undefined ? {} : { use };
+  const lifetime = use === 'signs' ? await askLifetime(context) : undefined;
+  return { use, lifetime, list: secret.list ?? entry.list ?? (await askList(context, variable)) };
+}
+
+function askDatabase(context: Context, variable: string): Promise<NonNullable<Decision['database']> | 'skip'> {
+  const choices = [...systems.map((one) => [one, ''] as const), ['skip', 'do not import it'] as const];
+  return askToChoose(context, `Which database is the login in ${variable} for?`, choices, 'skip');
+}
+
+async function askIssuer(context: Context, variable: string, { hosts, issuer }: Known): Promise<string | undefined> {
+  if (issuer !== undefined || hosts.length < 2) return issuer ?? hosts[0];
+  const question = `Which host manages the login in ${variable}? Its agent creates the new passwords, so choose the database’s own host if you can.`;
+  const listed = hosts.slice(0, limits.outputListRows).map((host) => [host, ''] as const);
+  const more = hosts.length > listed.length ? ' You can also type the id of another host.' : '';
+  const choices = [...listed, ['none', 'decide later; until then it is not rotated'] as const];
+  const chosen = await askToChoose(context, question + more, choices, 'none', (text) =>
+    hosts.find((host) => host === text),
+  );
+  return chosen === 'none' ? undefined : chosen;
+}
+
+function askLifetime(context: Context): Promise<string> {
+  const question = 'How long must a signature stay valid, such as 14d? ';
+  return askUntilValid(context, question, 'Type a number with its unit, such as 1h or 14d.', (lifetime) => {
+    try {
+      assertDeclaration({ use: 'signs', lifetime });
+      return lifetime;
+    } catch {
+      return undefined;
+    }
+  });
+}
+
+async function askList(context: Context, variable: string): Promise<string | undefined> {
+  const question = `How does the program take a second key beside ${variable}? For a setting of its own, type its name and form, such as OLD_KEYS=comma.`;
+  const list = await askToChoose<string>(context, question, LISTS, 'none', (text) => parseKeyList(text) && text);
+  return list === 'none' ? undefined : list;
+}

@@ -1,0 +1,74 @@
+/** Reads INI files, and the TOML that looks like them. */
+import type { EnvVariable } from '@rollcall/core/keys';
+import { doubt, type Setting, type Unreadable } from './setting.ts';
+
+export type Dialect = 'ini' | 'toml';
+
+const HEADING = /^\[\[?([^[\]]+)\]\]?\s*(?:[#;].*)?$/;
+const ASSIGNMENT = /^([\w"'][\w"'. -]*)=(.*)$/;
+const LONG_QUOTE = /^(?:"""|'''|`)/;
+const TOML_STRING = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
+
+export function readSections(text: string, dialect: Dialect): Setting[] | Unreadable {
+  const lines = text.split(/\r\n?|\n/);
+  const settings: Setting[] = [];
+  let section: string[] = [];
+  for (let at = 0; at < lines.length; at += 1) {
+    const [written, line] = [(lines[at] ?? '').trim(), at + 1];
+    const heading = HEADING.exec(written)?.[1];
+    if (heading !== undefined) section = [heading];
+    // The settings below it would count for the section above it.
+    else if (written.startsWith('[')) return { line, problem: 'the heading of a section is incomplete' };
+    const [, key, rest = ''] = ASSIGNMENT.exec(written) ?? [];
+    if (key === undefined) continue;
+    const value = rest.trim();
+    const end = findLastLine(lines, at, value, dialect);
+    if (end === undefined) return { line, problem: 'a quote or bracket is never closed' };
+    const read = dialect === 'toml' ? readToml : readIni;
+    const reading = end > at ? doubt(line, 'the value has several lines') : read(value, line);
+    settings.push({ path: [...section, key], reading });
+    at = end;
+  }
+  return settings;
+}
+
+/** The further lines of a value contain no settings. */
+function findLastLine(lines: readonly string[], at: number, value: string, dialect: Dialect): number | undefined {
+  const quote = LONG_QUOTE.exec(value)?.[0];
+  if (quote !== undefined) {
+    if (value.includes(quote, quote.length)) return at;
+    const end = lines.findIndex((line, index) => index > at && line.includes(quote));
+    return end < 0 ? undefined : end;
+  }
+  if (dialect === 'ini' && value !== '[') return isContinued(lines[at] ?? '', lines[at + 1] ?? '') ? at + 1 : at;
+  for (let end = at, depth = 0; end < lines.length; end += 1) {
+    const bare = (end === at ? value : (lines[end] ?? '')).replaceAll(TOML_STRING, '').replace(/#.*/, '');
+    depth += bare.split(/[[{]/).length - bare.split(/[\]}]/).length;
+    if (depth <= 0) return end;
+  }
+  return undefined;
+}
+
+/** Python continues a value in a line that is indented further. */
+function isContinued(line: string, next: string): boolean {
+  return next.search(/\S/) > line.search(/\S/) && /^[^#;[][^=]*$/.test(next.trim());
+}
+
+/** Gitea and Grafana take everything between backticks or triple quotes. Outside them, INI has no common rules. */
+function readIni(written: string, line: number): EnvVariable {
+  const [, , exact] = /^("""|`)(.*)\1(?:\s+[#;].*)?$/.exec(written) ?? [];
+  if (exact !== undefined) return { line, value: exact };
+  const [, quote, value] = /^(["']?)((?:(?!\s[#;])[^"'`\\#;])*)\1(?:\s+[#;].*)?$/.exec(written) ?? [];
+  if (value === undefined) return doubt(line, 'programs read its quotes, backslashes, # or ; in different ways');
+  if (quote === '') return { line, value: value.trim() };
+  return { line, value, note: 'the quotes are not imported, but Python’s configparser would keep them' };
+}
+
+function readToml(written: string, line: number): EnvVariable {
+  const [, value] =
+    /^("""[^"\\]*"""|'''[^']*'''|"(?:[^"\\]|\\["\\])*"|'[^']*'|[\w.:+-]+)\s*(?:#.*)?$/.exec(written) ?? [];
+  if (value === undefined) return doubt(line, 'it is a list or a table, or has escapes or stray quotes');
+  const quote = /^(?:"""|'''|"|'|)/.exec(value)?.[0] ?? '';
+  const inner = value.slice(quote.length, value.length - quote.length);
+  return { line, value: quote === '"' ? inner.replaceAll(/\\(.)/g, '$1') : inner };
+}

@@ -1,0 +1,2 @@
+/** The configuration files of other programs. */
+export * from '../app-config/read-app-config.ts';
