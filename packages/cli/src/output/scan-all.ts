@@ -2,7 +2,7 @@
 
 import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
-import type { ScanAnswer } from '@rollcall/protocol';
+import type { PlanAnswer, ScanAnswer } from '@rollcall/protocol';
 import { type Findings, type FoundProgram, groupFindings } from '../programs/group-findings.ts';
 import { fixOf, nameOfTarget } from '../programs/target.ts';
 import { firstOf, formatNames, indented, type View } from './page.ts';
@@ -26,11 +26,25 @@ export function groupByHost(answers: readonly ScanAnswer[]): HostFindings[] {
     .map(([host, copies]) => ({ host, ...groupFindings(copies) }));
 }
 
-/** `unread` is for those files that a person knows to be in use. */
+/** The hub or an issuer creates the next value of these kinds. */
+const GENERATED: ReadonlySet<string> = new Set(['shared_token', 'signing_key', 'encryption_key', 'issued']);
+const ISSUER_UNREADY: ReadonlySet<string> = new Set(['issuer_gone', 'issuer_silent', 'issuer_problem']);
+
+/** Connecting programs clears other blockers, but none of these. A rotation would harm a key that is not declared. */
+function canStart({ refusal, likelyUse, blockers }: PlanAnswer): boolean {
+  return refusal === undefined && likelyUse === undefined && !blockers.some(({ code }) => ISSUER_UNREADY.has(code));
+}
+
+/** `unread` is for those files that a person knows to be in use. `plan` shows why `start` lacks a secret. */
 export function listFixes(
   hosts: readonly HostFindings[],
   answers: readonly ScanAnswer[],
-): Record<'connect' | 'unread' | 'scan', Fix[]> {
+  plans: readonly PlanAnswer[],
+): Record<'connect' | 'unread' | 'scan' | 'start' | 'plan', Fix[]> {
+  const idle = plans.filter(
+    ({ kind = 'shared_token', refusal }) => GENERATED.has(kind) && refusal?.code !== 'rotation_running',
+  );
+  const ready = idle.filter(canStart).map(({ secret }) => secret);
   const secrets = new Set([
     ...hosts.flatMap(({ others }) => others.map(({ secret }) => secret)),
     ...answers.filter((one) => !isCompleteScan(one)).map(({ secret }) => secret),
@@ -41,11 +55,18 @@ export function listFixes(
     ),
     unread: hosts.flatMap(({ host, unread }) => unread.map((file) => ({ host, ...fixOf(file) }))),
     scan: [...secrets].sort().map((secret) => ({ command: 'secret scan', args: [secret] })),
+    start: ready.length > 0 ? [{ command: 'rotation start', args: [...ready, '--auto', 'all'] }] : [],
+    plan: idle.filter((one) => !canStart(one)).map(({ secret }) => ({ command: 'rotation plan', args: [secret] })),
   };
 }
 
-export function formatScanOfAll(hosts: readonly HostFindings[], answers: readonly ScanAnswer[], view: View): string[] {
-  const { connect, unread, scan } = listFixes(hosts, answers);
+export function formatScanOfAll(
+  hosts: readonly HostFindings[],
+  answers: readonly ScanAnswer[],
+  plans: readonly PlanAnswer[],
+  view: View,
+): string[] {
+  const { connect, unread, scan, start, plan } = listFixes(hosts, answers, plans);
   const incomplete = answers.filter((one) => !isCompleteScan(one)).map(({ secret }) => secret);
   const others = hosts.flatMap(({ host, others: copies }) =>
     copies.map(({ place, secret }) => ({ host, name: place, secrets: [secret] })),
@@ -79,7 +100,9 @@ export function formatScanOfAll(hosts: readonly HostFindings[], answers: readonl
     answers.some(({ unassignedHosts }) => unassignedHosts)
       ? indented('Each host was searched only for the secrets that are assigned to it.', view, 0)
       : [],
-    scan.length > 0 ? ['To see the next steps:', ...firstOf(scan, (fix) => [`  ${printable(formatFix(fix))}`])] : [],
+    formatSteps('To see the next steps:', scan),
+    formatSteps(connect.length + scan.length > 0 ? 'Then start the rotations:' : 'To start the rotations:', start),
+    formatSteps('To see why a secret is not ready to rotate:', plan),
     indented(
       'If a program is missing, root on its host can add its folder to `scan_paths` in /etc/rollcall/agent.yaml.',
       view,
@@ -87,6 +110,10 @@ export function formatScanOfAll(hosts: readonly HostFindings[], answers: readonl
     ),
   ];
   return paragraphs.filter(({ length }) => length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines]));
+}
+
+function formatSteps(lead: string, fixes: readonly Fix[]): string[] {
+  return fixes.length > 0 ? [lead, ...firstOf(fixes, (fix) => [`  ${printable(formatFix(fix))}`])] : [];
 }
 
 interface Row {

@@ -1,6 +1,7 @@
 /** The programs of a host, and the commands for them. */
 import { execFileSync } from 'node:child_process';
 import { formatFix } from '@rollcall/core/internal/fixes';
+import type { PlanAnswer } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
 import { createProgram } from '../program.ts';
 import { at, transcript } from '../transcript.fixture.ts';
@@ -85,7 +86,16 @@ describe('secret scan without a name', () => {
     skipped: [],
     isComplete: true,
   };
-  const scan = (found: typeof copies, more: object = {}, ...flags: string[]) => {
+  const plan = (secret: string, more: object = {}): PlanAnswer => ({
+    ...{ secret, services: [], listeners: [], senders: [], assumedSenders: [], callers: [] },
+    ...{ blockers: [], unverified: [], acceptances: [], duration: { batch: 1, switchMs: 1, observeMs: 1, totalMs: 2 } },
+    ...more,
+  });
+  const scan = (
+    found: typeof copies,
+    { ofDb, ...more }: Record<string, unknown> & { ofDb?: object } = {},
+    ...flags: string[]
+  ) => {
     const scanHosts = ({ path }: { path: string }) => {
       const secret = path.split('/')[3] ?? '';
       const own = found
@@ -98,7 +108,13 @@ describe('secret scan without a name', () => {
       };
     };
     const secrets = ['master', 'api', 'db'].map((name) => ({ name, versions: [] }));
-    return transcript(['secret', 'scan', ...flags], { answers: { listSecrets: { secrets }, scanHosts } });
+    const planned = [plan('api'), plan('db', ofDb)];
+    const answers = {
+      listSecrets: { secrets },
+      scanHosts,
+      planRotation: () => ({ raw: JSON.stringify(planned.shift()) }),
+    };
+    return transcript(['secret', 'scan', ...flags], { answers });
   };
 
   it('lists each program once, and has one command for all hosts', async () => {
@@ -124,6 +140,9 @@ describe('secret scan without a name', () => {
           "For the others, run as root on web-1, web-2:",
           "  rollcall service connect /root/web.env.bak",
           "",
+          "Then start the rotations:",
+          "  rollcall rotation start api db --auto all",
+          "",
           "If a program is missing, root on its host can add its folder to \`scan_paths\` in",
           "/etc/rollcall/agent.yaml.",
           "",
@@ -135,8 +154,26 @@ describe('secret scan without a name', () => {
         { host: 'web-1', command: 'service connect', args: [] },
         { host: 'web-2', command: 'service connect', args: [] },
         { command: 'secret scan', args: ['api'] },
+        { command: 'rotation start', args: ['api', 'db', '--auto', 'all'] },
       ],
     });
+  });
+
+  const refusal = (code: string) => ({ refusal: { code, message: 'No.', hint: 'Wait.', hosts: [] } });
+  const blocked = (code: string) => ({ blockers: [{ who: 'db-1', code, since: at(0), verdict: 'blocked' }] });
+
+  it.each<[object, string[]]>([
+    [{ kind: 'issued', ...blocked('copy_found') }, ['start api db --auto all']],
+    [{ kind: 'encryption_key' }, ['start api db --auto all']],
+    [{ kind: 'fixed' }, ['start api --auto all']],
+    [{ kind: 'issued_by_hand' }, ['start api --auto all']],
+    [refusal('rotation_running'), ['start api --auto all']],
+    [refusal('trust_record_unwritable'), ['start api --auto all', 'plan db']],
+    [{ kind: 'issued', ...blocked('issuer_silent') }, ['start api --auto all', 'plan db']],
+    [{ likelyUse: 'encrypts' }, ['start api --auto all', 'plan db']],
+  ])('with nothing to connect, starts only what would rotate: %j', async (ofDb, lines) => {
+    const { stdout } = await scan([], { ofDb });
+    expect(stdout.match(/(?<=^ {2}rollcall rotation ).*/gm)).toEqual(lines);
   });
 
   it('reports no copies only after a complete search', async () => {

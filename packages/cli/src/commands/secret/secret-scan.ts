@@ -1,9 +1,10 @@
 /** `rollcall secret scan` and `dismiss`: copies of a shared token that must be replaced before a version is disabled. */
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseHostId, parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { secretKind } from '@rollcall/core/rotation';
-import { routes, type ScanAnswer } from '@rollcall/protocol';
+import { type PlanAnswer, routes, type ScanAnswer } from '@rollcall/protocol';
+import { warn } from '../../confirm-change.ts';
 import { formatNames } from '../../output/page.ts';
 import { formatRepository, lacksOnlyHistory } from '../../output/repository-scan.ts';
 import { formatScan, isCompleteScan, isOpen, listScanFixes } from '../../output/scan.ts';
@@ -82,12 +83,27 @@ async function scanAll(context: Context): Promise<Result> {
       hint: 'No host has a secret to search for. Run `rollcall secret import` first.',
     });
   const [hosts, isComplete] = [groupByHost(answers), answers.every(isCompleteScan)];
-  const { connect, scan: again } = listFixes(hosts, answers);
+  const plans = await readPlans(context, answers);
+  const { connect, scan: again, start, plan } = listFixes(hosts, answers, plans);
   return {
-    json: { secrets: answers, hosts, fixes: [...connect, ...again], isComplete },
-    text: formatScanOfAll(hosts, answers, context.view),
+    json: { secrets: answers, hosts, fixes: [...connect, ...again, ...start, ...plan], isComplete },
+    text: formatScanOfAll(hosts, answers, plans, context.view),
     ...judgeScan(answers.some(hasOpenCopies), isComplete),
   };
+}
+
+/** The findings count without a plan, so a failure only leaves that secret out of the last step. */
+async function readPlans(context: Context, answers: readonly ScanAnswer[]): Promise<PlanAnswer[]> {
+  const plans: PlanAnswer[] = [];
+  for (const { secret: name } of answers) {
+    try {
+      plans.push(await context.hub().call(routes.planRotation, { params: { name } }));
+    } catch (error) {
+      if (!isRollcallError(error)) throw error;
+      warn(context, `could not plan the rotation of ${name} (${error.code}).`);
+    }
+  }
+  return plans;
 }
 
 /** A host searches for all its secrets at once, so the requests go out together. */
