@@ -85,12 +85,14 @@ async function wrapPrograms(): Promise<number> {
   await until('no service is known', async () =>
     JSON.stringify(await ask('/v1/secrets/fleet/plan')).includes('no_service'),
   );
-  expect(commandIn(await run('rollcall rotation plan fleet || test $? = 3'), 'service connect')).toBe(
-    'rollcall service connect UNIT',
-  );
-  const [, moved] = /--to 127\.0\.0\.1:(\d+)/.exec(printed) ?? [];
+  // The daemon has no unit, so each command names the next one.
+  const connect = commandIn(await run('rollcall rotation plan fleet || test $? = 3'), 'service connect');
+  const proposed = await run(`script -qec '${connect}' /dev/null < /dev/null`);
+  const ofAll = await run(commandIn(proposed, 'secret scan'), 3);
+  const ofFleet = await run(commandIn(ofAll, 'secret scan'), 3);
+  const [, moved] = /--to 127\.0\.0\.1:(\d+)/.exec(ofFleet) ?? [];
   await stop(child);
-  start(commandIn(printed, 'run .*--listen', { PROGRAM: `${DAEMON} ${moved}` }));
+  start(commandIn(ofFleet, 'run .*--listen', { PROGRAM: `${DAEMON} ${moved}` }));
   await until('the daemon is back', async () => (await call(port, OLD, 'app/1')) === 200);
   // The port is closed during this restart.
   expect((await stopCaller()).filter((status) => status !== 0)).toEqual([200]);

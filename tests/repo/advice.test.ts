@@ -27,9 +27,9 @@ const OF_OTHER_COMMANDS: ReadonlySet<string> = new Set([
 ]);
 
 const codes = [
-  ...keysOf('wording/explanations.ts', 'explanations'),
-  ...keysOf('wording/explanations.ts', 'serviceExplanations').map((code) => `service:${code}`),
-  ...keysOf('wording/unverified.ts', 'unverifiedExplanations'),
+  ...keysOf('wording/explanations.ts', 'blockerAdvice'),
+  ...keysOf('wording/explanations.ts', 'serviceAdvice').map((code) => `service:${code}`),
+  ...keysOf('wording/unverified.ts', 'unverifiedAdvice'),
   ...keysOf('error-rows/services.ts', 'serviceRows'),
   ...keysOf('error-rows/stores.ts', 'storeRows'),
   ...keysOf('error-rows/kubernetes.ts', 'kubernetesRows'),

@@ -1,6 +1,7 @@
 /** Formats errors: `code: message`, details and a hint. */
 
-import { type ErrorDetails, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { type ErrorCode, type ErrorDetails, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { type FixOfFinding, listFixesOfError } from '@rollcall/core/internal/next-steps';
 import { limits } from '@rollcall/core/limits';
 import { pathProblems } from '@rollcall/core/text';
 import { encodeTime } from '@rollcall/core/time';
@@ -53,9 +54,11 @@ const chainReasons: ReadonlyMap<unknown, string> = new Map([
   ['expires_too_soon', 'the intermediate expires too soon'],
 ]);
 
-export function failureJson(failure: Failure): { code: string; message: string; hint: string; details: ErrorDetails } {
+export function failureJson(failure: Failure): Omit<Failure, 'exit'> & { fixes?: FixOfFinding[] } {
   const { code, message, hint, details } = failure;
-  return { code, message, hint, details };
+  // A hint for this occurrence may name another step.
+  const fixes = hint === errorTable[code as ErrorCode]?.hint ? listFixesOfError(code) : [];
+  return { code, message, hint, details, ...(fixes.length > 0 && { fixes }) };
 }
 
 /** Formats a failure for standard error. */

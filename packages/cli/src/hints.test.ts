@@ -1,14 +1,18 @@
 /** Checks that every command mentioned in a hint or message exists, and that hints and fixes print it completely. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorTable } from '@rollcall/core/errors';
-import { readFix } from '@rollcall/core/internal/fixes';
-import { listFixes } from '@rollcall/core/internal/next-steps';
-import { describeReverted, explanations, fillIn, templatesOf } from '@rollcall/core/wording';
+import { type ErrorCode, errorTable, RollcallError } from '@rollcall/core/errors';
+import { formatFix, readFix } from '@rollcall/core/internal/fixes';
+import { errorSteps, listFixes, unverifiedAdvice } from '@rollcall/core/internal/next-steps';
+import { describeReverted, explanations, fillIn, type Problem, templatesOf } from '@rollcall/core/wording';
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { commandTree } from './completion/command-tree.ts';
-import { createProgram } from './program.ts';
+import { describeFailure, failureJson } from './failure.ts';
+import { listSteps } from './output/copy-fixes.ts';
+import { createProgram, dropOwnVersionOption } from './program.ts';
+import { type RunOptions, readSecrets } from './run/read-options.ts';
+import { readHold, readProxy } from './run/read-ports.ts';
 
 const packages = join(import.meta.dirname, '../..');
 
@@ -92,33 +96,140 @@ it.each(['web-1', 'web-1/api'])('every command in the explanation of a blocker o
   expect(texts.flatMap(faultsIn)).toEqual([]);
 });
 
-/** Whether the real parser hands the line to a command. */
+/** What an operator would write for a placeholder whose form a command checks. */
+const EXAMPLES: Readonly<Record<string, string>> = {
+  NAME: 'api',
+  SECRET: 'api',
+  PORT: ':80',
+  ADDRESS: '127.0.0.1:80',
+  ROLE: 'viewer',
+  USE: 'sent',
+  N: '1',
+};
+
+/** Whether the real parser hands the line to a command, and `run` and `service connect` take its flags together. */
 async function parses(line: string): Promise<boolean> {
   const { command, args } = readFix(line);
+  const words = args.map((word, at) => (args[at - 1] === '--to' ? '127.0.0.1:81' : (EXAMPLES[word] ?? word)));
   let isPerformed = false;
   const silent = { write: () => true };
-  const parser = await createProgram({ ...io, stdout: silent, stderr: silent } as never, async () => {
-    isPerformed = true;
-  });
-  await parser.parseAsync([...command.split(' '), ...args], { from: 'user' }).catch(() => undefined);
+  const parser = await createProgram(
+    { ...io, stdout: silent, stderr: silent } as never,
+    async (_verb, _args, given) => {
+      const options = given as RunOptions;
+      if (command === 'service connect') readSecrets({ secret: ['api'], restart: true, ...options });
+      if (command === 'run') for (const read of [readSecrets, readProxy, readHold]) read(options);
+      isPerformed = true;
+    },
+  );
+  const typed = [...command.split(' '), ...words];
+  dropOwnVersionOption(parser, typed);
+  await parser.parseAsync(typed, { from: 'user' }).catch(() => undefined);
   return isPerformed;
 }
 
-const unverified = readFileSync(join(packages, 'core/src/wording/unverified.ts'), 'utf8');
-const CODES = [...Object.keys(explanations), ...(unverified.match(/(?<=^ {2})\w+(?=: \[)/gm) ?? [])];
-
-it('the parser takes every command of a finding, which names its host and secret', async () => {
-  const lines = CODES.flatMap((code) => {
-    const problem = { code, names: ['web-1/api'], place: 'shop', waitsFor: 'web-2' };
-    const text = templatesOf(problem).map((template) => fillIn(template, problem, 'api-token', 0));
-    return [...text.join(' ').matchAll(/`(rollcall [^`]+)`/g)].map(([, line = '']) => line);
-  });
+async function listRefused(lines: readonly string[]): Promise<string[]> {
   const refused = [];
   for (const line of new Set(lines)) if (!(await parses(line))) refused.push(line);
-  expect(CODES).toContain('no_service');
-  expect(refused).toEqual([]);
-  expect(await parses('rollcall rotation exclude api-token web-1')).toBe(false);
-  expect(lines.filter((line) => /\b(?:SECRET|HOST|PLACE)\b|\{/.test(line))).toEqual([]);
+  return refused;
+}
+
+function commandsIn(text: string): string[] {
+  return [...text.matchAll(/`(rollcall [^`]+)`/g)].map(([, line = '']) => line);
+}
+
+function adviceOn(problem: Problem): string {
+  return fillIn(templatesOf(problem)[1] ?? '', problem, 'api', 0);
+}
+
+it.each([
+  ['rotation exclude api web-1', 'rotation exclude api web-1 --reason TEXT'],
+  ['service connect web --listen :80 --hold :81', 'service connect web --listen :80'],
+  ['service connect web --hold :80 --share-port', 'service connect web --hold :80'],
+  ['run --secret api --listen :80 -- PROGRAM', 'run --secret api --listen :80 --to ADDRESS -- PROGRAM'],
+])('the parser refuses `%s`', async (wrong, right) => {
+  expect([await parses(`rollcall ${wrong}`), await parses(`rollcall ${right}`)]).toEqual([false, true]);
+});
+
+it('the parser takes every command of a finding, which names its host and secret', async () => {
+  const codes = [...Object.keys(explanations), ...Object.keys(unverifiedAdvice)];
+  const lines = codes.flatMap((code) => {
+    const finding = { code, who: 'web-1/api', place: 'shop', waitsFor: 'web-2' };
+    const problem = { ...finding, names: [finding.who] };
+    const text = templatesOf(problem).map((template) => fillIn(template, problem, 'api', 0));
+    expect(text.join(), code).not.toContain('{');
+    const printed = commandsIn(text.join(' '));
+    expect(printed, code).toEqual(expect.arrayContaining(listFixes([finding], 'api').map(formatFix)));
+    return printed;
+  });
+  expect(codes).toContain('no_service');
+  expect(await listRefused(lines.filter((line) => line !== 'rollcall run'))).toEqual([]);
+  expect(lines.filter((line) => /\b(?:SECRET|HOST|PLACE)\b/.test(line))).toEqual([]);
+});
+
+it('the parser takes every command in the hint of an error', { timeout: 60_000 }, async () => {
+  // These only name a command, or end the program in the parser.
+  const isMention = (line: string): boolean => /^rollcall run$| --(?:help|version)$/.test(line);
+  const lines = Object.values(errorTable).flatMap(({ hint }) => commandsIn(hint));
+  expect(lines.length).toBeGreaterThan(200);
+  expect(await listRefused(lines.filter((line) => !isMention(line)))).toEqual([]);
+});
+
+it('the parser takes every command of a scan', async () => {
+  const readers = ['unit', 'unwrappable', 'process', 'cron'].flatMap((kind) =>
+    [{}, { addresses: [':80'] }, { addresses: [':80'], canMovePort: true, secrets: ['api', 'db'] }].map((more) => ({
+      ...{ kind, name: 'web.service', source: 'file' },
+      ...more,
+    })),
+  );
+  const steps = readers.flatMap((reader) =>
+    [true, false].flatMap((isToken) =>
+      listSteps({ secret: 'api', isToken }, [{ secret: 'api', version: 1, place: '/a', readers: [reader] }]),
+    ),
+  );
+  const lines = steps.flatMap(({ fix }) => (fix ? formatFix(fix) : []));
+  expect(lines.join()).toMatch(/--restart-unit.*--hold/);
+  expect(await listRefused(lines)).toEqual([]);
+});
+
+it.each([...errorSteps])('the hint of %s names its step', (code, step) => {
+  expect(commandsIn(errorTable[code as ErrorCode].hint)).toContain(formatFix(step));
+});
+
+it('an error has its step in JSON, unless it has a hint of its own', () => {
+  const fixesOf = (details = {}) => failureJson(describeFailure(new RollcallError('hub_unreachable', details))).fixes;
+  expect([fixesOf(), fixesOf({ hint: 'Wait.' })]).toEqual([
+    [{ command: 'hub status', args: [], codes: ['hub_unreachable'] }],
+    undefined,
+  ]);
+});
+
+it.each<[string, Partial<Problem>, string]>([
+  ['reader_unconnected', { place: 'web.service, from /etc/a' }, 'rollcall service connect web.service /etc/a'],
+  ['reader_unconnected', { place: 'compose:shop/web, from /srv/.env' }, 'rollcall service connect compose:shop/web'],
+  ['reader_unconnected', { place: 'python3, web.service' }, 'rollcall service connect'],
+  ['reader_unconnected', { place: 'postfix@-.service, from /etc/postfix/a' }, 'rollcall service connect'],
+  ['reader_unconnected', { place: 'web.service, from /a`; rm' }, 'rollcall service connect'],
+  ['reader_unconnected', { place: '--force.service' }, 'rollcall secret scan api'],
+  ['reader_unconnected', { place: 'docker:web' }, 'rollcall secret scan api'],
+  ['file_copy_undecided', { place: '/etc/a, line 2, 3' }, 'rollcall service connect /etc/a --dry-run'],
+  ['file_copy_undecided', { place: '/a`b, line 2' }, 'rollcall service connect FILE --dry-run'],
+  ['token_file_outdated', { problem: 'managed_file_ambiguous', path: '/etc/a' }, 'rollcall service connect /etc/a'],
+])('%s has the same step in its text and in JSON: %j', (code, facts, line) => {
+  expect(commandsIn(adviceOn({ code, names: ['web-1'], ...facts }))).toEqual([line]);
+  expect(listFixes([{ code, who: 'web-1', ...facts }], 'api').map((fix) => [fix.host, formatFix(fix)])).toEqual([
+    [line.includes('scan') ? undefined : 'web-1', line],
+  ]);
+});
+
+it.each([
+  ['web.service (/etc/a', 'systemctl restart web.service'],
+  ['web.service (its unit file', 'systemctl daemon-reload && systemctl restart web.service'],
+  ['compose:shop/web (/srv/a', 'docker compose -p shop restart web'],
+  ['--now.service (/etc/a', 'systemctl restart UNIT'],
+])('a pending edit of %s has its restart', (start, line) => {
+  const problem = { code: 'edit_pending', names: ['web-1'], place: `${start}, since 2027-01-03 10:00:00 UTC)` };
+  expect(adviceOn(problem)).toContain(`on web-1: \`${line}\``);
 });
 
 it('lists each next step once, with its host, and none that needs a decision', () => {
@@ -143,7 +254,7 @@ it.each([
   [['web-1', 'web-2'], '/srv/a', 'HOST:PLACE'],
 ])('puts only a plain path of one host into a command: %j, %s', (names, place, word) => {
   const problem = { code: 'path_unreadable', names, place };
-  expect(fillIn(templatesOf(problem)[1] ?? '', problem, 'api', 0)).toContain(`secret dismiss api ${word} --reason`);
+  expect(adviceOn(problem)).toContain(`secret dismiss api ${word} --reason`);
 });
 
 it('the command in the fix for a reverted host is complete', () => {

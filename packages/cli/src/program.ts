@@ -94,7 +94,7 @@ export async function createProgram(
 }
 
 /** After a command, `--version` is an option of that command: the version of a secret. */
-function dropOwnVersionOption(program: Command, words: readonly string[]): void {
+export function dropOwnVersionOption(program: Command, words: readonly string[]): void {
   if (!program.commands.some((command) => words.includes(command.name()))) return;
   const at = program.options.findIndex((option) => option.long === '--version');
   (program.options as Option[]).splice(at, 1);

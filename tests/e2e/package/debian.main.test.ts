@@ -151,7 +151,8 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     await web1.run(`
       rollcall service connect /root/.env --yes
       ${step('service connect /')} --yes
-      ${step('service connect node-daemon').replace(':8080', '127.0.0.1:8092')} --yes`);
+      { until grep -qs 'y/N' typed; do sleep 1; done; echo y; } |
+        timeout 400 script -qefc '${step('service connect node-daemon')}' typed`);
   });
 
   it('runs a job in restart_unit that lacks Type=oneshot', async () => {

@@ -80,8 +80,9 @@ it.each<[object, string[], boolean?]>([
 });
 
 it.each<[object | undefined, RegExp, boolean | undefined]>([
-  [unit, /^Connect each program as root, on a terminal\.$/, false],
-  [service, /^Connect each program as root, on a terminal\.$/, false],
+  [unit, /^Connect each program as root, on a terminal\.$/, true],
+  [{ ...unit, addresses: [] }, /^Connect each program/, false],
+  [service, /^Connect each program as root, on a terminal\.$/, true],
   [job, /^Connect each program/, false],
   [undefined, /^No running program reads/, true],
   [older, /too old .* Leave out --listen/, true],

@@ -77,7 +77,9 @@ function stepOfProgram(secret: Secret, program: Target, uses: readonly Use[]): S
       text: 'If the secret comes from the image, first move it into a variable or a mounted file.',
       fix: forPerson(fixOf(program)),
     };
-  return { text: CONNECT, fix: fixOf(program) };
+  // Only on a terminal does the command find out whether a server checks the token.
+  const mayCheck = uses.some((use) => portFlagOf(secret, use) === '--listen');
+  return { text: CONNECT, fix: mayCheck ? forPerson(fixOf(program)) : fixOf(program) };
 }
 
 /** Before 0.6, `service connect` wraps every unit, refuses those that it cannot wrap, and looks for no check. */

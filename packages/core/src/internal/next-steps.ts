@@ -1,1 +1,3 @@
+export { errorSteps } from '../wording/error-steps.ts';
 export * from '../wording/next-steps.ts';
+export { unverifiedAdvice } from '../wording/unverified.ts';

@@ -1,13 +1,26 @@
 /** What blocks a rotation or keeps a fleet from being ready: one sentence and the fix for each code. */
 import type { HostProblemCode } from '../rotation/index.ts';
+import {
+  type Advice,
+  AGENT_PROBE,
+  AGENT_STATUS,
+  HUB_STATUS,
+  LIST_AUTH_METHODS,
+  type Remedy,
+  SCAN,
+  SHOW_HOST,
+  SHOW_PIN,
+  SHOW_SECRET,
+  spellOut,
+} from './steps.ts';
 
-const wait = 'Wait a few heartbeats. If this persists, run `rollcall agent status` on the host.';
-const askAgent = 'Run `rollcall agent status` on the host, and fix what it reports.';
-const probe = 'Check which program listens there: run `rollcall agent probe` on the host.';
+const wait: Remedy = ['Wait a few heartbeats. If this persists, run {next} on the host.', AGENT_STATUS];
+const askAgent: Remedy = ['Run {next} on the host, and fix what it reports.', AGENT_STATUS];
+const probe: Remedy = ['Check which program listens there: run {next} on the host.', AGENT_PROBE];
 const readLog = 'If this persists, check the hub’s log.';
 
 /** `fillIn` replaces SECRET and the words in braces, and in commands also HOST. Commands have no quotes, because it adds them. */
-export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: string, fix: string]>> = {
+export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
   host_not_joined: [
     'The host has not joined yet.',
     'Start its agent with the join token, or remove the host: `rollcall host remove HOST`.',
@@ -20,72 +33,77 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The hub has no pinned key for this host, so it cannot deliver anything.',
     'Create a join token with `rollcall host rejoin HOST`, and run `rollcall agent join FILE --rejoin` on the host.',
   ],
-  host_key_invalid: ['The host published an invalid key.', askAgent],
+  host_key_invalid: ['The host published an invalid key.', ...askAgent],
   key_change_pending: [
     'The host published a key that differs from its pinned key.',
-    'See what to check before you approve or reject the new key: `rollcall pin show HOST`.',
+    'See what to check before you approve or reject the new key: {next}.',
+    SHOW_PIN,
   ],
-  host_data_damaged: [
-    'The host’s database records are corrupt.',
-    'See the damage and the repair: `rollcall host show HOST`.',
-  ],
+  host_data_damaged: ['The host’s database records are corrupt.', 'See the damage and the repair: {next}.', SHOW_HOST],
   host_offline: [
     'The hub is waiting for a heartbeat from this host. Last seen: {at}.',
-    'Check `rollcall hub status` first: the hub needs its database to record heartbeats. Then start the agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`. Requests to and from programs that still run there can then fail.',
+    'Check {next} first: the hub needs its database to record heartbeats. Then start the agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`. Requests to and from programs that still run there can then fail.',
+    HUB_STATUS,
   ],
   certificate_not_presented: [
     'The host has used mTLS, but its heartbeats now have no certificate. The hub ignores their reports.',
-    'Run `rollcall agent status` on the host. If the agent is stopped, someone else has its host token: see docs/guides/respond-to-a-leak.md. If it cannot use mTLS: `rollcall auth-method deny mtls --host HOST --reason TEXT`.',
+    'Run {next} on the host. If the agent is stopped, someone else has its host token: see docs/guides/respond-to-a-leak.md. If it cannot use mTLS: `rollcall auth-method deny mtls --host HOST --reason TEXT`.',
+    AGENT_STATUS,
   ],
   host_ahead: [
     'The host has newer tokens than the hub knows, probably because the database was restored.',
-    'Do not roll back yet. See how many hosts are ahead, and what to do: `rollcall secret show SECRET`.',
+    'Do not roll back yet. See how many hosts are ahead, and what to do: {next}.',
+    SHOW_SECRET,
   ],
   host_cloned: [
     'The host is cloned: the reports of the copy can replace those of the original.',
     'Do not exclude the service, because that could hide its callers. Find both machines with `rollcall audit list --action host.cloned`, then follow docs/guides/recover-a-host.md#cloned.',
   ],
-  delivery_refused: ['The host rejected its delivery{problem}.', askAgent],
+  delivery_refused: ['The host rejected its delivery{problem}.', ...askAgent],
 
-  report_missing: ['The host has not reported its listener and token files since the hub started.', wait],
+  report_missing: ['The host has not reported its listener and token files since the hub started.', ...wait],
   switch_pending: ['The hub has not told this host to switch yet.', 'Wait: hosts switch in batches.'],
-  version_unused: ['The host has not used {version} yet.', wait],
+  version_unused: ['The host has not used {version} yet.', ...wait],
   switched_back: [
     'The host used another version after it had switched.',
-    'Look for a second agent with the same identity, or for a restored disk: `rollcall host show HOST`.',
+    'Look for a second agent with the same identity, or for a restored disk: {next}.',
+    SHOW_HOST,
   ],
-  disable_unconfirmed: ['The host has not confirmed yet that it rejects the old version.', wait],
-  release_unconfirmed: ['This token was unassigned from the host, but the host may still use it.', wait],
-  token_file_outdated: ['The program of the token file {tokenFile} does not have {version} yet{problem}.', askAgent],
+  disable_unconfirmed: ['The host has not confirmed yet that it rejects the old version.', ...wait],
+  release_unconfirmed: ['This token was unassigned from the host, but the host may still use it.', ...wait],
+  token_file_outdated: ['The program of the token file {tokenFile} does not have {version} yet{problem}.', ...askAgent],
   token_file_not_reloaded: [
     'The host has not confirmed the update of the token file {tokenFile} yet{problem}.',
-    askAgent,
+    ...askAgent,
   ],
   restart_waiting: [
     'The program of the token file {tokenFile} waits for its turn to restart, until its service is up on {waitsFor}.',
-    'If this persists, run `rollcall agent status` on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
+    'If this persists, run {next} on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
+    AGENT_STATUS,
   ],
   instance_down: [
     'Rollcall restarts no instance of the service {place}, because the one on {waitsFor} is down.',
     'Start it on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
   ],
 
-  listener_closed: ['The host’s listener is closed.', askAgent],
+  listener_closed: ['The host’s listener is closed.', ...askAgent],
   listener_not_probed: [
     'The host’s listener has not been probed in this phase yet.',
-    'If this persists, check that the hub can connect to the listener, and run `rollcall agent status` on the host.',
+    'If this persists, check that the hub can connect to the listener, and run {next} on the host.',
+    AGENT_STATUS,
   ],
   probe_unanswered: [
     'The hub got no usable answer when it probed this verifier{problem}.',
     'Check that the hub can connect to it and trusts its certificate. The hub retries, and logs each failure with its reason.',
   ],
-  any_token_accepted: ['The listener accepts any token.', probe],
-  version_rejected: ['The listener rejects {version}, which callers may use.', probe],
-  version_accepted: ['The listener still accepts {version}.', probe],
-  usage_unknown: ['The host has not recently reported whether callers still use the old version.', wait],
+  any_token_accepted: ['The listener accepts any token.', ...probe],
+  version_rejected: ['The listener rejects {version}, which callers may use.', ...probe],
+  version_accepted: ['The listener still accepts {version}.', ...probe],
+  usage_unknown: ['The host has not recently reported whether callers still use the old version.', ...wait],
   old_version_used: [
     'It received {version} from {program}, {at}.',
-    'Unless that program has just switched, connect it: `rollcall secret scan SECRET` prints the command. If that finds no copy, start it with `rollcall run --secret SECRET -- PROGRAM`. If {version} stays unused, the phase can end at {until}.',
+    'Unless that program has just switched, connect it: {next} prints the command. If that finds no copy, start it with `rollcall run --secret SECRET -- PROGRAM`. If {version} stays unused, the phase can end at {until}.',
+    SCAN,
   ],
   quiet_window: [
     'The quiet window has not elapsed yet.',
@@ -104,14 +122,15 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The service accepts this token, but does not report who uses it.',
     'Connect it (docs/guides/connect-a-service.md). If it is connected, read the agent’s log and check that its state directory is writable. Or continue without it: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
   ],
-  scan_pending: ['The host is still scanning for copies of the old version.', wait],
+  scan_pending: ['The host is still scanning for copies of the old version.', ...wait],
   scan_timed_out: [
     'The search for copies of the old version timed out.',
     'Narrow `scan_paths` in the agent configuration, run `rollcall agent reload` on the host, then run `rollcall secret scan SECRET`.',
   ],
   path_unreadable: [
     'The agent could not search for copies of the old version in {place}{more}.',
-    'Give the agent read access, then run `rollcall secret scan SECRET`. If no copy is there, dismiss the path: `rollcall secret dismiss SECRET HOST:PLACE --reason TEXT`.',
+    'Give the agent read access, then run {next}. If no copy is there, dismiss the path: `rollcall secret dismiss SECRET HOST:PLACE --reason TEXT`.',
+    SCAN,
   ],
   many_paths_unreadable: [
     'The agent could not read many of the paths that it searches for copies of the old version.',
@@ -123,10 +142,11 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   copy_found: [
     'There is a copy of {version} in {place}{more}. Programs that use it will be rejected.',
-    'See the fix for each copy, or how to dismiss an unused one: `rollcall secret scan SECRET`. Repeat that after each change.',
+    'See the fix for each copy, or how to dismiss an unused one: {next}. Repeat that after each change.',
+    SCAN,
   ],
 
-  delivery_unconfirmed: ['The host has not confirmed yet that it has the new version.', wait],
+  delivery_unconfirmed: ['The host has not confirmed yet that it has the new version.', ...wait],
   signatures_valid: [
     'Signatures of {version} have not reached the end of their lifetime.',
     'Wait. Once every program has switched, the phase can end at {until}.',
@@ -164,7 +184,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The issuer does not report.',
     'Check that its agent lists the secret under `issuers`, and restart that agent. Or choose another host that lists it: `rollcall secret issuer SECRET HOST`.',
   ],
-  issuer_report_pending: ['The issuer has not reported the result of this step yet.', wait],
+  issuer_report_pending: ['The issuer has not reported the result of this step yet.', ...wait],
   issued_value_unusable: [
     'The hub cannot use the value that the issuer created: {place}.',
     'The issuer destroys that value. Fix the cause, and repeat the command that started the rotation.',
@@ -173,7 +193,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The issuer failed at this step: {place}.',
     'The issuer retries by itself once you have fixed that. What it needs is in docs/reference/issuers.md.',
   ],
-  login_test_pending: ['The host has not tested the new login yet.', wait],
+  login_test_pending: ['The host has not tested the new login yet.', ...wait],
   new_login_refused: [
     'From this host, the old login works, but {version} fails: {place}.',
     'Admit the new login wherever the old one is named: in pg_hba.conf (then reload the server), in the users of a pooler or proxy, or in the hosts of a MySQL account. The host tries again within a minute.',
@@ -193,16 +213,19 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
 
   bundle_outdated: [
     'The host has not reported the current trust bundle.',
-    `${wait} Give a host without an agent the output of \`rollcall authority bundle\`, then exclude that host.`,
+    `${wait[0]} Give a host without an agent the output of \`rollcall authority bundle\`, then exclude that host.`,
+    AGENT_STATUS,
   ],
   certificate_files_outdated: [
     'A program on the host has not loaded its new certificate or trust bundle.',
-    'If this lasts, run `rollcall agent status` on the host. It shows which token file is not written or reloaded.',
+    'If this lasts, run {next} on the host. It shows which token file is not written or reloaded.',
+    AGENT_STATUS,
   ],
-  certificate_outdated: ['The host has not replaced all of its certificates yet.', wait],
+  certificate_outdated: ['The host has not replaced all of its certificates yet.', ...wait],
   clock_unsynchronized: [
     'The host has not replaced its certificates, and its clock is wrong.',
-    'Synchronize its clock. `rollcall host show HOST` prints the difference.',
+    'Synchronize its clock. {next} prints the difference.',
+    SHOW_HOST,
   ],
   old_certificate_served: [
     'The program of the token file {tokenFile} still serves a certificate of the outgoing authority.',
@@ -245,23 +268,21 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The hub received a host token without a valid certificate from {program}, {at}.',
     'Move that program to mTLS, or allow host tokens for its host. Without more such requests, the phase can end at {until}.',
   ],
-  host_token_accepted: ['The hub still accepts requests with only a host token.', 'See `rollcall auth-method list`.'],
+  host_token_accepted: ['The hub still accepts requests with only a host token.', 'See {next}.', LIST_AUTH_METHODS],
   mtls_denied: [
     'The hub does not accept mTLS from this host.',
     'Accept it: `rollcall auth-method allow mtls --host HOST --reason TEXT`.',
   ],
   mtls_unused: [
     'The hub has not seen the host with a certificate that is still valid.',
-    'The host needs a running agent and a confirmed pin. See `rollcall host show HOST`.',
+    'The host needs a running agent and a confirmed pin. See {next}.',
+    SHOW_HOST,
   ],
   shared_token_used: [
     'The hub received a request with only a shared token from {program}, {at}.',
     'Give that program a host token. If no more such requests arrive, the phase can end at {until}.',
   ],
-  shared_token_accepted: [
-    'The hub still accepts requests with only a shared token.',
-    'See `rollcall auth-method list`.',
-  ],
+  shared_token_accepted: ['The hub still accepts requests with only a shared token.', 'See {next}.', LIST_AUTH_METHODS],
 
   pool_expiry_paused: [
     'Many hosts of the pool fell silent at once, which may be a partition, so they do not expire yet.',
@@ -280,7 +301,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
 };
 
 /** Overrides for problems that concern a service rather than a host's listener. */
-export const serviceExplanations: Partial<typeof explanations> = {
+export const serviceAdvice: Partial<typeof blockerAdvice> = {
   any_token_accepted: [
     'The service accepts any token.',
     'Make it check the token, or use a probe URL that requires one.',
@@ -294,3 +315,13 @@ export const serviceExplanations: Partial<typeof explanations> = {
     'Make it reload its token file. Check all of its instances.',
   ],
 };
+
+type Explanations = Readonly<Record<HostProblemCode, readonly [sentence: string, fix: string]>>;
+
+/** The sentences and fixes as plain templates. */
+export const explanations: Explanations = Object.fromEntries(
+  Object.entries(blockerAdvice).map(([code, [sentence, ...remedy]]) => [
+    code,
+    [sentence, spellOut(...remedy)] as const,
+  ]),
+) as Explanations;

@@ -1,4 +1,5 @@
 /** Advice during a leak, when any caller or holder of the old version may be the intruder. */
+import type { Remedy } from './steps.ts';
 
 export const MAY_BE_INTRUDER: string = 'This may be the intruder. Give the new version only to programs that you know.';
 
@@ -30,10 +31,11 @@ export function markLeaked<Item extends { readonly code: string; readonly versio
   );
 }
 
-export function fixAfterLeak(code: string, usualFix: string): string {
+export function remedyAfterLeak(code: string, usual: Remedy): Remedy {
+  const [text, ...next] = usual;
   // The usual fix of a copy only says where to look.
-  if (code === 'copy_found') return `${MAY_BE_INTRUDER} ${usualFix}`;
-  return `${MAY_BE_INTRUDER} If it is yours, make it use the current version. Otherwise the deadline locks it out.`;
+  if (code === 'copy_found') return [`${MAY_BE_INTRUDER} ${text}`, ...next];
+  return [`${MAY_BE_INTRUDER} If it is yours, make it use the current version. Otherwise the deadline locks it out.`];
 }
 
 /** Before the observe phase, the hub refuses a deadline that would lock out hosts. */

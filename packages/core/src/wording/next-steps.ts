@@ -1,23 +1,14 @@
-/** The one command that comes next for a finding, for scripts. None of them accepts a risk or gives up a host. */
-import { type Fix, formatFix, readFix } from './fix.ts';
-import { fillFix, hostOf, type Problem, templatesOf } from './problems.ts';
-
-/** One applies if it is the first command of the advice. */
-const STEPS: readonly (readonly [where: 'hub' | 'host', line: string])[] = [
-  ['host', 'rollcall agent status'],
-  ['host', 'rollcall agent probe'],
-  ['hub', 'rollcall secret scan SECRET'],
-  ['hub', 'rollcall secret show SECRET'],
-  ['hub', 'rollcall host show HOST'],
-  ['hub', 'rollcall pin show HOST'],
-  ['hub', 'rollcall hub status'],
-];
+/** The next steps of findings and errors, for JSON and notifications. */
+import { errorSteps } from './error-steps.ts';
+import { type Fix, formatFix } from './fix.ts';
+import { adviceOf, fillFix, hostOf, type Problem } from './problems.ts';
+import { hasPlaceholder } from './steps.ts';
 
 export interface FixOfFinding extends Fix {
   readonly codes: readonly string[];
 }
 
-/** Each command once. A finding that needs a person's decision or an edit has none. */
+/** Each command once. */
 export function listFixes(
   findings: readonly (Omit<Problem, 'names'> & { readonly who: string })[],
   secret: string,
@@ -31,10 +22,21 @@ export function listFixes(
   );
 }
 
+/** An error has no names to fill in. */
+export function listFixesOfError(code: string): FixOfFinding[] {
+  const step = errorSteps.get(code);
+  return step === undefined || hasPlaceholder(step) ? [] : [{ command: step.command, args: step.args, codes: [code] }];
+}
+
 function fixOf(problem: Problem, secret: string): Fix | undefined {
-  const [, first] = /`([^`]*)`/.exec(templatesOf(problem)[1] ?? '') ?? [];
-  const [where, line] = STEPS.find((step) => step[1] === first) ?? [];
+  const [, , step] = adviceOf(problem);
   const host = problem.waitsFor ?? hostOf(problem.names[0] ?? '', secret);
-  if (line === undefined || (host === undefined && (where === 'host' || line.includes('HOST')))) return undefined;
-  return { ...(where === 'host' && host !== undefined && { host }), ...fillFix(readFix(line), problem, secret) };
+  if (step === undefined || (host === undefined && (step.on === 'host' || step.args.includes('HOST'))))
+    return undefined;
+  const fix = fillFix(step, problem, secret);
+  return {
+    ...(step.on === 'host' && host !== undefined && { host }),
+    ...fix,
+    ...((step.needsPerson || hasPlaceholder(fix)) && { needsPerson: true }),
+  };
 }

@@ -10,11 +10,14 @@ import type { HostProblemCode, Reason } from '../rotation/index.ts';
 import { portGaps } from '../run/port-claims.ts';
 import { nameCopy } from '../units/container-places.ts';
 import { formatAge, formatInstant } from './age.ts';
-import { explanations, serviceExplanations } from './explanations.ts';
+import { errorSteps } from './error-steps.ts';
+import { blockerAdvice, serviceAdvice } from './explanations.ts';
 import { type Fix, formatFix, readFix, shellWord } from './fix.ts';
-import { fixAfterLeak } from './leak.ts';
+import { remedyAfterLeak } from './leak.ts';
 import { countOf } from './phrases.ts';
-import { TAKE_OVER_STORE, unverifiedExplanations } from './unverified.ts';
+import { type Advice, type Remedy, spellOut } from './steps.ts';
+import { formatRestart, remedyOfReaders, subjectOf } from './subjects.ts';
+import { TAKE_OVER_STORE, unverifiedAdvice } from './unverified.ts';
 import { fixOfClusterCopy, isWorkload, WORKLOAD_FIX } from './workloads.ts';
 
 /** For these causes, `agent status` says no more than the hub does. */
@@ -61,24 +64,29 @@ export function hostOf(who: string, secret: string): string | undefined {
 
 /** The sentence and the fix, with placeholders for `fillIn`. Commands are in backticks. */
 export function templatesOf(problem: Problem): readonly string[] {
-  const templates = usualTemplatesOf(problem);
-  const usual = fixInCluster(problem) ?? templates[1];
-  if (usual === undefined) return templates;
-  return templates.with(1, problem.isLeaked === true ? fixAfterLeak(problem.code, usual) : usual);
+  const [sentence, ...remedy] = adviceOf(problem);
+  return remedy[0] === '' ? [sentence] : [sentence, spellOut(...remedy)];
 }
 
-function fixInCluster({ code, place = '', until, address = '' }: Problem): string | undefined {
+export function adviceOf(problem: Problem): Advice {
+  const [sentence, ...usual] = usualAdviceOf(problem);
+  const remedy = (problem.code === 'reader_unconnected' ? remedyOfReaders(problem) : remedyInCluster(problem)) ?? usual;
+  const warns = problem.isLeaked === true && remedy[0] !== '';
+  return [sentence, ...(warns ? remedyAfterLeak(problem.code, remedy) : remedy)];
+}
+
+function remedyInCluster({ code, place = '', until, address = '' }: Problem): Remedy | undefined {
   if (code === 'copy_found') {
-    const fix = fixOfClusterCopy(place);
-    return fix && `${fix} ${explanations[code][1]}`;
+    const [fix, [, text, ...next]] = [fixOfClusterCopy(place), blockerAdvice[code]] as const;
+    return fix === undefined ? undefined : [`${fix} ${text}`, ...next];
   }
   if (!isWorkload(address)) return undefined;
-  if (code === 'old_version_used') return `${WORKLOAD_FIX} If {version} stays unused, the phase can end at {until}.`;
+  if (code === 'old_version_used') return [`${WORKLOAD_FIX} If {version} stays unused, the phase can end at {until}.`];
   if (code !== 'caller_not_switched') return undefined;
   // The search or the store may already know why the workload is behind.
   return until === undefined
-    ? `${WORKLOAD_FIX} Its next call clears this.`
-    : 'If a copy or an old pod of this workload is listed, fix that. The hub waits for its next call until {until}.';
+    ? [`${WORKLOAD_FIX} Its next call clears this.`]
+    : ['If a copy or an old pod of this workload is listed, fix that. The hub waits for its next call until {until}.'];
 }
 
 const OF_SERVICE = /^(compose:[\w-]+\/([\w.-]+)): /;
@@ -89,28 +97,32 @@ export function fillUnit(hint: string, cause = ''): string {
   return hint.replace('SERVICE`', `${service}\``).replace('UNIT', unit);
 }
 
-function usualTemplatesOf({ code, names, problem = '', place, until }: Problem): readonly string[] {
+function usualAdviceOf({ code, names, problem = '', place, until }: Problem): Advice {
   if (code === 'caller_not_switched' && until !== undefined) return awaitedCaller;
   if (code === 'caller_ambiguous' && until !== undefined) return awaitedJob;
+  const step = errorSteps.get(problem);
+  const ofCause = (sentence: string, hint: string): Advice => (step ? [sentence, hint, step] : [sentence, hint]);
   if (Object.hasOwn(runRows, problem)) {
     const [, , text, hint] = runRows[problem as keyof typeof runRows];
-    return [place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint];
+    return ofCause(place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint);
   }
   if (OF_SERVICE.test(place ?? '') && Object.hasOwn(unitRows, problem)) {
     const [, , text, hint] = unitRows[problem as keyof typeof unitRows];
-    return [`${text.slice(0, -1)} ({place}).`, fillUnit(hint, place)];
+    return ofCause(`${text.slice(0, -1)} ({place}).`, fillUnit(hint, place));
   }
   const [, ofPort] = portGaps.find(([, gap]) => gap === code) ?? [];
   if (ofPort !== undefined) return [runRows[`run_${ofPort}`][2], runRows[`run_${ofPort}`][3]];
-  if (Object.hasOwn(unverifiedExplanations, code)) return unverifiedExplanations[code] ?? [];
+  if (Object.hasOwn(unverifiedAdvice, code)) return unverifiedAdvice[code] as Advice;
   // A newer hub may know more codes.
-  if (!Object.hasOwn(explanations, code)) return [`${code.replaceAll('_', ' ')}: see the documentation of the hub.`];
+  if (!Object.hasOwn(blockerAdvice, code))
+    return [`${code.replaceAll('_', ' ')}: see the documentation of the hub.`, ''];
   const known = code as HostProblemCode;
+  const [sentence, text, ...next] = blockerAdvice[known];
   if ((code === 'host_offline' || code === 'host_suspended') && place !== undefined)
-    return [`${explanations[code][0]} It writes the store {place}.`, `${explanations[code][1]} ${TAKE_OVER_STORE}`];
+    return [`${sentence} It writes the store {place}.`, `${text} ${TAKE_OVER_STORE}`, ...next];
   const storeFix = code.startsWith('token_file_') ? storeFixes.get(problem) : undefined;
-  if (storeFix !== undefined) return [explanations[known][0], storeFix];
-  return (names.some(isServiceName) ? serviceExplanations[known] : undefined) ?? explanations[known];
+  if (storeFix !== undefined) return ofCause(sentence, storeFix);
+  return (names.some(isServiceName) ? serviceAdvice[known] : undefined) ?? blockerAdvice[known];
 }
 
 export function isServiceName(name: string): boolean {
@@ -122,13 +134,23 @@ function describeAge({ at, earliestAt = at }: Problem, nowMs: number): string {
   return first === last ? last : `between ${first} and ${last}`;
 }
 
-/** Puts in the names that the problem has. HOST stays if it is about several. */
-export function fillFix({ command, args }: Fix, { names, place, waitsFor }: Problem, secret: string): Fix {
+function onlyHostOf({ names }: Problem, secret: string): string | undefined {
   const [host, ...others] = new Set(names.map((who) => hostOf(who, secret)));
-  const only = others.length === 0 ? host : undefined;
+  return others.length === 0 ? host : undefined;
+}
+
+/** Puts in the names that the problem has. HOST stays if it is about several. */
+export function fillFix({ command, args }: Fix, problem: Problem, secret: string): Fix {
+  const { names, place, waitsFor } = problem;
+  const only = onlyHostOf(problem, secret);
+  // In other commands, FILE is a join token or a configuration.
+  const { unit, file } = command.startsWith('service ') ? subjectOf(problem) : {};
   const known: Readonly<Record<string, string | undefined>> = {
     SECRET: secret,
     HOST: only,
+    UNIT: unit,
+    FILE: file,
+    UNIT_OR_FILE: unit ?? file,
     'HOST/NAME': names.length === 1 ? names[0] : undefined,
     // The host chooses its paths, and a backtick in one would end the command that the reader sees.
     'HOST:PLACE': only && `${only}:${place && shellWord(place) === place ? place : 'PLACE'}`,
@@ -153,6 +175,8 @@ export function fillIn(template: string, problem: Problem, secret: string, nowMs
     '{until}': () => (until === undefined ? 'an unknown time' : formatInstant(until, nowMs)),
     '{program}': () => `${userAgent || 'a program'} at ${address}${place === '' ? '' : ` (${place})`}`,
     '{tokenFile}': () => problem.path ?? tokenFile ?? '',
+    '{host}': () => onlyHostOf(problem, secret) ?? 'each host',
+    '{restart}': () => formatRestart(problem),
     '{waitsFor}': () => problem.waitsFor ?? 'HOST',
     '{place}': () => `${nameCopy(place, isProcess)}${pid === undefined ? '' : ` (PID ${pid})`}`,
     '{more}': () => (more === 0 ? '' : ` and in ${countOf(more, 'more place')}`),

@@ -1,4 +1,5 @@
 /** What Rollcall cannot verify: one sentence for each code, and how to make it verifiable. */
+import { type Advice, connectStep, DECLARE_LIST, LIST_PLACES, SCAN, SHOW_HOST } from './steps.ts';
 
 const scanAgain = 'then run `rollcall secret scan SECRET`.';
 const reloadAndScan = `run \`rollcall agent reload\` on the host, ${scanAgain}`;
@@ -7,11 +8,11 @@ export const TAKE_OVER_STORE =
 const retire = '`rollcall secret retire-dependent SECRET HOST/NAME --reason TEXT`';
 const staysListed = 'This stays listed until the rotation ends, so check the jobs that ran then before you advance.';
 
-/** In the form of `explanations`. */
-export const unverifiedExplanations: Readonly<Record<string, readonly [sentence: string, fix: string]>> = {
+export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   no_service: [
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',
-    'If your own server checks it, run `rollcall service connect UNIT` in a terminal there: see docs/guides/connect-a-service.md. A vendor cannot know a generated value, so for its key run `rollcall secret declare SECRET --expires never`.',
+    'If your own server checks it, run {next} on a terminal of its host. A vendor cannot know a generated value, so for its key run `rollcall secret declare SECRET --expires never`.',
+    connectStep(),
   ],
   probe_missing: [
     'A program checks tokens with this token file, but nothing probes it or reports its callers.',
@@ -19,23 +20,27 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   no_program: [
     'No program gets this secret from Rollcall, so none would learn its new version.',
-    'Run `rollcall secret scan SECRET`, and the commands that it prints.',
+    'Run {next}, and the commands that it prints.',
+    SCAN,
   ],
   host_unconnected: [
     'The secret is assigned here by name, but no program is connected, and the search has found no copy. One may be encrypted, hashed, or in a database.',
-    'Connect the program that uses it: `rollcall service connect UNIT`. If none does, run `rollcall secret unassign SECRET HOST` while no rotation runs.',
+    'On {host}, connect the program that uses it: {next}. If none does, run `rollcall secret unassign SECRET HOST` while no rotation runs.',
+    connectStep('UNIT'),
   ],
   reader_unconnected: [
     'At the last search, these running programs were not connected, and would probably keep the old version: {place}.',
-    'Run `rollcall secret scan SECRET`, and the commands that it prints. If a program does not use the secret, dismiss its copy. Then scan again.',
+    'Run {next}, and the commands that it prints. If a program does not use the secret, dismiss its copy. Then scan again.',
+    SCAN,
   ],
   edit_pending: [
     'The only running instance of a service would restart with an edit that it has not started with: {place}. If the edit is broken, the service goes down.',
-    'Restart the unit yourself, which proves the edit. For an edit of its unit file, run `systemctl daemon-reload` first.',
+    'Prove the edit with a restart on {host}: `{restart}`.',
   ],
   list_missing: [
     'Its programs may have only one version of the key, and could not read what the other one signed or encrypted.',
-    'Look up in which variable they read further keys, and whether as comma, space or json: `rollcall secret declare SECRET --list VARIABLE=FORMAT`. Accept the item for a program that only signs. For a verifier with one key, templates, stores and earlier releases, see docs/guides/rotate-a-key.md#the-list.',
+    'Look up in which variable they read further keys, and whether as comma, space or json: {next}. If there is none, see docs/guides/rotate-a-key.md#the-list.',
+    DECLARE_LIST,
   ],
   reencryption_partial: [
     'Unlike other instances of the service {place}, this one cannot re-encrypt. Data that only it has would become unreadable.',
@@ -63,11 +68,13 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   caller_not_switched: [
     'The last request from {program} used {version}, {at}. If it still has that version, it will be rejected.',
-    'Connect it: `rollcall secret scan SECRET` prints the command. If that finds no copy, start it with `rollcall run --secret SECRET -- PROGRAM`. Then run it once.',
+    'Connect it: {next} prints the command. If that finds no copy, start it with `rollcall run --secret SECRET -- PROGRAM`. Then run it once.',
+    SCAN,
   ],
   caller_ambiguous: [
     'Both versions came from {program}, {version} last {at}. These may be two programs, of which one has not switched.',
-    'Unless you have just fixed it, find the job with `rollcall secret scan SECRET`. After a quiet window without {version}, the status says when this clears.',
+    'Unless you have just fixed it, find the job with {next}. After a quiet window without {version}, the status says when this clears.',
+    SCAN,
   ],
   callers_forgotten: [
     'The hub’s list of callers was full or damaged, so it may lack one that has not switched.',
@@ -151,7 +158,8 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   file_copy_undecided: [
     'A managed file has a copy that will keep the old version: {place}.',
-    'On the host, repeat `rollcall service connect` with --place NAME to keep that copy up to date, or with --skip NAME to leave it.',
+    'On {host}, {next} lists its copies. Connect it again, with --place NAME for each that must change, and --skip NAME for the others.',
+    LIST_PLACES,
   ],
   file_reverted: [
     'Another tool has written an old version back into {place}, and the agent has repaired that.',
@@ -231,7 +239,8 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   token_not_held: [
     'The agent did not have the token when it searched.',
-    `Check its deliveries with \`rollcall host show HOST\`, ${scanAgain}`,
+    `Check its deliveries with {next}, ${scanAgain}`,
+    SHOW_HOST,
   ],
   more_gaps: ['The search has {count} more gaps.', `Fix the listed gaps, ${scanAgain}`],
 };

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { unverifiedExplanations } from '../../wording/unverified.ts';
+import { unverifiedAdvice } from '../../wording/unverified.ts';
 import { nothingSkipped, participant, service, tokenRotation } from '../model/participant.fixture.ts';
 import { decideRisks } from './accept.ts';
 import { withoutAccepted } from './accepted-blockers.ts';
@@ -32,7 +32,7 @@ it.each([
 
 it('leaves out only faults, mere warnings and callers of the old version', () => {
   expect(
-    Object.keys(unverifiedExplanations)
+    Object.keys(unverifiedAdvice)
       .filter((code) => !riskCodes.includes(code))
       .sort()
       .join(' '),

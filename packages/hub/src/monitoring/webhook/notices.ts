@@ -8,6 +8,7 @@ import { type Cause, causesOf, findHoldups, HEALING_HEARTBEATS, type Symptom } f
 import { judgeExpiry } from '@rollcall/core/internal/declaring';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
+import { listFixes } from '@rollcall/core/internal/next-steps';
 import { type Attention, findAttention, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import { countOf } from '@rollcall/core/wording';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
@@ -188,11 +189,12 @@ function describeNeed(rotation: Rotation, need: Need, issuerHost: string | undef
   const listed = all
     .slice(0, LISTED_ITEMS)
     .map(({ who, code, tokenFile, address, userAgent }) => ({ who, code, tokenFile, address, userAgent }));
+  const fixes = listFixes(all.slice(0, LISTED_ITEMS), rotation.secret);
   return {
     ...identity,
     type: 'rotation.needs_operator',
     text: `${titleOf(rotation)}, in phase ${rotation.phase}, ${situation}${names}. ${advice}`,
-    data: { ...dataOf(rotation), reason, count: all.length, items: listed },
+    data: { ...dataOf(rotation), reason, count: all.length, items: listed, ...(fixes.length > 0 && { fixes }) },
   };
 }
 

@@ -1,0 +1,51 @@
+/** Reads the unit and the file of a finding. Hosts choose both, so only plain names count: none is a flag or ends a quote. */
+import { connectStep, type Remedy } from './steps.ts';
+
+interface Finding {
+  readonly code: string;
+  readonly place?: string | undefined;
+  readonly path?: string | undefined;
+}
+
+interface Subject {
+  readonly unit?: string | undefined;
+  readonly file?: string | undefined;
+}
+
+const UNIT = String.raw`compose:\w[\w-]*/\w[\w.-]*|\w[\w@.-]*\.service`;
+const FILE = String.raw`/[\w./@+-]+`;
+
+/** The forms in which the hub and the agent write `place`. */
+const PLACES: ReadonlyMap<string, RegExp> = new Map([
+  ['reader_unconnected', new RegExp(`^(?<unit>${UNIT})(?:, from (?<file>${FILE}))?$`)],
+  ['edit_pending', new RegExp(`^(?<unit>${UNIT}) \\(`)],
+  ['file_copy_undecided', new RegExp(`^(?<file>${FILE}), line [\\d, ]+$`)],
+]);
+const OF_CAUSE = new RegExp(`^(?<unit>${UNIT}): `);
+const ONLY_FILE = new RegExp(`^${FILE}$`);
+const SOME_UNIT = new RegExp(`(?:^|, )(?:${UNIT})(?:,| and |$)`);
+
+/** The command must not name a unit's own files, or a map and its source. */
+const NOT_AN_ARGUMENT = /^\/run\/|\/systemd\/|\/postfix/;
+
+export function subjectOf({ code, place = '', path = '' }: Finding): Subject {
+  return { ...(ONLY_FILE.test(path) && { file: path }), ...(PLACES.get(code) ?? OF_CAUSE).exec(place)?.groups };
+}
+
+/** `undefined` if no reader is a unit or a Compose service. */
+export function remedyOfReaders(finding: Finding): Remedy | undefined {
+  const { unit, file } = subjectOf(finding);
+  const text = 'Run {next} on a terminal of {host}. If a program does not use the secret, dismiss its copy.';
+  if (unit === undefined || NOT_AN_ARGUMENT.test(file ?? ''))
+    return SOME_UNIT.test(finding.place ?? '') ? [text, connectStep()] : undefined;
+  // The command finds the files of a Compose project itself.
+  return [text, file === undefined || unit.startsWith('compose:') ? connectStep('UNIT') : connectStep('UNIT', 'FILE')];
+}
+
+/** The command that makes a unit load its pending edit. */
+export function formatRestart(finding: Finding): string {
+  const { unit = 'UNIT' } = subjectOf(finding);
+  const [, project, service] = /^compose:(.+)\/(.+)/.exec(unit) ?? [];
+  if (project !== undefined) return `docker compose -p ${project} restart ${service}`;
+  return `${finding.place?.includes('(its unit file,') ? 'systemctl daemon-reload && ' : ''}systemctl restart ${unit}`;
+}
