@@ -20,8 +20,8 @@ export interface Word extends Spelled {
 
 const DISTINCT_CHARACTERS = 16;
 const LEAD_CHARACTERS = 400;
-/** What stands between a name and its value in env files, YAML, JSON, PHP, XML and command lines. */
-const NAME = /(?<![\w.-])([\w.-]+)(?:["']\s+value=|=["']?\$\{\w+:?-)?[\s"'\\[\]=:,>]*$/;
+/** What stands between a name and its value in env files, INI, YAML, JSON, PHP, XML and command lines. */
+const NAME = /(?<![\w.-])([\w.-]+)(?:["']\s+value=|=["']?\$\{\w+:?-)?[\s"'`\\[\]=:,>]*$/;
 
 export function digestOf(spelled: string): string {
   return hash('sha256', spelled);
@@ -65,7 +65,7 @@ export function isPassword(text: string, { from, to, value }: Word): boolean {
   const isNamed = /^-[pa]$/.test(name) || (/\W$/.test(lead) && rankOf(name.replace(/^-+/, ''), value.secret) >= 0);
   const isInUrl = /:\/\/[^\s:/@]*:$/.test(lead) && text[to] === '@';
   const followsUser = value.user !== '' && lead.endsWith(`${value.user}:`);
-  return (isNamed || isInUrl || followsUser) && /^[\s\0"'@;,&<})]?$/.test(text.charAt(to));
+  return (isNamed || isInUrl || followsUser) && /^[\s\0"'`@;,&<})]?$/.test(text.charAt(to));
 }
 
 /** What the line has before this position. */
