@@ -14,6 +14,8 @@ export interface Instance extends Program {
   readonly presence: 'online' | 'offline' | 'unknown';
   /** It did not answer its last probe. Probes pause while it waits for a restart, so that may be outdated. */
   readonly isSilent?: boolean;
+  /** Its host has not reported since the hub gave it a new assignment, so it may have just gone down. */
+  readonly isUnheard?: boolean;
   /** An operator has told a running rotation to continue without it. */
   readonly isExcluded: boolean;
   /** An operator's command restarts it. So it waits only for turns, and not for instances that are down anyway. */
@@ -48,10 +50,7 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
     count += 1;
     budgets.add(other.budget);
     if (isBesideAsked(other, own)) continue;
-    // Some fleets always have an offline host, so one whose state is unknown uses no budget. It proves no health either.
-    if ((other.presence === 'offline' || other.isSilent === true) && !other.hasTurn) unproven = other;
-    // Its host has shut down, which is the same as being offline.
-    else if (other.state === 'stopped') unproven = other;
+    if (isUnproven(other, own)) unproven = other;
     else if (hasFailed(other) && own.state !== 'failed') return other;
     else if (other.hasTurn || other.state !== 'up' || other.presence === 'unknown') down.push(other);
     else healthy += 1;
@@ -61,6 +60,15 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
   const isLastHealthy = healthy === 0 && own.isSilent !== true;
   if (!isLastHealthy || own.handover !== 'closes') return undefined;
   return down.find((other) => !waitsBehind(other, own)) ?? unproven;
+}
+
+/** Some fleets always have an offline host, so an instance whose state is unknown uses no budget. It proves no health either. */
+function isUnproven({ state, presence, hasTurn, isSilent, isUnheard }: Instance, own: Instance): boolean {
+  // Its host has shut down, which is the same as being offline.
+  if (state === 'stopped') return true;
+  if (hasTurn) return false;
+  if (presence === 'offline' || isSilent === true) return true;
+  return isUnheard === true && state === 'up' && presence === 'online' && !own.isAsked;
 }
 
 /** An instance on the same host may be the unit itself, which the command may repair. */

@@ -4,7 +4,7 @@
  */
 
 import { type AuthMethodPolicy, type ClientCertificate, noPolicy } from '@rollcall/core/auth-methods';
-import { type InstanceState, noInstances } from '@rollcall/core/liveness';
+import { hasWitness, type InstanceState, noInstances, witnessForMs } from '@rollcall/core/liveness';
 import { type HostStatus, noProofs, type PinAnswer, type ProofHistory } from '@rollcall/core/pins';
 import { type HostKeySuite, suiteOf } from '@rollcall/core/seal';
 import type { HeartbeatBody, RefusedRequest } from '@rollcall/protocol';
@@ -27,6 +27,19 @@ export const NEVER: number = Number.NEGATIVE_INFINITY;
 
 export function nullIfNever(ms: number | undefined): number | null {
   return ms === undefined || ms === NEVER ? null : ms;
+}
+
+/**
+ * The replica that gets a host's heartbeats, its `witness`, does not store each one. While it vouches for the host, this
+ * is the earliest time at which the last one can have arrived.
+ */
+export function lastSeenAt(
+  { clock }: { readonly clock: { now(): number } },
+  entry: HostEntry,
+  nowMs: number,
+): number | null {
+  if (!hasWitness(entry, nowMs)) return nullIfNever(entry.lastSeenAt);
+  return Math.max(entry.lastSeenAt, clock.now() - witnessForMs(entry.intervalMs));
 }
 
 export interface HostEntry extends HostTrust, HostLiveness, StoredLiveness, HostInventory, PublishedKeys, HostAlerts {}

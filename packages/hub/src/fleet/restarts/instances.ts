@@ -7,7 +7,7 @@ import { assignmentOf, hasToken } from '../../secrets/assignments/assignment-ent
 import type { HostReport, HostReports, ReportedService } from '../../secrets/evidence/host-reports.ts';
 import type { ProgramRecord, TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
 import type { LiveSecrets } from '../../secrets/versions/live-secrets.ts';
-import type { HostEntry } from '../registry/host-entry.ts';
+import { type HostEntry, lastSeenAt } from '../registry/host-entry.ts';
 
 export interface HostInstance extends Instance {
   /** `SECRET SERVICE` for each of its secrets. Instances that share one of these share a budget. */
@@ -95,11 +95,20 @@ function toInstance(
   const isDead = hasTurn(entry.id, program.id) && silentMs >= ANSWER_WITHIN_MS;
   const isBehind = parts.some((part) => part.program.isBehind);
   const isReportCurrent = parts.every((part) => part.program.revision === part.wanted?.revision);
+  // Any later heartbeat will do, so that a host that cannot apply its assignment does not hold up the others.
+  const isUnheard = parts.some(
+    ({ program: { revision }, wanted }) =>
+      wanted !== undefined &&
+      revision !== wanted.revision &&
+      (lastSeenAt({ clock }, entry, clock.monotonic()) ?? 0) < wanted.issuedAt &&
+      wanted.issuedAt <= clock.now(),
+  );
   const batches = parts.map(({ running, isDue }) => (isDue && running?.phase === 'switch' ? running.terms.batch : 1));
   return {
     ...program,
     state: program.state === 'up' && isSilent && !isBehind ? (isDead ? 'failed' : 'crashed') : program.state,
     isSilent: isSilent && isBehind,
+    isUnheard,
     isBehind,
     host: entry.id,
     hasTurn: hasTurn(entry.id, program.id),

@@ -202,6 +202,19 @@ it('lets the turn of a suspended host delay no restart past the deadline of a le
   expect(b.hasTurn).toBe(true);
 });
 
+it('stops the last instance that has reported since a step only once another one has', async () => {
+  const [a, b] = machines;
+  await hub.wall.advance(1_000);
+  await rotate('db');
+  a.program = { isBehind: true };
+  for (let beats = 0; beats < 3; beats += 1) await beat(a);
+  expect(holders()).toEqual([]);
+  // Its report is still about the previous assignment.
+  await beat(b);
+  await beat(a);
+  expect(holders()).toEqual(['a']);
+});
+
 it('does not wait for a suspended host that has no turn', async () => {
   await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
   await settle();

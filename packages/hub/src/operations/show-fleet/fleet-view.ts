@@ -3,12 +3,13 @@ import { limits } from '@rollcall/core/limits';
 import type { HubTime } from '@rollcall/core/rotation';
 import { type ChangeEvent, changeTopics, type FleetAnswer, type FleetQuery, type FleetRow } from '@rollcall/protocol';
 import { lastAuditSeq } from '../../audit/audit.ts';
+import { lastSeenAt } from '../../fleet/registry/host-entry.ts';
 import { type HostEntry, statusOf } from '../../fleet/registry/registry.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { isAnyRunning } from '../../secrets/rotation/rotations.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
-import { lastSeenAt, livenessAt } from './show-host.ts';
+import { livenessAt } from './show-host.ts';
 import { attentionOf, maskOf, type Survey, surveyFleet } from './survey-fleet.ts';
 
 const FLEET_WINDOW_HOSTS = 100;

@@ -3,7 +3,7 @@
 import { authMethods, noPolicy } from '@rollcall/core/auth-methods';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { hasWitness, isAuthFailing, isHostFresh, isUnsynchronized, witnessForMs } from '@rollcall/core/liveness';
+import { isAuthFailing, isHostFresh, isUnsynchronized } from '@rollcall/core/liveness';
 import { judgeWaitingRecovery } from '@rollcall/core/pins';
 import type { HubTime } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
@@ -16,7 +16,7 @@ import { isOverCeiling, showInventory } from '../../fleet/inventory/inventory.ts
 import { creatorOf, findJoinToken } from '../../fleet/join-tokens/join-tokens.ts';
 import { listReverted, reversionsOf } from '../../fleet/liveness/show-reverted.ts';
 import { keysInState } from '../../fleet/pins/host-keys.ts';
-import { nullIfNever } from '../../fleet/registry/host-entry.ts';
+import { lastSeenAt } from '../../fleet/registry/host-entry.ts';
 import { type HostEntry, isUnreadable, statusOf } from '../../fleet/registry/registry.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
@@ -218,15 +218,6 @@ const flagChecks = Object.entries<Check>(hostFlags);
 function flagsOf(hub: Using<'liveness' | 'evidence' | 'replicas'>, entry: HostEntry): string[] {
   const time = hub.clock.read();
   return flagChecks.filter(([, holds]) => holds(hub, entry, time)).map(([flag]) => flag);
-}
-
-/**
- * The replica that gets a host's heartbeats, its `witness`, does not store each one. While it vouches for the host, this
- * is the earliest time at which the last one can have arrived.
- */
-export function lastSeenAt({ clock }: Pick<Hub, 'clock'>, entry: HostEntry, nowMs: number): number | null {
-  if (!hasWitness(entry, nowMs)) return nullIfNever(entry.lastSeenAt);
-  return Math.max(entry.lastSeenAt, clock.now() - witnessForMs(entry.intervalMs));
 }
 
 export function recoveryOf(hub: Pick<Hub, 'clock'>, entry: HostEntry, { waiting } = entry.proofs) {
