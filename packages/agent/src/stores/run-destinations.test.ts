@@ -223,6 +223,22 @@ it('counts no repair for a stale read that the store exposes with a conflict', a
   }
 });
 
+it('repairs the version that it has just replaced only if the store keeps returning it', async () => {
+  store.versions.push({});
+  const stale = await store.read(new AbortController().signal);
+  const { until, hold, nextMinute } = start(VAULT, done);
+  await until({ version: 2, storeVersion: '2' });
+  const read = vi.spyOn(store, 'read').mockResolvedValue(stale);
+  const write = vi.spyOn(store, 'write');
+  await hold(destroyed, { state: 'unwritten' });
+  expect(write).not.toHaveBeenCalled();
+  await nextMinute();
+  await expect.poll(() => write).toHaveBeenCalledOnce();
+  read.mockRestore();
+  await nextMinute();
+  await until({ version: 2, storeVersion: '3' });
+});
+
 it('repairs a Secret that has lost a key or is from an earlier phase, but not one with an unknown token', async () => {
   const { until, hold, nextMinute } = start(KUBERNETES, switched);
   await until({ version: 2 });

@@ -40,6 +40,8 @@ import { keepStoreRecord } from './store-record.ts';
 
 /** How long a store may still return the version that a write has replaced. */
 const STALE_READ_MS = 300_000;
+/** How long it may do so again after it has returned the new one. Short, because someone may really put that version back. */
+const RELAPSE_MS = 30_000;
 /** How long a write without an answer may still take effect. */
 const LATE_WRITE_MS = 60_000;
 /** A tool that deletes a secret to create it again would fail if the agent were faster, and the other keys would be lost. */
@@ -66,6 +68,7 @@ export function createStoreDestination(
   const rendering = { ...ports, uid: ports.processes.self.uid, usableTemplates };
   const opened = new WeakMap<TokenFileConfig, OpenedStore>();
   let replaced: { readonly version: string | undefined; readonly untilMs: number } | undefined;
+  let superseded: typeof replaced;
   let waitingSinceMs: number | undefined;
   let deletedAtMs: number | undefined;
   let hasWritten = false;
@@ -122,13 +125,16 @@ export function createStoreDestination(
 
   function isAboutToChange(found: StoredSecret | undefined): boolean {
     if (deletedAtMs !== undefined && clock.monotonic() - deletedAtMs < RECREATION_MS) return true;
-    return replaced !== undefined && found?.version === replaced.version && clock.monotonic() < replaced.untilMs;
+    return [replaced, superseded].some(
+      (stale) => stale !== undefined && found?.version === stale.version && clock.monotonic() < stale.untilMs,
+    );
   }
 
   async function synchronize(config: TokenFileConfig, wanted: WantedContent, holding: Holding): Promise<Outcome> {
     const { store } = await open(config);
     const found = await read(config);
     if (isAboutToChange(found)) return 'waiting';
+    if (replaced?.version !== undefined) superseded = { ...replaced, untilMs: clock.monotonic() + RELAPSE_MS };
     replaced = undefined;
     const { decision, advice } = decide(config, wanted, found, holding);
     if (decision !== 'write' && decision !== 'repair') wasProven = decision === 'nothing';
