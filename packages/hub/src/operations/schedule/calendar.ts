@@ -54,8 +54,9 @@ export async function listRehearsalRows(hub: Caches): Promise<Row[]> {
     if (run === 'unreadable' || !isRehearsal(run) || rows.get(secret)?.cron === null) continue;
     const { overdue } = await showRehearsal(hub, run.id);
     const cron = rows.get(secret)?.cron ?? null;
+    const held = rows.get(secret)?.problem === 'rotation_running' ? 'rotation_running' : null;
     if (cron !== null || overdue)
-      rows.set(secret, { secret, cron, due: null, overdue, problem: overdue ? 'phase_blocked' : null });
+      rows.set(secret, { secret, cron, due: null, overdue, problem: overdue ? 'phase_blocked' : held });
   }
   return [...rows.values()];
 }

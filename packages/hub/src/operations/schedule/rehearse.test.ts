@@ -292,6 +292,18 @@ describe('a schedule', () => {
     expect([await runs(), await calendar()]).toMatchObject([1, [{ due: '2026-03-07T09:30:00.000Z' }]]);
   });
 
+  it('says that a due run waits for an earlier rehearsal, which then counts as that run', async () => {
+    await hub.wall.advance(Date.parse('2026-03-02T09:29:50Z') - hub.clock.now());
+    await round();
+    await rehearse();
+    await schedule('31 9 * * *');
+    expect([await runs(), await calendar()]).toMatchObject([1, [{ due: null, problem: null }]]);
+    for (let rounds = 0; rounds < 6; rounds += 1) await round();
+    expect([await runs(), await calendar()]).toMatchObject([1, [{ overdue: false, problem: 'rotation_running' }]]);
+    await expectPutBack();
+    expect([await runs(), await calendar()]).toMatchObject([1, [{ due: '2026-03-03T09:31:00.000Z', problem: null }]]);
+  });
+
   it('waits for a real rotation, says so, and can be removed', async () => {
     await schedule('0 * * * *');
     await rotateSecret(hub, { secret: 'fleet' });
