@@ -14,7 +14,9 @@ import {
   type Hub,
   issuePoolToken,
   rejoinHost,
+  resumeHost,
   showRotation,
+  suspendHost,
 } from '@rollcall/hub/parts';
 import { acceptingRestore, addNew, operator, perform } from '../acts/operator.ts';
 import { backUp, restore } from '../acts/restores.ts';
@@ -174,7 +176,7 @@ async function restoreHub({ site, writings, phase }: Story): Promise<void> {
   command(site, 'rotation start --overwrite', (hub) => rotations.start(hub, { ...PLANNED, overwrite: true }, operator));
   await runFor(site, RETRY_MS);
   await insist(site, 'secret adopt', (hub) =>
-    adoptFromHosts(hub, ENCRYPTS, {}, operator).then(
+    adoptKeys(site, hub).then(
       () => world.coverage.note('a restored hub adopted keys'),
       (error: unknown) => (isRollcallError(error, 'no_host_ahead') ? undefined : Promise.reject(error as Error)),
     ),
@@ -188,6 +190,21 @@ async function restoreHub({ site, writings, phase }: Story): Promise<void> {
   const kept = [...world.snapshot.tokenVersions.values()].map(({ text }) => text);
   if (lost.some((key) => !kept.includes(key)))
     throw new Violation('readable keys', 'the restored hub lacks a key that data has needed');
+}
+
+/** Follows the hint of `tokens_unconfirmed`. All hosts are online, and have had time to report. */
+async function adoptKeys({ world }: Site, hub: Hub): Promise<void> {
+  try {
+    await adoptFromHosts(hub, ENCRYPTS, {}, operator);
+  } catch (error) {
+    if (!isRollcallError(error, 'tokens_unconfirmed') || !String(error.details['hint']).includes('host suspend'))
+      throw error;
+    const unconfirmed = error.details['unconfirmed'] as string[];
+    for (const host of unconfirmed) await suspendHost(hub, host, operator);
+    await adoptFromHosts(hub, ENCRYPTS, {}, operator);
+    for (const host of unconfirmed) await resumeHost(hub, host, operator);
+    world.coverage.note('a restored hub adopted a key that few hosts had');
+  }
 }
 
 /** Starts a rotation, and returns soon after it has reached this phase. */

@@ -9,11 +9,11 @@ import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hu
 import { certify, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
 import { checkHosts } from '../../monitoring/health/host-checks.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
-import { suspendHost } from '../manage-hosts/suspend-host.ts';
+import { resumeHost, suspendHost } from '../manage-hosts/suspend-host.ts';
 import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { showSecret } from '../manage-secrets/show-secret.ts';
 import { observeRotations } from '../rotate/observe-rotations.ts';
-import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
+import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { stepRotations } from '../rotate/rotation.ts';
 import { adoptTokens } from './adopt-tokens.ts';
 
@@ -180,6 +180,22 @@ it.each([
   await hub.wall.advance(24 * 31 * HOUR_MS);
   await stepRotations(hub);
   expect(hub.secrets.accepts('fleet').toSorted((x, y) => x - y)).toEqual([3, 4]);
+});
+
+it('advises no --overwrite for an encryption key that too few hosts got, but a way that keeps it', async () => {
+  const next = { version: 2, token: 'the-key-of-the-rotation-that-was-lost' };
+  const first = { version: 1, token: OLD_TOKEN };
+  await declareSecret(hub, 'fleet', { use: 'encrypts', list: 'comma' }, operator);
+  await report([a], first, next);
+  await expect(adoptTokens(hub, 'fleet', { send: 1, accept: [first, next] }, operator)).rejects.toMatchObject({
+    code: 'tokens_unconfirmed',
+    details: { unconfirmed: ['b', 'c'], hint: expect.stringMatching(/^(?!.*--overwrite).*host suspend.*host resume/) },
+  });
+  for (const { id } of [b, c]) await suspendHost(hub, id, operator);
+  expect(await adopt(first, next)).toBe('done');
+  for (const { id } of [b, c]) await resumeHost(hub, id, operator);
+  await b.heartbeat(hub);
+  expect(b.tokens.get('fleet')).toMatchObject({ send: 1, accept: [{ version: 2 }, { version: 1 }] });
 });
 
 it('declares no use while hosts are ahead, because the new assignment would replace their key', async () => {

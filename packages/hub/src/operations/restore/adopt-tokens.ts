@@ -3,7 +3,7 @@
 import { decodeUtf8, encodeHex, equalBytes, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type HostTokens, rankCandidates } from '@rollcall/core/internal/lost-tokens';
-import { isKey } from '@rollcall/core/internal/uses';
+import { isKey, mayLoseKey } from '@rollcall/core/internal/uses';
 import { assertSuccessor } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import { refusalAt } from '@rollcall/core/pins';
@@ -31,6 +31,7 @@ import { supersede } from '../../secrets/rehearsals/step-rehearsal.ts';
 import { listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
 import { endVersions } from '../../secrets/shared-tokens/token-kind.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import {
   createVersion,
   disableVersion,
@@ -142,9 +143,17 @@ async function adopt(
     // A host stays ahead until it gets a new revision, even if its versions do not change.
     await propagate(hub, tx, secret, { always: true, switches });
     return decided;
-  }).catch((error: unknown) => throwWithEnding(hub, secret, error));
+  }).catch((error: unknown) => throwWithEnding(hub, secret, withHintForKey(hub, secret, error)));
   await refresh(hub);
   return { ...(await showSecret(hub, hub.db, secret)), confirmations };
+}
+
+/** The usual last resort is `--overwrite`, which the hub refuses for a key that data may need. */
+function withHintForKey(hub: Using<'evidence'>, secret: string, error: unknown): unknown {
+  if (!isRollcallError(error, 'tokens_unconfirmed') || mayLoseKey(dataNeedOf(hub, secret), { by: 'overwrite' }))
+    return error;
+  const hint = `After a restore, run \`rollcall host show HOST\` for each unconfirmed host. If the hub rejects the host, run \`rollcall host rejoin HOST\`. Wait for other offline hosts. If too few got the version, they may have the only copy of this key. If you trust the confirmed hosts, run \`rollcall host suspend HOST\` for each unconfirmed one, repeat this command, and run \`rollcall host resume HOST\` for each (docs/operations/backup.md). If nothing was restored, or no host confirms the version, it may be forged: examine the host that it came from.`;
+  return new RollcallError(error.code, { ...error.details, hint });
 }
 
 /** A second version with an expiry has leaked, or was enabled, and keeps that expiry. */
