@@ -59,10 +59,24 @@ export function overwriteMinority(world: World): boolean {
   command(world, 'rotation start --overwrite', (hub) =>
     adoptFromHosts(hub, SECRET, {}, operator).catch((error: unknown) => {
       if (!(error instanceof RollcallError) || error.code !== 'tokens_unconfirmed') throw error;
-      return rotations.start(hub, input, operator);
+      return rotations.start(hub, input, operator).catch((refusal: unknown) => {
+        if (!(refusal instanceof RollcallError) || refusal.code !== 'rotation_running') throw refusal;
+        return endWithoutHostsAhead(world, hub);
+      });
     }),
   );
   return true;
+}
+
+/** Lets the running rotation end, and then looks again. */
+async function endWithoutHostsAhead(world: World, hub: Hub): Promise<void> {
+  const { ahead: exclude = [] } = await showSecret(hub, hub.db, SECRET);
+  await rotations.exclude(hub, SECRET, { exclude, reason: 'a restore' }, operator);
+  const look = (): void => {
+    if (runningOf(world.snapshot, SECRET) === undefined) overwriteMinority(world);
+    else world.scheduler.after(10_000, 'the operator waits for the rotation', look);
+  };
+  look();
 }
 
 export function hasHostAhead(world: World): boolean {
