@@ -107,7 +107,9 @@ export class TokenLedger {
     for (const key of this.covered) {
       const [secret = '', host = ''] = key.split(' ');
       const isCutOff = !isUpToDate(snapshot, secret, host) && this.#isPastEnd(snapshot, secret);
-      const isCurrent = hasApplied(agents.get(host), secret, snapshot.tokenAssignments.get(key));
+      const isCurrent =
+        hasApplied(agents.get(host), secret, snapshot.tokenAssignments.get(key)) ||
+        this.#isAheadOfAll(snapshot, secret, agents.get(host));
       const cause =
         whyReleased(snapshot, secret, host, isCurrent) ?? (isCutOff ? 'deadline' : exemptions.causeOf(host));
       if (cause !== undefined) this.uncover(key, cause);
@@ -118,6 +120,15 @@ export class TokenLedger {
     }
     for (const rotation of snapshot.tokenRotations.values())
       if (rotation.deadline !== null && !isOver(rotation)) this.lost.overwrite(rotation.secret);
+  }
+
+  /** Whether the host has a lost assignment, and the restored hub has issued none to any host, which could leave it behind. */
+  #isAheadOfAll({ tokenAssignments }: StoreSnapshot, secret: string, machine: AgentMachine | undefined): boolean {
+    return (
+      machine !== undefined &&
+      this.lost.isLost(machine.host, machine.applied.get(secret)) &&
+      [...tokenAssignments.values()].every((row) => row.secret !== secret || this.lost.isOutdated(row))
+    );
   }
 
   uncover(key: string, cause: string): void {
