@@ -33,9 +33,7 @@ export async function typeOnTerminal(site: Site, host: Host, command: string, an
     const answer = answers.find(([pattern]) => pattern.test(question))?.[1];
     if (answer === undefined) throw new Error(`The operator cannot answer \`${command}\`:\n${output}`);
     [answered, questions] = [output.length, questions + 1];
-    // An answer may be a password, and no scan searches /run.
-    host.write(`/run${base.slice('/root'.length)}`, `${answer}\n`);
-    await host.run(`cat /run${base.slice('/root'.length)} > ${base}.in; rm /run${base.slice('/root'.length)}`);
+    host.write(`${base}.in`, `${answer}\n`);
     return false;
   };
   const status = Number(await site.until(`\`${command}\` ends on ${host.name}`, findStatus, COMMAND_MS));
