@@ -9,16 +9,10 @@ import {
 } from '@rollcall/core/internal/declaring';
 import type { CreateSecretBody, SecretRow } from '@rollcall/protocol';
 import { warn } from './confirm-change.ts';
+import { meanings } from './output/declaration.ts';
 import { wrap } from './output/page.ts';
 import { usageError } from './usage-error.ts';
 import type { Context } from './verb.ts';
-
-export const meanings: Readonly<Record<Use, string>> = {
-  sent: 'programs send it, like a token or password',
-  signs: 'it signs sessions, cookies or messages',
-  encrypts: 'it encrypts stored data',
-  fixed: 'it must never change',
-};
 
 /** Asks only on a terminal. An empty answer leaves the use undeclared. */
 export async function askForUse(

@@ -1,9 +1,16 @@
 /** What is declared about a secret, and the steps that follow from it. */
-import { adviseDeclaring, describeDeclaration, isKey } from '@rollcall/core/internal/declaring';
+import { adviseDeclaring, describeDeclaration, isKey, type Use } from '@rollcall/core/internal/declaring';
 import type { Fix } from '@rollcall/core/internal/fixes';
 import type { SecretRow } from '@rollcall/protocol';
 import { formatAfterImport } from './after-import.ts';
 import { formatFields, type View, wrap } from './page.ts';
+
+export const meanings: Readonly<Record<Use, string>> = {
+  sent: 'programs send it, like a token or password',
+  signs: 'it signs sessions, cookies or messages',
+  encrypts: 'it encrypts stored data',
+  fixed: 'it must never change',
+};
 
 export function formatDeclared(secret: SecretRow, view: View): string[] {
   const fields = describeDeclaration(secret);

@@ -1,8 +1,8 @@
 /** The import of all secrets of a file: what was found, and what will be imported. */
 import type { DeclaredSecret } from '@rollcall/core/internal/fleet-file';
 import { countOf } from '@rollcall/core/wording';
-import { meanings } from '../likely-key.ts';
 import type { Entry, Proposal } from '../proposal/propose.ts';
+import { meanings } from './declaration.ts';
 import { formatNames, indented, type View, wrap } from './page.ts';
 
 export function formatFound({ entries, settings }: Proposal, existing: readonly Entry[], view: View): string[] {

@@ -3,7 +3,7 @@ import { systems } from '@rollcall/core/internal/credentials';
 import { assertDeclaration, parseKeyList } from '@rollcall/core/internal/declaring';
 import { limits } from '@rollcall/core/limits';
 import { askToChoose, askUntilValid } from '../ask.ts';
-import { meanings } from '../likely-key.ts';
+import { meanings } from '../output/declaration.ts';
 import type { Context } from '../verb.ts';
 import type { Decision } from './decide.ts';
 import type { Entry } from './propose.ts';
