@@ -7,6 +7,7 @@ interface Schema {
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly required?: readonly string[];
   readonly patternProperties?: Readonly<Record<string, Schema>>;
+  readonly additionalProperties?: Schema | boolean;
   readonly items?: Schema;
   readonly minItems?: number;
   readonly maxItems?: number;
@@ -73,8 +74,10 @@ function objectFaults(rule: Schema, value: unknown, at: string): string[] {
     .filter((field) => !Object.hasOwn(value, field))
     .map((field) => `${at}.${field} is missing`);
   const patterns = Object.entries(rule.patternProperties ?? {});
+  const other = typeof rule.additionalProperties === 'object' ? rule.additionalProperties : undefined;
   const inside = Object.entries(value).flatMap(([field, item]) => {
-    const named = rule.properties?.[field] ?? patterns.find(([pattern]) => new RegExp(pattern).test(field))?.[1];
+    const named =
+      rule.properties?.[field] ?? patterns.find(([pattern]) => new RegExp(pattern).test(field))?.[1] ?? other;
     return named === undefined ? [`${at}.${field} is unknown`] : schemaFaults(named, item, `${at}.${field}`);
   });
   return [...missing, ...inside];

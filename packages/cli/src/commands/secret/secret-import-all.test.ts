@@ -1,0 +1,121 @@
+import { describe, expect, it } from 'vitest';
+import { host } from '../../answers.fixture.ts';
+import type { Answers } from '../../fake-operator.fixture.ts';
+import { type Transcript, transcript } from '../../transcript.fixture.ts';
+
+const [PASSWORD, KEY] = ['Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc', 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6Mf1Jq0Ya'];
+const URL = `postgres://shop:${PASSWORD}@db/shop`;
+const plan = { changes: [], kept: [], mistakes: [], obstacles: [], needsValue: [], dependents: [] };
+const hub: Answers = {
+  exportSetup: { version: 1 },
+  planSetup: plan,
+  applySetup: { changes: [], kept: [] },
+  listHosts: { raw: JSON.stringify({ hosts: ['db-1', 'web-1'].map((id) => ({ ...host, id })) }) },
+};
+
+async function importAll(
+  text: string,
+  terminal?: string[],
+  flags: string[] = [],
+  answers?: Answers,
+): Promise<Transcript> {
+  const given = { files: { 'shop.env': { text } }, answers: { ...hub, ...answers }, ...(terminal && { terminal }) };
+  const run = await transcript(['secret', 'import', '--env-file', 'shop.env', ...flags], given);
+  expect(run.stdout + run.stderr).not.toMatch(new RegExp(`${PASSWORD}|${KEY}`));
+  return run;
+}
+
+function imported({ asked }: Transcript): object[] {
+  const body = asked.find(({ route }) => route === 'applySetup')?.body as { file: { secrets: object } } | undefined;
+  return Object.values(body?.file.secrets ?? {});
+}
+
+const commandsOf = ({ stdout }: Transcript): string[] => stdout.match(/rollcall .*/g) ?? [];
+
+describe('without a name', () => {
+  it.each([
+    [[''], { use: 'fixed', format: 'keep' }],
+    [['1'], { use: 'sent', format: 'keep' }],
+    [['vendor'], { use: 'sent', expires: 'never' }],
+    [['3', 'soon', '14d', '2'], { use: 'signs', lifetime: '14d', list: 'comma', format: 'keep' }],
+    [['9', '4', 'OLD_KEYS=json'], { use: 'encrypts', list: 'OLD_KEYS=json', format: 'keep' }],
+  ])('declares a key from the answers %j', async (typed, declared) => {
+    const run = await importAll(`SECRET_KEY=${KEY}\n`, [...typed, 'y']);
+    expect([imported(run), commandsOf(run)]).toEqual([[{ ...declared, used_by: ['all'] }], ['rollcall secret scan']]);
+  });
+
+  it('asks for one issuer for each server, and sets no schedule', async () => {
+    const text = `A_URL=${URL}\nB_URL=postgres://jobs:${KEY}@db/jobs\n`;
+    const run = await importAll(text, ['1', 'y']);
+    const login = { issuer: 'db-1', used_by: ['all'] };
+    expect(imported(run)).toEqual([login, login]);
+    expect(commandsOf(run)).toEqual([
+      'rollcall agent issuer-setup shop-a --env-file shop.env --variable A_URL  # on db-1',
+      'rollcall agent issuer-setup shop-b --env-file shop.env --variable B_URL  # on db-1',
+      'rollcall secret scan',
+    ]);
+  });
+
+  it('asks only for the database of a login that names none, and passes the answer on', async () => {
+    const run = await importAll(
+      `DB_HOST=db\nDB_NAME=shop\nDB_USER=shop\nDB_PASSWORD=${PASSWORD}\n`,
+      ['mysql', 'y'],
+      ['--issuer', 'db-1'],
+    );
+    expect(imported(run)).toMatchObject([{ issuer: 'db-1' }]);
+    expect(commandsOf(run)[0]).toMatch(/--variable DB_PASSWORD,DB_USER,DB_HOST,DB_NAME --database mysql {2}# on db-1$/);
+  });
+
+  it.each([
+    ['declines', ['1', 'n']],
+    ['skips the secret', ['6']],
+    ['pastes the secret as each answer', [KEY, KEY, KEY]],
+  ])('imports nothing if the operator %s', async (_what, typed) => {
+    const run = await importAll(`SECRET_KEY=${KEY}\n`, typed);
+    expect([run.stderr.includes('What is SECRET_KEY for?'), imported(run)]).toEqual([true, []]);
+  });
+
+  it('asks nothing about a secret that the hub has, or if the hub refuses a host', async () => {
+    const text = `SECRET_KEY=${KEY}\n`;
+    const exportSetup = { version: 1, secrets: { 'shop-secret-key': {} } } as const;
+    const planSetup = { ...plan, mistakes: [{ path: ['secrets', 'shop-secret-key'], text: 'no such host' }] };
+    const runs = [await importAll(text, [], [], { exportSetup }), await importAll(text, [], [], { planSetup })];
+    expect(runs.map((run) => [run.exit, run.stderr.includes('?'), imported(run)])).toEqual([
+      [0, false, []],
+      [2, false, []],
+    ]);
+  });
+
+  it.each([
+    [undefined, []],
+    [['y'], ['--yes']],
+  ])('only prints a fleet file with the terminal %j and %j', async (terminal, flags) => {
+    const { stdout, asked } = await importAll(`SECRET_KEY=${KEY}\n`, terminal, flags);
+    expect([stdout, asked]).toEqual([expect.stringContaining('shop-secret-key:'), []]);
+  });
+});
+
+describe('with a name', () => {
+  const files = { 'a b.env': { text: `URL=${URL}\nKEY=${KEY}\n` } };
+  const row = { name: 'it', versions: [], usedBy: ['all'] };
+  const run = async (flags: string[], answers: Answers): Promise<string[]> =>
+    commandsOf(await transcript(['secret', 'import', 'it', '--env-file', 'a b.env', ...flags], { files, answers }));
+
+  it.each([
+    [{ use: 'sent' }, ['rollcall secret scan']],
+    [{ use: 'encrypts' }, ['rollcall secret scan']],
+    [{ use: 'fixed' }, ['rollcall secret scan']],
+    [{ use: 'sent', usedBy: ['caller:ci'] }, []],
+  ])('follows %j with %j', async (fields, commands) => {
+    const answers = { createSecret: { ...row, ...fields } } as Answers;
+    expect(await run(['--variable', 'KEY', '--use', fields.use], answers)).toEqual(commands);
+  });
+
+  it.each([
+    [{}, ["rollcall agent issuer-setup it --env-file 'a b.env' --variable URL  # on db-1"]],
+    [{ kind: 'postgres' }, []],
+  ])('follows a login whose issuer has reported %j with %j, and the scan', async (reported, setups) => {
+    const answers = { setIssuer: { ...row, issuer: { host: 'db-1', ...reported } } };
+    expect(await run(['--variable', 'URL', '--issuer', 'db-1'], answers)).toEqual([...setups, 'rollcall secret scan']);
+  });
+});
