@@ -4,7 +4,6 @@ import {
   type Declaration,
   describeLikelyKey,
   findLikelyUse,
-  type Use,
   uses,
 } from '@rollcall/core/internal/declaring';
 import type { CreateSecretBody, SecretRow } from '@rollcall/protocol';
