@@ -83,6 +83,7 @@ it.each<[object | undefined, RegExp, boolean | undefined]>([
   [unit, /^Connect each program as root, on a terminal\.$/, true],
   [{ ...unit, addresses: [] }, /^Connect each program/, false],
   [service, /^Connect each program as root, on a terminal\.$/, true],
+  [{ ...service, isAttached: true }, /^An attached .*`docker compose up -d`/, true],
   [job, /^Connect each program/, false],
   [undefined, /^No running program reads/, true],
   [older, /too old .* Leave out --listen/, true],

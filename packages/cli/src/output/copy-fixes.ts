@@ -24,6 +24,8 @@ interface Use {
 type Uses = readonly [Use, ...Use[]];
 
 const CONNECT = 'Connect each program as root, on a terminal.';
+export const DETACH =
+  'End that command, and run `docker compose up -d` instead. In a unit, also set Type=oneshot and RemainAfterExit=yes.';
 const UNREAD = 'No running program reads these files. Connect each that a job, a script or a stopped unit reads.';
 const UNPRINTABLE = 'The scan cannot print this name. Fill it in, and connect the program.';
 const IF_BINARY = 'Rollcall does not rewrite a binary file. Give its program the token in a text file or a variable.';
@@ -71,6 +73,11 @@ function stepOfProgram(secret: Secret, program: Target, uses: readonly Use[]): S
   const [first] = uses;
   if (first !== undefined && !isComposeUnit(first.reader.name) && first.reader.canMovePort === undefined)
     return stepOfOlderHost(secret, program, uses as Uses);
+  if (uses.some(({ reader }) => reader.isAttached))
+    return {
+      text: `An attached \`docker compose up\` runs this project. ${DETACH} Then connect each service.`,
+      fix: forPerson(fixOf(program)),
+    };
   const isInImage = uses.every(({ copy, reader }) => reader.source === 'file' && pathOf(copy) === undefined);
   if (isComposeUnit(program.unit ?? '') && isInImage)
     return {

@@ -5,6 +5,7 @@ import { countOf, printable } from '@rollcall/core/wording';
 import type { PlanAnswer, ScanAnswer } from '@rollcall/protocol';
 import { type Findings, type FoundProgram, groupFindings } from '../programs/group-findings.ts';
 import { fixOf, nameOfTarget } from '../programs/target.ts';
+import { DETACH } from './copy-fixes.ts';
 import { firstOf, formatNames, indented, type View } from './page.ts';
 import { isCompleteScan, isOpen } from './scan.ts';
 import { formatTable } from './table.ts';
@@ -50,9 +51,12 @@ export function listFixes(
     ...answers.filter((one) => !isCompleteScan(one)).map(({ secret }) => secret),
   ]);
   return {
-    connect: hosts.flatMap(({ host, programs }) =>
-      programs.length > 0 ? { host, command: 'service connect', args: [] } : [],
-    ),
+    connect: hosts.flatMap(({ host, programs }) => {
+      const mustWait = programs.some(({ isAttached }) => isAttached);
+      return programs.length > 0
+        ? { host, command: 'service connect', args: [], ...(mustWait && { needsPerson: true }) }
+        : [];
+    }),
     unread: hosts.flatMap(({ host, unread }) => unread.map((file) => ({ host, ...fixOf(file) }))),
     scan: [...secrets].sort().map((secret) => ({ command: 'secret scan', args: [secret] })),
     start: ready.length > 0 ? [{ command: 'rotation start', args: [...ready, '--auto', 'all'] }] : [],
@@ -83,6 +87,10 @@ export function formatScanOfAll(
       rowsOf(({ programs }) => programs),
       view,
     ),
+    formatAttached(
+      rowsOf(({ programs }) => programs.filter(({ isAttached }) => isAttached)),
+      view,
+    ),
     formatByHost('Run as root', connect, view),
     formatRows(
       'FILE WITHOUT A RUNNING READER',
@@ -110,6 +118,13 @@ export function formatScanOfAll(
     ),
   ];
   return paragraphs.filter(({ length }) => length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines]));
+}
+
+function formatAttached(rows: readonly Row[], view: View): string[] {
+  const listed = (names: readonly string[]): string => formatNames([...new Set(names)]);
+  const [services, hosts] = [listed(rows.map(({ name }) => name)), listed(rows.map(({ host }) => host))];
+  const text = `Rollcall cannot connect ${services} on ${hosts} yet, because an attached \`docker compose up\` runs the project.`;
+  return rows.length > 0 ? indented(`${text} ${DETACH}`, view, 0) : [];
 }
 
 function formatSteps(lead: string, fixes: readonly Fix[]): string[] {

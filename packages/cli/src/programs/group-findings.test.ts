@@ -159,6 +159,15 @@ describe('secret scan without a name', () => {
     });
   });
 
+  it('says what comes before the connection of an attached Compose project', async () => {
+    const readers = [{ kind: 'unit', name: 'compose:shop/web', source: 'environment', isAttached: true }];
+    const found = [{ secret: 'api', version: 1, place: '/srv/shop/.env', readers }];
+    expect((await scan(found)).stdout).toMatch(
+      /shop\/web on web-1, web-2 yet.*compose up -d.*rollcall service connect\n/s,
+    );
+    expect((await scan(found, {}, '--json')).json).toHaveProperty('fixes.0.needsPerson', true);
+  });
+
   const refusal = (code: string) => ({ refusal: { code, message: 'No.', hint: 'Wait.', hosts: [] } });
   const blocked = (code: string) => ({ blockers: [{ who: 'db-1', code, since: at(0), verdict: 'blocked' }] });
 

@@ -9,6 +9,8 @@ export type Reader = NonNullable<Copy['readers']>[number];
 
 export interface FoundProgram extends Target {
   readonly secrets: readonly string[];
+  /** It cannot be connected until its Compose project runs detached. */
+  readonly isAttached?: true;
 }
 
 export interface Findings {
@@ -39,6 +41,7 @@ export function groupFindings(all: readonly Copy[]): Findings {
       unit,
       paths: distinct(opened.flatMap(({ copy }) => pathOf(copy) ?? [])),
       secrets: distinct(same.map(({ copy }) => copy.secret)),
+      ...(same.some(({ reader }) => reader.isAttached) && { isAttached: true }),
     };
   });
   const files = plain.filter((copy) => copy.pid === undefined && pathOf(copy) !== undefined);

@@ -236,6 +236,8 @@ const copyReader = Type.Object({
   canMovePort: Type.Optional(Type.Boolean()),
   /** For a Compose service: it is connected already, with the files that `service connect` has found. */
   hasFiles: Type.Optional(Type.Boolean()),
+  /** For a Compose service: a `docker compose up` without `-d` runs its project, so `service connect` refuses it. */
+  isAttached: Type.Optional(Type.Boolean()),
   /** The managed file that it has read, and that nothing makes it read again. */
   file: Type.Optional(sentence(limits.placeCharacters)),
   /** Where it listens: `HOST:PORT`, or `:PORT` for all addresses. */

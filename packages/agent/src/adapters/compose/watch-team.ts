@@ -4,8 +4,8 @@ import { REPLACING_PREFIX } from '../../compose/compose-commands.ts';
 import { type Intent, intentOf, type Subject } from '../../compose/team-commands.ts';
 import { ageOfProcess, listProcesses, processName, readProcess, workingDirectory } from '../system/read-proc.ts';
 
-export function findTeamCommand(subject: Subject): Intent | undefined {
-  const intents = listProcesses()
+export function findTeamCommand(subject: Subject, pids: readonly number[] = listProcesses()): Intent | undefined {
+  const intents = pids
     .filter((pid) => processName(pid) === 'docker-compose')
     .map(readProcess)
     .filter(({ unit }) => !unit?.startsWith(REPLACING_PREFIX))

@@ -1,11 +1,13 @@
 /** Makes programs of containers: a Compose service, a container by itself, or a part of the unit that starts it. */
 import { APR1, BCRYPT } from '@rollcall/core/internal/managed-files';
+import { parseComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import { isConnected, type Program, type Source } from '../../scan/attribute-copies.ts';
 import { findMount } from '../../scan/container-mounts.ts';
 import { findStarter, runsOnlyCompose, type Starter } from '../../scan/container-starters.ts';
 import { formatSettings, isInContainer, type SeenContainer } from '../../scan/containers.ts';
 import type { ConnectedUnit, TokenCopy } from '../../scan/search.ts';
+import { findTeamCommand } from '../compose/watch-team.ts';
 import { listeningAddresses } from '../system/read-proc.ts';
 import { createProjectFiles, type ProjectFiles } from './container-files.ts';
 import type { NamedFiles } from './named-files.ts';
@@ -99,6 +101,7 @@ export function withContainers(
   launched: readonly Launched[],
   placed: readonly Placed[],
   copies: readonly TokenCopy[],
+  pids: readonly number[],
 ): Program[] {
   if (placed.length === 0) return launched.map(({ program }) => program);
   const units = launched.filter(({ program }) => program.pid === undefined);
@@ -131,7 +134,13 @@ export function withContainers(
     };
   });
   const others = Map.groupBy(owners.get(undefined) ?? [], ({ container }) => container.place);
-  return [...ofLaunched, ...[...others].map(([name, same]) => ofContainers(name, same))];
+  return [...ofLaunched, ...[...others].map(([name, same]) => ofContainers(name, same, pids))];
+}
+
+/** `service connect` refuses such a service for the same reason. */
+function isAttached({ place, project }: SeenContainer, pids: readonly number[]): boolean {
+  const service = parseComposeUnit(place);
+  return (service && project && findTeamCommand({ ...service, ...project }, pids)) === 'attaches';
 }
 
 /** The unit that gives Compose a secret in a variable. Only a restart of that unit can change it. */
@@ -158,12 +167,19 @@ function findFeeder(
   return composers.find((one) => runsProject(one) && feeds(one))?.name;
 }
 
-function ofContainers(name: string, same: readonly Placed[]): Program {
+function ofContainers(name: string, same: readonly Placed[], searched: readonly number[]): Program {
   const [running] = same.filter(({ container, uses }) => container.pid !== undefined && uses.size > 0);
   const pids = running?.container.members.map(({ pid }) => pid) ?? [];
   const addresses = listeningAddresses(pids).slice(0, limits.portsPerProcess);
   const program = { name, ...(addresses.length > 0 && { addresses }), ...describePlaced(same) };
-  if (same[0]?.project !== undefined) return { kind: 'unit', ...program };
+  if (same[0]?.project !== undefined) {
+    const hasCopy = same.some(({ uses }) => uses.size > 0);
+    return {
+      kind: 'unit',
+      ...program,
+      ...(hasCopy && isAttached(same[0].container, searched) && { isAttached: true }),
+    };
+  }
   return { kind: 'container', ...program, ...(program.daemon !== undefined && { pid: program.daemon }) };
 }
 

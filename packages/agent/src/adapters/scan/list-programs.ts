@@ -97,7 +97,7 @@ export function listPrograms(
       .filter((owner) => typeof owner === 'number')
       .map((pid) => withoutUnit(ofProcess(pid, members.get(pid) ?? [], host), members.get(pid))),
   ];
-  return withSupervised(withContainers(launched, placed, copies), host);
+  return withSupervised(withContainers(launched, placed, copies, visited.pids), host);
 }
 
 /** A start script is the program, or the first argument of a shell. */
