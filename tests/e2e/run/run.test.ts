@@ -235,6 +235,8 @@ describe('a rotation', { timeout: 240_000 }, () => {
     expect(await call(ports.a.front, '', `/?key=${FIRST}`)).toBe(401);
     await prints(daemons.a, 'it was in the query');
     await expect.poll(() => problemsOn('a'), WAIT).toContain('run_token_misplaced');
+    const plan = async (): Promise<string> => (await fleet().rollcall('rotation', 'plan', 'fleet')).stdout;
+    await expect.poll(plan, WAIT).toContain('--query-parameter');
     await daemons.a.kill('SIGTERM');
     startDaemon('a');
     await rollcall(`service check api --timeout 60s --state ${fleet().stateOf('a')}`);

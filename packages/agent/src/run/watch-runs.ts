@@ -1,7 +1,7 @@
 /** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
 
 import { fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
-import { type Claim, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
+import { type Claim, fromPlaceClaims, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
@@ -153,7 +153,9 @@ export function withRuns(
     one.clearAt = isBehind ? undefined : file.revision;
     const gaps = portGaps.flatMap(([kind, code]) => {
       const claim = claims.find((found) => found.kind === kind);
-      return claim === undefined ? [] : [{ code, place: `port ${claim.id}` }];
+      if (claim === undefined) return [];
+      const where = kind === 'misplaced' ? fromPlaceClaims(claim.id, claims) : undefined;
+      return [{ code, place: `port ${claim.id}${where === undefined ? '' : `, in ${where}`}` }];
     });
     const stuck = managedFor(file.secret).find(
       ({ isStuck, path }) => isStuck && claims.some(({ kind, id }) => kind === 'reads' && id === fileIdOf(path)),

@@ -53,6 +53,8 @@ const kinds = [
   'bypassed',
   /** The wrapper on the port `id` signs JWTs anew. */
   'signs',
+  /** Beside `misplaced`: a piece of the name of that place. See `port-claims.ts`. */
+  'place',
 ] as const;
 
 /**

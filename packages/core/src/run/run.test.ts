@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CLAIM_IDS, CLAIMS_END, type Claim, decodeClaim, encodeClaim, NO_ANSWER } from './claims.ts';
 import { judgeProcesses } from './judge-processes.ts';
+import { fromPlaceClaims, toPlaceClaims } from './port-claims.ts';
 
 it('reads each claim back from an even offset', () => {
   const claims = fc.record({
@@ -18,7 +19,7 @@ it('reads each claim back from an even offset', () => {
   );
 });
 
-it.each(['order', 'declines', 'shares', 'drops', 'unread', 'keeps', 'bypassed', 'signs'] as const)(
+it.each(['order', 'declines', 'shares', 'drops', 'unread', 'keeps', 'bypassed', 'signs', 'place'] as const)(
   'hides %s from an agent of 0.4.0',
   (kind) => {
     const isKnownThere = (offset: bigint) => BigInt.asUintN(4, offset >> 58n) < 9n;
@@ -26,6 +27,16 @@ it.each(['order', 'declines', 'shares', 'drops', 'unread', 'keeps', 'bypassed', 
     const offset = encodeClaim(sent);
     expect([decodeClaim(offset), offset < CLAIMS_END, isKnownThere(offset)]).toEqual([sent, true, false]);
     expect(isKnownThere(encodeClaim({ ...sent, kind: 'misplaced' }))).toBe(true);
+  },
+);
+
+it.each(['the query', 'the name of a Basic user', `the header ${'z'.repeat(24)}`])(
+  'passes on the place %s',
+  (place) => {
+    const claims = toPlaceClaims(80, place).flatMap((one) => decodeClaim(encodeClaim(one)) ?? []);
+    expect(fromPlaceClaims(80, [...toPlaceClaims(81, 'the path'), ...claims.toReversed()])).toBe(place);
+    for (const partial of [claims.slice(1), claims.slice(0, -1), [...claims, ...toPlaceClaims(80, 'a header')]])
+      expect(fromPlaceClaims(80, partial)).toBeUndefined();
   },
 );
 

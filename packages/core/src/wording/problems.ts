@@ -16,7 +16,7 @@ import { type Fix, formatFix, readFix, shellWord } from './fix.ts';
 import { remedyAfterLeak } from './leak.ts';
 import { countOf } from './phrases.ts';
 import { type Advice, type Remedy, spellOut } from './steps.ts';
-import { formatRestart, remedyOfReaders, subjectOf } from './subjects.ts';
+import { adviceOfMisplaced, formatRestart, remedyOfReaders, subjectOf } from './subjects.ts';
 import { TAKE_OVER_STORE, unverifiedAdvice } from './unverified.ts';
 import { fixOfClusterCopy, isWorkload, WORKLOAD_FIX } from './workloads.ts';
 
@@ -110,6 +110,8 @@ function usualAdviceOf({ code, names, problem = '', place, until }: Problem): Ad
     const [, , text, hint] = unitRows[problem as keyof typeof unitRows];
     return ofCause(`${text.slice(0, -1)} ({place}).`, fillUnit(hint, place));
   }
+  const misplaced = code === 'token_misplaced' ? adviceOfMisplaced({ code, place }) : undefined;
+  if (misplaced !== undefined) return misplaced;
   const [, ofPort] = portGaps.find(([, gap]) => gap === code) ?? [];
   if (ofPort !== undefined) return [runRows[`run_${ofPort}`][2], runRows[`run_${ofPort}`][3]];
   if (Object.hasOwn(unverifiedAdvice, code)) return unverifiedAdvice[code] as Advice;

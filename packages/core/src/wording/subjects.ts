@@ -1,5 +1,5 @@
 /** Reads the unit and the file of a finding. Hosts choose both, so only plain names count: none is a flag or ends a quote. */
-import { connectStep, type Remedy } from './steps.ts';
+import { type Advice, connectStep, type Remedy } from './steps.ts';
 
 interface Finding {
   readonly code: string;
@@ -48,4 +48,25 @@ export function formatRestart(finding: Finding): string {
   const [, project, service] = /^compose:(.+)\/(.+)/.exec(unit) ?? [];
   if (project !== undefined) return `docker compose -p ${project} restart ${service}`;
   return `${finding.place?.includes('(its unit file,') ? 'systemctl daemon-reload && ' : ''}systemctl restart ${unit}`;
+}
+
+const MISPLACED = /^(port \d+), in ((?:the|a) [A-Za-z -]+)$/;
+/** A front reports the name of a header, but of no parameter, cookie or user. */
+const FLAGS: ReadonlyMap<string, string> = new Map([
+  ['the query', '--query-parameter NAME'],
+  ['the header cookie', '--cookie NAME'],
+  ['a basic password', '--basic-user USER'],
+  ['a header', '--header NAME'],
+]);
+
+/** `undefined` if the host does not say where the token was. The hub lacks the front's other flags, so there is no whole command. */
+export function adviceOfMisplaced({ place = '' }: Finding): Advice | undefined {
+  const [, port, where] = MISPLACED.exec(place) ?? [];
+  if (where === undefined) return undefined;
+  const sentence = `A caller of ${port} sends a valid token in ${where}, where Rollcall does not check or replace it.`;
+  const header = /^the header ([A-Za-z][A-Za-z-]*)$/.exec(where)?.[1];
+  const flag = FLAGS.get(where.toLowerCase()) ?? (header && `--header ${header}`);
+  if (flag === undefined) return [sentence, 'No flag covers that place. Make the caller send the token in a header.'];
+  const note = 'Any such flag replaces the default, `--header X-Node-Token`.';
+  return [sentence, `On {host}, repeat the command that connected ${port}, and add \`${flag}\`. ${note}`];
 }

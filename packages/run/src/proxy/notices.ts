@@ -9,9 +9,13 @@ export class Notices {
   /** The program has accepted a credential of its own. */
   hasOtherLogins = false;
   #declinedUntilMs = 0;
+  #placeUntilMs = 0;
 
+  /** The first place stays while it is in use, because the agent reports each change to the hub. */
   noteMisplaced(place: string, nowMs: number): void {
-    this.misplaced = { place, untilMs: nowMs + 60_000 };
+    const named = nowMs > this.#placeUntilMs ? place : (this.misplaced?.place ?? place);
+    this.misplaced = { place: named, untilMs: nowMs + 60_000 };
+    if (named === place) this.#placeUntilMs = this.misplaced.untilMs;
   }
 
   noteDeclined(what: string, nowMs: number): void {

@@ -51,6 +51,6 @@ export async function startFront(
       await front.drain(() => 50);
       front.disconnect(backend);
     },
-    claimed: () => front.claims().flatMap(({ kind }) => (kind === 'proxies' ? [] : kind)),
+    claimed: () => front.claims().flatMap(({ kind }) => (kind === 'proxies' || kind === 'place' ? [] : kind)),
   };
 }

@@ -1,6 +1,6 @@
 /** The front of `--listen`: the proxy, and what its requests say about each process of the program. */
 import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
-import type { Claim } from '@rollcall/core/internal/run';
+import { type Claim, toPlaceClaims } from '@rollcall/core/internal/run';
 import type { Address, Port, ProxyPlan, Token, Tokens } from '../../plan.ts';
 import type { ListenerVerdict } from '../../proxy/judge-listeners.ts';
 import { OtherCallers } from '../../proxy/other-callers.ts';
@@ -83,6 +83,7 @@ export class TokenFront implements Front {
       ['drops', this.#findDropped().length],
     ] as const;
     for (const [kind, isSo] of noticed) if (isSo) all.push({ kind, version: 0, id: this.#plan.ports[0].listen.port });
+    if (misplaced) all.push(...toPlaceClaims(this.#plan.ports[0].listen.port, misplaced.place));
     if (last !== undefined && this.#hasOnlyRefused())
       all.push({ kind: 'refused', version: last.backend.token.version, id: process.pid });
     return all;
