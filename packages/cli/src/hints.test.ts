@@ -10,9 +10,8 @@ import { expect, it } from 'vitest';
 import { commandTree } from './completion/command-tree.ts';
 import { describeFailure, failureJson } from './failure.ts';
 import { listSteps } from './output/copy-fixes.ts';
-import { createProgram, dropOwnVersionOption } from './program.ts';
-import { type RunOptions, readSecrets } from './run/read-options.ts';
-import { readHold, readProxy } from './run/read-ports.ts';
+import { findRefusal } from './parse-only.fixture.ts';
+import { createProgram } from './program.ts';
 
 const packages = join(import.meta.dirname, '../..');
 
@@ -96,36 +95,9 @@ it.each(['web-1', 'web-1/api'])('every command in the explanation of a blocker o
   expect(texts.flatMap(faultsIn)).toEqual([]);
 });
 
-/** What an operator would write for a placeholder whose form a command checks. */
-const EXAMPLES: Readonly<Record<string, string>> = {
-  NAME: 'api',
-  SECRET: 'api',
-  PORT: ':80',
-  ADDRESS: '127.0.0.1:80',
-  ROLE: 'viewer',
-  USE: 'sent',
-  N: '1',
-};
-
-/** Whether the real parser hands the line to a command, and `run` and `service connect` take its flags together. */
 async function parses(line: string): Promise<boolean> {
   const { command, args } = readFix(line);
-  const words = args.map((word, at) => (args[at - 1] === '--to' ? '127.0.0.1:81' : (EXAMPLES[word] ?? word)));
-  let isPerformed = false;
-  const silent = { write: () => true };
-  const parser = await createProgram(
-    { ...io, stdout: silent, stderr: silent } as never,
-    async (_verb, _args, given) => {
-      const options = given as RunOptions;
-      if (command === 'service connect') readSecrets({ secret: ['api'], restart: true, ...options });
-      if (command === 'run') for (const read of [readSecrets, readProxy, readHold]) read(options);
-      isPerformed = true;
-    },
-  );
-  const typed = [...command.split(' '), ...words];
-  dropOwnVersionOption(parser, typed);
-  await parser.parseAsync(typed, { from: 'user' }).catch(() => undefined);
-  return isPerformed;
+  return (await findRefusal([...command.split(' '), ...args])) === undefined;
 }
 
 async function listRefused(lines: readonly string[]): Promise<string[]> {
@@ -230,6 +202,16 @@ it.each([
 ])('a pending edit of %s has its restart', (start, line) => {
   const problem = { code: 'edit_pending', names: ['web-1'], place: `${start}, since 2027-01-03 10:00:00 UTC)` };
   expect(adviceOn(problem)).toContain(`on web-1: \`${line}\``);
+});
+
+it.each([
+  ['port 80, in the header X-Key', 'On web-1, repeat the command that connected port 80, and add `--header X-Key`.'],
+  ['port 80, in the header Cookie', 'add `--cookie NAME`'],
+  ['port 80, in the path', 'No flag covers'],
+  ['port 80, in the header --force', 'No flag covers'],
+  ['port 80', 'Its log names the place.'],
+])('a misplaced token at %s has its fix', (place, text) => {
+  expect(adviceOn({ code: 'token_misplaced', names: ['web-1/api'], place })).toContain(text);
 });
 
 it('lists each next step once, with its host, and none that needs a decision', () => {

@@ -1,5 +1,7 @@
 /** The difference between a fleet file and the hub. */
+
 import { groupDependents } from '@rollcall/core/internal/faults';
+import { formatCommand } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
 import type { SetupPlan } from '@rollcall/protocol/internal/fleet-file';
 import { nameWithSecret } from './dependents.ts';
@@ -60,11 +62,11 @@ export function formatApplied(applied: Shown, view: View): string[] {
 }
 
 function tokenCommand({ action, path, revokesToken }: Change): string[] {
-  const [kind, name] = path;
+  const [kind, name = ''] = path;
   if (path.length !== 2 || !(action === 'add' || (action === 'change' && revokesToken))) return [];
-  if (kind === 'hosts') return [`rollcall host join-token --hosts ${name}`];
-  if (kind === 'pools') return [`rollcall pool token ${name}`];
-  return kind === 'operators' ? [`rollcall operator rotate-token ${name}`] : [];
+  if (kind === 'hosts') return [formatCommand('host join-token', '--hosts', name)];
+  if (kind === 'pools') return [formatCommand('pool token', name)];
+  return kind === 'operators' ? [formatCommand('operator rotate-token', name)] : [];
 }
 
 function describe({ path, before, after }: Change): string {

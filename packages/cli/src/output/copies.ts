@@ -1,4 +1,5 @@
 /** Formats the copies that block a rotation: one line for each place, and each fix once. */
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { MAY_BE_INTRUDER } from '@rollcall/core/internal/leak-wording';
 import { nameCopy } from '@rollcall/core/internal/units';
 import { fixOfClusterCopy } from '@rollcall/core/internal/workloads';
@@ -18,7 +19,7 @@ export function formatCopies(groups: readonly Problem[], secret: string, view: V
       ? (fixOfClusterCopy(copy.place) ?? [])
       : `Connect ${programs}, and leave the token in the files that they read.`,
   );
-  const again = `To search again, and to see the fix for each copy, run \`rollcall secret scan ${secret}\`.`;
+  const again = `To search again, and to see the fix for each copy, run ${citeCommand('secret scan', secret)}.`;
   return [
     view.style.bold(`  Copies of version ${groups[0]?.version}`),
     ...firstOf(copies, ({ place, names }) => indented(`${place} on ${formatNames(names)}`, view, 4)),

@@ -1,6 +1,7 @@
 /** Formats the output of `host list` and `host show`. */
 
 import { withoutFileProblems } from '@rollcall/core/internal/faults';
+import { citeCommand, formatCommand } from '@rollcall/core/internal/fixes';
 import { countOf, formatAge, formatInstant, formatSpan } from '@rollcall/core/wording';
 import type { HostRow, ShowHostAnswer } from '@rollcall/protocol';
 import { authMethodFields } from './auth-methods.ts';
@@ -91,7 +92,7 @@ export function formatHost(answer: ShowHostAnswer, view: View, isVerbose = false
       ? ([
           [
             'pending',
-            { text: `another key claims to be this host: \`rollcall pin show ${host.id}\``, paint: style.bad },
+            { text: `another key claims to be this host: ${citeCommand('pin show', host.id)}`, paint: style.bad },
           ],
         ] as [string, Cell][])
       : []),
@@ -170,7 +171,7 @@ function formatRejected({ id, authFailing }: HostRow, view: View): string[] {
       'The hub rejects heartbeats in the name of this host. Check `rollcall agent status` on the host. If it lost its credentials, or the hub was restored to a time before it last joined, let it rejoin:',
       view.width,
     ).map(view.style.bad),
-    `  rollcall host rejoin ${id}`,
+    `  ${formatCommand('host rejoin', id)}`,
   ];
 }
 
@@ -183,8 +184,8 @@ export function formatUnreadable(host: string, tables: readonly string[], view: 
       `The rows for ${host} in ${tables.join(', ')} are corrupt or were not written by this hub, so the hub does not trust them. If someone changed them, follow docs/operations/backup.md#after-tampering. Otherwise, rejoin or remove the host:`,
       view.width,
     ).map(view.style.bad),
-    `  rollcall host rejoin ${host}`,
-    `  rollcall host remove ${host}`,
+    `  ${formatCommand('host rejoin', host)}`,
+    `  ${formatCommand('host remove', host)}`,
   ];
 }
 

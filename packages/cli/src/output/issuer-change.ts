@@ -1,3 +1,4 @@
+import { formatCommand } from '@rollcall/core/internal/fixes';
 import { formatSpan, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
 import { type View, wrap } from './page.ts';
@@ -11,7 +12,7 @@ export function formatWaitingVersion({ name, detour }: SecretRow, view: View): s
       `Version ${detour.version} does not work yet, because programs use ${login} with a newer password. They first move to a second login, which takes a quiet window. The version then works for ${time}. After that, programs return to ${login} with a new password.`,
       view.width,
     ),
-    `To follow the move, or to shorten it: rollcall rotation status ${name}`,
+    `To follow the move, or to shorten it: ${formatCommand('rotation status', name)}`,
   ];
 }
 
@@ -22,7 +23,7 @@ export function formatIssuerChange(
   version: number,
 ): string[] | undefined {
   if (issuer === undefined) return undefined;
-  const check = `To see whether the issuer reports a problem: rollcall secret show ${name}`;
+  const check = `To see whether the issuer reports a problem: ${formatCommand('secret show', name)}`;
   if (issuer.kind !== 'manual')
     return [`The issuer on ${issuer.host} will ${change} version ${version} after its next heartbeat.`, check];
   return change === 'enable'

@@ -1,4 +1,5 @@
 /** Formats what a rotation would depend on. */
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { describeOutcome, describePlan, isOfAgents, isOnlyHeld, startOf } from '@rollcall/core/internal/plan-wording';
 import { serviceId } from '@rollcall/core/rotation';
@@ -56,7 +57,7 @@ function formatRefusal({ refusal }: PlanAnswer, view: View): string[] {
 /** Leaves the commands to the scan, which knows the unit and the files of each process. */
 function formatSuggestions({ secret, services, listeningProcesses }: PlanAnswer, view: View): string[] {
   if (listeningProcesses === undefined)
-    return wrap(`To find services, run \`rollcall secret scan ${secret}\`, and plan again.`, view.width);
+    return wrap(`To find services, run ${citeCommand('secret scan', secret)}, and plan again.`, view.width);
   // The scan may be older than a service. Hosts report no ports of services, but the default name contains it.
   const connected = new Set(services);
   const found = listeningProcesses
@@ -69,6 +70,9 @@ function formatSuggestions({ secret, services, listeningProcesses }: PlanAnswer,
     ...firstOf(groups, ([title, same]) =>
       indented(`${title} on ${formatNames(same.map(({ host }) => host))}`, view, 2).map(view.style.bold),
     ),
-    ...wrap(`If one is not connected yet, \`rollcall secret scan ${secret}\` prints the command for it.`, view.width),
+    ...wrap(
+      `If one is not connected yet, ${citeCommand('secret scan', secret)} prints the command for it.`,
+      view.width,
+    ),
   ];
 }

@@ -1,5 +1,6 @@
 /** Formats the policy of a secret, and what it means for a running rotation. */
 
+import { formatCommand } from '@rollcall/core/internal/fixes';
 import { describePolicy } from '@rollcall/core/internal/plan-wording';
 import { AUTHORITY, isRehearsal } from '@rollcall/core/rotation';
 import { formatClock, printable } from '@rollcall/core/wording';
@@ -19,7 +20,7 @@ export function formatPolicy(answer: PolicyAnswer, view: View): string[] {
 export function formatUnattendedHint(secret: string): string[] {
   return [
     'To let rotations finish by themselves, on the reports of agents:',
-    `  rollcall secret policy ${printable(secret)} --unattended`,
+    `  ${formatCommand('secret policy', printable(secret), '--unattended')}`,
   ];
 }
 
@@ -27,15 +28,16 @@ export function formatUnattendedHint(secret: string): string[] {
 export function formatOutlook(status: RotationStatus, view: View): string[] {
   const { rotation, advancesAutomatically, policy = {} } = status;
   const [secret, phase] = [printable(rotation.secret), printable(rotation.phase)];
-  if (policy.isUnreadable) return ['The policy of this secret is damaged. See:', `  rollcall secret policy ${secret}`];
+  if (policy.isUnreadable)
+    return ['The policy of this secret is damaged. See:', `  ${formatCommand('secret policy', secret)}`];
   if (policy.heldUntil !== undefined) {
     const until = formatClock(policy.heldUntil);
     return [
       ...wrap(`The hub waits for the allowed hours, until ${until}.`, view.width),
       'To continue now:',
       phase === 'switch'
-        ? `  rollcall secret policy ${secret} --unset allowed-hours`
-        : `  rollcall rotation advance ${secret} --from ${phase}`,
+        ? `  ${formatCommand('secret policy', secret, '--unset', 'allowed-hours')}`
+        : `  ${formatCommand('rotation advance', secret, '--from', phase)}`,
     ];
   }
   const step = formatNextStep(status, view);

@@ -1,5 +1,6 @@
 /** Callers that sent a disabled version of a shared token. */
 
+import { citeCommand, formatCommand } from '@rollcall/core/internal/fixes';
 import { limits } from '@rollcall/core/limits';
 import { keepFairly, reporterOf } from '@rollcall/core/rotation';
 import { countOf, formatClock, printable } from '@rollcall/core/wording';
@@ -31,7 +32,7 @@ export function summarizeRefused(
   const [others, was] = more.length === 0 ? ['', 'was'] : [` and ${more.length} more`, 'were'];
   // A service may have accepted the version before it learned of its end.
   const what = issuer === undefined ? 'sent a disabled version' : `${was} refused`;
-  return printable(`${first}${others} ${what} in the last hour; see \`rollcall secret show ${name}\``);
+  return printable(`${first}${others} ${what} in the last hour; see ${citeCommand('secret show', name)}`);
 }
 
 function formatFailed(secret: string, callers: readonly RefusedCallerRow[], view: View): readonly string[] {
@@ -71,7 +72,7 @@ function formatDisabled(secret: string, callers: readonly RefusedCallerRow[], vi
 }
 
 function formatEnable(secret: string, version: number): string {
-  return `  rollcall secret enable ${printable(secret)} --version ${version} --for 24h`;
+  return `  ${formatCommand('secret enable', printable(secret), '--version', version, '--for', '24h')}`;
 }
 
 function describe({

@@ -1,5 +1,6 @@
 /** Formats the report of a rehearsal, the history and the calendar. */
 
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { describeFinding, resultOf } from '@rollcall/core/internal/plan-wording';
 import {
@@ -24,7 +25,7 @@ export function formatReport(report: RehearsalReport, view: View): string[] {
   const durations = phases.map((ended) => [ended.phase, formatSpan(ended.durationMs)] as const);
   const state = isEnded(phase)
     ? `Rolled back. Version ${from} of ${secret} was accepted the whole time.`
-    : `The hub continues in the ${phase} phase. See \`rollcall rotation status ${secret}\`.`;
+    : `The hub continues in the ${phase} phase. See ${citeCommand('rotation status', secret)}.`;
   return [
     view.style.bold(`${titleOf(rotation)}: ${resultOf(report)}`),
     ...formatFields([['started', formatInstant(rotation.startedAt, view.nowMs)], ...durations, ['id', id]], view),

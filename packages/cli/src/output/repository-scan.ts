@@ -1,4 +1,5 @@
 /** Formats the result of `secret scan --repo`. */
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import type { RepositoryGap } from '../ports.ts';
@@ -62,11 +63,11 @@ function adviceOn({ secret, copies, references, history }: RepositoryScan): stri
   return [
     copies.length > 0 && 'Remove the token from the repository, and make programs read token files instead.',
     references.some(({ store }) => store !== undefined) &&
-      `An old version in a store stops working when its token is disabled. A program that reads "latest" only at its start keeps the old token. Pin the store version from \`rollcall secret show ${secret}\`, and deploy again.`,
+      `An old version in a store stops working when its token is disabled. A program that reads "latest" only at its start keeps the old token. Pin the store version from ${citeCommand('secret show', secret)}, and deploy again.`,
     references.some(({ store }) => store === undefined) &&
       'A reference to an old version breaks when that version is disabled. A reference to "latest" changes before all services accept the new version. Make these programs read token files instead.',
     history.some(({ isAccepted }) => isAccepted) &&
-      `Anyone with a clone can read the token from the history. Replace it: \`rollcall rotation start ${secret}\``,
+      `Anyone with a clone can read the token from the history. Replace it: ${citeCommand('rotation start', secret)}`,
     history.some(({ isAccepted }) => !isAccepted) && 'A disabled version in the history needs no action.',
   ].filter((note) => note !== false);
 }

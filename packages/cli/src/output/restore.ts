@@ -1,5 +1,6 @@
 /** What `hub accept-restore` changes in a restored database. */
 
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { printable } from '@rollcall/core/wording';
 import type { Grants, RestoreAnswer, VerifierRow } from '@rollcall/protocol';
 import { type View, wrap } from './page.ts';
@@ -62,7 +63,7 @@ export function formatGrants(grants: Grants | undefined, view: View): string[] {
     { holders, unlisted }: Omit<Grants['tokens'][number], 'secret'>,
     all: string,
   ) => {
-    const more = unlisted > 0 ? ` and ${unlisted} more (see \`rollcall ${all}\`)` : '';
+    const more = unlisted > 0 ? ` and ${unlisted} more (see ${all})` : '';
     return wrap(printable(`${name}: ${holders.join(', ')}${more}`), view.width - 2).map((line) => `  ${line}`);
   };
   const lines = [
@@ -74,10 +75,10 @@ export function formatGrants(grants: Grants | undefined, view: View): string[] {
       'Shared tokens (remove with `rollcall secret unassign`):',
       tokens
         .filter(({ holders }) => holders.length > 0)
-        .flatMap((row) => formatHolders(row.secret, row, `secret show ${row.secret}`)),
+        .flatMap((row) => formatHolders(row.secret, row, citeCommand('secret show', row.secret))),
     ),
     ...section('Service identities (remove with `rollcall identity unassign`):', [
-      ...identities.flatMap((row) => formatHolders(row.identity, row, 'identity list')),
+      ...identities.flatMap((row) => formatHolders(row.identity, row, citeCommand('identity list'))),
       ...(unlistedIdentities > 0 ? [`  … and ${unlistedIdentities} more (see \`rollcall identity list\`)`] : []),
     ]),
   ];

@@ -1,6 +1,6 @@
 /** Formats the copies of a shared token that a scan found, with a fix for each. */
 
-import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
+import { citeCommand, type Fix, formatCommand, formatFix } from '@rollcall/core/internal/fixes';
 import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { DEPLOYED_FIX, isHelmHistory } from '@rollcall/core/internal/workloads';
 import { limits } from '@rollcall/core/limits';
@@ -60,7 +60,7 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     ({ copy }) => (copy.pid ?? copy.hash) === undefined && (copy.fileKind ?? 'log') === 'log' && !copy.readers?.length,
   );
   const placeholder = open.some(({ copy }) => copy.pid === undefined) ? 'HOST:PATH' : 'HOST:PID';
-  const example = file === undefined ? placeholder : quoted(`${file.host}:${file.copy.place}`);
+  const example = file === undefined ? placeholder : printable(`${file.host}:${file.copy.place}`);
   return [
     ...indented(describeFinding(answer, open), view, 0).map(view.style.bold),
     ...(rows.length === 0 ? [] : ['', ...formatTable(columns, rows, view.width)]),
@@ -79,7 +79,7 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
             view,
           ),
           'If nothing uses a copy, dismiss it:',
-          `  rollcall secret dismiss ${secret} ${example} --reason TEXT`,
+          `  ${formatCommand('secret dismiss', secret, example, '--reason', 'TEXT')}`,
         ]),
     ...formatInnerTokens(secret, answer.innerTokens, view),
     ...formatGaps(answer, view),
@@ -155,7 +155,7 @@ function formatHelmRevisions(secret: string, found: readonly { host: string; cop
   const text =
     'replace, in the history of a Helm release: a rollback would deploy the token outside the Secret that Rollcall keeps. Make the chart refer to that Secret, upgrade the release, and never roll back that far. Then dismiss the history:';
   const dismiss = ({ host, copy }: (typeof found)[number]): string =>
-    `  rollcall secret dismiss ${secret} ${quoted(`${host}:${copy.place}`)} --reason 'Helm history'`;
+    `  ${formatCommand('secret dismiss', secret, printable(`${host}:${copy.place}`), '--reason', 'Helm history')}`;
   return [...ofDeployed, ...indented(text, view, 0), ...earlier.map(dismiss)];
 }
 
@@ -182,7 +182,7 @@ export function formatUnassigned(secret: string, hosts: number | undefined, view
   if (hosts === undefined) return [];
   const name = printable(secret);
   const note = `Not searched: ${countOf(hosts, 'active host')} to which ${name} is not assigned. If such a host may have a copy, check it yourself, or give it the token and scan again:`;
-  return ['', ...indented(note, view, 0), `  rollcall secret assign ${name} HOST`];
+  return ['', ...indented(note, view, 0), `  ${formatCommand('secret assign', name, 'HOST')}`];
 }
 
 function placeOf({ place, pid, ports = [], hash, fileKind, readers: [own] = [] }: Copy): string {
@@ -264,15 +264,18 @@ function formatSkipped({ secret, hosts }: ScanAnswer, view: View): string[] {
     ];
   });
   const hidden = affected.length - shown.length;
-  const advice = `Give the agent read access to unreadable paths, or dismiss them: \`rollcall secret dismiss ${secret} HOST:PATH --reason TEXT\``;
+  const unreadable = blocking.flatMap(({ host, skipped }) =>
+    skipped.flatMap(({ place, reason, dismissed }) =>
+      reason === 'unreadable' && dismissed === null ? `${host}:${place}` : [],
+    ),
+  );
+  // The host chooses its paths, and a backtick in one would end the command that the reader sees.
+  const example = unreadable.find((word) => shellWord(word) === word) ?? 'HOST:PATH';
+  const advice = `Give the agent read access to unreadable paths, or dismiss each: ${citeCommand('secret dismiss', secret, example, '--reason', 'TEXT')}`;
   return [
     '',
     ...formatTable([{ title: 'HOST', elastic: 12 }, { title: 'SKIPPED' }, { title: 'PLACE' }], rows, view.width),
     ...(hidden === 0 ? [] : [`… and ${countOf(hidden, 'more host')}; see --json`]),
     ...(blocking.some((host) => !hasTimedOut(host)) ? indented(advice, view, 0) : []),
   ];
-}
-
-function quoted(text: string): string {
-  return shellWord(printable(text));
 }

@@ -2,6 +2,7 @@
 
 import { describeDamaged, describeDeclaration } from '@rollcall/core/internal/declaring';
 import { isUnhealthy } from '@rollcall/core/internal/dependents';
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { limits } from '@rollcall/core/limits';
 import { keepFairly, reporterOf } from '@rollcall/core/rotation';
 import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
@@ -139,7 +140,7 @@ function formatDisabled(
 
 function describeDetour({ login, waitsFor }: NonNullable<SecretRow['detour']>, until: string): string {
   if (waitsFor === undefined) return `${until}. Programs use a second login, and then return to ${login}`;
-  return `not accepted yet. It works for ${formatSpan(waitsFor.forMs)} once programs have left ${login}: \`rollcall rotation status ${waitsFor.rotation}\``;
+  return `not accepted yet. It works for ${formatSpan(waitsFor.forMs)} once programs have left ${login}: ${citeCommand('rotation status', waitsFor.rotation)}`;
 }
 
 export function formatSecrets(secrets: readonly SecretRow[], view: View): string[] {

@@ -1,4 +1,5 @@
 /** The output of `secret list`. */
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import {
   countUnplanned,
   describeObstacle,
@@ -80,7 +81,7 @@ function warningsOf(summary: SecretSummary): string[] {
   const { name, overdue, needs } = summary;
   const obstacle = describeObstacle(summary);
   return [
-    ...(obstacle ? [`Reason: ${obstacle}. See \`rollcall rotation plan ${name}\`.`] : []),
+    ...(obstacle ? [`Reason: ${obstacle}. See ${citeCommand('rotation plan', name)}.`] : []),
     ...(overdue ? ['Overdue.'] : []),
     ...needs.map(({ text }) => text),
   ];

@@ -1,6 +1,8 @@
 /** Adds the token file that `rollcall run` needs to the agent's configuration. Only the agent's own user can do that. */
+
 import { hash } from 'node:crypto';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { generatedText } from '@rollcall/protocol';
 import { loadAgent } from '../optional-package.ts';
 import { type AgentSetup, findDropIn, tokenFilesOf } from '../services/local-agent.ts';
@@ -30,7 +32,7 @@ export function isRegistered(setup: AgentSetup, wanted: WantedSecret, grant?: Gr
     const rename = wanted.service ? 'Choose another name with --name, or remove' : 'Remove';
     throw usageError(
       `the service ${name} exists for another secret, user or program`,
-      `${rename} it: \`rollcall service remove ${name}\`.`,
+      `${rename} it: ${citeCommand('service remove', name)}.`,
     );
   }
   const identity = wanted.service?.identity;
@@ -88,7 +90,7 @@ export async function assertAssigned(
     });
     if (!status) return false;
     if (status.tokens?.some((one) => one.secret === secret && one.accepts.length > 0)) return true;
-    const hint = `Check the name, or run this on the hub: \`rollcall secret assign ${secret} ${status.host}\`.`;
+    const hint = `Check the name, or run this on the hub: ${citeCommand('secret assign', secret, status.host)}.`;
     if (io.clock.monotonic() >= untilMs)
       throw new RollcallError('run_secret_missing', { secret, ...(status.hubReachable && { hint }) });
   }

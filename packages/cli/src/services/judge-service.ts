@@ -1,5 +1,7 @@
 /** Decides from the agent's status and a probe whether a service is ready for a rotation. */
+
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import type { AgentProbeAnswer, AgentStatusAnswer, ServiceStatus, TokenFileStatus } from '@rollcall/protocol';
 
 /** `null` means unknown, or that the question does not apply to a program that is not probed. */
@@ -78,7 +80,7 @@ export function warningsOf(service: ServiceStatus | undefined): string[] {
 
 function problemOfFile(file: TokenFileStatus, { host, held, hubReachable }: AgentStatusAnswer): Problem | null {
   if (hubReachable && !Object.hasOwn(held, file.secret)) {
-    const hint = `Check the name, or run this on the hub: \`rollcall secret assign ${file.secret} ${host}\`.`;
+    const hint = `Check the name, or run this on the hub: ${citeCommand('secret assign', file.secret, host)}.`;
     return { code: 'token_file_missing', text: `This host has no token named ${file.secret}.`, hint };
   }
   if (file.problem !== null) return problemOf(file.problem, file.cause);

@@ -1,6 +1,8 @@
 /** Words for what is declared about a secret. */
+
 import { type Declaration, isKey, type Use } from '../uses/declaration.ts';
 import type { LikelyUse } from '../uses/likely-key.ts';
+import { citeCommand } from './fix.ts';
 
 const useWords: Readonly<Record<Use, string>> = {
   sent: 'sent',
@@ -35,7 +37,7 @@ export function adviseDeclaring(secret: string, likely: LikelyUse): string {
 }
 
 export function describeDamaged(secret: string): string {
-  return `The declaration is damaged. Replace it, with all its options: \`rollcall secret declare ${secret} --use USE\`. The audit log has the last one.`;
+  return `The declaration is damaged. Replace it, with all its options: ${citeCommand('secret declare', secret, '--use', 'USE')}. The audit log has the last one.`;
 }
 
 /** For a list whose column for the kind already has the use. */

@@ -4,6 +4,7 @@ import { encodeTime } from '../time.ts';
 import { expiryMsOf } from '../uses/change-declaration.ts';
 import type { Use } from '../uses/declaration.ts';
 import { formatAge } from './age.ts';
+import { citeCommand } from './fix.ts';
 
 const NOTICE_MS = 30 * 86_400_000;
 
@@ -25,11 +26,11 @@ export function judgeExpiry(
   const atMs = expiryMsOf(expires);
   if (atMs === undefined || atMs - nowMs > NOTICE_MS) return undefined;
   const [reason, verb] = atMs > nowMs ? (['expiring', 'expires'] as const) : (['expired', 'expired'] as const);
-  const unfix = use === 'fixed' ? `\`rollcall secret declare ${secret} --use sent\` and ` : '';
-  const fix = `Get a new key, then run ${unfix}\`rollcall rotation start ${secret} --value-file FILE --expires DATE\`.`;
+  const unfix = use === 'fixed' ? `${citeCommand('secret declare', secret, '--use', 'sent')} and ` : '';
+  const fix = `Get a new key, then run ${unfix}${citeCommand('rotation start', secret, '--value-file', 'FILE', '--expires', 'DATE')}.`;
   return { reason, text: `${secret} ${verb} ${formatAge(encodeTime(atMs), nowMs)} (${expires}). ${fix}` };
 }
 
 export function adviseExpiry(secret: string): string {
-  return `Set a date or never: \`rollcall secret declare ${secret} --expires DATE\`.`;
+  return `Set a date or never: ${citeCommand('secret declare', secret, '--expires', 'DATE')}.`;
 }

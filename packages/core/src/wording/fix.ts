@@ -21,6 +21,15 @@ export function formatFix({ command, args }: Fix): string {
   return ['rollcall', command, ...args.map(shellWord)].join(' ');
 }
 
+export function formatCommand(command: string, ...args: readonly (string | number)[]): string {
+  return formatFix({ command, args: args.map(String) });
+}
+
+/** In backticks, for a sentence. */
+export function citeCommand(command: string, ...args: readonly (string | number)[]): string {
+  return `\`${formatCommand(command, ...args)}\``;
+}
+
 /** Reads a command as the tables of advice write it: plain words, of which some are placeholders. */
 export function readFix(line: string): Fix {
   const [, command = '', rest = ''] = /^rollcall ([a-z][a-z-]*(?: [a-z][a-z-]*)?)(.*)$/.exec(line) ?? [];

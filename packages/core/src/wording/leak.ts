@@ -1,4 +1,5 @@
 /** Advice during a leak, when any caller or holder of the old version may be the intruder. */
+import { citeCommand } from './fix.ts';
 import type { Remedy } from './steps.ts';
 
 export const MAY_BE_INTRUDER: string = 'This may be the intruder. Give the new version only to programs that you know.';
@@ -41,5 +42,5 @@ export function remedyAfterLeak(code: string, usual: Remedy): Remedy {
 /** Before the observe phase, the hub refuses a deadline that would lock out hosts. */
 export function describeEarlierDeadline({ secret, reason, phase, from }: Leak): string | undefined {
   if (reason !== 'leak' || phase !== 'observe') return undefined;
-  return `To lock out everyone who still has the leaked version ${from}, end it at once: \`rollcall rotation set-deadline ${secret} --until 0s\`.`;
+  return `To lock out everyone who still has the leaked version ${from}, end it at once: ${citeCommand('rotation set-deadline', secret, '--until', '0s')}.`;
 }

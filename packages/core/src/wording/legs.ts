@@ -1,4 +1,5 @@
 /** The two legs of a rotation in words. */
+import { citeCommand } from './fix.ts';
 
 interface LegStatus {
   readonly rotation: { readonly secret: string; readonly from: number; readonly phase: string };
@@ -14,7 +15,7 @@ interface LegStatus {
 export function describeLeg({ rotation, leg }: LegStatus): string {
   const { number, login, other, followsLeak, enables } = leg;
   if (enables !== undefined) return describeDetour(rotation, login, enables);
-  const command = `\`rollcall rotation status ${other}\``;
+  const command = citeCommand('rotation status', other ?? rotation.secret);
   if (number === 2)
     return `2 of 2, back to ${login} with a new password${followsLeak ? `. The leaked version is already refused: ${command}` : ''}`;
   return other === undefined
@@ -25,8 +26,8 @@ export function describeLeg({ rotation, leg }: LegStatus): string {
 function describeDetour({ secret, phase }: LegStatus['rotation'], login: string, version: number): string {
   const leg = `1 of 2, to a second login, so that ${login} can have the password of version ${version} again. The way back follows when that version is disabled`;
   if (phase === 'observe')
-    return `${leg}. To skip the rest of the quiet window, and cut off whatever still uses ${login}: \`rollcall rotation set-deadline ${secret} --until 0s\``;
+    return `${leg}. To skip the rest of the quiet window, and cut off whatever still uses ${login}: ${citeCommand('rotation set-deadline', secret, '--until', '0s')}`;
   if (phase === 'reverting')
-    return `${leg}. To wait less, shorten the quiet window until this rollback has ended: \`rollcall secret policy ${secret} --quiet-window 10m\``;
+    return `${leg}. To wait less, shorten the quiet window until this rollback has ended: ${citeCommand('secret policy', secret, '--quiet-window', '10m')}`;
   return leg;
 }

@@ -1,4 +1,5 @@
 /** Describes versions that should no longer be in use, for the command line, the dashboard and the hub. */
+import { citeCommand, formatCommand } from './fix.ts';
 
 interface Reverted {
   readonly host: string;
@@ -21,7 +22,7 @@ export function describeReverted(reverted: Reverted): { readonly fact: string; r
     fact: `${host} reverted to ${secret} version ${version}${where} (it had ${had}).${doubt}`,
     fix:
       owners.length === 0
-        ? `No owner is declared for this host. Find the source of the old value, and record it with \`rollcall secret owner ${secret} PLACE --kind KIND\`.`
+        ? `No owner is declared for this host. Find the source of the old value, and record it with ${citeCommand('secret owner', secret, 'PLACE', '--kind', 'KIND')}.`
         : `The value comes from ${places}. Update it there.`,
   };
 }
@@ -42,9 +43,9 @@ interface Ending {
 export function describeEnding({ secret, version, until, next }: Ending): string {
   const state =
     until === null ? 'The hub rejects it, but hosts may still accept it' : `The hub rejects it from ${until}`;
-  const rotate = `rollcall rotation start ${secret}`;
+  const rotate = formatCommand('rotation start', secret);
   const fix = {
-    adopt: `Run \`rollcall secret adopt ${secret}\`. If no host has a later version, rotate ${secret} with --overwrite.`,
+    adopt: `Run ${citeCommand('secret adopt', secret)}. If no host has a later version, rotate ${secret} with --overwrite.`,
     rotate: `Run \`${rotate}\`.`,
     rotate_after_leak: `It has leaked. Run \`${rotate} --reason leak --deadline DURATION\`.`,
   }[next];

@@ -5,7 +5,7 @@ import type { WrapperNotes } from '../run/port-claims.ts';
 import { judgePlan } from '../summary/summary.ts';
 import type { FormatRisk } from '../uses/next-value.ts';
 import { formatSpan } from './age.ts';
-import { formatFix } from './fix.ts';
+import { formatCommand, formatFix } from './fix.ts';
 import { adviseFormat } from './format-change.ts';
 import { REVOKED_JWTS } from './jwt.ts';
 import { countOf } from './phrases.ts';
@@ -165,7 +165,7 @@ export function startOf({ kind, secret, hasExpiry }: Plan): string {
   if (kind === 'auth_method') return `rollcall disable ${secret.replace('auth-method:', '')}`;
   if (kind === 'issued_by_hand')
     return `rollcall rotation start ${secret} --value-file FILE${hasExpiry ? ' --expires DATE' : ''}`;
-  return `rollcall rotation start ${secret}`;
+  return formatCommand('rotation start', secret);
 }
 
 /** Only for the kinds that `rotation start SECRET` alone does not start. */

@@ -4,6 +4,7 @@ import { durationMsOf } from '../duration.ts';
 import { isEveryDay, isWholeDays } from '../policy/allowed-hours.ts';
 import type { Policy } from '../policy/policy.ts';
 import { formatInstant, spellCode, spellOut } from './age.ts';
+import { formatCommand } from './fix.ts';
 
 interface NextRun {
   readonly secret: string;
@@ -56,7 +57,7 @@ function describeRun({ secret, running, overdue, outlived, problem }: NextRun): 
     (overdue || outlived) && 'overdue',
     problem && `held up (${spellCode(problem)})`,
   ].filter(Boolean);
-  const command = running ? `rollcall rotation status ${secret}` : 'rollcall rotation calendar';
+  const command = running ? formatCommand('rotation status', secret) : 'rollcall rotation calendar';
   return states.length === 0 ? undefined : `${states.join(', ')}; see \`${command}\``;
 }
 

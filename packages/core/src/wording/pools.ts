@@ -1,5 +1,7 @@
 /** A pool in words. Commands are in backticks. */
+
 import { formatSpan } from './age.ts';
+import { citeCommand } from './fix.ts';
 
 interface Pool {
   readonly expireAfterMs: number | null;
@@ -27,10 +29,10 @@ export function describeVanishing({ expireAfterMs, vanishedHosts }: Pool): strin
 export function describePausedExpiry(name: string): readonly [fact: string, fix: string] {
   return [
     `Many hosts of ${name} fell silent at once, which may be a partition.`,
-    `If they are gone, run \`rollcall pool expire ${name}\`.`,
+    `If they are gone, run ${citeCommand('pool expire', name)}.`,
   ];
 }
 
 export function describeDamagedPool(name: string): readonly [fact: string, fix: string] {
-  return [`The settings of ${name} are damaged.`, `Set them again: \`rollcall pool add ${name}\``];
+  return [`The settings of ${name} are damaged.`, `Set them again: ${citeCommand('pool add', name)}`];
 }

@@ -1,5 +1,7 @@
 /** A row of the calendar in words. */
+
 import type { Auto } from '../rotation/model/phases.ts';
+import { citeCommand } from './fix.ts';
 
 interface Row {
   readonly secret: string;
@@ -43,9 +45,9 @@ export function describeStops({ secret, auto, unattended }: Row): string[] {
 /** What holds up the schedule, and the next step. Commands are in backticks. */
 export function describeDelay({ secret, problem, running, outlived }: Row): string[] {
   if (problem === null)
-    return outlived ? ['older than its period', `to rotate now: \`rollcall rotation start ${secret}\``] : [];
+    return outlived ? ['older than its period', `to rotate now: ${citeCommand('rotation start', secret)}`] : [];
   if (problem === 'rolled_back')
-    return ['the last run was rolled back', `repeat it: \`rollcall rotation start ${secret}\``];
+    return ['the last run was rolled back', `repeat it: ${citeCommand('rotation start', secret)}`];
   if (problem === 'pool_expiry_paused')
     return [
       'silent hosts of a pool do not expire: `rollcall pool list`',
@@ -53,6 +55,6 @@ export function describeDelay({ secret, problem, running, outlived }: Row): stri
     ];
   return [
     `held up by ${problem}`,
-    ...(running || problem === 'rotation_running' ? [`details: \`rollcall rotation status ${secret}\``] : []),
+    ...(running || problem === 'rotation_running' ? [`details: ${citeCommand('rotation status', secret)}`] : []),
   ];
 }

@@ -1,6 +1,8 @@
 /** The verdict of a phase in words. */
+
 import { judgePhase } from '../rotation/model/verdict.ts';
 import { formatInstant } from './age.ts';
+import { citeCommand } from './fix.ts';
 import { countOf } from './phrases.ts';
 import { printable } from './printable.ts';
 import { nameOf } from './problems.ts';
@@ -76,7 +78,7 @@ export function describeWaiting(waiting: readonly Row[], nowMs: number): string 
   });
   const commands = waiting
     .filter(({ code }) => code === 'pool_hosts_returning')
-    .map(({ place = 'POOL' }) => `\`rollcall pool expire ${printable(place)}\``);
+    .map(({ place = 'POOL' }) => citeCommand('pool expire', printable(place)));
   const hint = commands.length === 0 ? '' : ` If all running hosts are back, run ${commands.join(' and ')}.`;
   return `Waiting for ${parts.join('; ')}.${hint}`;
 }

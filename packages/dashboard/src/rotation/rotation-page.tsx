@@ -1,3 +1,4 @@
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { describeLeg } from '@rollcall/core/internal/leg-wording';
 import { isKey } from '@rollcall/core/internal/uses';
 import type { RotationStatus } from '@rollcall/protocol';
@@ -96,7 +97,7 @@ function headingOf(status: RotationStatus) {
 function Unverified({ status }: { readonly status: RotationStatus }) {
   const { rotation } = status;
   if (groupsOf(status, 'unverified').total === 0) return null;
-  const plan = <Prose text={`\`rollcall rotation plan ${rotation.secret} --json\``} />;
+  const plan = <Prose text={citeCommand('rotation plan', rotation.secret, '--json')} />;
   return (
     <Card title="Unverified">
       <Blockers status={status} list="unverified" most={LISTED_BLOCKERS} rest={plan} />
@@ -121,7 +122,7 @@ function Evidence({ status }: { readonly status: RotationStatus }) {
           <Blockers
             status={status}
             most={LISTED_BLOCKERS}
-            rest={<Prose text={`\`rollcall rotation status ${rotation.secret} --json\``} />}
+            rest={<Prose text={citeCommand('rotation status', rotation.secret, '--json')} />}
           />
         </Card>
       )}

@@ -1,3 +1,4 @@
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { describePolicy } from '@rollcall/core/internal/plan-wording';
 import { sessionMayManage, sessionPolicyFields } from '@rollcall/core/internal/session-changes';
 import type { PolicyAnswer } from '@rollcall/protocol/internal/policy';
@@ -34,7 +35,7 @@ const inputs: Readonly<Record<FormField, readonly [label: string, example: strin
 
 function change({ secret, policy }: PolicyAnswer, canSchedule: boolean): Action<'changePolicy'> {
   const fields = sessionPolicyFields.filter((field) => canSchedule || (field !== 'every' && field !== 'schedule'));
-  const text = `With a period or a schedule, the hub starts rotations by itself. Only the command line changes the quiet window and allows unattended rotations: \`rollcall secret policy ${secret}\`.`;
+  const text = `With a period or a schedule, the hub starts rotations by itself. Only the command line changes the quiet window and allows unattended rotations: ${citeCommand('secret policy', secret)}.`;
   return {
     label: 'Change policy',
     question: `Change the policy of ${secret}?`,

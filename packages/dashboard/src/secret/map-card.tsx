@@ -1,3 +1,4 @@
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import type { MapAnswer } from '@rollcall/protocol/internal/map';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Query } from '../api/use-query.ts';
@@ -47,7 +48,7 @@ function describeLimits({ secret, nodes, hasMoreCallers }: MapAnswer, isTable: b
   const lists =
     secret === 'master'
       ? '`rollcall host list`'
-      : `\`rollcall secret show ${secret}\` and \`rollcall secret scan ${secret}\``;
+      : `${citeCommand('secret show', secret)} and ${citeCommand('secret scan', secret)}`;
   return [
     !isTable && nodes.some(({ state }) => state === 'unseen') && 'Dashes mark what Rollcall cannot see.',
     hasMoreCallers && 'The hub’s list of callers is full, so there may be others.',

@@ -170,6 +170,7 @@ describe('rollcall secret scan', () => {
 
   it('names what was skipped', async () => {
     const { stdout } = await scan(answer([{ unread: 5, skipped: [root, image] }]));
+    expect(stdout).toContain('rollcall secret dismiss fleet web-1:/root --reason TEXT');
     expect(stdout).toMatch(/web-1 +unreadable +\/root\nweb-1 +too large +\/srv\/disk.img\nweb-1 +and 3 more/);
   });
 

@@ -1,7 +1,9 @@
 /** Notices about services, programs and stores that have a fault. */
+
 import { type Cause, causesOf } from '@rollcall/core/internal/causes';
 import { dependentId } from '@rollcall/core/internal/dependents';
 import { type Fault, healingTimeMs } from '@rollcall/core/internal/faults';
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { mayStillReturn } from '@rollcall/core/internal/restarts';
 import { isRehearsal, isRunning, serviceId } from '@rollcall/core/rotation';
 import type { HostInstance } from '../../fleet/restarts/instances.ts';
@@ -41,7 +43,7 @@ export function describeFaults(
     if (first === undefined || situation === undefined) return [];
     const { secret, fault } = first;
     const items = rows.slice(0, LISTED_ITEMS).map((row) => ({ who: dependentId(row), code: row.problem }));
-    const text = `${situation} ${secret}: ${toNames(rows.map(dependentId))}. See \`rollcall secret show ${secret}\`.`;
+    const text = `${situation} ${secret}: ${toNames(rows.map(dependentId))}. See ${citeCommand('secret show', secret)}.`;
     const identity = isUnattended(secret)
       ? { causes: rows.flatMap((row) => causesOf({ who: dependentId(row), code: row.problem ?? fault }, 0)) }
       : { key };
@@ -74,7 +76,7 @@ function toRestartNotice(instance: HostInstance): Notice {
   // The host has chosen the words of the cause, so only the number is repeated.
   const [, status] = /status (\d{1,3})\b/.exec(cause) ?? [];
   const exitStatus = status === undefined ? undefined : Number(status);
-  const text = `The service ${toNames([serviceId(host, service)])} ${describeFailure(instance, exitStatus)} Rollcall restarts no other instance. See the program's log, and \`rollcall host show ${host}\`.`;
+  const text = `The service ${toNames([serviceId(host, service)])} ${describeFailure(instance, exitStatus)} Rollcall restarts no other instance. See the program's log, and ${citeCommand('host show', host)}.`;
   const item = { who: host, code: 'run_restart_failed', address: undefined, userAgent: undefined };
   const items = [{ ...item, tokenFile: tokenFiles[0], service, exitStatus }];
   const key = `${FAULT_KEY}restart ${host} ${id}`;

@@ -6,6 +6,7 @@
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { type Cause, causesOf, findHoldups, HEALING_HEARTBEATS, type Symptom } from '@rollcall/core/internal/causes';
 import { judgeExpiry } from '@rollcall/core/internal/declaring';
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
 import { listFixes } from '@rollcall/core/internal/next-steps';
@@ -203,7 +204,7 @@ function titleOf(rotation: Rotation): string {
 }
 
 function seeStatus({ id }: Rotation): string {
-  return `See \`rollcall rotation status ${id}\`.`;
+  return `See ${citeCommand('rotation status', id)}.`;
 }
 
 type RotationData = Pick<Rotation, 'secret' | 'phase' | 'from' | 'to'> & { readonly rotation: string };
@@ -223,7 +224,7 @@ async function describeRefused({ db, refused, clock }: Deps): Promise<Notice[]> 
     });
     const who = `${countOf(recent.length, 'caller')} at ${toNames(recent.map(({ address }) => address))}`;
     const what = recent.every(({ isVersionValid }) => isVersionValid) ? 'A login with the user of' : 'The disabled';
-    const text = `${what} version ${version} of ${secret} was refused for ${who}. See \`rollcall secret show ${secret}\`.`;
+    const text = `${what} version ${version} of ${secret} was refused for ${who}. See ${citeCommand('secret show', secret)}.`;
     // The list has a maximum length, so a flood of callers causes a bounded number of events.
     const key = `${secret} ${version} refused ${all.length}`;
     return [{ key, type: 'rotation.caller_refused', text, data: { secret, version, count: recent.length, callers } }];
@@ -266,7 +267,7 @@ async function describeCompromises(hub: Deps): Promise<Notice[]> {
     if (open.length === 0) return [];
     const items = open.slice(0, LISTED_ITEMS).map(({ id, kind }) => ({ who: id, code: kind }));
     const state = open.some(({ kind }) => kind === 'report') ? 'may be' : 'was';
-    const text = `The host ${toNames([host])} ${state} compromised. A person must still handle ${toNames(open.map(({ id }) => id))}. See \`rollcall host compromised ${host} --dry-run\`.`;
+    const text = `The host ${toNames([host])} ${state} compromised. A person must still handle ${toNames(open.map(({ id }) => id))}. See ${citeCommand('host compromised', host, '--dry-run')}.`;
     const data = { host, count: open.length, items };
     return [{ key: `${host} compromised ${reportedAt}`, type: 'host.compromised', text, data, mayClear: true }];
   });
@@ -298,7 +299,7 @@ function describeIssuer(hub: Deps, secret: string, who: string, code: keyof type
   return {
     ...identity,
     type: 'rotation.needs_operator',
-    text: `The issuer of ${secret} ${issuerSituations[code]}: ${toNames([who])}. See \`rollcall secret show ${secret}\`.`,
+    text: `The issuer of ${secret} ${issuerSituations[code]}: ${toNames([who])}. See ${citeCommand('secret show', secret)}.`,
     data: { secret, reason: 'blocked', count: 1, items: [{ who, code }] },
     mayClear: true,
   };
