@@ -3,8 +3,8 @@ import { formatFix } from '@rollcall/core/internal/fixes';
 import { printable } from '@rollcall/core/wording';
 import { END_LINE, writeSecretEntry } from '@rollcall/protocol/internal/fleet-file';
 import type { Entry, Proposal } from '../proposal/propose.ts';
-import { setupFix } from '../proposal/setup-fix.ts';
 import { wrap } from './page.ts';
+import { setupFix } from './setup-fix.ts';
 
 const WIDTH = 96;
 

@@ -10,7 +10,7 @@ import { confirmChange, type YesOptions } from '../../confirm-change.ts';
 import { type IssuedImport, openImportedCredential } from '../../credential-file.ts';
 import { importOrFallBack } from '../../legacy/earlier-import.ts';
 import { formatImported } from '../../output/declaration.ts';
-import { namedSetupFix } from '../../proposal/setup-fix.ts';
+import { namedSetupFix } from '../../output/setup-fix.ts';
 import { type Context, defineVerb, type Result, type VerbOptions, yesOption } from '../../verb.ts';
 import { sendDeclaration } from './secret-declare.ts';
 

@@ -1,6 +1,6 @@
 import type { Fix } from '@rollcall/core/internal/fixes';
 import type { CredentialSource } from '../credential-file.ts';
-import type { Entry } from './propose.ts';
+import type { Entry } from '../proposal/propose.ts';
 
 /** The command that sets up the issuer of a login. */
 export function setupFix({ name, secret, isDatabaseOpen }: Entry, envFile: string): Fix {
