@@ -23,7 +23,7 @@ const ROTATION_MS = 900_000;
 /** A rotation can be blocked briefly, as between a write and the scan that follows it. */
 const STOPPED_MS = 60_000;
 /** It confirms a plan, and trusts its own agents. It accepts a risk only if the application's answers do. */
-const CONSENT: Answers = [[/(?:Connect|Import|Continue|Set up|Run|Trust)[^?]*\? \[y\/N\] $/, 'y']];
+const CONSENT: Answers = [[/(?:Connect|Import|Continue|Set up|Restart|Trust)[^?]*\? \[y\/N\] $/, 'y']];
 const PRINTED = /^(?:(?:\S.* o|O)n (.+):| +(rollcall [a-z][^`#]*?)(?: +# on (\S+))?)$/gm;
 
 /** Agrees to that risk when `rotation start` asks. */
@@ -57,7 +57,7 @@ export async function rotateUnaided(site: Site, application: Application): Promi
   const { actions, questions } = operator;
   site.report({
     measure: 'Actions after joining',
-    result: `${actions}, with ${questions} answers, for ${secrets.join(', ')}`,
+    result: `${actions} (secrets: ${secrets.length}, answers: ${questions})`,
     bound: `at most ${MOST_ACTIONS}`,
     isMet: actions <= MOST_ACTIONS && secrets.length > 0,
   });

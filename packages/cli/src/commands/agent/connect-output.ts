@@ -36,6 +36,12 @@ export interface Restarting extends Connecting {
   readonly to: Connection;
   /** `apply` may restart it. */
   readonly restarts: boolean;
+  apply(): Promise<Applied>;
+}
+
+export interface Applied extends Result {
+  /** Asks a person something, so call it outside a turn. Its result replaces this one. */
+  readonly followUp?: () => Promise<Result>;
 }
 
 export function alreadyConnected(id: string, json: Connecting['json'], notes: readonly string[] = []): Connecting {

@@ -11,7 +11,7 @@ import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import { reread } from '../../services/managed-files.ts';
 import type { Openers } from '../../setup/machine.ts';
 import { chooseWrapper } from '../../units/choose-wrapper.ts';
-import { connectPlain } from '../../units/connect-plain.ts';
+import { type Connected, connectPlain } from '../../units/connect-plain.ts';
 import { configOf, hasFront } from '../../units/drop-in.ts';
 import { inTurn } from '../../units/in-turn.ts';
 import { assertConnectable, findObstacle } from '../../units/judge-unit.ts';
@@ -23,14 +23,17 @@ import { type PlainPlan, planPlain } from '../../units/plan-plain.ts';
 import { readProperties, readUnit, type Unit } from '../../units/read-unit.ts';
 import type { Context, Result } from '../../verb.ts';
 import {
+  type Applied,
   alreadyConnected,
   type Connecting,
   formatUndo,
   jsonOf,
+  mayAsk,
   type Options,
   type Restarting,
 } from './connect-output.ts';
 import { prepareWrapper } from './connect-wrapped.ts';
+import { offerRestart } from './end-bypass.ts';
 
 const REPEAT = 'Repeat the command.';
 
@@ -56,16 +59,17 @@ export async function prepareUnit(
   // The wait for a turn can be long, and someone may stop or edit the unit meanwhile.
   const planAgain = async (): Promise<Way> =>
     planWay(context, await reread(context, setup), name, paths, options, to.isWrapped ? undefined : REPEAT);
-  const change = async (): Promise<Result> =>
+  const change = async (): Promise<Applied> =>
     withListLines(context, lines.length > 0 ? (await planAgain()).lines : [], async () => (await planAgain()).apply());
   return {
     ...connecting,
     async apply() {
-      const result = await (restarts
+      const { followUp, ...applied } = await (restarts
         ? inTurn(context, setup, to, survey.options.maxUnavailable, change)
         : lines.length > 0
           ? change()
           : connecting.apply());
+      const result = (await followUp?.()) ?? applied;
       const warnings: string[] = [];
       for (const key of late)
         warnings.push(...wrap((await moveOldData(context, survey, key)) ?? '', context.view.width));
@@ -150,10 +154,30 @@ async function preparePlain(
   };
 }
 
-async function applyPlain(context: Context, setup: AgentSetup, plan: PlainPlan, options: Options): Promise<Result> {
-  const { unit, front } = plan;
+async function applyPlain(context: Context, setup: AgentSetup, plan: PlainPlan, options: Options): Promise<Applied> {
   using _held = context.io.machine.holdInterrupts();
-  const { hasRestarted, isSpared, openers, front: started } = await connectPlain(context, setup, plan);
+  const connected = await connectPlain(context, setup, plan);
+  const result = await describeConnected(context, plan, connected, options);
+  const [{ front }, { front: started }] = [plan, connected];
+  if (front === undefined || !started?.isBypassed || !mayAsk(context, options)) return result;
+  const followUp = async (): Promise<Result> => {
+    const outcome = await offerRestart(context, setup, plan, front.to);
+    if (outcome === 'declined') return result;
+    const now = { ...connected, front: { ...started, isBypassed: false } };
+    return outcome === 'ended'
+      ? describeConnected(context, plan, now, options)
+      : describeConnected(context, { ...plan, watched: [] }, { ...now, hasRestarted: true, isSpared: false }, options);
+  };
+  return { ...result, followUp };
+}
+
+async function describeConnected(
+  context: Context,
+  plan: PlainPlan,
+  { hasRestarted, isSpared, openers, front: started }: Connected,
+  options: Options,
+): Promise<Result> {
+  const { unit, front } = plan;
   const outcome = isJob(unit.properties)
     ? 'Each run reads the current version.'
     : !needsRestart(await readProperties(context, unit.id))
