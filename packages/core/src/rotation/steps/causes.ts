@@ -6,7 +6,10 @@ import type { Unverified } from '../evidence/unverified.ts';
 import { type Blocker, isActionable } from '../model/blocker.ts';
 import { isOpenDrop, judgePhase, needsFix } from '../model/verdict.ts';
 
-export type Symptom = Pick<Unverified, 'who' | 'code' | 'tokenFile' | 'address' | 'userAgent' | 'atMs' | 'place'>;
+export type Symptom = Pick<
+  Unverified,
+  'who' | 'code' | 'tokenFile' | 'path' | 'address' | 'userAgent' | 'atMs' | 'place'
+>;
 
 export interface Cause {
   /** One service on many hosts has one key. */

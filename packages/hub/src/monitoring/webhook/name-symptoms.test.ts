@@ -15,3 +15,8 @@ it('names the unusual copy first, although it is the second copy of the last hos
     'b (host_offline)',
   ]);
 });
+
+it('names a managed file by its path', () => {
+  const item = { who: 'a', code: 'token_file_outdated', tokenFile: 'file-env-8024ccf5' };
+  expect(nameSymptoms([{ ...item, path: '/srv/.env' }])).toEqual(['a (token_file_outdated) in /srv/.env']);
+});

@@ -15,7 +15,8 @@ export function nameSymptoms(items: readonly Symptom[]): string[] {
   return others.length < copies.length ? [...others, ...copies] : [...copies, ...others];
 }
 
-function nameOf({ who, code, tokenFile, address, userAgent }: Symptom): string {
+function nameOf({ who, code, tokenFile, path, address, userAgent }: Symptom): string {
   if (address !== undefined) return `${who} (${code}) from ${userAgent || 'a caller'} at ${address}`;
+  if (path !== undefined) return `${who} (${code}) in ${path}`;
   return `${who}${tokenFile === undefined ? '' : `/${tokenFile}`} (${code})`;
 }
