@@ -34,7 +34,7 @@ export async function findRefusal(typed: readonly string[]): Promise<string | un
   dropOwnVersionOption(program, words);
   return program.parseAsync(words, { from: 'user' }).then(
     () => undefined,
-    (error: Error) => (error instanceof CommanderError && error.exitCode === 0 ? undefined : error.message),
+    (error: unknown) => (error instanceof CommanderError && error.exitCode === 0 ? undefined : String(error)),
   );
 }
 
