@@ -66,7 +66,11 @@ export const stock: Member = {
     await using cleanup = new AsyncDisposableStack();
     const { control } = site;
     const bench = { control, web: site.hosts[0] as Host, recorder: await startRecorder(control.address, cleanup) };
-    const values = await deploy(bench, programs);
+    // The import of a whole file leaves out so short a value.
+    const values = await deploy(
+      bench,
+      programs.filter(({ length }) => length === undefined),
+    );
     const trials = [...values].map(([program, first]): Trial => ({ site, bench, program, first }));
     if ((await Promise.all(trials.map((trial) => uses(trial, trial.first)))).includes(false))
       throw new Error('A program lacks its first value.');

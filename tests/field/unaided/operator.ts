@@ -46,9 +46,13 @@ export async function rotateUnaided(site: Site, application: Application): Promi
   const imported = await operator.type([site.control], `rollcall secret import ${source}`);
   await operator.follow(imported, 'agent issuer-setup');
   await site.control.run(`rm ${/file (\S+)/.exec(source)?.[1]}`);
-  const [scan = ''] = await operator.follow(imported, 'secret scan');
+  let [scan = ''] = await operator.follow(imported, 'secret scan');
   await operator.follow(scan, 'service connect');
-  if (declaration !== undefined) await operator.type(site.hosts, declaration);
+  if (declaration !== undefined) {
+    await operator.type(site.hosts, declaration);
+    // Only now can the key rotate.
+    [scan = ''] = await operator.follow(imported, 'secret scan');
+  }
   const secrets = /rollcall rotation start (.*?) --/.exec(scan)?.[1]?.split(' ') ?? [];
   await during(async () => {
     await operator.follow(scan, 'rotation start');
