@@ -48,7 +48,7 @@ it.runIf(findPostgres(15))(
       'shop.ini',
       `[database]\nDB_TYPE = postgres\nHOST = 127.0.0.1:${port}\nNAME = postgres\nUSER = app\nPASSWD = ${PASSWORD}\n[security]\nSECRET_KEY = ${KEY}\n[metrics]\nTOKEN = ${TOKEN}\n`,
     );
-    const importAll = ['secret', 'import', '--env-file', file, '--used-by', HOST];
+    const importAll = ['secret', 'import', '--env-file', file, '--used-by', HOST, '--ask'];
 
     const imported = await type(importAll, [
       [/Which host manages the login in DATABASE_PASSWD/, HOST],
@@ -78,7 +78,7 @@ it.runIf(findPostgres(15))(
     const login = new IssuedSecret(fleet, 'shop-database-passwd');
     await login.until('the issuer reports', async () => (await login.show()).issuer?.kind);
     await type(
-      ['rotation', 'start', 'shop-database-passwd', 'shop-metrics-token', '--auto', 'all'],
+      ['rotation', 'start', 'shop-database-passwd', 'shop-metrics-token', '--auto', 'all', '--ask'],
       [[/shop-database-passwd would stop for logins_unlogged.*Accept this risk/, 'y']],
     );
     await login.reach('done');

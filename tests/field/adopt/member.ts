@@ -51,7 +51,7 @@ export const adopt: Member = {
     const withCron = hosts[1] as Host;
     await deploy(site, withCron, first);
     await control.run('cp /etc/node.env .');
-    await rotateUnaided(site, { source: '--env-file node.env', answers: [[/What is NODE_TOKEN for/, 'sent']] });
+    await rotateUnaided(site, { source: '--env-file node.env --ask', answers: [[/What is NODE_TOKEN for/, 'sent']] });
     const ask = async (token: string): Promise<number> =>
       (await fetch(URL, { headers: { 'x-node-token': token } })).status;
     const last = readToken(control);

@@ -51,7 +51,7 @@ export const compose: Member = {
     const judgeFirst = await watchFirstValues(site);
     site.control.write('/root/cms.env', site.hosts[0]?.read(`${PROJECT}/.env`) ?? '');
     await rotateUnaided(site, {
-      source: '--env-file cms.env',
+      source: '--env-file cms.env --ask',
       folder: PROJECT,
       answers: [
         [/Which host manages the login/, 'web-1'],

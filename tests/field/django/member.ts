@@ -64,9 +64,8 @@ export const django: Member = {
     const acceptedBefore = await tryFirstLogins(site);
     site.control.write('/root/shop.env', site.hosts[0]?.read('/etc/shop.env') ?? '');
     await rotateUnaided(site, {
-      source: '--env-file shop.env',
+      source: '--env-file shop.env --ask',
       answers: [
-        [/Which host manages the login/, 'control'],
         ...signing('SECRET_KEY', LIFETIME_S),
         [/password[^?]*: $/i, await site.control.run('cat /run/redis-admin')],
         accepting('logins_unseen'),

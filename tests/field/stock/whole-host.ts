@@ -17,9 +17,10 @@ export function rotateWholeHost(
       : `${variable}_TOKEN=${value}\n`;
   });
   control.write('/root/stock.env', lines.join(''));
-  const callers = [...values.keys()].flatMap(({ caller }) => caller ?? []);
+  // PgBouncer shows a client's name to the database only during its session, and the issuer must see it with each version.
+  const callers = [...values.keys()].flatMap(({ caller }) => caller?.replace('select 1', 'select pg_sleep(2)') ?? []);
   return rotateUnaided(site, {
-    source: '--env-file stock.env',
+    source: '--env-file stock.env --ask',
     answers: [
       [/Which host manages the login/, 'control'],
       [/What is \w+ for\?/, 'sent'],

@@ -59,7 +59,7 @@ export function listFixes(
     }),
     unread: hosts.flatMap(({ host, unread }) => unread.map((file) => ({ host, ...fixOf(file) }))),
     scan: [...secrets].sort().map((secret) => ({ command: 'secret scan', args: [secret] })),
-    start: ready.length > 0 ? [{ command: 'rotation start', args: [...ready, '--auto', 'all'] }] : [],
+    start: ready.length > 0 ? [{ command: 'rotation start', args: [...ready, '--auto', 'all', '--ask'] }] : [],
     plan: idle.filter((one) => !canStart(one)).map(({ secret }) => ({ command: 'rotation plan', args: [secret] })),
   };
 }

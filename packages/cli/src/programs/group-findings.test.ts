@@ -141,7 +141,7 @@ describe('secret scan without a name', () => {
           "  rollcall service connect /root/web.env.bak",
           "",
           "Then start the rotations:",
-          "  rollcall rotation start api db --auto all",
+          "  rollcall rotation start api db --auto all --ask",
           "",
           "If a program is missing, root on its host can add its folder to \`scan_paths\` in",
           "/etc/rollcall/agent.yaml.",
@@ -154,7 +154,7 @@ describe('secret scan without a name', () => {
         { host: 'web-1', command: 'service connect', args: [] },
         { host: 'web-2', command: 'service connect', args: [] },
         { command: 'secret scan', args: ['api'] },
-        { command: 'rotation start', args: ['api', 'db', '--auto', 'all'] },
+        { command: 'rotation start', args: ['api', 'db', '--auto', 'all', '--ask'] },
       ],
     });
   });
@@ -172,14 +172,14 @@ describe('secret scan without a name', () => {
   const blocked = (code: string) => ({ blockers: [{ who: 'db-1', code, since: at(0), verdict: 'blocked' }] });
 
   it.each<[object, string[]]>([
-    [{ kind: 'issued', ...blocked('copy_found') }, ['start api db --auto all']],
-    [{ kind: 'encryption_key' }, ['start api db --auto all']],
-    [{ kind: 'fixed' }, ['start api --auto all']],
-    [{ kind: 'issued_by_hand' }, ['start api --auto all']],
-    [refusal('rotation_running'), ['start api --auto all']],
-    [refusal('trust_record_unwritable'), ['start api --auto all', 'plan db']],
-    [{ kind: 'issued', ...blocked('issuer_silent') }, ['start api --auto all', 'plan db']],
-    [{ likelyUse: 'encrypts' }, ['start api --auto all', 'plan db']],
+    [{ kind: 'issued', ...blocked('copy_found') }, ['start api db --auto all --ask']],
+    [{ kind: 'encryption_key' }, ['start api db --auto all --ask']],
+    [{ kind: 'fixed' }, ['start api --auto all --ask']],
+    [{ kind: 'issued_by_hand' }, ['start api --auto all --ask']],
+    [refusal('rotation_running'), ['start api --auto all --ask']],
+    [refusal('trust_record_unwritable'), ['start api --auto all --ask', 'plan db']],
+    [{ kind: 'issued', ...blocked('issuer_silent') }, ['start api --auto all --ask', 'plan db']],
+    [{ likelyUse: 'encrypts' }, ['start api --auto all --ask', 'plan db']],
   ])('with nothing to connect, starts only what would rotate: %j', async (ofDb, lines) => {
     const { stdout } = await scan([], { ofDb });
     expect(stdout.match(/(?<=^ {2}rollcall rotation ).*/gm)).toEqual(lines);

@@ -41,7 +41,8 @@ export async function askDecision(context: Context, entry: Entry, known: Known):
     const database = isDatabaseOpen ? await askDatabase(context, variable) : secret.database;
     if (database === 'skip') return undefined;
     if (database === 'other' || server === undefined) return { database };
-    if (!known.issuers.has(server)) known.issuers.set(server, await askIssuer(context, variable, known));
+    if (!known.issuers.has(server))
+      known.issuers.set(server, findIssuer(server, known) ?? (await askIssuer(context, variable, known)));
     return { database, issuer: known.issuers.get(server) };
   }
   const use = isUseOpen
@@ -58,8 +59,13 @@ function askDatabase(context: Context, variable: string): Promise<NonNullable<De
   return askToChoose(context, `Which database is the login in ${variable} for?`, choices, 'skip');
 }
 
-async function askIssuer(context: Context, variable: string, { hosts, issuer }: Known): Promise<string | undefined> {
-  if (issuer !== undefined || hosts.length < 2) return issuer ?? hosts[0];
+/** `server` begins with the name by which the application reaches its database. */
+function findIssuer(server: string, { hosts, issuer }: Known): string | undefined {
+  return issuer ?? hosts.find((host) => hosts.length === 1 || server.startsWith(`${host} `));
+}
+
+async function askIssuer(context: Context, variable: string, { hosts }: Known): Promise<string | undefined> {
+  if (hosts.length === 0) return undefined;
   const question = `Which host manages the login in ${variable}? Its agent creates the new passwords, so choose the database’s own host if you can.`;
   const listed = hosts.slice(0, limits.outputListRows).map((host) => [host, ''] as const);
   const more = hosts.length > listed.length ? ' You can also type the id of another host.' : '';

@@ -13,7 +13,12 @@ function planOf(unverified: UnverifiedRow[], more: Partial<PlanAnswer> = {}): Pl
   return { secret: 'api', ...lists, acceptances: [], duration, unverified, ...more };
 }
 
-function start(plan: PlanAnswer, terminal: string[], flags = ['--auto', 'all'], more?: Answers): Promise<Transcript> {
+function start(
+  plan: PlanAnswer,
+  terminal: string[],
+  flags = ['--auto', 'all', '--ask'],
+  more?: Answers,
+): Promise<Transcript> {
   const answers = {
     planRotation: plan,
     acceptUnverified: plan,
@@ -70,11 +75,25 @@ it('names what needs a fix, without a question', async () => {
   expect([stderr.includes('api will stop until you fix this:'), stderr.includes('[y/N]')]).toEqual([true, false]);
 });
 
+it.each([true, false])('searches again before it names an unconnected program (still so: %s)', async (remains) => {
+  const stale = planOf([item('reader_unconnected', 'web-1')]);
+  let hasSearched = false;
+  const { exit, stderr } = await start(stale, [], undefined, {
+    planRotation: () => (hasSearched && !remains ? planOf([]) : stale),
+    scanHosts: () => {
+      hasSearched = true;
+      return { secret: 'api', stayingVersion: 1, hosts: [] };
+    },
+  });
+  expect([exit, hasSearched, stderr.includes('will stop until you fix this')]).toEqual([0, true, remains]);
+});
+
 it.each([
-  [['--auto'], {}],
-  [['--auto', 'all', '--yes'], {}],
-  [['--auto', 'all', '--reason', 'leak', '--deadline', '1h'], {}],
-  [['--auto', 'all'], { changePolicy: { refusal: { status: 403, code: 'out_of_scope' } } }],
+  [['--auto', 'all'], {}],
+  [['--auto', '--ask'], {}],
+  [['--auto', 'all', '--ask', '--yes'], {}],
+  [['--auto', 'all', '--ask', '--reason', 'leak', '--deadline', '1h'], {}],
+  [['--auto', 'all', '--ask'], { changePolicy: { refusal: { status: 403, code: 'out_of_scope' } } }],
 ])('asks nothing with %j and %j', async (flags, answers) => {
   const run = await start(open, ['y', 'y'], flags, answers);
   expect([run.exit, run.stderr.includes('[y/N]'), changesOf(run)]).toEqual([0, false, []]);

@@ -1,4 +1,4 @@
-/** Before `rotation start --auto all` on a terminal: asks now what would otherwise stop the rotations later. */
+/** `rotation start --auto all --ask`: asks now what would otherwise stop the rotations later. */
 import { isRollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
@@ -7,6 +7,7 @@ import { type PlanAnswer, routes } from '@rollcall/protocol';
 import { askYesOrNo, tell } from '../../ask.ts';
 import { firstOf, indented, wrap } from '../../output/page.ts';
 import { formatProblems } from '../../output/problems.ts';
+import { searchHosts } from '../../search-hosts.ts';
 import type { Context } from '../../verb.ts';
 import { foreseeStops, type Offer } from './foreseen-stops.ts';
 
@@ -19,6 +20,15 @@ export async function askBeforeStart(
 ): Promise<void> {
   const { view } = context;
   let plans = await readPlans(context, secrets);
+  // The last search may be older than the command that has connected such a program.
+  const stale = plans.filter(({ unverified }) => unverified.some(({ code }) => code === 'reader_unconnected'));
+  if (stale.length > 0) {
+    await searchHosts(
+      context,
+      stale.map(({ secret }) => secret),
+    );
+    plans = await readPlans(context, secrets);
+  }
   const selfReported = plans.filter(({ isSelfReported }) => isSelfReported).map(({ secret }) => secret);
   // Warnings become stops for an unattended secret.
   if (selfReported.length > 0 && (await askToTrustAgents(context, selfReported)))

@@ -49,20 +49,21 @@ export const autoOption: VerbOptions = {
   choices: ['to_disable', 'all'],
 };
 
-type CommandOptions = StartOptions & ScheduleOptions & { readonly yes?: boolean; readonly expires?: string };
+type CommandOptions = StartOptions &
+  ScheduleOptions & { readonly yes?: boolean; readonly ask?: boolean; readonly expires?: string };
 
 export const start: Verb = defineVerb<CommandOptions>({
   usage: 'start <secret...>',
   summary: 'Create and roll out a new version of a secret',
   details:
-    'With several names, starts an ordinary rotation of each, also if the hub refuses another. With --auto all on a terminal, first asks about what would stop them. With --reason leak, lists the verifier URLs that will receive the new token, and asks if there are any.',
+    'With several names, starts an ordinary rotation of each, also if the hub refuses another. With --reason leak, lists the verifier URLs that will receive the new token, and asks if there are any.',
   examples: [
     'rollcall rotation start master',
     'rollcall rotation start master --exclude agent-9 agent-12',
     'rollcall rotation start master --reason leak --deadline 2h',
     'rollcall rotation start fleet-token --auto --batch 10',
     "rollcall rotation start fleet-token --auto all --schedule '0 9 1 * *'",
-    'rollcall rotation start shop-db shop-token shop-key --auto all',
+    'rollcall rotation start shop-db shop-token shop-key --auto all --ask',
     'rollcall rotation start mail-key --value-file new-key',
   ],
   options: [
@@ -77,6 +78,7 @@ export const start: Verb = defineVerb<CommandOptions>({
     scheduleOption,
     { flags: '--value-file <file>', description: 'the new version, if you created it by hand; - for standard input' },
     { flags: '--expires <date>', description: 'with --value-file: when that version expires, or never' },
+    { flags: '--ask', description: 'with --auto all, on a terminal: first ask about what would stop it' },
     overwriteOption,
     yesOption,
   ],
@@ -94,7 +96,7 @@ export const start: Verb = defineVerb<CommandOptions>({
       // A misspelled name starts none.
       for (const name of [first, ...others]) await context.hub().call(routes.showSecret, { params: { name } });
     }
-    if (isDialog(context) && isMeantToFinish(options))
+    if (options.ask && isDialog(context) && isMeantToFinish(options))
       await askBeforeStart(context, [first, ...others], options.exclude?.map(parseExcluded) ?? []);
     if (others.length === 0) return startOne(context, first, options);
     const outcomes: Outcome[] = [];

@@ -18,9 +18,10 @@ async function importAll(
   terminal?: string[],
   flags: string[] = [],
   answers?: Answers,
+  mode = ['--ask'],
 ): Promise<Transcript> {
   const given = { files: { 'shop.env': { text } }, answers: { ...hub, ...answers }, ...(terminal && { terminal }) };
-  const run = await transcript(['secret', 'import', '--env-file', 'shop.env', ...flags], given);
+  const run = await transcript(['secret', 'import', '--env-file', 'shop.env', ...mode, ...flags], given);
   expect(run.stdout + run.stderr).not.toMatch(new RegExp(`${PASSWORD}|${KEY}`));
   return run;
 }
@@ -56,6 +57,11 @@ describe('without a name', () => {
     ]);
   });
 
+  it('does not ask for the issuer of a database on a host of the fleet', async () => {
+    const run = await importAll(`A_URL=postgres://jobs:${KEY}@db-1/jobs\n`, ['y']);
+    expect([imported(run), run.stderr.includes('Which host')]).toMatchObject([[{ issuer: 'db-1' }], false]);
+  });
+
   it('asks only for the database of a login that names none, and passes the answer on', async () => {
     const run = await importAll(
       `DB_HOST=db\nDB_NAME=shop\nDB_USER=shop\nDB_PASSWORD=${PASSWORD}\n`,
@@ -88,10 +94,14 @@ describe('without a name', () => {
 
   it.each([
     [undefined, []],
-    [['y'], ['--yes']],
+    [['y'], []],
   ])('only prints a fleet file with the terminal %j and %j', async (terminal, flags) => {
-    const { stdout, asked } = await importAll(`SECRET_KEY=${KEY}\n`, terminal, flags);
+    const { stdout, asked } = await importAll(`SECRET_KEY=${KEY}\n`, terminal, flags, {}, []);
     expect([stdout, asked]).toEqual([expect.stringContaining('shop-secret-key:'), []]);
+  });
+
+  it('refuses --ask without a terminal', async () => {
+    expect(await importAll(`SECRET_KEY=${KEY}\n`)).toMatchObject({ exit: 2, asked: [] });
   });
 });
 

@@ -1,4 +1,4 @@
-/** `rollcall secret import --env-file` without a name, on a terminal: asks what is open, and imports all secrets at once. */
+/** `rollcall secret import --env-file --ask`: asks what is open, and imports all secrets at once. */
 import { type FileProblem, type FleetFile, findNamed } from '@rollcall/core/internal/fleet-file';
 import { countOf } from '@rollcall/core/wording';
 import { routes } from '@rollcall/protocol';

@@ -1,4 +1,4 @@
-/** `rollcall secret import --env-file` without a name: proposes a fleet file, which needs no hub. On a terminal, it imports. */
+/** `rollcall secret import --env-file` without a name: proposes a fleet file, which needs no hub. With --ask, it imports. */
 import { resolve } from 'node:path';
 import { parseHostId, parseParticipant } from '@rollcall/core/keys';
 import { isStandardInput } from '@rollcall/core/text';
@@ -17,7 +17,11 @@ const MOST_VARIABLES = 1_000;
 const ONE_BY_ONE =
   'Check the file, or import one variable: `rollcall secret import NAME --env-file FILE --variable VARIABLE --format keep`.';
 
-export async function proposeFleetFile(context: Context, envFile: string, options: IssuedImport): Promise<Result> {
+export async function proposeFleetFile(
+  context: Context,
+  envFile: string,
+  options: IssuedImport & { readonly ask?: boolean },
+): Promise<Result> {
   const usedBy = options.usedBy?.map(parseParticipant) ?? ['all'];
   const issuer = options.issuer === undefined ? undefined : parseHostId(options.issuer);
   const { listed: variables, isConfig } = await readFileVariables(envFile, await readSecretFile(context, envFile));
@@ -26,7 +30,7 @@ export async function proposeFleetFile(context: Context, envFile: string, option
   const proposal = propose(application);
   const { entries } = proposal;
   if (entries.length === 0) throw usageError('no variable of the file looks like a secret', ONE_BY_ONE);
-  if (isDialog(context)) return importAll(context, proposal, application, envFile);
+  if (options.ask) return importAll(context, proposal, application, envFile);
   const ready = entries.filter(({ isLeftOut }) => !isLeftOut);
   const scheduled = ready.filter(({ secret }) => secret.policy).length;
   const leftOut = entries.filter(({ isLeftOut }) => isLeftOut).map(({ secret }) => secret.variables?.[0]);
@@ -37,6 +41,7 @@ export async function proposeFleetFile(context: Context, envFile: string, option
       `Proposed ${countOf(ready.length, 'secret')}, ${scheduled} with a schedule. Nothing is imported yet.`,
       ...(leftOut.length > 0 ? [`note: left out ${leftOut.join(', ')}; the comments say why`] : []),
       ...(options.usedBy ? [] : ['note: all hosts would get these secrets; --used-by limits them']),
+      ...(isDialog(context) ? ['To answer questions and import them now, add --ask.'] : []),
     ],
   };
 }

@@ -1,15 +1,15 @@
 /** `rollcall secret scan` and `dismiss`: copies of a shared token that must be replaced before a version is disabled. */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseHostId, parseSecretName } from '@rollcall/core/keys';
-import { limits } from '@rollcall/core/limits';
 import { secretKind } from '@rollcall/core/rotation';
 import { type PlanAnswer, routes, type ScanAnswer } from '@rollcall/protocol';
+import { isDialog } from '../../ask.ts';
 import { warn } from '../../confirm-change.ts';
-import { formatNames } from '../../output/page.ts';
 import { formatRepository, lacksOnlyHistory } from '../../output/repository-scan.ts';
 import { formatScan, isCompleteScan, isOpen, listScanFixes } from '../../output/scan.ts';
 import { formatScanOfAll, groupByHost, listFixes } from '../../output/scan-all.ts';
 import { formatCoverage } from '../../output/scan-coverage.ts';
+import { searchHosts } from '../../search-hosts.ts';
 import { searchRepository } from '../../search-repository.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result } from '../../verb.ts';
@@ -83,12 +83,13 @@ async function scanAll(context: Context): Promise<Result> {
       hint: 'No host has a secret to search for. Run `rollcall secret import` first.',
     });
   const [hosts, isComplete] = [groupByHost(answers), answers.every(isCompleteScan)];
-  const plans = await readPlans(context, answers);
+  const [plans, hasCopies] = [await readPlans(context, answers), answers.some(hasOpenCopies)];
   const { connect, scan: again, start, plan } = listFixes(hosts, answers, plans);
   return {
     json: { secrets: answers, hosts, fixes: [...connect, ...again, ...start, ...plan], isComplete },
     text: formatScanOfAll(hosts, answers, plans, context.view),
-    ...judgeScan(answers.some(hasOpenCopies), isComplete),
+    // A person has just read the findings with their next steps.
+    ...(hasCopies && isDialog(context) ? { exit: 3 } : judgeScan(hasCopies, isComplete)),
   };
 }
 
@@ -106,26 +107,6 @@ async function readPlans(context: Context, answers: readonly ScanAnswer[]): Prom
   return plans;
 }
 
-/** A host searches for all its secrets at once, so the requests go out together. */
-async function searchHosts(context: Context, names: readonly string[]): Promise<ScanAnswer[]> {
-  const { clock } = context.io;
-  const answers: ScanAnswer[] = [];
-  for (const name of names) answers.push(await context.hub().call(routes.scanHosts, { params: { name } }));
-  const endMs = clock.monotonic() + WAIT_MS;
-  let lastLine = '';
-  for (let waiting = answers.flatMap(waitingFor); waiting.length > 0; waiting = answers.flatMap(waitingFor)) {
-    const line = `searching ${formatNames([...new Set(waiting)])}`;
-    if (line !== lastLine) context.progress(line);
-    lastLine = line;
-    if (clock.monotonic() >= endMs) break;
-    await clock.sleep(limits.watchIntervalMs);
-    for (const [at, answer] of answers.entries())
-      if (waitingFor(answer).length > 0)
-        answers[at] = await context.hub().call(routes.showScan, { params: { name: names[at] as string } });
-  }
-  return answers;
-}
-
 function hasOpenCopies(answer: ScanAnswer): boolean {
   return answer.hosts.some(({ copies, more }) => more > 0 || copies.some((copy) => isOpen(copy, answer)));
 }
@@ -133,13 +114,6 @@ function hasOpenCopies(answer: ScanAnswer): boolean {
 function judgeScan(hasCopies: boolean, isComplete: boolean): Pick<Result, 'exit' | 'failure'> {
   if (hasCopies) return { exit: 3, failure: new RollcallError('copies_found') };
   return isComplete ? {} : { exit: 3, failure: new RollcallError('scan_incomplete') };
-}
-
-/** A host learns of the scan in one heartbeat, may wait out the pause between scans, and reports in a later one. */
-const WAIT_MS = limits.scanMs + limits.scanPauseMs + 3 * limits.heartbeatMaxMs;
-
-function waitingFor({ hosts }: ScanAnswer): readonly string[] {
-  return hosts.filter(({ isOnline, isPending }) => isOnline && isPending).map(({ host }) => host);
 }
 
 async function scanRepository(

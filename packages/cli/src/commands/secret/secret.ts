@@ -8,6 +8,7 @@ import { nameDependent } from '@rollcall/core/internal/dependents';
 import { parseParticipant, parsePurpose, parseSecretName } from '@rollcall/core/keys';
 import { countOf, printable } from '@rollcall/core/wording';
 import { type CreateSecretBody, type ParticipantsBody, routes, type SecretRow } from '@rollcall/protocol';
+import { isDialog } from '../../ask.ts';
 import { confirmChange, warn, type YesOptions } from '../../confirm-change.ts';
 import { answerOptions } from '../../credential-questions.ts';
 import { type ImportSource, readImportedValue, storeOptions } from '../../imported-value.ts';
@@ -36,6 +37,7 @@ interface CreateOptions extends Declaration {
 interface ImportOptions extends CreateOptions, ImportSource, Omit<Answers, 'literal'> {
   readonly issuer?: string;
   readonly weak?: boolean;
+  readonly ask?: boolean;
   readonly scheme?: 'hkdf' | 'hmac-sha256';
   readonly info?: readonly string[];
 }
@@ -111,8 +113,11 @@ const importSecret = defineVerb<ImportOptions>({
     issuerOption,
     ...answerOptions,
     { flags: '--weak', description: 'allow a guessable shared token (under 22 characters)' },
+    { flags: '--ask', description: 'without a name: ask about each secret of --env-file, and import them' },
   ],
   run: async (context, [name], options) => {
+    if (options.ask && (name !== undefined || !isDialog(context)))
+      throw usageError('--ask requires a terminal, and takes no name', 'Leave out --ask.');
     if (name === undefined) return propose(context, options);
     if (options.issuer !== undefined) return importIssued(context, parseSecretName(name), options);
     if ((options.secretField ?? options.database) !== undefined)
@@ -225,7 +230,7 @@ async function propose(context: Context, options: ImportOptions): Promise<Result
   if (envFile === undefined || [...ofOneSecret, ...Object.values(pickDeclaration(options))].some(Boolean))
     throw usageError(
       'the name of the secret is missing',
-      'Put it after `import`. For all secrets of a file, pass only --env-file, --issuer and --used-by.',
+      'Put it after `import`. For all secrets of a file, pass only --env-file, --ask, --issuer and --used-by.',
     );
   // Other commands start faster without the YAML library.
   const { proposeFleetFile } = await import('./secret-propose.ts');
