@@ -51,12 +51,10 @@ export function listFixes(
     ...answers.filter((one) => !isCompleteScan(one)).map(({ secret }) => secret),
   ]);
   return {
-    connect: hosts.flatMap(({ host, programs }) => {
-      const mustWait = programs.some(({ isAttached }) => isAttached);
-      return programs.length > 0
-        ? { host, command: 'service connect', args: [], ...(mustWait && { needsPerson: true }) }
-        : [];
-    }),
+    // Without names, the command needs a terminal.
+    connect: hosts.flatMap(({ host, programs }) =>
+      programs.length > 0 ? { host, command: 'service connect', args: [], needsPerson: true } : [],
+    ),
     unread: hosts.flatMap(({ host, unread }) => unread.map((file) => ({ host, ...fixOf(file) }))),
     scan: [...secrets].sort().map((secret) => ({ command: 'secret scan', args: [secret] })),
     start: ready.length > 0 ? [{ command: 'rotation start', args: [...ready, '--auto', 'all', '--ask'] }] : [],

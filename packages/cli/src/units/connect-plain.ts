@@ -25,8 +25,13 @@ export interface Connected {
   readonly front: Started | undefined;
 }
 
-/** Throws `front_failed`, `unit_change_undone` or `unit_down`. */
-export async function connectPlain(context: Context, before: AgentSetup, plan: PlainPlan): Promise<Connected> {
+/** Throws `front_failed`, `unit_change_undone` or `unit_down`. `undoEdits` takes back what the caller has added to the files. */
+export async function connectPlain(
+  context: Context,
+  before: AgentSetup,
+  plan: PlainPlan,
+  undoEdits?: () => Promise<void>,
+): Promise<Connected> {
   const { unit, from, to, files, front, startTimeoutMs } = plan;
   const restarts = plan.restart !== undefined;
   // Here, --force only says that the program checks the token itself.
@@ -45,6 +50,7 @@ export async function connectPlain(context: Context, before: AgentSetup, plan: P
     openers = await restart(context, plan, holder, async () => {
       await undo();
       await restoreContents(context, originals);
+      await undoEdits?.();
     });
   };
   try {

@@ -12,7 +12,7 @@ function choose(text: string, { format = 'comma', path = FILE, variables = ['KEY
   const survey = {
     unit: { variables: new Map(variables.map((name) => [name, ''])) },
     held: [{ secret: 'key', assignment: { list: { variable: 'OLD', format } } }],
-    files: [{ path, secrets: ['key'] }],
+    files: [{ path, secrets: ['key'], copies: [{ secret: 'key', verdict: 'place', line: 1 }] }],
   } as unknown as Parameters<typeof chooseListLines>[0];
   const contents = new Map([
     [path, Buffer.from(text)],
@@ -21,10 +21,11 @@ function choose(text: string, { format = 'comma', path = FILE, variables = ['KEY
   return chooseListLines(survey, [FILE], contents).map((line) => line.text);
 }
 
-it('adds an empty list in the style of the file', () => {
-  expect(choose('KEY=a\n')).toEqual(['OLD=\n']);
-  expect(choose('KEY=a\n# OLD=b')).toEqual(['\nOLD=\n']);
-  expect(choose('export KEY=a\r\n', { path: '/srv/.env.production' })).toEqual(['export OLD=\r\n']);
+it('adds a list without an empty key, in the style of the file', () => {
+  expect(choose('KEY=a\n')).toEqual(['OLD=a\n']);
+  expect(choose(`KEY='a$b' # of the shop\n`)).toEqual([`OLD='a$b'\n`]);
+  expect(choose('KEY=a\n# OLD=b')).toEqual(['\nOLD=a\n']);
+  expect(choose('export KEY=a\r\n', { path: '/srv/.env.production' })).toEqual(['export OLD=a\r\n']);
   expect(choose('KEY=a\n', { format: 'json' })).toEqual([`OLD='[]'\n`]);
 });
 
@@ -33,11 +34,14 @@ it('adds none that would hide keys, or mean something else', () => {
   expect(choose('KEY=a\n', { variables: ['KEY', 'OLD'] })).toEqual([]);
   expect(choose('KEY=a\n', { dotenv: 'OLD=b\n' })).toEqual([]);
   expect(choose('KEY=a\\\n')).toEqual([]);
+  expect(choose('KEY="a\nb"\n')).toEqual([]);
   expect(choose('key: a\n', { path: '/etc/shop.yaml' })).toEqual([]);
 });
 
 describe('on a real file', () => {
-  const context = { io: { configFiles: nodeConfigFiles } } as Context;
+  const context = {
+    io: { configFiles: nodeConfigFiles, machine: { holdInterrupts: () => undefined } },
+  } as unknown as Context;
 
   async function prepare() {
     const dir = await mkdtemp(join(tmpdir(), 'list-lines-'));
@@ -53,6 +57,7 @@ describe('on a real file', () => {
     const failing = withListLines(context, [line], async () => Promise.reject(new Error(await read())));
     await expect(failing).rejects.toThrow('KEY=a\nOLD=\n');
     expect(await read()).toBe('KEY=a\n');
+    expect(await withListLines(context, [line], (undo) => undo().then(read))).toBe('KEY=a\n');
     await withListLines(context, [line], read);
     expect(await read()).toBe('KEY=a\nOLD=\n');
   });

@@ -1,14 +1,14 @@
 /** Gives a unit's environment file the variable in which its program takes the second version of a key. */
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Context } from '../verb.ts';
 import type { UnitSurvey } from './plan-files.ts';
-import { readIfFile } from './read-unit.ts';
+import { readIfFile, readUnit, type Unit } from './read-unit.ts';
 
 export interface ListLine {
   readonly path: string;
   readonly secret: string;
   readonly variable: string;
-  /** The file as it was planned, and what goes after that. */
+  /** The file as it was planned, and what goes after that. Both have the key. */
   readonly before: Buffer;
   readonly text: string;
 }
@@ -16,15 +16,34 @@ export interface ListLine {
 type Survey = Pick<UnitSurvey, 'unit' | 'held' | 'files'>;
 
 const DOTENV = /(?:^|\.)env(?:\.|$)/;
+const ASSIGNMENT = /^\s*(?:export )?\w+=('[^']+'|"[^"]+"|[^\s'"\\]+)(?:\s+#.*|\s*)$/;
 
 export async function planListLines(context: Context, survey: Survey): Promise<ListLine[]> {
-  const { unit, files } = survey;
-  const realPath = (path: string): Promise<string> => context.io.configFiles.realPath(path).catch(() => path);
-  // Many programs load this file by themselves.
-  const dotenv = `${unit.properties['WorkingDirectory']?.replace(/^[!-]/, '') ?? ''}/.env`;
+  const [{ unit, held, files }, { configFiles }] = [survey, context.io];
+  if (held.every(({ assignment }) => assignment.list?.variable === undefined)) return [];
+  const realPath = (path: string): Promise<string> => configFiles.realPath(path).catch(() => path);
+  // Many programs load such files by themselves.
+  const folder = unit.properties['WorkingDirectory']?.replace(/^[!-]/, '') || '/';
+  const names = await configFiles.list(folder).catch(() => []);
+  const dotenvs = names.filter((name) => /^\.env(?:\.(?!example$|sample$|dist$)|$)/.test(name));
   const contents = new Map<string, Buffer>();
-  for (const path of [dotenv, ...files.map((file) => file.path)]) contents.set(path, await readIfFile(context, path));
-  return chooseListLines(survey, await Promise.all(unit.environmentFiles.map(realPath)), contents);
+  for (const path of [...dotenvs.map((name) => join(folder, name)), ...files.map((file) => file.path)])
+    contents.set(path, await readIfFile(context, path));
+  const environmentFiles = await Promise.all(unit.environmentFiles.map(realPath));
+  if (chooseListLines(survey, environmentFiles, contents).length === 0) return [];
+  const sharers = await listSharers(context, [...unit.environmentFiles, ...environmentFiles]);
+  const variables = new Map([unit, ...sharers].flatMap((one) => [...one.variables]));
+  return chooseListLines({ ...survey, unit: { ...unit, variables } }, environmentFiles, contents);
+}
+
+/** The units that load one of these environment files. */
+async function listSharers(context: Context, paths: readonly string[]): Promise<Unit[]> {
+  const all = await context.io.machine.systemctl(['show', '--property=Id,EnvironmentFiles'], '*.service');
+  const ids = all
+    .split('\n\n')
+    .filter((block) => paths.some((path) => block.includes(`EnvironmentFiles=${path} (`)))
+    .flatMap((block) => /^Id=(.+)/m.exec(block)?.[1] ?? []);
+  return Promise.all(ids.map((id) => readUnit(context, id)));
 }
 
 /** A variable that the unit or one of `contents` already sets gets no line, because that could hide its keys. */
@@ -39,13 +58,17 @@ export function chooseListLines(
     if (variable === undefined || unit.variables.has(variable)) continue;
     const setting = new RegExp(`^[^#\\n]*\\b${variable}\\b`, 'm');
     if ([...contents.values()].some((content) => setting.test(String(content)))) continue;
-    for (const { path } of files.filter(({ secrets }) => secrets.includes(secret))) {
+    for (const { path, copies } of files.filter(({ secrets }) => secrets.includes(secret))) {
       const earlier = lines.findLast((line) => line.path === path);
       const before = earlier ? Buffer.concat([earlier.before, Buffer.from(earlier.text)]) : contents.get(path);
       const isEnvFile = environmentFiles.includes(path) || DOTENV.test(basename(path));
       if (before === undefined || !isEnvFile || /\\\s*$/.test(String(before))) continue;
-      const text = formatLine(String(before), `${variable}=${format === 'json' ? "'[]'" : ''}`);
-      lines.push({ path, secret, variable, before, text });
+      const place = copies.findLast((copy) => copy.secret === secret && copy.verdict === 'place');
+      // A program that splits an empty text gets an empty key, so the list repeats the key as it is written.
+      const value =
+        format === 'json' ? "'[]'" : ASSIGNMENT.exec(String(before).split('\n')[(place?.line ?? 0) - 1] ?? '')?.[1];
+      if (value !== undefined)
+        lines.push({ path, secret, variable, before, text: formatLine(String(before), `${variable}=${value}`) });
     }
   }
   return lines;
@@ -57,18 +80,22 @@ function formatLine(file: string, assignment: string): string {
   return `${file.endsWith('\n') ? '' : end}${/^export \w+=/m.test(file) ? 'export ' : ''}${assignment}${end}`;
 }
 
-/** After a failure of `connect`, the files are as before. */
+/** After a failure of `connect`, the files are as before. It calls `undo` itself before a restart that needs them so. */
 export async function withListLines<Result>(
-  { io: { configFiles } }: Context,
+  { io: { configFiles, machine } }: Context,
   lines: readonly ListLine[],
-  connect: () => Promise<Result>,
+  connect: (undo: () => Promise<void>) => Promise<Result>,
 ): Promise<Result> {
+  using _held = lines.length > 0 ? machine.holdInterrupts() : undefined;
   const undos: (() => Promise<void>)[] = [];
+  const undo = async (): Promise<void> => {
+    for (const one of undos.splice(0)) await one().catch(() => undefined);
+  };
   try {
     for (const { path, before, text } of lines) undos.unshift(await configFiles.append(path, before, text));
-    return await connect();
+    return await connect(undo);
   } catch (error) {
-    for (const undo of undos) await undo().catch(() => undefined);
+    await undo();
     throw error;
   }
 }

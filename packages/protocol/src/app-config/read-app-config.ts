@@ -9,8 +9,8 @@ import { doubt, type Unreadable } from './setting.ts';
 /** JSON is a part of YAML. */
 export type ConfigFormat = Dialect | 'yaml';
 
-/** `${NAME}`, `$NAME`, Grafana's `$__file{…}`, `%(name)s`, `{{ name }}`, `<%= name %>` and the ciphertext of SOPS. */
-const REFERENCE = /\$(?:__\w+)?\{|^\$[A-Z_][A-Z\d_]*$|%\(\w+\)s|\{\{.*\}\}|<%.*%>|^ENC[[(]/;
+/** `${NAME}`, `$NAME`, Grafana's `$__file{…}`, `%(name)s`, `%env(NAME)%`, `{{ name }}`, `<%= name %>` and the ciphertext of SOPS. */
+const REFERENCE = /\$(?:__\w+)?\{|^\$[A-Z_][A-Z\d_]*$|%\(\w+\)s|%env\(|\{\{.*\}\}|<%.*%>|^ENC[[(]/;
 
 export function readAppConfig(text: string, format: ConfigFormat): Map<string, EnvVariable> | Unreadable {
   const settings = format === 'yaml' ? readTree(text) : readSections(text, format);

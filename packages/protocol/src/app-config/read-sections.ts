@@ -60,6 +60,7 @@ function readIni(written: string, line: number): EnvVariable {
   if (exact !== undefined) return { line, value: exact };
   const [, quote, value] = /^(["']?)((?:(?!\s[#;])[^"'`\\#;])*)\1(?:\s+[#;].*)?$/.exec(written) ?? [];
   if (value === undefined) return doubt(line, 'programs read its quotes, backslashes, # or ; in different ways');
+  if (value.includes('%%')) return doubt(line, 'Python reads %% as %, and other programs do not');
   if (quote === '') return { line, value: value.trim() };
   return { line, value, note: 'the quotes are not imported, but Python’s configparser would keep them' };
 }

@@ -36,7 +36,8 @@ export interface Restarting extends Connecting {
   readonly to: Connection;
   /** `apply` may restart it. */
   readonly restarts: boolean;
-  apply(): Promise<Applied>;
+  /** It calls `undoEdits` before it restarts a unit that has failed. */
+  apply(undoEdits?: () => Promise<void>): Promise<Applied>;
 }
 
 export interface Applied extends Result {

@@ -60,7 +60,9 @@ export async function prepareUnit(
   const planAgain = async (): Promise<Way> =>
     planWay(context, await reread(context, setup), name, paths, options, to.isWrapped ? undefined : REPEAT);
   const change = async (): Promise<Applied> =>
-    withListLines(context, lines.length > 0 ? (await planAgain()).lines : [], async () => (await planAgain()).apply());
+    withListLines(context, lines.length > 0 ? (await planAgain()).lines : [], async (undo) =>
+      (await planAgain()).apply(undo),
+    );
   return {
     ...connecting,
     async apply() {
@@ -69,10 +71,10 @@ export async function prepareUnit(
         : lines.length > 0
           ? change()
           : connecting.apply());
-      const result = (await followUp?.()) ?? applied;
       const warnings: string[] = [];
       for (const key of late)
         warnings.push(...wrap((await moveOldData(context, survey, key)) ?? '', context.view.width));
+      const result = (await followUp?.()) ?? applied;
       return { ...result, notes: [...(result.notes ?? []), ...warnings.filter(Boolean)] };
     },
   };
@@ -148,15 +150,21 @@ async function preparePlain(
     json: jsonOf(plan, true, restarts),
     plan: [...aboutFront, ...lines.map(describeListLine), ...formatPlainPlan(plan)],
     question: (restart ?? front) && `Connect ${restarts ? 'and restart ' : ''}${unit.id}?`,
-    apply: () => applyPlain(context, setup, plan, options),
+    apply: (undoEdits) => applyPlain(context, setup, plan, options, undoEdits),
     to,
     restarts: restart !== undefined,
   };
 }
 
-async function applyPlain(context: Context, setup: AgentSetup, plan: PlainPlan, options: Options): Promise<Applied> {
+async function applyPlain(
+  context: Context,
+  setup: AgentSetup,
+  plan: PlainPlan,
+  options: Options,
+  undoEdits?: () => Promise<void>,
+): Promise<Applied> {
   using _held = context.io.machine.holdInterrupts();
-  const connected = await connectPlain(context, setup, plan);
+  const connected = await connectPlain(context, setup, plan, undoEdits);
   const result = await describeConnected(context, plan, connected, options);
   const [{ front }, { front: started }] = [plan, connected];
   if (front === undefined || !started?.isBypassed || !mayAsk(context, options)) return result;

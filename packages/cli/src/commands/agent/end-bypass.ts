@@ -23,7 +23,8 @@ export async function offerRestart(
   const unit = printable(to.unit);
   const reason = `Callers keep connections to ${unit} from before its front, and a rotation waits for those. A restart ends them, and can cut a request that is under way on one.`;
   tell(context, wrap(reason, context.view.width));
-  if (!(await askYesOrNo(context, `Restart ${unit} in its turn?`))) return 'declined';
+  // The unit is connected, whatever the answer is.
+  if (!(await askYesOrNo(context, `Restart ${unit} in its turn?`).catch(() => false))) return 'declined';
   await inTurn(context, setup, to, options.maxUnavailable, async () => {
     using _held = context.io.machine.holdInterrupts();
     const restartAndProve = await prepareRestart(context, to.unit, startTimeoutMs, front.front);

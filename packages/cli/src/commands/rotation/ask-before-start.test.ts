@@ -70,6 +70,11 @@ it.each([
   expect([run.exit, changesOf(run), run.asked.at(-1)?.route]).toMatchObject([0, changes, 'startRotation']);
 });
 
+it('warns of a vendor’s key, and offers no caller that would be cut off', async () => {
+  const { stderr } = await start(planOf([item('no_service'), item('caller_unseen', 'caller:ci')]), ['n']);
+  expect(stderr).toMatch(/Say no if a vendor.*will stop until you fix this:.*caller_unseen/s);
+});
+
 it('names what needs a fix, without a question', async () => {
   const { stderr } = await start(planOf([item('list_missing', 'web-1/app')]), []);
   expect([stderr.includes('api will stop until you fix this:'), stderr.includes('[y/N]')]).toEqual([true, false]);

@@ -18,7 +18,7 @@ export interface ForeseenStops {
 
 /** Accepting these could lose data, or leave a program without a version that works. That takes a command of its own. */
 const NEVER_OFFERED =
-  /^(?:list_missing|reencryption_\w+|no_program|(?:reader|host)_unconnected|edit_pending|login_unproven|front_bypassed|service_vanished|names_unused)$/;
+  /^(?:list_missing|reencryption_\w+|no_program|(?:reader|host)_unconnected|edit_pending|login_unproven|front_bypassed|caller_unseen|service_vanished|names_unused)$/;
 
 export function foreseeStops(plans: readonly PlanAnswer[], excluded: readonly string[]): ForeseenStops {
   const isExcluded = (who: string): boolean => excluded.some((one) => who === one || who.startsWith(`${one}/`));

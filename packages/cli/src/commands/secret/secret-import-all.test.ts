@@ -100,6 +100,14 @@ describe('without a name', () => {
     expect([stdout, asked]).toEqual([expect.stringContaining('shop-secret-key:'), []]);
   });
 
+  it('names a variable below a section as before, unless it asks', async () => {
+    const given = { files: { 'web.conf': { text: `[main]\nAPI_TOKEN=${KEY}\n` } }, answers: hub };
+    const command = ['secret', 'import', '--env-file', 'web.conf'];
+    expect((await transcript(command, given)).stdout).toContain('[API_TOKEN]');
+    const asked = await transcript([...command, '--ask'], { ...given, terminal: ['6'] });
+    expect(asked.stderr).toContain('What is MAIN_API_TOKEN for?');
+  });
+
   it('refuses --ask without a terminal', async () => {
     expect(await importAll(`SECRET_KEY=${KEY}\n`)).toMatchObject({ exit: 2, asked: [] });
   });

@@ -24,8 +24,13 @@ export async function proposeFleetFile(
 ): Promise<Result> {
   const usedBy = options.usedBy?.map(parseParticipant) ?? ['all'];
   const issuer = options.issuer === undefined ? undefined : parseHostId(options.issuer);
-  const { listed: variables, isConfig } = await readFileVariables(envFile, await readSecretFile(context, envFile));
-  if (variables.size > MOST_VARIABLES) throw usageError(`the file has over ${MOST_VARIABLES} variables`, ONE_BY_ONE);
+  const { listed, asEnvironment, ...file } = await readFileVariables(envFile, await readSecretFile(context, envFile));
+  if (Math.max(listed.size, asEnvironment.size) > MOST_VARIABLES)
+    throw usageError(`the file has over ${MOST_VARIABLES} variables`, ONE_BY_ONE);
+  // A script relies on the names that earlier releases have proposed for lines such as `A=b` below a section.
+  const isKnown =
+    !options.ask && file.isConfig && propose({ name: 'app', variables: asEnvironment, usedBy }).entries.length > 0;
+  const [variables, isConfig] = isKnown ? [asEnvironment, false] : [listed, file.isConfig];
   const application = { name: nameApplication(envFile, isConfig), variables, usedBy, issuer, isConfig };
   const proposal = propose(application);
   const { entries } = proposal;

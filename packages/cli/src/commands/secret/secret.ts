@@ -82,9 +82,9 @@ const importSecret = defineVerb<ImportOptions>({
   usage: 'import [name]',
   summary: 'Import a secret that the fleet already uses',
   details:
-    'Without a name, it finds all secrets of --env-file, asks what they are for, and imports them. With redirected output, --json or --yes, it only prints a fleet file for `rollcall apply`.',
+    'Without a name, it finds all secrets of --env-file, and prints a fleet file for `rollcall apply`. With --ask, it asks what they are for, and imports them.',
   examples: [
-    'rollcall secret import --env-file /etc/gitea/app.ini --used-by git-1 git-2',
+    'rollcall secret import --env-file /etc/gitea/app.ini --ask --used-by git-1 git-2',
     'rollcall secret import --env-file app.env --issuer db-1 > fleet.yaml',
     'rollcall secret import master --file /root/fleet-secret',
     'rollcall secret import master --file - < /root/fleet-secret',
