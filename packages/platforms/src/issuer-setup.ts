@@ -21,6 +21,8 @@ export interface SetupRequest<Settings = Readonly<Record<string, unknown>>> {
   readonly ownUser: string;
   readonly passwordFile: string;
   readonly admin: Administrator;
+  /** Replaces a file of this host, with its owner and mode. Resolves to false unless it has the content `from`. */
+  readonly replaceFile?: (path: string, from: string, to: string) => Promise<boolean>;
 }
 
 export interface Preparation {
@@ -30,7 +32,16 @@ export interface Preparation {
   readonly statements: readonly string[];
   readonly setsPassword: boolean;
   /** Runs the statements. `password` is already in the password file. */
-  run(password: string): Promise<Remarks>;
+  run(password: string): Promise<Remarks & { readonly repair?: Repair | undefined }>;
+}
+
+/** A change of the server's own configuration, which needs a person's consent. It leaves no step to do. */
+export interface Repair {
+  readonly reason: string;
+  /** Exactly what changes. */
+  readonly lines: readonly string[];
+  readonly question: string;
+  run(): Promise<void>;
 }
 
 export interface Remarks {

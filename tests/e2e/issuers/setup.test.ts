@@ -16,7 +16,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { createFleet, type Fleet, type Ran } from '../harness/fleet.ts';
 import { hasMysql, startMysqlServer } from '../harness/mysql-server.ts';
 import { findPostgres, startPostgresServer } from '../harness/postgres-server.ts';
-import { findRedis, REDIS_PASSWORD, startRedisServer } from '../harness/redis-server.ts';
+import { findRedis, REDIS_PASSWORD, sendOnce, startRedisServer } from '../harness/redis-server.ts';
+import { type Dialog, runOnTerminal } from '../harness/terminal.ts';
 import { HOST, hubFlags, IssuedSecret } from './issued-secret.ts';
 
 const [PASSWORD, ADMIN_PASSWORD] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')];
@@ -53,6 +54,16 @@ async function setUp(secret: string, url: string, flags = ['--yes']): Promise<Ra
   const ran = await fleet.rollcall('agent', 'issuer-setup', secret, ...source, ...agent, ...flags);
   expect(ran.stdout + ran.stderr).not.toMatch(/[\da-f]{32}|SCRAM-SHA-256\$/i);
   return ran;
+}
+
+/** Agrees to the statements, and then answers one more question. */
+async function setUpOnTerminal(secret: string, url: string, last: Dialog[number]): Promise<Ran> {
+  const source = ['--env-file', fleet.write('app.env', `URL=${url}\n`), '--variable', 'URL'];
+  const agent = ['--state', fleet.stateOf(HOST), '--config', join(fleet.dir, 'agent.yaml')];
+  const args = ['agent', 'issuer-setup', secret, ...source, ...agent];
+  const { code, output } = await runOnTerminal(args, { HOME: fleet.dir, PGHOST: sockets }, [[/Continue\?/, 'y'], last]);
+  expect(output).not.toMatch(/[\da-f]{32}/i);
+  return { code, stdout: output, stderr: '' } as Ran;
 }
 
 function expectExit({ code, stdout, stderr }: Ran, expected: number, words = ''): void {
@@ -126,6 +137,44 @@ describe('agent issuer-setup', { timeout: 400_000 }, () => {
     expectExit(await setUp('second', url.replace('app', 'o%27b')), 0);
     await expectNewVersion('shop', url);
     expectExit(await setUp('shop', url), 0, 'were not tested');
+  });
+
+  // Runs only where PostgreSQL is installed.
+  it.runIf(findPostgres(15))('mends pg_hba.conf itself if a person agrees', async () => {
+    const { port, dir, query, stop } = await startPostgresServer(15);
+    onTestFinished(stop);
+    symlinkSync(join(dir, `.s.PGSQL.${port}`), join(sockets, `.s.PGSQL.${port}`));
+    for (const path of [sockets, dir]) chmodSync(path, 0o711);
+    const [file, own] = [join(dir, 'data/pg_hba.conf'), '# ours\nlocal all all trust\nhost all git 127.0.0.0/8 md5\n'];
+    writeFileSync(file, own);
+    await query(`create role git login password '${PASSWORD}'; select pg_reload_conf()`);
+    const [{ uid, mode }, url] = [statSync(file), `postgresql://git:${PASSWORD}@127.0.0.1:${port}/postgres`];
+    expectExit(await setUpOnTerminal('git', url, [/Add them, and reload/, 'n']), 1, 'Left to do');
+    expect(readFileSync(file, 'utf8')).toBe(own);
+    expectExit(await setUpOnTerminal('git', url, [/Add them, and reload/, 'y']), 0);
+    expect(readFileSync(file, 'utf8').split('\n')).toEqual([
+      expect.stringMatching(/^host postgres rollcall_git_\w+ samehost scram-sha-256$/),
+      ...own.replace('host all git', 'host all git_a,git_b 127.0.0.0/8 md5\n$&').split('\n'),
+    ]);
+    expect(statSync(file)).toMatchObject({ uid, mode });
+    await expectNewVersion('git', url);
+  });
+
+  // Runs only where Redis is installed.
+  it.runIf(findRedis('redis'))('removes requirepass if a person agrees, and lets no stranger in', async () => {
+    const server = await startRedisServer('redis', { saves: 'config' });
+    onTestFinished(() => server.stop());
+    const hasCopy = (): boolean => readFileSync(server.file, 'utf8').includes(REDIS_PASSWORD);
+    expectExit(await setUpOnTerminal('sessions', server.urlOf(''), [/Remove requirepass/, 'n']), 0);
+    expect(hasCopy()).toBe(true);
+    expectExit(await setUpOnTerminal('sessions', server.urlOf(''), [/Remove requirepass/, 'y']), 0);
+    expect(hasCopy()).toBe(false);
+    for (const restarts of [false, true]) {
+      if (restarts) await server.kill().then(() => server.start());
+      await expect(sendOnce(`redis://127.0.0.1:${server.port}`, 'GET', 'a')).rejects.toThrow('NOAUTH');
+      expect(await sendOnce(server.urlOf(''), 'PING')).toBe('PONG');
+    }
+    await expectNewVersion('sessions', server.urlOf(''));
   });
 
   // Runs only where PostgreSQL 18 is installed.

@@ -23,7 +23,7 @@ const ROTATION_MS = 900_000;
 /** A rotation can be blocked briefly, as between a write and the scan that follows it. */
 const STOPPED_MS = 60_000;
 /** It confirms a plan, and trusts its own agents. It accepts a risk only if the application's answers do. */
-const CONSENT: Answers = [[/(?:Connect|Import|Continue|Set up|Restart|Trust)[^?]*\? \[y\/N\] $/, 'y']];
+const CONSENT: Answers = [[/(?:Connect|Import|Continue|Set up|Restart|Trust|Add them)[^?]*\? \[y\/N\] $/, 'y']];
 const PRINTED = /^(?:(?:\S.* o|O)n (.+):| +(rollcall [a-z][^`#]*?)(?: +# on (\S+))?)$/gm;
 
 /** Agrees to that risk when `rotation start` asks. */

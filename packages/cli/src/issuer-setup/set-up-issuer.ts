@@ -21,6 +21,7 @@ import type { Context, Result } from '../verb.ts';
 import { type AdminOptions, readAdministrator } from './administrator.ts';
 import { issuersOf, ownUserOf, planDropIn, reloadWith, serverOf } from './drop-in.ts';
 import { setupFailure } from './failure.ts';
+import { offerRepair, replaceFile } from './offer-repair.ts';
 import { tryIssuer } from './try-issuer.ts';
 
 export interface SetupOptions extends AgentChoice, AdminOptions {
@@ -70,6 +71,7 @@ export async function setUpIssuer(
     ownUser,
     passwordFile,
     admin: await readAdministrator(context, options),
+    replaceFile,
   };
   const agent = await import('@rollcall/agent/internal/providers');
   const { signal } = new AbortController();
@@ -80,7 +82,14 @@ export async function setUpIssuer(
   context.io.stderr.write(formatPlan(plan, config, dropIn));
   await context.confirm('Continue?', options);
 
-  const ran = await plan.run(plan.setsPassword ? await keepPassword(context, passwordFile) : '').catch(fail);
+  const { repair, ...remarks } = await plan
+    .run(plan.setsPassword ? await keepPassword(context, passwordFile) : '')
+    .catch(fail);
+  // After a failed repair, the steps are still what the operator needs.
+  const ran = await offerRepair(context, repair).then(
+    (isDone) => (isDone ? { ...remarks, steps: [] } : remarks),
+    (error: unknown) => ({ ...remarks, warnings: [...remarks.warnings, `That has failed: ${describeError(error)}.`] }),
+  );
   const issuer = await agent.openSystemIssuer(config, MARK, signal);
   const tried = await tryIssuer(issuer, secret, credential, settings === undefined).catch(failureOf);
   await issuer.close?.();

@@ -53,6 +53,16 @@ it('offers one question for each code, and never a risk to data', () => {
   });
 });
 
+it('offers to do without a list only for a key that signs', () => {
+  const plans = (['signing_key', 'encryption_key'] as const).map((kind) =>
+    planOf([item('list_missing', 'web-1/app')], { secret: kind, kind }),
+  );
+  expect(foreseeStops(plans, [])).toMatchObject({
+    offers: [{ code: 'list_missing', secrets: [{ secret: 'signing_key' }] }],
+    toFix: [{ secret: 'encryption_key' }],
+  });
+});
+
 const open = planOf([item('no_service')], { isSelfReported: true });
 const trust = { set: { unattended: true } };
 const risk = { code: 'no_service', who: ['all'], inAdvance: true };

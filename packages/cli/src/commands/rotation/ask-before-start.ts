@@ -12,8 +12,12 @@ import type { Context } from '../../verb.ts';
 import { foreseeStops, type Offer } from './foreseen-stops.ts';
 
 const REASON = 'Answered at the start of a rotation';
-const VENDOR =
-  'Say no if a vendor or someone else checks one of them, because that server cannot know a generated value.';
+const CAUTIONS: Readonly<Record<string, string>> = {
+  no_service:
+    'Say no if a vendor or someone else checks one of them, because that server cannot know a generated value.',
+  list_missing:
+    'With one key, each rotation ends the sessions and tokens that it has signed. While hosts switch, they also refuse each other’s.',
+};
 
 export async function askBeforeStart(
   context: Context,
@@ -81,7 +85,7 @@ async function askToAccept(context: Context, { code, secrets }: Offer): Promise<
     '',
     ...wrap(`${secrets.map(({ secret }) => secret).join(', ')} would stop for ${code}:`, view.width),
     ...firstOf([...new Set(sentences)], (sentence) => indented(sentence, view, 2)),
-    ...(code === 'no_service' ? indented(VENDOR, view, 2) : []),
+    ...(code in CAUTIONS ? indented(CAUTIONS[code] ?? '', view, 2) : []),
   ]);
   if (!(await askYesOrNo(context, 'Accept this risk, also for later rotations and hosts?'))) return;
   for (const { secret: name, scopes } of secrets) {

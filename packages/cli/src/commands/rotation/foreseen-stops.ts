@@ -18,12 +18,15 @@ export interface ForeseenStops {
 
 /** Accepting these could lose data, or leave a program without a version that works. That takes a command of its own. */
 const NEVER_OFFERED =
-  /^(?:list_missing|reencryption_\w+|no_program|(?:reader|host)_unconnected|edit_pending|login_unproven|front_bypassed|caller_unseen|service_vanished|names_unused)$/;
+  /^(?:reencryption_\w+|no_program|(?:reader|host)_unconnected|edit_pending|login_unproven|front_bypassed|caller_unseen|service_vanished|names_unused)$/;
 
 export function foreseeStops(plans: readonly PlanAnswer[], excluded: readonly string[]): ForeseenStops {
   const isExcluded = (who: string): boolean => excluded.some((one) => who === one || who.startsWith(`${one}/`));
+  // Without a list, a key that signs loses only its signatures.
+  const harmless = new Set(plans.flatMap(({ kind, unverified }) => (kind === 'signing_key' ? unverified : [])));
   const isOffered = (item: UnverifiedRow): boolean =>
-    !NEVER_OFFERED.test(item.code) && lastingScope(item) !== undefined;
+    (item.code === 'list_missing' ? harmless.has(item) : !NEVER_OFFERED.test(item.code)) &&
+    lastingScope(item) !== undefined;
   const open = plans.map(({ secret, unverified }) => ({
     secret,
     // An item about a caller's last request belongs to an earlier rotation.
@@ -34,7 +37,7 @@ export function foreseeStops(plans: readonly PlanAnswer[], excluded: readonly st
   const codes = new Set(pick(isOffered).flatMap(({ items }) => items.map(({ code }) => code)));
   const offers = [...codes].map((code) => ({
     code,
-    secrets: pick((item) => item.code === code).map((one) => ({
+    secrets: pick((item) => item.code === code && isOffered(item)).map((one) => ({
       ...one,
       scopes: [...new Set(one.items.flatMap((item) => lastingScope(item) ?? []))],
     })),

@@ -4,28 +4,33 @@ import { findClosedLines, type HbaRule, METHODS, networkOf } from './hba-rules.t
 import { type Query, quoteName } from './sql.ts';
 import type { Survey } from './survey.ts';
 
+export interface HbaLine {
+  /** Absent: at the top. */
+  readonly above?: number;
+  readonly text: string;
+}
+
 const STORED_AS_MD5 = `select from pg_authid where rolname = any($1) and rolpassword like 'md5%'`;
 
-export async function stepForThisHost(
+export async function lineForThisHost(
   query: Query,
-  { address, settings, isSuperuser }: Survey,
+  { address, isSuperuser }: Survey,
   database: string,
   users: readonly string[],
   onSocket: 'samehost' | 'samenet',
-): Promise<string> {
+): Promise<HbaLine> {
   // The method md5 also takes SCRAM, but not the other way around.
   const method = isSuperuser && (await query(STORED_AS_MD5, [users])).length > 0 ? 'md5' : 'scram-sha-256';
   const network = address === null ? onSocket : `${address}/${address.includes(':') ? 128 : 32}`;
-  return stepOf(settings, 'at the top', `host ${listOf([database])} ${listOf(users)} ${network} ${method}`);
+  return { text: `host ${listOf([database])} ${listOf(users)} ${network} ${method}` };
 }
 
 /** Repeats each line that admits only the first login, for the others. The last line comes first, so that the numbers stay right. */
-export async function stepsForLogins(
+export async function linesForLogins(
   query: Query,
-  { settings }: Survey,
   database: string,
   { owner, logins: [first = '', ...others] }: { readonly owner: string; readonly logins: readonly string[] },
-): Promise<string[]> {
+): Promise<HbaLine[]> {
   const rules = await query<HbaRule>(RULES);
   const groups = (await query<{ name: string }>(GROUPS, [[owner]])).map(({ name }) => name);
   const roleOf = (name: string) => ({ name, groups: [name, ...groups] });
@@ -37,12 +42,13 @@ export async function stepsForLogins(
       const databases = listOf(rule.databases.map((name) => (name === 'sameuser' ? first : name)));
       const network = rule.netmask === null ? rule.address : networkOf(rule);
       const words = [rule.type, databases, listOf(others), network, rule.method, ...(rule.options ?? [])];
-      return stepOf(settings, `above line ${rule.line}`, words.filter(Boolean).join(' '));
+      return { above: rule.line, text: words.filter(Boolean).join(' ') };
     });
 }
 
-function stepOf(settings: Survey['settings'], place: string, line: string): string {
-  return `Add this ${place} of ${settings['hba_file'] ?? 'pg_hba.conf'}, and reload the server:\n${line}`;
+export function stepOf({ settings }: Survey, { above, text }: HbaLine): string {
+  const place = above === undefined ? 'at the top' : `above line ${above}`;
+  return `Add this ${place} of ${settings['hba_file'] ?? 'pg_hba.conf'}, and reload the server:\n${text}`;
 }
 
 function listOf(names: readonly string[]): string {

@@ -18,7 +18,8 @@ import {
 } from '../../issuer-setup.ts';
 import { addressOf, createConnect, type Endpoint } from './connect.ts';
 import { findContainer, type ServerContainer } from './container.ts';
-import { stepForThisHost, stepsForLogins } from './hba-lines.ts';
+import { type HbaLine, lineForThisHost, linesForLogins, stepOf } from './hba-lines.ts';
+import { planHbaRepair } from './hba-repair.ts';
 import type { PostgresSettings } from './settings.ts';
 import { type Query, quoteName, scramVerifier } from './sql.ts';
 import { logOf, planRoles, type Survey, survey, warnOfMissingRoles } from './survey.ts';
@@ -39,7 +40,7 @@ const TURN_LOG_ON = ['ALTER SYSTEM SET log_connections = on', 'SELECT pg_reload_
 const application = LOGIN_TEST;
 
 export async function prepare(request: Request, context: IssuerContext): Promise<Preparation> {
-  const { settings, ownUser, passwordFile } = request;
+  const { settings, ownUser, passwordFile, replaceFile } = request;
   const inside = await findContainer(request);
   const container = inside?.unit;
   const postgres = settings?.postgres ?? urlFor(request, inside);
@@ -81,12 +82,17 @@ export async function prepare(request: Request, context: IssuerContext): Promise
     run: (password) =>
       asAdmin(async (query) => {
         for (const text of statementsWith(scramVerifier(password, context.random(16)))) await query(text);
-        const steps = found.isSuperuser ? await stepsForLogins(query, found, database, { owner, logins }) : [];
-        const admit = (users: readonly string[]): Promise<string> =>
-          stepForThisHost(query, found, database, users, inside ? 'samenet' : 'samehost');
-        if (login !== undefined && (await isKeptOut(login))) steps.push(await admit([user, ...logins]));
-        else if (await isKeptOut()) steps.push(await admit([user]));
-        return { steps, warnings: warnOfMissingRoles(await survey(query, user), user) };
+        const lines = found.isSuperuser ? await linesForLogins(query, database, { owner, logins }) : [];
+        const admit = (users: readonly string[]): Promise<HbaLine> =>
+          lineForThisHost(query, found, database, users, inside ? 'samenet' : 'samehost');
+        if (login !== undefined && (await isKeptOut(login))) lines.push(await admit([user, ...logins]));
+        else if (await isKeptOut()) lines.push(await admit([user]));
+        const path = isLocal && found.isSuperuser && lines.length > 0 ? found.settings['hba_file'] : undefined;
+        return {
+          steps: lines.map((line) => stepOf(found, line)),
+          warnings: warnOfMissingRoles(await survey(query, user), user),
+          repair: path && replaceFile ? await planHbaRepair({ asAdmin, replaceFile }, path, lines) : undefined,
+        };
       }),
   };
 }

@@ -11,7 +11,8 @@ import {
   type SetupRequest,
   withParameters,
 } from '../../issuer-setup.ts';
-import { logIn } from './connection.ts';
+import { type Connection, logIn } from './connection.ts';
+import { planRemoval } from './requirepass.ts';
 import { atEach, createVisit, readTls } from './servers.ts';
 import { DEFAULT_USER, issuerUserOf, type RedisSettings, RIGHTS, serversOf } from './settings.ts';
 import { UserFiles } from './user-files.ts';
@@ -31,12 +32,13 @@ export async function prepare(request: Request, context: IssuerContext): Promise
   const servers = await admin.logIn(adminUser, (password = known) =>
     Promise.all(
       addresses.map(async (address) => {
+        const open = (): Promise<Connection> => logIn({ ...address, tls, user: adminUser, password }, context);
         const send = async <Reply>(...words: string[]): Promise<Reply> => {
-          const connection = await logIn({ ...address, tls, user: adminUser, password }, context);
+          const connection = await open();
           return connection.send<Reply>(...words).finally(() => connection.close());
         };
         const users = await send<string[]>('ACL', 'USERS');
-        return { send, users, setsPassword: user === ownUser || !users.includes(user) };
+        return { open, send, users, setsPassword: user === ownUser || !users.includes(user) };
       }),
     ),
   );
@@ -57,16 +59,16 @@ export async function prepare(request: Request, context: IssuerContext): Promise
     async run(password) {
       for (const server of servers)
         await server.send(...commandWith(server.setsPassword && hashOf({ user, password })).split(' '));
-      const files = new UserFiles(settings, context);
-      const steps = await createVisit(
-        settings,
-        context,
-      )((all) =>
+      const [files, visit] = [new UserFiles(settings, context), createVisit(settings, context)];
+      const steps = await visit((all) =>
         atEach(all, async (server) =>
           (await files.save(server)) ? [] : ((await files.inspect(server)).obstacle ?? []),
         ),
       );
-      return { steps: steps.flat(), warnings: [] };
+      const admins = servers.map(({ open }) => open);
+      const repair =
+        login && steps.flat().length === 0 ? await planRemoval({ visit, files, admins }, login.password) : undefined;
+      return { steps: steps.flat(), warnings: [], repair };
     },
   };
 }
