@@ -27,6 +27,10 @@ const applications: Record<string, string> = {
     'listeners:\n  - port: 8008\n    bind_addresses: ["::1"]\ndatabase:\n  name: psycopg2\n  args:\n    user: «user»\n    password: «password» # note\n    dbname: shop\n    host: db\n    port: 6432\nmacaroon_secret_key: "«key»"\n',
   'config.toml':
     'secret_key = "«key»"\norigins = [\n  ["a"],\n]\n[database]\ntype = "postgresql"\nhost = "db"\nport = 6432\nname = "shop"\nuser = "«user»"\npassword = \'«password»\' # note\n',
+  'debian-db.php':
+    "<?php\n## don't edit\n$dbuser='«user»';\n$dbpass='«password»';\n$basepath='';\n$dbname='shop';\n$dbserver='db';\n$dbport='6432';\n$dbtype='pgsql';\n/* $config['secret_key'] = 'old'; */\n$config['secret_key'] = '«key»'; // it's new\n",
+  'config.php':
+    "<?php\n$CONFIG = array (\n  'trusted_domains' => array (\n    0 => 'a',\n  ),\n  'dbtype' => 'pgsql',\n  'dbname' => 'shop',\n  'dbhost' => 'db:6432',\n  'dbuser' => '«user»',\n  'dbpassword' => '«password»',\n  'secret' => '«key»',\n);\n",
   'config.json':
     '{\n\t"database": {\n\t\t"dbType": "postgres",\n\t\t"host": "db",\n\t\t"port": 6432,\n\t\t"name": "shop",\n\t\t"username": "«user»",\n\t\t"password": "«password»"\n\t},\n\t"secretKey": "«key»"\n}\n',
 };
@@ -70,6 +74,12 @@ it.each([
   ['a.ini', '[s]\nk = "ab"', 'ab'],
   ['a.ini', '[s]\nk = """a#b;"""', 'a#b;'],
   ['a.ini', '[s]\nk = a#b', null],
+  ['a.ini', '[s]\nk = a%%b', null],
+  ['a.yaml', 's:\n  k: "%env(KEY)%"', null],
+  ['a.php', "<?php define( 'S_K', 'a\\'b#c' );", "a'b#c"],
+  ['a.php', "<?php return ['t' => ['x'], 's' => ['k' => \"a//b\"]];", 'a//b'],
+  ['a.php', "<?php $s['k'] = 'a' . $b;", null],
+  ['a.php', '<?php $s_k = "a$b";', null],
   ['a.ini', '[s]\nk = #ab', null],
   ['a.ini', '[s]\nk = "a;b"', null],
   ['a.ini', '[s]\nk = a\\', null],

@@ -53,6 +53,7 @@ export function valuesOf(readings: Readings): ReadonlyMap<string, string | null>
 
 /** By the name of the file, and else by its content. `undefined`: an environment file. */
 function findFormat(name: string, text: string, hasVariables: boolean): ConfigFormat | undefined {
+  if (/\.php$/i.test(name) || text.trimStart().startsWith('<?php')) return 'php';
   if (/\.toml$/i.test(name)) return 'toml';
   if (/\.(?:ya?ml|json)$/i.test(name)) return 'yaml';
   if (/\.ini$/i.test(name)) return 'ini';

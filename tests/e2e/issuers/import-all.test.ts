@@ -58,9 +58,7 @@ it.runIf(findPostgres(15))(
       [/Set up the issuer of shop-database-passwd now/, 'n'],
     ]);
     expect(imported.match(/^ +rollcall .*/gm)).toEqual([
-      expect.stringMatching(
-        /^ {2}rollcall agent issuer-setup shop-database-passwd --env-file \S+ --variable \S+ {2}# on db-1$/,
-      ),
+      '  rollcall agent issuer-setup shop-database-passwd  # on db-1',
       '  rollcall secret scan',
     ]);
     const { secrets } = await fleet.ask<{ secrets: SecretRow[] }>('GET', '/v1/secrets');

@@ -52,7 +52,6 @@ export const compose: Member = {
     site.control.write('/root/cms.env', site.hosts[0]?.read(`${PROJECT}/.env`) ?? '');
     await rotateUnaided(site, {
       source: '--env-file cms.env --ask',
-      folder: PROJECT,
       answers: [
         [/Which host manages the login/, 'web-1'],
         [/What is API_TOKEN for/, 'sent'],

@@ -2,15 +2,13 @@
 import type { Host } from '../harness/hosts.ts';
 import { countDone, readStatus } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
-import { type Answers, type Typed, typeOnTerminal } from '../harness/terminal.ts';
+import { type Answers, typeOnTerminal } from '../harness/terminal.ts';
 
 export interface Application {
   /** The arguments of `rollcall secret import`, whose file is on the hub's host. */
   readonly source: string;
   /** What the program's manual says. */
   readonly answers?: Answers;
-  /** The folder of that file on the other hosts, where the operator types there. */
-  readonly folder?: string;
   /** For each host: the commands that re-encrypt its data. */
   readonly declaration?: string;
   /** Runs around the rotation, once the programs are connected. */
@@ -41,8 +39,8 @@ export function signing(variable: string, lifetimeS: number): Answers {
 
 /** Resolves to the names of the rotated secrets. */
 export async function rotateUnaided(site: Site, application: Application): Promise<string[]> {
-  const { source, folder = '/root', declaration, during = (rotate) => rotate() } = application;
-  const operator = new Operator(site, [...(application.answers ?? []), ...CONSENT], folder);
+  const { source, declaration, during = (rotate) => rotate() } = application;
+  const operator = new Operator(site, [...(application.answers ?? []), ...CONSENT]);
   const imported = await operator.type([site.control], `rollcall secret import ${source}`);
   await operator.follow(imported, 'agent issuer-setup');
   await site.control.run(`rm ${/file (\S+)/.exec(source)?.[1]}`);
@@ -73,10 +71,8 @@ class Operator {
   questions = 0;
   readonly #site: Site;
   readonly #answers: Answers;
-  readonly #folder: string;
 
-  constructor(site: Site, answers: Answers, folder: string) {
-    this.#folder = folder;
+  constructor(site: Site, answers: Answers) {
     this.#site = site;
     this.#answers = answers;
   }
@@ -84,14 +80,7 @@ class Operator {
   /** On all hosts at once. A command that only looks has status 3 if it finds something to do. */
   async type(hosts: readonly Host[], command: string): Promise<string> {
     this.actions += 1;
-    const typeOn = (host: Host): Promise<Typed> =>
-      typeOnTerminal(
-        this.#site,
-        host,
-        `cd ${host === this.#site.control ? '/root' : this.#folder}; ${command}`,
-        this.#answers,
-      );
-    const all = await Promise.all(hosts.map(typeOn));
+    const all = await Promise.all(hosts.map((host) => typeOnTerminal(this.#site, host, command, this.#answers)));
     const failed = all.find(({ status }) => status !== 0 && !(status === 3 && / (?:scan|status)\b/.test(command)));
     const { output = '', questions = 0 } = failed ?? all[0] ?? {};
     this.questions += questions;

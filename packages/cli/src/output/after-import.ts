@@ -5,8 +5,12 @@ import { type View, wrap } from './page.ts';
 
 /** `setups` are the issuers that may not be ready yet. A secret without hosts has nothing to scan. */
 export function formatAfterImport(setups: readonly Fix[], view: View, { hasHosts = true } = {}): string[] {
+  const needsFile = setups.some(({ args }) => args.length > 1);
   const setUp = [
-    ...wrap('Unless the issuer is set up, run this as root, with a copy of the login:', view.width),
+    ...wrap(
+      `Unless the issuer is set up, run this as root${needsFile ? ', with a copy of the login' : ''}:`,
+      view.width,
+    ),
     ...setups.map((fix) => `  ${printable(formatFix(fix))}  # on ${fix.host}`),
   ];
   const scan = [

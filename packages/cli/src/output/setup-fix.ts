@@ -13,6 +13,11 @@ export function setupFix({ name, secret, isDatabaseOpen }: Entry, envFile: strin
   };
 }
 
+/** After the import, a host that uses the login has it from the hub. */
+export function withoutSource(fix: Fix, usedBy: readonly string[]): Fix {
+  return usedBy.some((one) => one === 'all' || one === fix.host) ? { ...fix, args: fix.args.slice(0, 1) } : fix;
+}
+
 /** The same for a login that was imported by name. The setup cannot read a store, so it takes that login from standard input. */
 export function namedSetupFix(name: string, host: string, source: CredentialSource): Fix {
   const { store, file, envFile, variable, secretField, database } = source;

@@ -2,18 +2,19 @@
 import { systemNamedBy } from '@rollcall/core/internal/credentials';
 import type { EnvVariable } from '@rollcall/core/keys';
 import { UNDECODED } from '@rollcall/core/text';
+import { readPhp } from './read-php.ts';
 import { type Dialect, readSections } from './read-sections.ts';
 import { readTree } from './read-tree.ts';
 import { doubt, type Unreadable } from './setting.ts';
 
 /** JSON is a part of YAML. */
-export type ConfigFormat = Dialect | 'yaml';
+export type ConfigFormat = Dialect | 'yaml' | 'php';
 
 /** `${NAME}`, `$NAME`, Grafana's `$__file{…}`, `%(name)s`, `%env(NAME)%`, `{{ name }}`, `<%= name %>` and the ciphertext of SOPS. */
 const REFERENCE = /\$(?:__\w+)?\{|^\$[A-Z_][A-Z\d_]*$|%\(\w+\)s|%env\(|\{\{.*\}\}|<%.*%>|^ENC[[(]/;
 
 export function readAppConfig(text: string, format: ConfigFormat): Map<string, EnvVariable> | Unreadable {
-  const settings = format === 'yaml' ? readTree(text) : readSections(text, format);
+  const settings = format === 'yaml' ? readTree(text) : format === 'php' ? readPhp(text) : readSections(text, format);
   if (!Array.isArray(settings)) return settings;
   const variables = new Map<string, EnvVariable>();
   for (const { path, reading } of settings) {

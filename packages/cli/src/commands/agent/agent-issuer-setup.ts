@@ -7,8 +7,10 @@ import { readAgentSettings } from '../../agent-config.ts';
 import { agentConfigFileOf, stateOption } from '../../agent-state.ts';
 import { type CredentialSource, openCredential } from '../../credential-file.ts';
 import { answerOptions } from '../../credential-questions.ts';
+import { issuersOf } from '../../issuer-setup/drop-in.ts';
 import { type SetupOptions, setUpIssuer } from '../../issuer-setup/set-up-issuer.ts';
-import { type AgentChoice, choiceFlags } from '../../services/local-agent.ts';
+import { type AgentChoice, choiceFlags, readSetup } from '../../services/local-agent.ts';
+import { readHeldSecrets } from '../../services/managed-files.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, yesOption } from '../../verb.ts';
 
@@ -16,7 +18,7 @@ export const issuerSetup: Verb = defineVerb<SetupOptions & CredentialSource>({
   usage: 'issuer-setup <secret>',
   summary: 'Set up the issuer of a database login',
   details:
-    'Logs in as an administrator, shows the statements and settings, and asks. Then it creates the issuer’s user, tests it, and reloads the agent. Without a password, it tries the local socket, and then prompts. With only the name of a configured issuer, it prints a script instead, and changes nothing.',
+    'Logs in as an administrator, shows the statements and settings, and asks. Then it creates the issuer’s user, tests it, and reloads the agent. Without a password, it tries the local socket, and then prompts. A host that has received the imported login needs no file. With only the name of a configured issuer, it prints a script instead, and changes nothing.',
   examples: [
     'rollcall agent issuer-setup app-db --env-file app.env --variable DATABASE_URL',
     'rollcall agent issuer-setup app-db > setup.sql',
@@ -39,7 +41,8 @@ export const issuerSetup: Verb = defineVerb<SetupOptions & CredentialSource>({
     const secret = parseSecretName(name);
     const { file, envFile, variable, admin, adminPasswordFile, yes } = options;
     const source = file ?? envFile;
-    if ((source ?? variable ?? admin ?? adminPasswordFile ?? yes) === undefined)
+    const held = (source ?? variable) === undefined ? await findHeldLogin(context, secret, options) : undefined;
+    if ((held ?? source ?? variable ?? admin ?? adminPasswordFile ?? yes) === undefined)
       return printScript(context, secret, options);
     if (variable !== undefined && envFile === undefined) throw usageError('--variable requires --env-file');
     if ([source, adminPasswordFile].every((path) => path !== undefined && isStandardInput(path)))
@@ -52,9 +55,17 @@ export const issuerSetup: Verb = defineVerb<SetupOptions & CredentialSource>({
     const commandOf = (flags: string): string =>
       `rollcall agent issuer-setup ${secret} ${[flags, ...own].filter(Boolean).join(' ')}${choiceFlags(options)}`;
     const opened = source === undefined ? undefined : await openCredential(context, secret, options, commandOf);
-    return setUpIssuer(context, secret, await opened?.read(), options);
+    return setUpIssuer(context, secret, held ?? (await opened?.read()), options);
   },
 });
+
+/** The imported login, if this host has received it, and has no issuer for it yet. */
+async function findHeldLogin(context: Context, secret: string, options: AgentChoice): Promise<string | undefined> {
+  const setup = await readSetup(context, options).catch(() => undefined);
+  if (setup === undefined || issuersOf(setup).some((one) => one.secret === secret)) return undefined;
+  const held = (await readHeldSecrets(context, setup).catch(() => [])).find((one) => one.secret === secret);
+  return held?.versions.find(({ version }) => version === held.assignment.send)?.token;
+}
 
 async function printScript(context: Context, secret: string, options: AgentChoice): Promise<Result> {
   const config = agentConfigFileOf(context.io, options);

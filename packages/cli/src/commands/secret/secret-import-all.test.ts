@@ -51,8 +51,8 @@ describe('without a name', () => {
     const login = { issuer: 'db-1', used_by: ['all'] };
     expect(imported(run)).toEqual([login, login]);
     expect(commandsOf(run)).toEqual([
-      'rollcall agent issuer-setup shop-a --env-file shop.env --variable A_URL  # on db-1',
-      'rollcall agent issuer-setup shop-b --env-file shop.env --variable B_URL  # on db-1',
+      'rollcall agent issuer-setup shop-a  # on db-1',
+      'rollcall agent issuer-setup shop-b  # on db-1',
       'rollcall secret scan',
     ]);
   });
@@ -66,7 +66,7 @@ describe('without a name', () => {
     const run = await importAll(
       `DB_HOST=db\nDB_NAME=shop\nDB_USER=shop\nDB_PASSWORD=${PASSWORD}\n`,
       ['mysql', 'y'],
-      ['--issuer', 'db-1'],
+      ['--issuer', 'db-1', '--used-by', 'web-1'],
     );
     expect(imported(run)).toMatchObject([{ issuer: 'db-1' }]);
     expect(commandsOf(run)[0]).toMatch(/--variable DB_PASSWORD,DB_USER,DB_HOST,DB_NAME --database mysql {2}# on db-1$/);

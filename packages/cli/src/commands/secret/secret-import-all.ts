@@ -7,7 +7,7 @@ import type { Readings } from '../../file-variables.ts';
 import { offerLocalSetup } from '../../issuer-setup/offer-setup.ts';
 import { formatAfterImport } from '../../output/after-import.ts';
 import { formatDecided, formatFound } from '../../output/import-all.ts';
-import { setupFix } from '../../output/setup-fix.ts';
+import { setupFix, withoutSource } from '../../output/setup-fix.ts';
 import { askDecision, type Known } from '../../proposal/ask-decision.ts';
 import { decide } from '../../proposal/decide.ts';
 import type { Application, Entry, Proposal } from '../../proposal/propose.ts';
@@ -49,7 +49,12 @@ export async function importAll(
 
   const logins = [...(await findUnready(context, existing, onHub)), ...decided.filter(({ secret }) => secret.issuer)];
   const left = await offerLocalSetup(context, logins, { envFile, readings });
-  const setups = left.map((entry) => setupFix(entry, envFile));
+  const setups = left.map((entry) =>
+    withoutSource(
+      setupFix(entry, envFile),
+      existing.some(({ name }) => name === entry.name) ? (findNamed(onHub, entry.name)?.used_by ?? []) : usedBy,
+    ),
+  );
   return { json: undefined, text: ['', ...formatAfterImport(setups, view)] };
 }
 

@@ -98,7 +98,7 @@ const importSecret = defineVerb<ImportOptions>({
   options: [
     { flags: '--file <file>', description: 'file that contains only the value, or - for standard input' },
     { flags: '--literal', description: 'accept one word that looks like NAME=value, a URL, JSON or quoted text' },
-    { flags: '--env-file <file>', description: 'environment file, or a configuration in INI, TOML, YAML or JSON' },
+    { flags: '--env-file <file>', description: 'environment file, or INI, TOML, YAML, JSON or PHP' },
     { flags: '--variable <name>', description: 'variable to read from --env-file or --store; for an issuer also A,B' },
     ...storeOptions,
     {
