@@ -97,8 +97,9 @@ export function formatScanOfAll(
     ),
     unread.length > 0
       ? [
-          'Delete or dismiss each file that nothing reads.',
-          ...formatByHost('For the others, run as root', unread, view),
+          'PHP, scripts and jobs open their files only briefly.',
+          ...formatByHost('For each that is in use, run as root', unread, view),
+          'Delete or dismiss the others, such as backups.',
         ]
       : [],
     formatRows('OTHER COPY', others, view),
