@@ -2,7 +2,7 @@
 import type { Host } from '../harness/hosts.ts';
 import { countDone, readStatus } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
-import { type Answers, typeOnTerminal } from '../harness/terminal.ts';
+import { type Answers, type Typed, typeOnTerminal } from '../harness/terminal.ts';
 
 export interface Application {
   /** The arguments of `rollcall secret import`, whose file is on the hub's host. */
@@ -82,7 +82,7 @@ class Operator {
     this.actions += 1;
     const all = await Promise.all(hosts.map((host) => typeOnTerminal(this.#site, host, command, this.#answers)));
     const failed = all.find(({ status }) => status !== 0 && !(status === 3 && / (?:scan|status)\b/.test(command)));
-    const { output = '', questions = 0 } = failed ?? all[0] ?? {};
+    const { output, questions } = failed ?? (all[0] as Typed);
     this.questions += questions;
     this.#site.say(`${hosts.map(({ name }) => name).join(', ')}# ${command}\n${output}\n`);
     if (failed !== undefined) throw new Error(`\`${command}\` has failed.`);

@@ -28,7 +28,7 @@ export interface SetupOptions extends AgentChoice, AdminOptions {
   readonly yes?: boolean;
   readonly file?: string | undefined;
   readonly envFile?: string | undefined;
-  /** The import runs this setup, and names the next step itself. */
+  /** The import has named the next step. */
   readonly isImported?: boolean;
 }
 

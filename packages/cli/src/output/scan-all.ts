@@ -144,7 +144,7 @@ function formatRows(title: string, rows: readonly Row[], view: View): string[] {
       formatNames([...new Set(same.map(({ host }) => host))]),
     ],
   }));
-  const columns = [{ title }, { title: 'SECRETS', elastic: 20 }, { title: 'HOSTS', elastic: 20 }];
+  const columns = [{ title }, { title: 'SECRETS' }, { title: 'HOSTS', elastic: 20 }];
   return rows.length === 0 ? [] : formatTable(columns, cells, view.width);
 }
 

@@ -55,7 +55,7 @@ export const issuerSetup: Verb = defineVerb<SetupOptions & CredentialSource>({
     const commandOf = (flags: string): string =>
       `rollcall agent issuer-setup ${secret} ${[flags, ...own].filter(Boolean).join(' ')}${choiceFlags(options)}`;
     const opened = source === undefined ? undefined : await openCredential(context, secret, options, commandOf);
-    return setUpIssuer(context, secret, held ?? (await opened?.read()), options);
+    return setUpIssuer(context, secret, held ?? (await opened?.read()), { ...options, isImported: held !== undefined });
   },
 });
 

@@ -82,7 +82,7 @@ it.each([
 
 it('warns of a vendor’s key, and offers no caller that would be cut off', async () => {
   const { stderr } = await start(planOf([item('no_service'), item('caller_unseen', 'caller:ci')]), ['n']);
-  expect(stderr).toMatch(/Say no if a vendor.*will stop until you fix this:.*caller_unseen/s);
+  expect(stderr).toMatch(/requests\s+will\s+fail.*a\s+vendor.*will stop until you fix this:.*caller_unseen/s);
 });
 
 it('names what needs a fix, without a question', async () => {

@@ -14,7 +14,7 @@ import { foreseeStops, type Offer } from './foreseen-stops.ts';
 const REASON = 'Answered at the start of a rotation';
 const CAUTIONS: Readonly<Record<string, string>> = {
   no_service:
-    'Say no if a vendor or someone else checks one of them, because that server cannot know a generated value.',
+    'A server that knows one version refuses its callers until both have switched, so requests will fail meanwhile. Say no if a vendor checks one of these, because it cannot know a generated value.',
   list_missing:
     'With one key, each rotation ends the sessions and tokens that it has signed. While hosts switch, they also refuse each other’s.',
 };
