@@ -6,7 +6,7 @@ import type { PlanAnswer, ScanAnswer } from '@rollcall/protocol';
 import { type Findings, type FoundProgram, groupFindings } from '../programs/group-findings.ts';
 import { fixOf, nameOfTarget } from '../programs/target.ts';
 import { DETACH } from './copy-fixes.ts';
-import { firstOf, formatNames, indented, type View } from './page.ts';
+import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
 import { isCompleteScan, isOpen } from './scan.ts';
 import { formatTable } from './table.ts';
 
@@ -137,13 +137,16 @@ interface Row {
 }
 
 function formatRows(title: string, rows: readonly Row[], view: View): string[] {
-  const cells = [...Map.groupBy(rows, ({ name }) => name)].map(([name, same]) => ({
-    cells: [
-      name,
+  const cells = [...Map.groupBy(rows, ({ name }) => name)].flatMap(([name, same]) => {
+    const [first = '', ...more] = wrap(
       formatNames([...new Set(same.flatMap(({ secrets }) => secrets))]),
-      formatNames([...new Set(same.map(({ host }) => host))]),
-    ],
-  }));
+      view.width / 2,
+    );
+    return [
+      { cells: [name, first, formatNames([...new Set(same.map(({ host }) => host))])] },
+      ...more.map((line) => ({ cells: ['', line, ''] })),
+    ];
+  });
   const columns = [{ title }, { title: 'SECRETS' }, { title: 'HOSTS', elastic: 20 }];
   return rows.length === 0 ? [] : formatTable(columns, cells, view.width);
 }

@@ -26,6 +26,12 @@ const USES = [
   ['skip', 'do not import it'],
 ] as const;
 
+const CHECKERS = [
+  ['sent', 'my own server, which has it or its hash in a file'],
+  ['login', 'another server; it rotates once it has an issuer'],
+  ['skip', 'do not import it'],
+] as const;
+
 const LISTS = [
   ['none', 'it takes only one key'],
   ['comma', 'the same setting takes several keys, with commas'],
@@ -45,6 +51,7 @@ export async function askDecision(context: Context, entry: Entry, known: Known):
       known.issuers.set(server, findIssuer(server, known) ?? (await askIssuer(context, variable, known)));
     return { database, issuer: known.issuers.get(server) };
   }
+  if (entry.asToken !== undefined) return askChecker(context, variable);
   const use = isUseOpen
     ? await askToChoose(context, `What is ${variable} for? If it also encrypts, choose 4.`, USES, 'fixed')
     : secret.use;
@@ -52,6 +59,12 @@ export async function askDecision(context: Context, entry: Entry, known: Known):
   if (use !== 'signs' && use !== 'encrypts') return use === undefined ? {} : { use };
   const lifetime = use === 'signs' ? await askLifetime(context) : undefined;
   return { use, lifetime, list: secret.list ?? entry.list ?? (await askList(context, variable)) };
+}
+
+async function askChecker(context: Context, variable: string): Promise<Decision | undefined> {
+  const checker = await askToChoose(context, `Who checks the password in ${variable}?`, CHECKERS, 'login');
+  if (checker === 'skip') return undefined;
+  return checker === 'sent' ? { use: 'sent', isToken: true } : {};
 }
 
 function askDatabase(context: Context, variable: string): Promise<NonNullable<Decision['database']> | 'skip'> {

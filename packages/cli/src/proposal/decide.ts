@@ -11,10 +11,17 @@ export interface Decision {
   readonly list?: string | undefined;
   readonly database?: System | undefined;
   readonly issuer?: string | undefined;
+  /** Only the password of the login rotates. */
+  readonly isToken?: boolean;
 }
 
 /** No answer sets a schedule. */
-export function decide({ secret }: Entry, decision: Decision): DeclaredSecret {
+export function decide(entry: Entry, decision: Decision): Entry {
+  const token = decision.isToken ? entry.asToken : undefined;
+  return { ...entry, ...token, secret: declare({ ...entry.secret, ...token?.secret }, decision) };
+}
+
+function declare(secret: DeclaredSecret, decision: Decision): DeclaredSecret {
   const { policy: _policy, use: _use, lifetime: _lifetime, list: _list, issuer: _issuer, format, ...rest } = secret;
   const { use = secret.use, lifetime, list, database, issuer } = decision;
   if (use === 'vendor') return { ...rest, use: 'sent', expires: 'never' };

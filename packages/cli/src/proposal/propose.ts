@@ -24,6 +24,8 @@ export interface Entry extends Proposed {
   readonly isLeftOut?: boolean;
   /** It is left out only because the login names no kind of database. */
   readonly isDatabaseOpen?: boolean;
+  /** For a login that is not a database's: the entry if its password rotates like a token, and its user stays. */
+  readonly asToken?: Pick<Entry, 'secret' | 'isWeak'>;
 }
 
 export interface Proposal {
@@ -72,7 +74,11 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
     const { text, variable } = readFirstText(new Map(Object.entries(values)), source);
     const { secret, ...proposed } =
       variable === undefined ? proposeLogin(group, groups, database && application) : proposeUse(variables, values);
-    return { secret: { ...source, ...secret }, ...proposed, isWeak: text.length < limits.importedTokenMinCharacters };
+    const [{ name, login }] = group;
+    const isOpen = variable === undefined && database === undefined && group.length === 1 && first === login.password;
+    const { format } = proposeUse([name], values).secret;
+    const asToken = { secret: { variables: [name], ...(format && { format }) }, isWeak: isWeak(first) };
+    return { secret: { ...source, ...secret }, ...proposed, isWeak: isWeak(text), ...(isOpen && { asToken }) };
   } catch (error) {
     if (!isRollcallError(error)) throw error;
     if (error.code !== 'credential_ambiguous')
@@ -85,6 +91,10 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
       'Decide which database it is for: uncomment it, and add `database: postgres`, mysql, redis or other.';
     return { ...proposed, secret: { variables, ...secret }, comment, isLeftOut: true, isDatabaseOpen: true };
   }
+}
+
+function isWeak(text: string): boolean {
+  return text.length < limits.importedTokenMinCharacters;
 }
 
 /** `ofDatabase` is absent for a login that no built-in issuer manages. The hub never generates a login, so it needs no `fixed`. */

@@ -1,9 +1,9 @@
 /** `rollcall service connect` without a name: the agent searches its host, and the command proposes each program that it has found. */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
-import { countOf, printable } from '@rollcall/core/wording';
+import { printable } from '@rollcall/core/wording';
 import type { Outcome } from '../../each-in-turn.ts';
-import { wrap } from '../../output/page.ts';
+import { formatNames, wrap } from '../../output/page.ts';
 import { type Findings, groupFindings } from '../../programs/group-findings.ts';
 import { fixOf, type Target } from '../../programs/target.ts';
 import type { AgentSetup } from '../../services/local-agent.ts';
@@ -71,7 +71,7 @@ function describeRest(
   options: Options,
 ): string[] {
   const commands = unread.map((target) => `  ${printable(formatFix(fixOf(target, options)))}`);
-  const ofOthers = `Rollcall cannot connect ${countOf(others.length, 'further copy', 'further copies')}.`;
+  const ofOthers = printable(`Rollcall cannot connect ${formatNames([...new Set(others.map(({ place }) => place))])}.`);
   const notes = [...(others.length > 0 ? [ofOthers] : []), ...(isComplete ? [] : ['The search is incomplete.'])];
   return [
     ...(unread.length > 0

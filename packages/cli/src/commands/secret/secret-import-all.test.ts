@@ -62,6 +62,17 @@ describe('without a name', () => {
     expect([imported(run), run.stderr.includes('Which host')]).toMatchObject([[{ issuer: 'db-1' }], false]);
   });
 
+  it.each([
+    ['sent', PASSWORD, 'sent'],
+    ['', 'shop', undefined],
+  ])('imports only the password of a mail login after the answer %j', async (answer, text, use) => {
+    const run = await importAll(`SMTP_HOST=mail\nSMTP_USER=shop\nSMTP_PASSWORD=${PASSWORD}\n`, [answer, 'y']);
+    const { values } = (run.asked.at(-1)?.body ?? {}) as { values: { value: string }[] };
+    const value = Buffer.from(values[0]?.value ?? '', 'base64url').toString();
+    expect([value.includes(text), value === PASSWORD]).toEqual([true, use === 'sent']);
+    expect(imported(run).map((one) => (one as { use?: string }).use)).toEqual([use]);
+  });
+
   it('asks only for the database of a login that names none, and passes the answer on', async () => {
     const run = await importAll(
       `DB_HOST=db\nDB_NAME=shop\nDB_USER=shop\nDB_PASSWORD=${PASSWORD}\n`,

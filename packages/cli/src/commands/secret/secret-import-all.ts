@@ -35,7 +35,7 @@ export async function importAll(
   const decided: Entry[] = [];
   for (const entry of open) {
     const decision = await askDecision(context, entry, known);
-    if (decision !== undefined) decided.push({ ...entry, secret: decide(entry, decision) });
+    if (decision !== undefined) decided.push(decide(entry, decision));
   }
   if (decided.length > 0) {
     tell(context, formatDecided(decided, usedBy, view));
