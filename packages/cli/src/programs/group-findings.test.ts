@@ -45,6 +45,14 @@ describe('the findings of a host', () => {
     ]);
   });
 
+  it('count a child as part of its unit, unless it would keep its copy', () => {
+    const othersWith = (more: object) => {
+      const child = { kind: 'process', name: 'auth in web.service', source: 'file', ...more };
+      return groupFindings([{ secret: 'api', version: 1, place: '/etc/users', readers: [web('file'), child] }]).others;
+    };
+    expect([othersWith({}).length, othersWith({ isUnconnected: true }).length]).toEqual([0, 1]);
+  });
+
   it('take no name that could pass for a flag, or that the search has shortened', () => {
     const odd = [
       { place: '/etc/a', readers: [unit('--force.service', 'file')] },

@@ -47,10 +47,13 @@ export function groupFindings(all: readonly Copy[]): Findings {
   const files = plain.filter((copy) => copy.pid === undefined && pathOf(copy) !== undefined);
   const ofJobs = files.filter(({ readers = [] }) => readers.length > 0 && readers.every(({ kind }) => kind === 'cron'));
   const unread = files.filter(({ readers = [] }) => readers.length === 0);
+  // A child of a proposed unit, unless it is a daemon of its own.
+  const isChild = ({ kind, name, isUnconnected }: Reader): boolean =>
+    kind === 'process' && !isUnconnected && units.some(({ unit }) => name.endsWith(` in ${unit}`));
   const isCovered = (copy: Copy): boolean =>
     plain.includes(copy) &&
     (unread.includes(copy) ||
-      (copy.readers?.length ? copy.readers.every((one) => isUnit(one) || one.kind === 'cron') : false));
+      (copy.readers?.length ? copy.readers.every((one) => isUnit(one) || isChild(one) || one.kind === 'cron') : false));
   return {
     programs: [
       ...units.sort((a, b) => (a.unit ?? '').localeCompare(b.unit ?? '', 'en')),
