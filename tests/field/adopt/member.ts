@@ -10,6 +10,7 @@ import { deploy, envFileOf, readToken } from './deploy.ts';
 import { adoptAndRotate, RECIPE, SECRET } from './operator.ts';
 import { connectBroken, connectOthers, holds, listSetup, readArguments, removeOthers } from './other-units.ts';
 
+const FOUND_FLAGS = '--listen :8080 --header X-Node-Token --share-port --ready-path /';
 const URL = 'http://127.0.0.1:8000/';
 
 export const adopt: Member = {
@@ -76,7 +77,7 @@ async function adoptAndLeave(site: Site, withUnits: Host, withCron: Host): Promi
     original = await connectOthers(site, withUnits);
   });
   const expected = envFileOf(readToken(site.control));
-  const again = await withCron.run('rollcall service connect node-daemon /etc/node.env --listen :8080');
+  const again = await withCron.run(`rollcall service connect node-daemon /etc/node.env ${FOUND_FLAGS}`);
   const fronted = await Promise.all(all.map(hasFront));
   site.report(
     holds('Each daemon has a front, and its own command and port', fronted.every(Boolean)),

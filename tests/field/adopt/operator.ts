@@ -3,6 +3,7 @@ import type { Host } from '../harness/hosts.ts';
 import { readCommands } from '../harness/recipe.ts';
 import { untilDone } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
+import { typeOnTerminal } from '../harness/terminal.ts';
 import { holds } from './other-units.ts';
 
 export const RECIPE = 'A plain daemon';
@@ -34,7 +35,12 @@ export async function adoptAndRotate(
   for (const host of hosts) host.write('/root/join-token', await control.run('cat join-token'));
   await act(all, 'rollcall agent join < join-token');
   const scan = await act([control], search);
-  await act(all, `${printed(scan, connectUnit)} --yes`);
+  const connect = printed(scan, connectUnit);
+  site.say(`action ${actions.push(connect)}: ${connect}`);
+  for (const host of all) {
+    const { status, output } = await typeOnTerminal(site, host, connect, [[/Connect.*\[y\/N\] $/, 'y']]);
+    if (status !== 0) throw new Error(output);
+  }
   await whenConnected();
   const started = await act([control], `rollcall rotation start ${SECRET} --auto`);
   // The daemon has no second port at which callers could bypass its front.

@@ -89,18 +89,17 @@ export class Operator {
     const commands = [...printed].filter((command) => !this.#seen.has(command));
     for (const command of commands) {
       this.#seen.add(command);
-      const whole = this.#withPort(command, output);
+      const whole = this.#withPort(command);
       this.followed.push(whole);
       this.#undo = UNDO.exec(await this.#type(this.#bench.web, `${whole} --yes`))?.[0];
     }
     return commands.length > 0;
   }
 
-  #withPort(command: string, advice: string): string {
+  #withPort(command: string): string {
     const { unit, port } = this.#program;
     if (port === undefined || !command.includes(` ${unit}`)) return command;
-    if (!advice.replaceAll(/\s+/g, ' ').includes(port.flag)) throw new Error(`Rollcall did not advise ${port.flag}.`);
-    return [command, command.includes(port.flag) ? [] : port.flag, port.more ?? []].flat().join(' ');
+    return [command, port.flag, port.more ?? []].flat().join(' ');
   }
 
   /** A command that only looks has status 3 if it finds something to do. */

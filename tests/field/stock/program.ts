@@ -14,7 +14,7 @@ export type Question = (bench: Bench, name: string, value: string) => Promise<bo
 
 /** How Rollcall stands before a server. */
 export interface Port {
-  /** `--listen` or `--hold` with an address, which the scan must print or advise. */
+  /** `--listen` or `--hold` with an address, as a script names it. */
   readonly flag: string;
   /** What the program's manual implies. With `--to`, the server gets a wrapper, and otherwise a front. */
   readonly more?: string;

@@ -84,7 +84,7 @@ const importSecret = defineVerb<ImportOptions>({
   details:
     'Without a name, it finds all secrets of --env-file, and prints a fleet file for `rollcall apply`. With --ask, it asks what they are for, and imports them.',
   examples: [
-    'rollcall secret import --env-file /etc/gitea/app.ini --ask --used-by git-1 git-2',
+    'rollcall secret import --env-file /etc/gitea/app.ini --ask',
     'rollcall secret import --env-file app.env --issuer db-1 > fleet.yaml',
     'rollcall secret import master --file /root/fleet-secret',
     'rollcall secret import master --file - < /root/fleet-secret',
