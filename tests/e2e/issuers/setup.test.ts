@@ -61,6 +61,8 @@ async function setUpOnTerminal(secret: string, url: string, last: Dialog[number]
   const source = ['--env-file', fleet.write('app.env', `URL=${url}\n`), '--variable', 'URL'];
   const agent = ['--state', fleet.stateOf(HOST), '--config', join(fleet.dir, 'agent.yaml')];
   const args = ['agent', 'issuer-setup', secret, ...source, ...agent];
+  // An agent can have only eight issuers.
+  onTestFinished(() => rmSync(pathOf(`${secret}.issuer.yaml`), { force: true }));
   const { code, output } = await runOnTerminal(args, { HOME: fleet.dir, PGHOST: sockets }, [[/Continue\?/, 'y'], last]);
   expect(output).not.toMatch(/[\da-f]{32}/i);
   return { code, stdout: output, stderr: '' } as Ran;
