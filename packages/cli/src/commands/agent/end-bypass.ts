@@ -31,6 +31,7 @@ export async function offerRestart(
     context.progress(`Restarting ${unit}, and checking that it stays up.`);
     const cause = await restartAndProve();
     if (cause === undefined) return;
+    context.progress(printable(`${cause} Restarting ${unit} once more.`));
     const now = await restartAndProve();
     if (now !== undefined)
       throw new RollcallError('unit_down', { cause, now, log: `journalctl -u ${shellWord(to.unit)}` });

@@ -46,12 +46,18 @@ export async function planRemoval({ visit, files, admins }: Ports, password: str
 
 /** Alone, the first command would let everyone in. A transaction with a command that the user may not run does nothing. */
 async function remove(admin: Connection): Promise<void> {
-  const rules = (await admin.send<string[]>('ACL', 'LIST')).find((line) => line.startsWith(`user ${DEFAULT_USER} `));
-  const hashes = rules?.match(/(?<= )#[\da-f]{64}\b/g);
-  if (!hashes) throw new SetupRefusal(`the user ${DEFAULT_USER} has no password`);
+  const hashes = await readHashes(admin);
+  if (hashes.length === 0) throw new SetupRefusal(`the user ${DEFAULT_USER} has no password`);
   await admin.send('MULTI');
   await admin.send('CONFIG', 'SET', 'requirepass', '');
   await admin.send('ACL', 'SETUSER', DEFAULT_USER, 'resetpass', ...hashes);
   await admin.send('EXEC');
+  if ((await readHashes(admin)).toSorted().join() !== hashes.toSorted().join())
+    throw new SetupRefusal(`the user ${DEFAULT_USER} has lost its password; restart the server now to get it back`);
   await admin.send('CONFIG', 'REWRITE');
+}
+
+async function readHashes(admin: Connection): Promise<string[]> {
+  const rules = (await admin.send<string[]>('ACL', 'LIST')).find((line) => line.startsWith(`user ${DEFAULT_USER} `));
+  return rules?.match(/(?<= )#[\da-f]{64}\b/g) ?? [];
 }
