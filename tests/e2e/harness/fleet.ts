@@ -163,10 +163,12 @@ export async function createFleet(options: FleetOptions = {}): Promise<Fleet> {
       });
       hub = child;
       hubs.push(child);
-      await wait('the hub answers', async () => {
+      const answers = async () => {
         if (child.hasEnded()) throw new Error(`the hub has ended: ${child.stderr()}`);
         return await ask<HubStatusAnswer>('GET', '/v1/status');
-      });
+      };
+      // A hub with more than a page of hosts listens before it has read them all.
+      await wait('the hub answers', answers, { refusals: ['loading_hosts'] });
       return child;
     },
     rollcall: (...args) => run(args),
