@@ -32,6 +32,9 @@ const units = globSync('{packages/*/src,examples,tests}/**/*.test.ts', {
 });
 const isQuick = (file: string): boolean => !matchesGlob(file, long) && quick.some((glob) => matchesGlob(file, glob));
 
+/** Checks that the simulator's deliberate bugs still apply. It runs no seed, so it is quick. */
+const patches = 'tests/sim/bugs/patch.test.ts';
+
 /** The end-to-end path of one capability. */
 const main = 'tests/e2e/**/*.main.test.ts';
 /** The data, scripts and agents of earlier releases. */
@@ -65,10 +68,16 @@ const inSharedWorkers = {
 };
 
 const projects: NonNullable<TestProjectInlineConfiguration['test']>[] = [
-  { name: 'quick', include: units.filter(isQuick), ...inSharedWorkers },
+  { name: 'quick', include: [...units.filter(isQuick), patches], ...inSharedWorkers },
   { name: 'smoke', include: ['tests/smoke/**/*.test.ts'], ...processes, ...everyCore },
   { name: 'units', include: units.filter((file) => !isQuick(file)), ...inSharedWorkers },
-  { name: 'simulator', include: ['tests/sim/**/*.test.ts'], testTimeout: 900_000, ...mostlyWaiting },
+  {
+    name: 'simulator',
+    include: ['tests/sim/**/*.test.ts'],
+    exclude: [patches],
+    testTimeout: 900_000,
+    ...mostlyWaiting,
+  },
   { name: 'main', include: [main], exclude: [packaged], ...processes, ...mostlyWaiting },
   { name: 'releases', include: releases, ...processes, ...mostlyWaiting },
   {

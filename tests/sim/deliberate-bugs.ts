@@ -5,9 +5,11 @@
  */
 import { fork } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Bug } from './bugs/bug.ts';
 import { patchOnLoad } from './bugs/loader.ts';
+import { findStalePatches, makePatch } from './bugs/patch.ts';
 import { bugs } from './bugs/table.ts';
 
 const { values } = parseArgs({
@@ -30,9 +32,18 @@ interface BugResult {
 const seedsFile = new URL('../bugs/seeds.json', import.meta.url);
 const recordedSeeds = JSON.parse(readFileSync(seedsFile, 'utf8')) as Record<string, number>;
 
+/** Relative to the built module. */
+const packages = fileURLToPath(new URL('../../../packages', import.meta.url));
+
 const wanted = bugs.filter(({ name }) => values.bug === undefined || values.bug === name);
+if (wanted.length === 0) refuse([`No deliberate bug is named ${values.bug}.`]);
 if (values.worker) await tryBug(wanted[0] as Bug, Number(values.seeds));
 else await tryAll(wanted);
+
+function refuse(problems: readonly string[]): never {
+  console.error(problems.join('\n'));
+  process.exit(1);
+}
 
 async function tryBug(bug: Bug, seeds: number): Promise<void> {
   let acted = 0;
@@ -42,7 +53,9 @@ async function tryBug(bug: Bug, seeds: number): Promise<void> {
       return true;
     },
   });
-  patchOnLoad(bug);
+  const patch = makePatch(bug, packages);
+  if ('problem' in patch) refuse([patch.problem]);
+  patchOnLoad(patch);
   const { initHub } = await import('./init-hub.ts');
   const { findScenario } = await import('./scenarios.ts');
   const { run } = findScenario(bug.scenario);
@@ -61,6 +74,8 @@ async function tryBug(bug: Bug, seeds: number): Promise<void> {
 }
 
 async function tryAll(all: readonly Bug[]): Promise<void> {
+  const problems = findStalePatches(all, packages);
+  if (problems.length > 0) refuse(problems);
   const waiting = [...all];
   let missed = 0;
   const work = async () => {

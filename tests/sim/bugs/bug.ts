@@ -5,7 +5,7 @@ export interface Bug {
   readonly description: string;
   /** The built file, relative to `packages/`. */
   readonly file: string;
-  /** Must occur exactly once in the file. */
+  /** Must occur exactly once in the file. Whitespace and trailing commas do not count. */
   readonly from: string;
   /** Calls `BUG()` where the behavior differs. `BUG()` counts the call and returns `true`. */
   readonly to: string;

@@ -13,7 +13,7 @@ it(
   },
 );
 
-// Only in the whole sweep. `bugs/table.test.ts` always checks that they still apply.
+// Only in the whole sweep. `bugs/patch.test.ts` always checks that they still apply.
 it.each(firstOf([...scheduleBugs, ...issuerBugs, ...storeBugs], 0))('catches $name', TIMEOUT, ({ name }) => {
   expectBugToBeCaught(name, 100);
 });
