@@ -52,7 +52,7 @@ writeFileSync(join(root, 'docs/reference/configuration.md'), renderConfiguration
 const { renderCapabilities } = await load('scripts/render-capabilities.ts');
 writeFileSync(join(root, 'docs/reference/credentials.md'), renderCapabilities());
 
-const { renderCommands } = await load('packages/cli/src/reference.ts');
+const { renderCommands } = await load('packages/cli/src/reference/reference.ts');
 writeFileSync(join(root, 'docs/reference/commands.md'), await renderCommands());
 
 await vite.close();

@@ -3,9 +3,9 @@
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { parseInstant } from '@rollcall/core/time';
-import { createHubClient, type HubClient, type HubConnection } from './client.ts';
-import { findLocalHub, type GivenAddress, resolveHubAddress } from './hub-address.ts';
-import type { HubCredentials } from './hub-credentials.ts';
+import { createHubClient, type HubClient, type HubConnection } from './hub/client.ts';
+import { findLocalHub, type GivenAddress, resolveHubAddress } from './hub/hub-address.ts';
+import type { HubCredentials } from './hub/hub-credentials.ts';
 import { wrap } from './output/page.ts';
 import { createStyle } from './output/style.ts';
 import type { Io, OutputStream } from './ports.ts';
@@ -18,10 +18,10 @@ export function createContext(io: Io, global: GlobalOptions): Context {
   };
   // The token may come from standard input, which can be read only once.
   const credentials = once(async () =>
-    (await import('./hub-credentials.ts')).readHubCredentials({ io, global, progress }),
+    (await import('./hub/hub-credentials.ts')).readHubCredentials({ io, global, progress }),
   );
   const tlsSender = once(async () => {
-    const { followKeyRotation } = await import('./follow-key-rotation.ts');
+    const { followKeyRotation } = await import('./hub/follow-key-rotation.ts');
     return followKeyRotation(io, async () => (await credentials()).trust, progress);
   });
   const send: Io['send'] = async (request) => (request.to.kind === 'socket' ? io.send : await tlsSender())(request);
@@ -52,7 +52,7 @@ export function createContext(io: Io, global: GlobalOptions): Context {
     view,
     hub,
     hubTimeMs: async () => {
-      const { routes } = await import('./hub-routes.ts');
+      const { routes } = await import('./hub/hub-routes.ts');
       return parseInstant((await hub().call(routes.hubStatus)).time);
     },
     progress,
@@ -70,7 +70,7 @@ function warnIfUnrecorded({ stderr }: Io, answer: unknown): void {
 
 async function connectionTo(address: GivenAddress, read: () => Promise<HubCredentials>): Promise<HubConnection> {
   if (address.kind === 'socket') return { to: address, headers: {} };
-  const { authorization } = await import('./hub-credentials.ts');
+  const { authorization } = await import('./hub/hub-credentials.ts');
   const credentials = await read();
   return { to: { ...address, spki: credentials.trust.spki }, headers: { authorization: authorization(credentials) } };
 }
@@ -100,7 +100,7 @@ async function suggestHost(hub: HubClient, error: unknown): Promise<unknown> {
   if (!isRollcallError(error, 'host_unknown')) return error;
   const { host } = error.details;
   if (typeof host !== 'string') return error;
-  const { routes } = await import('./hub-routes.ts');
+  const { routes } = await import('./hub/hub-routes.ts');
   const found = await hub.call(routes.fleet, { query: { search: host, limit: '500' } }).catch(() => undefined);
   const meant = found?.hosts.find(({ id }) => id !== host && id.toLowerCase() === host.toLowerCase());
   if (meant === undefined) return error;

@@ -6,7 +6,7 @@ import { limits } from '@rollcall/core/limits';
 import { pathProblems } from '@rollcall/core/text';
 import { encodeTime } from '@rollcall/core/time';
 import { formatInstant, formatSpan, printable } from '@rollcall/core/wording';
-import { remoteRefusal } from './client.ts';
+import { remoteRefusal } from './hub/client.ts';
 import { formatFields, formatNames, type View, wrap } from './output/page.ts';
 import type { Cell } from './output/table.ts';
 

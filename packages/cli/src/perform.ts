@@ -4,9 +4,9 @@ import { RollcallError } from '@rollcall/core/errors';
 import { topCommands } from './commands/index.ts';
 import { createContext } from './context.ts';
 import { describeFailure, type Failure, failureJson, formatBlocked, formatFailure } from './failure.ts';
+import { adaptHints, withPodHints } from './hints/pod-hints.ts';
 import { withOldJsonFields } from './legacy/translate.ts';
 import { createStyle } from './output/style.ts';
-import { adaptHints, withPodHints } from './pod-hints.ts';
 import type { Io, OutputStream } from './ports.ts';
 import type { Context, GlobalOptions, Result, Verb } from './verb.ts';
 

@@ -1,7 +1,7 @@
 /** The external dependencies of a command: streams, files, the hub connection, time and optional packages. */
 import type { Clock, FileStat, Random } from '@rollcall/core/ports';
 import type { AgentProbeAnswer, AgentStatusAnswer } from '@rollcall/protocol';
-import type { ConfigFiles } from './config-files.ts';
+import type { ConfigFiles } from './config/config-files.ts';
 import type { Machine } from './setup/machine.ts';
 
 export interface OutputStream {

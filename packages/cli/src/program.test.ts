@@ -2,10 +2,10 @@ import { errorTable } from '@rollcall/core/errors';
 import type { RouteName } from '@rollcall/protocol';
 import type { Command } from 'commander';
 import { describe, expect, it } from 'vitest';
-import * as given from './answers.fixture.ts';
-import type { Answers } from './fake-operator.fixture.ts';
+import * as given from './fixtures/answers.fixture.ts';
+import type { Answers } from './fixtures/fake-operator.fixture.ts';
+import { at, transcript } from './fixtures/transcript.fixture.ts';
 import { createProgram } from './program.ts';
-import { at, transcript } from './transcript.fixture.ts';
 
 const change = { host: given.LONG_ID, status: 'evicted' as const, incarnation: 3, heldSecrets: ['master', 'ci-token'] };
 const pinChange = {

@@ -2,7 +2,7 @@
 
 import type { RollcallError } from '@rollcall/core/errors';
 import { type Command, Option } from 'commander';
-import type { HubClient } from './client.ts';
+import type { HubClient } from './hub/client.ts';
 import type { View } from './output/page.ts';
 import type { Io } from './ports.ts';
 

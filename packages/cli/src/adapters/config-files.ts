@@ -21,7 +21,7 @@ import { promisify } from 'node:util';
 import { unreadableFile } from '@rollcall/core/text';
 import { codeOf } from '@rollcall/protocol/adapters/file-info';
 import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
-import type { ConfigFile, ConfigFiles } from '../config-files.ts';
+import type { ConfigFile, ConfigFiles } from '../config/config-files.ts';
 import { usageError } from '../usage-error.ts';
 
 export const nodeConfigFiles: ConfigFiles = {

@@ -7,8 +7,8 @@ import { createServer as createTlsServer } from 'node:tls';
 import { encodeToken } from '@rollcall/core/keys';
 import { createAuthority, hubId, issueCertificate, spkiSha256 } from '@rollcall/x509';
 import { afterEach, describe, expect, it } from 'vitest';
-import { hubStatus } from '../answers.fixture.ts';
-import { transcript } from '../transcript.fixture.ts';
+import { hubStatus } from '../fixtures/answers.fixture.ts';
+import { transcript } from '../fixtures/transcript.fixture.ts';
 import { sendToHub } from './send-to-hub.ts';
 
 const DAY_MS = 86_400_000;

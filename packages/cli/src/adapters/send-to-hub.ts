@@ -6,7 +6,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { exchange, readAnswer } from '@rollcall/platforms/internal/exchange';
 import { describeHopFailure } from '@rollcall/protocol';
-import { HandshakeAborted } from '../connect-failure.ts';
+import { HandshakeAborted } from '../hub/connect-failure.ts';
 import type { HubAddress, SendRequest, SocketAnswer, SocketRequest } from '../ports.ts';
 
 export const sendToHub: SendRequest = async (request) => {

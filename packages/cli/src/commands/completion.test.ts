@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commandTree } from '../completion/command-tree.ts';
+import { transcript } from '../fixtures/transcript.fixture.ts';
 import { createProgram } from '../program.ts';
-import { transcript } from '../transcript.fixture.ts';
 
 const shells = ['bash', 'zsh', 'fish'] as const;
 const isInstalled = (shell: string) => spawnSync(shell, ['--version']).status === 0;

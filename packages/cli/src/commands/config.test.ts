@@ -1,8 +1,8 @@
 /** `--config` for hub and agent: the precedence of settings, and errors with line numbers. */
 import { describe, expect, it } from 'vitest';
-import { agentStatus } from '../answers.fixture.ts';
+import { agentStatus } from '../fixtures/answers.fixture.ts';
+import { type Given, transcript } from '../fixtures/transcript.fixture.ts';
 import type { AgentPackage, HubPackage } from '../ports.ts';
-import { type Given, transcript } from '../transcript.fixture.ts';
 
 function fake() {
   const hub: Parameters<HubPackage['runHub']>[0][] = [];

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeProgram } from '../reference.ts';
+import { describeProgram } from '../reference/reference.ts';
 import { commandsFor, everydayCommands, topCommands } from './index.ts';
 
 it('lists the summaries that the commands have', async () => {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { host, secret } from '../answers.fixture.ts';
-import type { Answers } from '../fake-operator.fixture.ts';
-import { transcript } from '../transcript.fixture.ts';
+import { host, secret } from '../fixtures/answers.fixture.ts';
+import type { Answers } from '../fixtures/fake-operator.fixture.ts';
+import { transcript } from '../fixtures/transcript.fixture.ts';
 
 const ids = ['db-1', 'web-1', 'web-10', 'web-2', 'worker'];
 const answers: Answers = {

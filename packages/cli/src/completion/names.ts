@@ -1,8 +1,8 @@
 /** Completes host and secret names by asking the hub. The scripts for all shells call this. */
 import { routes } from '@rollcall/protocol';
 import type { Command, Option } from 'commander';
-import type { HubClient } from '../client.ts';
 import { createContext } from '../context.ts';
+import type { HubClient } from '../hub/client.ts';
 import type { Io } from '../ports.ts';
 import type { GlobalOptions } from '../verb.ts';
 import { describeOption, kindOf, type Value } from './command-tree.ts';

@@ -1,7 +1,7 @@
 /** The administrator's login. Its password stays in the memory of this command. */
 import { describeError } from '@rollcall/platforms/internal/error-text';
 import { type Administrator, SetupRefusal } from '@rollcall/platforms/internal/issuers';
-import { readSecretText } from '../input-file.ts';
+import { readSecretText } from '../input/input-file.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import { setupFailure } from './failure.ts';

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import type { Preparation } from '@rollcall/platforms/internal/issuers';
 import { type ConfigSource, type IssuerConfig, readAgentConfig } from '@rollcall/protocol';
-import { dropInDirectoryOf } from '../agent-config.ts';
+import { dropInDirectoryOf } from '../config/agent-config.ts';
 import { loadAgent } from '../optional-package.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';

@@ -1,8 +1,8 @@
 /** Lets a person agree to a change of the database server's own configuration. */
 import { printable } from '@rollcall/core/wording';
 import type { Repair } from '@rollcall/platforms/internal/issuers';
-import { askYesOrNo, isDialog, tell } from '../ask.ts';
 import { wrap } from '../output/page.ts';
+import { askYesOrNo, isDialog, tell } from '../questions/ask.ts';
 import type { Context } from '../verb.ts';
 
 /** Resolves to whether it has run. A script gets the steps instead. */

@@ -1,10 +1,11 @@
 /** Sets up the issuers of imported logins at once, if they belong on this machine. */
-import { askYesOrNo, tell } from '../ask.ts';
-import { attempt } from '../each-in-turn.ts';
+
+import { attempt } from '../commands/each-in-turn.ts';
+import { type Readings, valuesOf } from '../credentials/file-variables.ts';
 import { describeFailure, formatFailure } from '../failure.ts';
-import { type Readings, valuesOf } from '../file-variables.ts';
 import { readFirstText } from '../proposal/first-value.ts';
 import type { Entry } from '../proposal/propose.ts';
+import { askYesOrNo, tell } from '../questions/ask.ts';
 import { readSetup, readStatus } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 

@@ -13,7 +13,7 @@ import {
   type Remarks,
 } from '@rollcall/platforms/internal/issuers';
 import type { ConfigSource, IssuerConfig } from '@rollcall/protocol';
-import { readSecretText } from '../input-file.ts';
+import { readSecretText } from '../input/input-file.ts';
 import { type View, wrap } from '../output/page.ts';
 import { type AgentChoice, readSetup, readStatus } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';

@@ -1,7 +1,7 @@
 /** Release 0.3.0 imported credentials without questions and without shapes. Its scripts get a warning instead of an error. */
 import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
 import { type Answers, parseUnshaped, systems, unlessMalformed } from '@rollcall/core/internal/credentials';
-import type { OpenedCredential } from '../opened-credential.ts';
+import type { OpenedCredential } from '../credentials/opened-credential.ts';
 import type { Context } from '../verb.ts';
 
 /** `usage` is the error for a hub that knows no shapes. */

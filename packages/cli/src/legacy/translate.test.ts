@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { transcript } from '../fixtures/transcript.fixture.ts';
 import type { Io } from '../ports.ts';
 import { createProgram } from '../program.ts';
-import { transcript } from '../transcript.fixture.ts';
 import { translateArguments, withOldVariables } from './translate.ts';
 
 const program = await createProgram({ version: '0' } as Io, async () => undefined);

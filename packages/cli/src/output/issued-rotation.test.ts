@@ -1,7 +1,7 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { done } from '../answers.fixture.ts';
-import { at, transcript } from '../transcript.fixture.ts';
+import { done } from '../fixtures/answers.fixture.ts';
+import { at, transcript } from '../fixtures/transcript.fixture.ts';
 import { attackerFacts } from './attacker.ts';
 
 const terms = { auto: 'off', batch: 1, deadline: null } as const;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { done } from '../answers.fixture.ts';
-import { transcript } from '../transcript.fixture.ts';
+import { done } from '../fixtures/answers.fixture.ts';
+import { transcript } from '../fixtures/transcript.fixture.ts';
 
 const at = done.rotation.startedAt;
 const job = { version: 1, verifier: 'issuer:db-1', address: '10.0.0.7', userAgent: '', host: null, count: 1 };

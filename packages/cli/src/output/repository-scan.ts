@@ -3,7 +3,7 @@ import { citeCommand } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import type { RepositoryGap } from '../ports.ts';
-import type { RepositoryCopies } from '../search-repository.ts';
+import type { RepositoryCopies } from '../repository/search-repository.ts';
 import { formatNames, indented, type View } from './page.ts';
 import { formatTable } from './table.ts';
 

@@ -1,6 +1,6 @@
 import type { RestoreAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { transcript } from '../transcript.fixture.ts';
+import { transcript } from '../fixtures/transcript.fixture.ts';
 
 const restore: RestoreAnswer = {
   ...{ problem: 'behind', recorded: 9, found: 7, hosts: [], operators: [], versions: [] },

@@ -1,7 +1,7 @@
 import { limits } from '@rollcall/core/limits';
 import type { SecretRow } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { at, NOW_MS } from '../transcript.fixture.ts';
+import { at, NOW_MS } from '../fixtures/transcript.fixture.ts';
 import { formatSecret } from './secrets.ts';
 import { plainStyle } from './style.ts';
 

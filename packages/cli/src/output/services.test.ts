@@ -1,7 +1,7 @@
 /** How `rollcall rotation status` shows services at 80 columns. */
 import type { RotationStatus } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
-import { at, NOW_MS } from '../transcript.fixture.ts';
+import { at, NOW_MS } from '../fixtures/transcript.fixture.ts';
 import { formatBrief, formatRotation } from './rotation.ts';
 import { plainStyle } from './style.ts';
 

@@ -1,5 +1,5 @@
 import type { Fix } from '@rollcall/core/internal/fixes';
-import type { CredentialSource } from '../credential-file.ts';
+import type { CredentialSource } from '../credentials/credential-file.ts';
 import type { Entry } from '../proposal/propose.ts';
 
 /** The command that sets up the issuer of a login. */

@@ -1,9 +1,9 @@
 /** How `rollcall agent status` shows token files. A problem replaces the file's state. */
 import type { AgentStatusAnswer, TokenFileStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { agentStatus } from '../answers.fixture.ts';
+import { agentStatus } from '../fixtures/answers.fixture.ts';
+import { transcript } from '../fixtures/transcript.fixture.ts';
 import type { AgentPackage } from '../ports.ts';
-import { transcript } from '../transcript.fixture.ts';
 
 const tokenFile: TokenFileStatus = {
   name: 'web',

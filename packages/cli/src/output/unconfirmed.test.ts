@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { switching } from '../answers.fixture.ts';
-import { at, transcript } from '../transcript.fixture.ts';
+import { switching } from '../fixtures/answers.fixture.ts';
+import { at, transcript } from '../fixtures/transcript.fixture.ts';
 
 const terms = { auto: 'off' as const, batch: 1, deadline: null };
 const rotation = { ...switching.rotation, secret: 'fleet', terms, phase: 'done' as const };

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
+import { at, transcript } from '../fixtures/transcript.fixture.ts';
 import { createProgram } from '../program.ts';
-import { at, transcript } from '../transcript.fixture.ts';
 import { groupFindings } from './group-findings.ts';
 import { fixOf, type Target } from './target.ts';
 

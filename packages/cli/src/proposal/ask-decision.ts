@@ -2,8 +2,8 @@
 import { systems } from '@rollcall/core/internal/credentials';
 import { assertDeclaration, parseKeyList } from '@rollcall/core/internal/declaring';
 import { limits } from '@rollcall/core/limits';
-import { askToChoose, askUntilValid } from '../ask.ts';
 import { meanings } from '../output/declaration.ts';
+import { askToChoose, askUntilValid } from '../questions/ask.ts';
 import type { Context } from '../verb.ts';
 import type { Decision } from './decide.ts';
 import type { Entry } from './propose.ts';

@@ -1,6 +1,6 @@
 import { readFleetFile } from '@rollcall/protocol/internal/fleet-file';
 import { expect, it } from 'vitest';
-import { transcript } from '../transcript.fixture.ts';
+import { transcript } from '../fixtures/transcript.fixture.ts';
 
 const A = 'Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc1Fs5Gj0A';
 const WORDS = ['secret', 'import', '--env-file', '-', '--issuer', 'db-1'];

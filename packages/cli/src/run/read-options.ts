@@ -3,8 +3,8 @@ import { basename, resolve } from 'node:path';
 import { BUDGET_PATTERN, DEFAULT_BUDGET } from '@rollcall/core/internal/run';
 import { parseListenAddress, tokenFileList } from '@rollcall/protocol';
 import type { Address, Port, RunPlan } from '@rollcall/run/internal/launch';
+import { durationOption } from '../input/time-option.ts';
 import type { AgentChoice } from '../services/local-agent.ts';
-import { durationOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';
 
 /** The flags that need --listen, those that need any port, and those that need any restart. */

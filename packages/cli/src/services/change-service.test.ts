@@ -1,8 +1,8 @@
 import { GENERATED } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { agentStatus } from '../answers.fixture.ts';
+import { agentStatus } from '../fixtures/answers.fixture.ts';
+import { systemError, transcript } from '../fixtures/transcript.fixture.ts';
 import type { AgentPackage } from '../ports.ts';
-import { systemError, transcript } from '../transcript.fixture.ts';
 
 it.each([
   ['run: proxy', []],

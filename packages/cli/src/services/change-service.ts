@@ -2,8 +2,8 @@
 import { dirname } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { readAgentConfig } from '@rollcall/protocol';
-import { DEFAULT_STATE_DIR } from '../agent-state.ts';
-import type { ConfigFile } from '../config-files.ts';
+import { DEFAULT_STATE_DIR } from '../config/agent-state.ts';
+import type { ConfigFile } from '../config/config-files.ts';
 import { loadAgent } from '../optional-package.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';

@@ -2,7 +2,7 @@
 import { dirname, resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { hidingFiles } from '@rollcall/protocol/internal/proxies';
-import type { ConfigFile } from '../config-files.ts';
+import type { ConfigFile } from '../config/config-files.ts';
 import type { Io } from '../ports.ts';
 import { describeFinding, offerRun } from './judge-site.ts';
 import { type AgentSetup, tokenFilesOf } from './local-agent.ts';

@@ -9,15 +9,15 @@ import {
   shellWord,
   type TokenFileConfig,
 } from '@rollcall/protocol';
-import { dropInDirectoryOf, readDropIns } from '../agent-config.ts';
+import { dropInDirectoryOf, readDropIns } from '../config/agent-config.ts';
 import {
   agentConfigFileOf,
   DEFAULT_AGENT_CONFIG,
   namedStateDir,
   type StateOptions,
   stateDirOf,
-} from '../agent-state.ts';
-import { readConfigSource } from '../config-source.ts';
+} from '../config/agent-state.ts';
+import { readConfigSource } from '../config/config-source.ts';
 import { loadAgent } from '../optional-package.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';

@@ -13,8 +13,8 @@ import {
 } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
 import { withApproval } from '@rollcall/protocol/internal/managed-files';
-import { readDropIns } from '../agent-config.ts';
-import type { ConfigFile } from '../config-files.ts';
+import { readDropIns } from '../config/agent-config.ts';
+import type { ConfigFile } from '../config/config-files.ts';
 import { loadAgent } from '../optional-package.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';

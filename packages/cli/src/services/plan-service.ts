@@ -10,7 +10,7 @@ import {
   type TokenFileConfig,
   tokenFileList,
 } from '@rollcall/protocol';
-import type { ConfigFile } from '../config-files.ts';
+import type { ConfigFile } from '../config/config-files.ts';
 import { usageError } from '../usage-error.ts';
 import { type AgentSetup, findDropIn } from './local-agent.ts';
 import { configureProxy, type ProxyName, proxies } from './proxies.ts';

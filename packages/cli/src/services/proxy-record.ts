@@ -1,6 +1,6 @@
 /** Remembers the flags that shaped a service's proxy files, so that `service check` can compare them with the site. */
 import { RollcallError } from '@rollcall/core/errors';
-import type { ConfigFile, ConfigFiles } from '../config-files.ts';
+import type { ConfigFile, ConfigFiles } from '../config/config-files.ts';
 import { type ProxyName, proxyNames } from './proxies.ts';
 
 export interface ProxyRecord {

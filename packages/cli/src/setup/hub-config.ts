@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { isRollcallError } from '@rollcall/core/errors';
 import { environmentName, hubConfigTable, readHubConfig } from '@rollcall/protocol';
-import { flagOptions, readConfigSource } from '../config-source.ts';
+import { flagOptions, readConfigSource } from '../config/config-source.ts';
 import type { Io } from '../ports.ts';
 import type { VerbOptions } from '../verb.ts';
 import { hasOwnConfig } from './own-config.ts';

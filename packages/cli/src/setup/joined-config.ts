@@ -3,9 +3,9 @@ import { join, resolve } from 'node:path';
 import { isRollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { readAgentConfig, shellWord } from '@rollcall/protocol';
-import { dropInDirectoryOf, isDropInName } from '../agent-config.ts';
-import { agentConfigFileOf, namedStateDir, type StateOptions } from '../agent-state.ts';
-import { readConfigSource, type SettingOptions } from '../config-source.ts';
+import { dropInDirectoryOf, isDropInName } from '../config/agent-config.ts';
+import { agentConfigFileOf, namedStateDir, type StateOptions } from '../config/agent-state.ts';
+import { readConfigSource, type SettingOptions } from '../config/config-source.ts';
 import type { Context } from '../verb.ts';
 import { hasOwnConfig } from './own-config.ts';
 

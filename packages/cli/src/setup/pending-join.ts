@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { parseTokenFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { readPlainText } from '../input-file.ts';
+import { readPlainText } from '../input/input-file.ts';
 import type { Io } from '../ports.ts';
 
 const TOKEN = 'pending-join-token';

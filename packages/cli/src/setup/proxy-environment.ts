@@ -2,7 +2,7 @@
 import { parseEnv } from 'node:util';
 import { limits } from '@rollcall/core/limits';
 import type { Environment } from '@rollcall/protocol';
-import { readPlainText } from '../input-file.ts';
+import { readPlainText } from '../input/input-file.ts';
 import type { Io } from '../ports.ts';
 import type { DaemonName } from './machine.ts';
 

@@ -4,7 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { type Command, formatCommand, wrapperDropInOf } from '@rollcall/core/internal/units';
 import { generatedText, readAgentConfig } from '@rollcall/protocol';
 import { type UnitConfig, unitList } from '@rollcall/protocol/internal/units';
-import { dropInDirectoryOf } from '../agent-config.ts';
+import { dropInDirectoryOf } from '../config/agent-config.ts';
 import { toServiceName } from '../run/read-options.ts';
 import { type AgentSetup, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';

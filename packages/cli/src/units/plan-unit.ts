@@ -5,7 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { namesHash } from '@rollcall/core/internal/managed-files';
 import { isJob } from '@rollcall/core/internal/units';
 import { shellWord } from '@rollcall/protocol';
-import { DEFAULT_STATE_DIR } from '../agent-state.ts';
+import { DEFAULT_STATE_DIR } from '../config/agent-state.ts';
 import {
   type Grant,
   isDaemon,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LONG_ID, listedAuthMethods, shownHost } from '../../answers.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { LONG_ID, listedAuthMethods, shownHost } from '../../fixtures/answers.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const row = {
   authMethod: 'shared-token' as const,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { OPERATOR_TOKEN } from '../../answers.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { OPERATOR_TOKEN } from '../../fixtures/answers.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const given = { name: 'ada', role: 'admin' as const, token: OPERATOR_TOKEN };
 

@@ -6,7 +6,7 @@ import { type OperatorRole, type OperatorScope, type OperatorToken, operatorRole
 import { formatNames, type View, wrap } from '../../output/page.ts';
 import { formatVerifierToReview } from '../../output/restore.ts';
 import { formatTable } from '../../output/table.ts';
-import { withTokenOut } from '../../token-out.ts';
+import { withTokenOut } from '../../output/token-out.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, type Noun, type Shown, yesOption } from '../../verb.ts';
 import { formatRevokedJoinTokens } from '../fleet/host-join-token.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { transcript } from '../../transcript.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 const CONFIG = `issuers:
   - {secret: db, postgres: "postgresql://keeper@db.invalid/shop", password_file: /absent, owner: app, logins: [app, app_a]}

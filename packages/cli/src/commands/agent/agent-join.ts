@@ -18,9 +18,10 @@ import {
   namedStateDir,
   type StateOptions,
   stateOption,
-} from '../../agent-state.ts';
-import { readConfigSource, readSettings, type SettingOptions, settingOptions } from '../../config-source.ts';
-import { readSecretFile } from '../../input-file.ts';
+} from '../../config/agent-state.ts';
+import { readConfigSource, readSettings, type SettingOptions, settingOptions } from '../../config/config-source.ts';
+import { readSecretFile } from '../../input/input-file.ts';
+import { durationOption } from '../../input/time-option.ts';
 import { loadAgent } from '../../optional-package.ts';
 import { formatFields } from '../../output/page.ts';
 import type { AgentPackage } from '../../ports.ts';
@@ -28,7 +29,6 @@ import { type Daemon, findDaemon, type StartedAs, startedFields } from '../../se
 import { assertRoot, hasOwnConfig, renderConfig } from '../../setup/own-config.ts';
 import { removePendingJoin, writePendingJoin } from '../../setup/pending-join.ts';
 import { saveProxyEnvironment } from '../../setup/proxy-environment.ts';
-import { durationOption } from '../../time-option.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
 

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
-import { transcript } from '../../transcript.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 const KEY = 'key-current-0123456789-0123456789';
 const SCRIPT = `cd "$0"; IFS='"' read -r _ _ _ action _ _ _ _ _ _ _ key _; : >called; is=false

@@ -8,10 +8,10 @@ import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
-import { openCredential } from '../../credential-file.ts';
-import { answerOptions } from '../../credential-questions.ts';
+import { openCredential } from '../../credentials/credential-file.ts';
+import { answerOptions } from '../../credentials/credential-questions.ts';
+import { durationOption } from '../../input/time-option.ts';
 import { indented, type View, wrap } from '../../output/page.ts';
-import { durationOption } from '../../time-option.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, type Verb, yesOption } from '../../verb.ts';
 

@@ -1,11 +1,11 @@
 /** `rollcall agent wait`: delays the start of a program until its token files are current. */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { AgentStatusAnswer, TokenFileStatus } from '@rollcall/protocol';
-import { type StateOptions, stateDirOf, stateOption } from '../../agent-state.ts';
+import { type StateOptions, stateDirOf, stateOption } from '../../config/agent-state.ts';
+import { durationOption } from '../../input/time-option.ts';
 import { loadAgent } from '../../optional-package.ts';
 import { formatFields, type View, wrap } from '../../output/page.ts';
 import { tokenFileFields } from '../../output/token-files.ts';
-import { durationOption } from '../../time-option.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, type Result } from '../../verb.ts';
 

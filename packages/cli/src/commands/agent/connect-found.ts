@@ -2,13 +2,13 @@
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { printable } from '@rollcall/core/wording';
-import type { Outcome } from '../../each-in-turn.ts';
 import { formatNames, wrap } from '../../output/page.ts';
 import { type Findings, groupFindings } from '../../programs/group-findings.ts';
 import { fixOf, type Target } from '../../programs/target.ts';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import { readHeldSecrets } from '../../services/managed-files.ts';
 import type { Context, Result } from '../../verb.ts';
+import type { Outcome } from '../each-in-turn.ts';
 import type { Options } from './connect-output.ts';
 import { connectSeveral, refuse } from './connect-several.ts';
 import { hintOfWrapper, type Prepared, prepare, withFront } from './connect-target.ts';

@@ -2,12 +2,12 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
-import { attempt, joinOutcomes, type Outcome } from '../../each-in-turn.ts';
 import { describeFailure } from '../../failure.ts';
 import { fixOf, nameOfTarget, type Target } from '../../programs/target.ts';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import { reread } from '../../services/managed-files.ts';
 import type { Context, Result } from '../../verb.ts';
+import { attempt, joinOutcomes, type Outcome } from '../each-in-turn.ts';
 import { type Connecting, mayAsk, type Options, showPlan } from './connect-output.ts';
 import { type Prepared, prepare } from './connect-target.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 import { readSecrets, readService } from '../../run/read-options.ts';
 import { readHold, readProxy } from '../../run/read-ports.ts';
-import { transcript } from '../../transcript.fixture.ts';
 
 it.each([
   ['./job', 'the program is missing'],

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import type { RunPlan, RunSecret } from '@rollcall/run/internal/launch';
-import { stateOption } from '../../agent-state.ts';
+import { stateOption } from '../../config/agent-state.ts';
 import { describeFailure, formatFailure } from '../../failure.ts';
 import { findSecret } from '../../run/find-secret.ts';
 import {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { transcript } from '../../transcript.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 const answers = { setCeilings: { host: 'a', ceilings: {} } };
 const run = (words: string) => transcript(['host', 'ceiling', ...words.split(' ')], { answers });

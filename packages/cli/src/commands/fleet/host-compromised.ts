@@ -3,10 +3,10 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseHostId } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
 import type { CompromiseAnswer, CompromiseBody } from '@rollcall/protocol/internal/compromises';
-import { confirmChange } from '../../confirm-change.ts';
+import { durationOption, pastOption } from '../../input/time-option.ts';
 import { formatCompromise, listUndecided } from '../../output/compromise.ts';
 import { formatVerifierToReview } from '../../output/restore.ts';
-import { durationOption, pastOption } from '../../time-option.ts';
+import { confirmChange } from '../../questions/confirm-change.ts';
 import { type Context, defineVerb, type Verb, yesOption } from '../../verb.ts';
 
 interface Options {

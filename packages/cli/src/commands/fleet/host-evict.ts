@@ -3,9 +3,9 @@ import { explainLostCertificates, REPLACE_ROOT } from '@rollcall/core/internal/c
 import { parseHostId } from '@rollcall/core/keys';
 import { formatInstant } from '@rollcall/core/wording';
 import { type HostChangeAnswer, routes } from '@rollcall/protocol';
-import { confirmChange } from '../../confirm-change.ts';
 import { formatOpenAccess } from '../../output/compromise.ts';
 import { type View, wrap } from '../../output/page.ts';
+import { confirmChange } from '../../questions/confirm-change.ts';
 import { defineVerb, type Verb, yesOption } from '../../verb.ts';
 import { formatRevokedJoinTokens } from './host-join-token.ts';
 

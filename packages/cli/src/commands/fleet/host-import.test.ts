@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Answers } from '../../fake-operator.fixture.ts';
-import { transcript } from '../../transcript.fixture.ts';
+import type { Answers } from '../../fixtures/fake-operator.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 const files = { '/f.csv': { text: 'host,address\nagent-1,\n\nagent-2,10.0.0.2:7444\n' } };
 const importHosts: Answers['importHosts'] = (asked) => {

@@ -8,7 +8,7 @@ import { readCsv } from '../../host-formats/csv.ts';
 import { readJson, readYaml } from '../../host-formats/documents.ts';
 import { type HostInFile, HostList, invalidHostFile } from '../../host-formats/host-list.ts';
 import { readHostLines } from '../../host-formats/lines.ts';
-import { readPlainFile } from '../../input-file.ts';
+import { readPlainFile } from '../../input/input-file.ts';
 import { indented, type View, wrap } from '../../output/page.ts';
 import { type Cell, formatTable } from '../../output/table.ts';
 import { defineVerb } from '../../verb.ts';

@@ -1,8 +1,8 @@
 /** `rollcall host join-token`: creates one join token for many hosts. */
 import { countOf, formatInstant } from '@rollcall/core/wording';
 import { type JoinTokenAnswer, routes } from '@rollcall/protocol';
+import { durationOption } from '../../input/time-option.ts';
 import { formatNames, type View, wrap } from '../../output/page.ts';
-import { durationOption } from '../../time-option.ts';
 import { defineVerb, type Shown } from '../../verb.ts';
 
 export const ttlOption = {

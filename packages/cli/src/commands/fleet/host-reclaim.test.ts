@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { transcript } from '../../transcript.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 it('reclaims a host and prints the new fencing number', async () => {
   const answers = { reclaimHost: { host: 'web-7', fencingNumber: 8 } };

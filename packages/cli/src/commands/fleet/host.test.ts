@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { HOST_TOKEN, host, hosts, LONG_ID, shownHost, TOKEN } from '../../answers.fixture.ts';
-import type { Answers } from '../../fake-operator.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { HOST_TOKEN, host, hosts, LONG_ID, shownHost, TOKEN } from '../../fixtures/answers.fixture.ts';
+import type { Answers } from '../../fixtures/fake-operator.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const added = { host: 'agent-7', incarnation: 1, token: TOKEN, expiresAt: at(3_600) };
 

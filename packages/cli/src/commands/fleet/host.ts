@@ -2,12 +2,12 @@
 
 import { parseHostId } from '@rollcall/core/keys';
 import { type AddHostAnswer, type AddHostBody, type HostChangeAnswer, routes } from '@rollcall/protocol';
-import { confirmChange, type YesOptions } from '../../confirm-change.ts';
+import { readPages } from '../../hub/read-pages.ts';
 import { formatHost, formatHosts } from '../../output/hosts.ts';
 import { type VerboseOptions, verboseOption } from '../../output/internals.ts';
 import { type View, wrap } from '../../output/page.ts';
-import { readPages } from '../../read-pages.ts';
-import { withTokenOut } from '../../token-out.ts';
+import { withTokenOut } from '../../output/token-out.ts';
+import { confirmChange, type YesOptions } from '../../questions/confirm-change.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, type Noun, type Shown, type Verb, yesOption } from '../../verb.ts';
 import { withRevocationProgress } from '../keys/identity-revocations.ts';

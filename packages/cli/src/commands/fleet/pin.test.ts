@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { accepted, exposure, NEW, PINNED, pending, pendingBad } from '../../answers.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { accepted, exposure, NEW, PINNED, pending, pendingBad } from '../../fixtures/answers.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const pin = { fingerprint: PINNED, trustSource: 'first-use' as const, since: at(-9_000), lastSeenAt: at(-600) };
 const shown = { host: pending.host, pin, approved: null, pending: [pending], unreadable: [] };

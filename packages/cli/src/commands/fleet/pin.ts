@@ -1,11 +1,11 @@
 /** `rollcall pin`: inspects and changes the pinned host keys. */
 import { parseHostId } from '@rollcall/core/keys';
 import { type PinChangeAnswer, routes } from '@rollcall/protocol';
+import { readPages } from '../../hub/read-pages.ts';
+import { timeOption } from '../../input/time-option.ts';
 import { formatAccepted, formatExposure } from '../../output/first-use.ts';
 import { type View, wrap } from '../../output/page.ts';
 import { formatPendingPins, formatPin } from '../../output/pins.ts';
-import { readPages } from '../../read-pages.ts';
-import { timeOption } from '../../time-option.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, type Noun, yesOption } from '../../verb.ts';
 import { rotate } from './recovery.ts';

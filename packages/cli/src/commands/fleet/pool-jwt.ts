@@ -2,7 +2,7 @@
 import { type Platform, platforms, presets } from '@rollcall/core/jwt';
 import { limits } from '@rollcall/core/limits';
 import { JWKS_MAX_BYTES, type JwtRule } from '@rollcall/protocol';
-import { readPlainText } from '../../input-file.ts';
+import { readPlainText } from '../../input/input-file.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context, VerbOptions } from '../../verb.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { transcript } from '../../transcript.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 it.each([true, false])('pool expire says whether it has ended the wait after a restore: %s', async (endedWait) => {
   const answers = { expirePool: { expired: [], endedWait } };

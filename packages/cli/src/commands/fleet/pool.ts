@@ -2,10 +2,10 @@
 import { expandHostPattern, isPoolPattern } from '@rollcall/core/keys';
 import { countOf, formatInstant } from '@rollcall/core/wording';
 import { type JwtRule, type PoolSettings, routes } from '@rollcall/protocol';
-import { confirmChange, type YesOptions } from '../../confirm-change.ts';
+import { durationOption } from '../../input/time-option.ts';
 import { formatPool, formatPools } from '../../output/pools.ts';
-import { durationOption } from '../../time-option.ts';
-import { withTokenOut } from '../../token-out.ts';
+import { withTokenOut } from '../../output/token-out.ts';
+import { confirmChange, type YesOptions } from '../../questions/confirm-change.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Noun, yesOption } from '../../verb.ts';
 import { showJoinToken, ttlOf } from './host-join-token.ts';

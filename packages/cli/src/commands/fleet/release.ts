@@ -16,8 +16,8 @@ import {
 } from '@rollcall/core/release';
 import { countOf, printable } from '@rollcall/core/wording';
 import { type ReleaseStatus, type RolloutBody, routes, shellWord } from '@rollcall/protocol';
-import { createFile } from '../../create-file.ts';
-import { readPlainFile, readSecretFile } from '../../input-file.ts';
+import { readPlainFile, readSecretFile } from '../../input/input-file.ts';
+import { createFile } from '../../output/create-file.ts';
 import { formatFields, formatNames, indented, type View, wrap } from '../../output/page.ts';
 import { defineVerb, type Noun } from '../../verb.ts';
 

@@ -1,7 +1,7 @@
 /** `rollcall hub backup` and `rollcall hub restore`. They find the hub's data by the same settings as `hub start`. */
 import { countOf, formatClock } from '@rollcall/core/wording';
 import { hubConfigTable, readHubConfig } from '@rollcall/protocol';
-import { readSettings, type SettingOptions, settingOptions } from '../../config-source.ts';
+import { readSettings, type SettingOptions, settingOptions } from '../../config/config-source.ts';
 import { loadHub } from '../../optional-package.ts';
 import { formatFields, formatNames, type View, wrap } from '../../output/page.ts';
 import type { HubPackage } from '../../ports.ts';

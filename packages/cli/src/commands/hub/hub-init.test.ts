@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { hubStatus } from '../../answers.fixture.ts';
+import { hubStatus } from '../../fixtures/answers.fixture.ts';
+import { type Given, transcript } from '../../fixtures/transcript.fixture.ts';
 import type { HubPackage } from '../../ports.ts';
-import { type Given, transcript } from '../../transcript.fixture.ts';
 
 const CONFIG = '/etc/rollcall/hub.yaml';
 const PACKAGED = 'dir: /var/lib/rollcall\nkek_file: /etc/rollcall/kek\n';

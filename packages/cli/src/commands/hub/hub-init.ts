@@ -4,7 +4,7 @@ import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { flagName, hubConfigTable, readHubConfig, routes, shellWord } from '@rollcall/protocol';
-import { readConfigSource } from '../../config-source.ts';
+import { readConfigSource } from '../../config/config-source.ts';
 import { describeFailure, formatBlocked } from '../../failure.ts';
 import { loadHub } from '../../optional-package.ts';
 import { formatFields, type View } from '../../output/page.ts';

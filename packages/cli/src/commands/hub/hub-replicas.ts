@@ -1,5 +1,5 @@
 /** `rollcall hub migrate-database` and `rollcall hub add-replica`: the steps from one hub on SQLite to several replicas. */
-import type { SettingOptions } from '../../config-source.ts';
+import type { SettingOptions } from '../../config/config-source.ts';
 import { loadHub } from '../../optional-package.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';

@@ -1,5 +1,5 @@
 /** `rollcall hub rotate-kek`: replaces the key-encryption key of a stopped hub. */
-import type { SettingOptions } from '../../config-source.ts';
+import type { SettingOptions } from '../../config/config-source.ts';
 import { loadHub } from '../../optional-package.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, type Verb, yesOption } from '../../verb.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { transcript } from '../../transcript.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 const good = { owner: null, format: 'slack', ok: true, status: 200, detail: 'ok', hint: null };
 const bad = { owner: 'web', format: 'discord', ok: false, status: 404, detail: 'Unknown Webhook', hint: 'Check it.' };

@@ -1,7 +1,7 @@
 /** `rollcall hub prepare` and `rollcall hub export`, for a hub in a container. */
 import { limits } from '@rollcall/core/limits';
-import type { SettingOptions } from '../../config-source.ts';
-import { readPlainText } from '../../input-file.ts';
+import type { SettingOptions } from '../../config/config-source.ts';
+import { readPlainText } from '../../input/input-file.ts';
 import { loadHub } from '../../optional-package.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, type Verb } from '../../verb.ts';

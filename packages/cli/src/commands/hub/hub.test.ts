@@ -1,8 +1,8 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { describe, expect, it } from 'vitest';
-import { hubStatus, notReady, ready } from '../../answers.fixture.ts';
+import { hubStatus, notReady, ready } from '../../fixtures/answers.fixture.ts';
+import { systemError, transcript } from '../../fixtures/transcript.fixture.ts';
 import type { HubPackage } from '../../ports.ts';
-import { systemError, transcript } from '../../transcript.fixture.ts';
 
 const made = {
   dir: '/var/lib/rollcall',

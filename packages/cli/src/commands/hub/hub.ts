@@ -3,7 +3,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { formatClock, formatInstant } from '@rollcall/core/wording';
 import { type HubStatusAnswer, hubConfigTable, readHubConfig, routes } from '@rollcall/protocol';
-import { readSettings, type SettingOptions, settingOptions } from '../../config-source.ts';
+import { readSettings, type SettingOptions, settingOptions } from '../../config/config-source.ts';
 import { loadHub } from '../../optional-package.ts';
 import { formatEndings } from '../../output/old-versions.ts';
 import { formatFields, type View, wrap } from '../../output/page.ts';

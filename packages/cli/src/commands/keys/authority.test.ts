@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import * as given from '../../answers.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import * as given from '../../fixtures/answers.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const block = (label: string) => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----`;
 const [certificate, key] = [block('CERTIFICATE'), block('PRIVATE KEY')];

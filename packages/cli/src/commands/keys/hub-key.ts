@@ -5,7 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { certifyHubKey, HubRoot } from '@rollcall/core/seal';
 import { countOf } from '@rollcall/core/wording';
 import { type HubKeysAnswer, routes } from '@rollcall/protocol';
-import { readSecretText } from '../../input-file.ts';
+import { readSecretText } from '../../input/input-file.ts';
 import { formatFields, type View, wrap } from '../../output/page.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Noun } from '../../verb.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { transcript } from '../../transcript.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 const identity = '/service/control-plane';
 const former = {

@@ -1,9 +1,9 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { describe, expect, it } from 'vitest';
-import { agentStatus, auditRecords, PINNED } from '../../answers.fixture.ts';
-import type { Asked } from '../../fake-operator.fixture.ts';
+import { agentStatus, auditRecords, PINNED } from '../../fixtures/answers.fixture.ts';
+import type { Asked } from '../../fixtures/fake-operator.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 import type { AgentPackage } from '../../ports.ts';
-import { transcript } from '../../transcript.fixture.ts';
 
 describe('rollcall audit list', () => {
   /** A fake hub that serves `count` records in pages. */

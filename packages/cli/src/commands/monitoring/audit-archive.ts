@@ -5,10 +5,10 @@ import { parseHubRootFile } from '@rollcall/core/keys';
 import { isStandardInput } from '@rollcall/core/text';
 import { countOf, printable } from '@rollcall/core/wording';
 import { type AuditArchivePlan, routes } from '@rollcall/protocol';
-import { streamFile } from '../../input-file.ts';
+import { readAuditExport } from '../../hub/read-audit-export.ts';
+import { streamFile } from '../../input/input-file.ts';
+import { pastOption } from '../../input/time-option.ts';
 import type { NewFile } from '../../ports.ts';
-import { readAuditExport } from '../../read-audit-export.ts';
-import { pastOption } from '../../time-option.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
 

@@ -7,7 +7,7 @@ import { encodeHubRootFile } from '@rollcall/core/keys';
 import { createHubKey, createHubRoot } from '@rollcall/core/seal';
 import { seededRandom } from '@rollcall/core/testing';
 import { expect, it, onTestFinished } from 'vitest';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const random = seededRandom('audit verify');
 const root = createHubRoot(random);

@@ -3,9 +3,9 @@
 import { limits } from '@rollcall/core/limits';
 import { describeOutcome, fingerprintStart, formatClock } from '@rollcall/core/wording';
 import { type AuditQuery, type AuditRecord, routes } from '@rollcall/protocol';
+import { pastOption } from '../../input/time-option.ts';
 import { indented, type View } from '../../output/page.ts';
 import { formatTable } from '../../output/table.ts';
-import { pastOption } from '../../time-option.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
 import { type Context, defineVerb, type Noun } from '../../verb.ts';
 import { auditTreeVerbs } from './audit-tree.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 it.each([
   ['http://127.0.0.1:7446/#sign-in=code', true],

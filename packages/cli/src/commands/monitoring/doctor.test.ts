@@ -1,7 +1,7 @@
 import type { Examination } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 import type { AgentPackage, HubPackage } from '../../ports.ts';
-import { transcript } from '../../transcript.fixture.ts';
 
 const finding = {
   code: 'kek_loose_mode',

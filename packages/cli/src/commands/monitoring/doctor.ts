@@ -17,9 +17,9 @@ import {
   shellWord,
 } from '@rollcall/protocol';
 import type { PlatformCheck } from '@rollcall/protocol/internal/platform-checks';
-import { readDropIns } from '../../agent-config.ts';
-import { DEFAULT_STATE_DIR } from '../../agent-state.ts';
-import { readConfigSource } from '../../config-source.ts';
+import { readDropIns } from '../../config/agent-config.ts';
+import { DEFAULT_STATE_DIR } from '../../config/agent-state.ts';
+import { readConfigSource } from '../../config/config-source.ts';
 import { loadAgent, loadHub } from '../../optional-package.ts';
 import { firstOf, indented, type View, wrap } from '../../output/page.ts';
 import { DEFAULT_HUB_CONFIG, databaseOptions, isDefaultConfigFor, withHubConfig } from '../../setup/hub-config.ts';

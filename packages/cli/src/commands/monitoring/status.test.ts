@@ -1,10 +1,10 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { type AttentionReason, attentionReasons } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { agentStatus, done, hubStatus, leaked, notReady, ready, switching } from '../../answers.fixture.ts';
-import type { Answers } from '../../fake-operator.fixture.ts';
+import { agentStatus, done, hubStatus, leaked, notReady, ready, switching } from '../../fixtures/answers.fixture.ts';
+import type { Answers } from '../../fixtures/fake-operator.fixture.ts';
+import { at as fromNow, type Given, systemError, transcript } from '../../fixtures/transcript.fixture.ts';
 import type { AgentPackage } from '../../ports.ts';
-import { at as fromNow, type Given, systemError, transcript } from '../../transcript.fixture.ts';
 
 /** A fleet in which the given number of hosts needs attention for one reason. */
 function fleetWith(reason?: AttentionReason, matching = 1): NonNullable<Answers['fleet']> {

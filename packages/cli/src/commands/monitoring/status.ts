@@ -7,7 +7,7 @@ import { hasOwnSection, isWrongAnswer } from '@rollcall/core/internal/faults';
 import { innerTokenFix } from '@rollcall/core/internal/inner-token';
 import { countOf, formatAge } from '@rollcall/core/wording';
 import { attentionReasons, type RotationStatus, routes, type SecretRow } from '@rollcall/protocol';
-import { DEFAULT_STATE_DIR, namedStateDir, stateOption } from '../../agent-state.ts';
+import { DEFAULT_STATE_DIR, namedStateDir, stateOption } from '../../config/agent-state.ts';
 import { describeFailure, failureJson } from '../../failure.ts';
 import { loadAgent } from '../../optional-package.ts';
 import { byAgentClock } from '../../output/agent-view.ts';

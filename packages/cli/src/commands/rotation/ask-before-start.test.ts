@@ -1,8 +1,8 @@
 import type { PlanAnswer, UnverifiedRow } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { unblocked } from '../../answers.fixture.ts';
-import type { Answers } from '../../fake-operator.fixture.ts';
-import { at, type Transcript, transcript } from '../../transcript.fixture.ts';
+import { unblocked } from '../../fixtures/answers.fixture.ts';
+import type { Answers } from '../../fixtures/fake-operator.fixture.ts';
+import { at, type Transcript, transcript } from '../../fixtures/transcript.fixture.ts';
 import { foreseeStops } from './foreseen-stops.ts';
 
 const item = (code: string, who = 'api'): UnverifiedRow => ({ code, who, since: at(0) });

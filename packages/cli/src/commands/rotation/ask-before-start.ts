@@ -4,10 +4,10 @@ import { formatFix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { fillIn, templatesOf } from '@rollcall/core/wording';
 import { type PlanAnswer, routes } from '@rollcall/protocol';
-import { askYesOrNo, tell } from '../../ask.ts';
+import { searchHosts } from '../../hub/search-hosts.ts';
 import { firstOf, indented, wrap } from '../../output/page.ts';
 import { formatProblems } from '../../output/problems.ts';
-import { searchHosts } from '../../search-hosts.ts';
+import { askYesOrNo, tell } from '../../questions/ask.ts';
 import type { Context } from '../../verb.ts';
 import { foreseeStops, type Offer } from './foreseen-stops.ts';
 

@@ -1,6 +1,6 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { done } from '../../answers.fixture.ts';
+import { done } from '../../fixtures/answers.fixture.ts';
 import { followLegs } from './watch-rotation.ts';
 
 it.each([

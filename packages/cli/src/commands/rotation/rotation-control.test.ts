@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { done, hubStatus, leaked, switching } from '../../answers.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { done, hubStatus, leaked, switching } from '../../fixtures/answers.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 describe.each([
   ['advance', []],

@@ -1,8 +1,8 @@
 /** `rollcall rotation pause`, `resume`, `exclude`, `rollback` and `set-deadline`: change a running rotation. */
 import { parseExcluded } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
+import { timeOption } from '../../input/time-option.ts';
 import { formatReturnWarning, formatRotation } from '../../output/rotation.ts';
-import { timeOption } from '../../time-option.ts';
 import { defineVerb, type Verb, yesOption } from '../../verb.ts';
 import {
   chooseRunningRotation,

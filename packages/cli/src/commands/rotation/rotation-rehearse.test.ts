@@ -1,7 +1,7 @@
 import type { RehearsalReport } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { switching } from '../../answers.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { switching } from '../../fixtures/answers.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 it('stops watching once the wait for an issuer is a finding', async () => {
   const rotation = { ...switching.rotation, secret: 'api', reason: 'rehearsal', phase: 'withdrawing' } as const;

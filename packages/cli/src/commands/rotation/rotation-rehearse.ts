@@ -3,9 +3,9 @@
 import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type RehearsalReport, type RotationStatus, routes } from '@rollcall/protocol';
-import { warnOfLikelyKey } from '../../likely-key.ts';
+import { durationOption } from '../../input/time-option.ts';
 import { formatHistory, formatReport } from '../../output/rehearsal.ts';
-import { durationOption } from '../../time-option.ts';
+import { warnOfLikelyKey } from '../../questions/likely-key.ts';
 import { type Context, defineVerb, type Result, type Verb } from '../../verb.ts';
 import { readRotation } from './rotation-results.ts';
 import { toCalendar } from './rotation-schedule.ts';

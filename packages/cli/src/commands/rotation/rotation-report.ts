@@ -14,8 +14,8 @@ import { parseHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { isRehearsal } from '@rollcall/core/rotation';
 import { type AuditQuery, type AuditRecord, routes } from '@rollcall/protocol';
-import type { HubClient } from '../../client.ts';
-import { streamFile } from '../../input-file.ts';
+import type { HubClient } from '../../hub/client.ts';
+import { streamFile } from '../../input/input-file.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
 
 export const report: Verb = defineVerb<{ readonly archive?: readonly string[] }>({

@@ -2,9 +2,9 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import { parseSecretName } from '@rollcall/core/keys';
 import { type Calendar, type RotationScheduleBody, routes } from '@rollcall/protocol';
-import { warnOfLikelyKey } from '../../likely-key.ts';
 import { formatStops } from '../../output/policy.ts';
 import { formatCalendar } from '../../output/rehearsal.ts';
+import { warnOfLikelyKey } from '../../questions/likely-key.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, type VerbOptions } from '../../verb.ts';
 

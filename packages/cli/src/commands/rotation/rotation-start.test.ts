@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { leaked } from '../../answers.fixture.ts';
-import type { Asked } from '../../fake-operator.fixture.ts';
-import { type Transcript, transcript } from '../../transcript.fixture.ts';
+import { leaked } from '../../fixtures/answers.fixture.ts';
+import type { Asked } from '../../fixtures/fake-operator.fixture.ts';
+import { type Transcript, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const verifier = { name: 'x', url: 'https://eve.example/', header: 'X-Node-Token' };
 

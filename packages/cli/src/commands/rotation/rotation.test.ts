@@ -1,8 +1,8 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
-import { done, LONG_ID, leaked, switching, unblocked } from '../../answers.fixture.ts';
-import type { Answer } from '../../fake-operator.fixture.ts';
-import { at, type Transcript, transcript } from '../../transcript.fixture.ts';
+import { done, LONG_ID, leaked, switching, unblocked } from '../../fixtures/answers.fixture.ts';
+import type { Answer } from '../../fixtures/fake-operator.fixture.ts';
+import { at, type Transcript, transcript } from '../../fixtures/transcript.fixture.ts';
 
 /** Returns the responses in order, then repeats the last one. */
 function inTurn(...answers: Answer<'showRotation'>[]): () => Answer<'showRotation'> {

@@ -7,6 +7,7 @@ import { isRehearsal, type Phase } from '@rollcall/core/rotation';
 import { encodeTime } from '@rollcall/core/time';
 import { formatClock, judgePhase } from '@rollcall/core/wording';
 import type { BlockerRow, RotationStatus } from '@rollcall/protocol';
+import { adaptHints } from '../../hints/pod-hints.ts';
 import { createCopyList } from '../../legacy/old-copies.ts';
 import { outlookOf } from '../../legacy/old-hubs.ts';
 import { createLiveBlock } from '../../output/live-block.ts';
@@ -22,7 +23,6 @@ import {
 } from '../../output/rotation.ts';
 import { createStyle } from '../../output/style.ts';
 import { formatToFix, formatUnverified, formatWarnings } from '../../output/verdict.ts';
-import { adaptHints } from '../../pod-hints.ts';
 import type { Context, Result } from '../../verb.ts';
 import { nameRotationInHint } from './rotation-results.ts';
 

@@ -3,7 +3,7 @@ import { parseJson } from '@rollcall/core/json';
 import { parseSecretName } from '@rollcall/core/keys';
 import { formatInstant } from '@rollcall/core/wording';
 import { type AdoptTokensBody, routes } from '@rollcall/protocol';
-import { readSecretText } from '../../input-file.ts';
+import { readSecretText } from '../../input/input-file.ts';
 import { formatNames } from '../../output/page.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, yesOption } from '../../verb.ts';

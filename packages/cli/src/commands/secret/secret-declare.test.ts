@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { switching } from '../../answers.fixture.ts';
-import type { Answers } from '../../fake-operator.fixture.ts';
-import { type Given, transcript } from '../../transcript.fixture.ts';
+import { switching } from '../../fixtures/answers.fixture.ts';
+import type { Answers } from '../../fixtures/fake-operator.fixture.ts';
+import { type Given, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const row = { name: 'app', versions: [] };
 const files = { env: { text: `FERNET_KEY=${'Zx9'.repeat(14)}A=\n` } };

@@ -4,8 +4,8 @@ import { type Declaration, pickDeclaration, uses } from '@rollcall/core/internal
 import { parseSecretName } from '@rollcall/core/keys';
 import { routes, type SecretRow } from '@rollcall/protocol';
 import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
-import { warn, type YesOptions } from '../../confirm-change.ts';
 import { formatDeclared } from '../../output/declaration.ts';
+import { warn, type YesOptions } from '../../questions/confirm-change.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb, type VerbOptions, yesOption } from '../../verb.ts';
 

@@ -6,11 +6,11 @@ import { assertDeclaration, type Declaration, mergeDeclaration } from '@rollcall
 import { fieldsOf } from '@rollcall/core/issuers';
 import { parseHostId, parseParticipant, parseSecretName } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
-import { confirmChange, type YesOptions } from '../../confirm-change.ts';
-import { type IssuedImport, openImportedCredential } from '../../credential-file.ts';
+import { type IssuedImport, openImportedCredential } from '../../credentials/credential-file.ts';
 import { importOrFallBack } from '../../legacy/earlier-import.ts';
 import { formatImported } from '../../output/declaration.ts';
 import { namedSetupFix } from '../../output/setup-fix.ts';
+import { confirmChange, type YesOptions } from '../../questions/confirm-change.ts';
 import { type Context, defineVerb, type Result, type VerbOptions, yesOption } from '../../verb.ts';
 import { sendDeclaration } from './secret-declare.ts';
 

@@ -1,8 +1,8 @@
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import { expect, it } from 'vitest';
-import { secret } from '../../answers.fixture.ts';
-import type { Answers } from '../../fake-operator.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { secret } from '../../fixtures/answers.fixture.ts';
+import type { Answers } from '../../fixtures/fake-operator.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const summary: SecretSummary = {
   name: 'fleet-token',

@@ -1,7 +1,7 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { unblocked } from '../../answers.fixture.ts';
-import { transcript } from '../../transcript.fixture.ts';
+import { unblocked } from '../../fixtures/answers.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 const HINT = 'rollcall secret policy api --unattended';
 const next = {

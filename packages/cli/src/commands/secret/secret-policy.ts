@@ -3,9 +3,9 @@ import { isScheduled, joinSplitRanges, type PolicyField, policyFields } from '@r
 import { parseSecretName } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
 import type { PolicyAnswer, SecretPolicy } from '@rollcall/protocol/internal/policy';
-import { warnOfLikelyKey } from '../../likely-key.ts';
 import { formatPolicy, formatStops, formatUnattendedHint } from '../../output/policy.ts';
 import { formatAcceptances } from '../../output/verdict.ts';
+import { warnOfLikelyKey } from '../../questions/likely-key.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
 

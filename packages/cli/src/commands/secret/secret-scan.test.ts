@@ -3,8 +3,8 @@ import { encodeBase64url } from '@rollcall/core/bytes';
 import { searchedEncodings, spellingsOf } from '@rollcall/core/search';
 import type { ScanAnswer, SecretRow, TokenDigestsAnswer } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
-import { findReferences } from '../../search-repository.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
+import { findReferences } from '../../repository/search-repository.ts';
 
 const clean = {
   isOnline: true,

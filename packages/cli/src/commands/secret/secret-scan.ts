@@ -3,14 +3,14 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseHostId, parseSecretName } from '@rollcall/core/keys';
 import { secretKind } from '@rollcall/core/rotation';
 import { type PlanAnswer, routes, type ScanAnswer } from '@rollcall/protocol';
-import { isDialog } from '../../ask.ts';
-import { warn } from '../../confirm-change.ts';
+import { searchHosts } from '../../hub/search-hosts.ts';
 import { formatRepository, lacksOnlyHistory } from '../../output/repository-scan.ts';
 import { formatScan, isCompleteScan, isOpen, listScanFixes } from '../../output/scan.ts';
 import { formatScanOfAll, groupByHost, listFixes } from '../../output/scan-all.ts';
 import { formatCoverage } from '../../output/scan-coverage.ts';
-import { searchHosts } from '../../search-hosts.ts';
-import { searchRepository } from '../../search-repository.ts';
+import { isDialog } from '../../questions/ask.ts';
+import { warn } from '../../questions/confirm-change.ts';
+import { searchRepository } from '../../repository/search-repository.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result } from '../../verb.ts';
 

@@ -1,9 +1,9 @@
 /** `rollcall secret verifier`: programs without an agent that check a shared token. */
 import { parseSecretName, parseVerifierUrl } from '@rollcall/core/keys';
 import { routes, type VerifierRow, type VerifiersBody } from '@rollcall/protocol';
-import { confirmChange, type YesOptions } from '../../confirm-change.ts';
 import type { View } from '../../output/page.ts';
 import { formatTable } from '../../output/table.ts';
+import { confirmChange, type YesOptions } from '../../questions/confirm-change.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, yesOption } from '../../verb.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { secret } from '../../answers.fixture.ts';
-import { transcript } from '../../transcript.fixture.ts';
+import { secret } from '../../fixtures/answers.fixture.ts';
+import { transcript } from '../../fixtures/transcript.fixture.ts';
 
 const time = '2026-12-21T02:00:00.000Z';
 const enabled = { version: 1, scheme: 'token', createdAt: time, state: 'enabled', verifyUntil: time } as const;

@@ -3,11 +3,11 @@
 import { parseSecretName } from '@rollcall/core/keys';
 import { formatInstant, printable } from '@rollcall/core/wording';
 import { routes, type SecretRow } from '@rollcall/protocol';
-import { confirmChange, confirmRisk, warn, type YesOptions } from '../../confirm-change.ts';
+import { durationOption } from '../../input/time-option.ts';
 import { formatIssuerChange, formatWaitingVersion } from '../../output/issuer-change.ts';
 import { wrap } from '../../output/page.ts';
 import { formatSendersOf } from '../../output/secrets.ts';
-import { durationOption } from '../../time-option.ts';
+import { confirmChange, confirmRisk, warn, type YesOptions } from '../../questions/confirm-change.ts';
 import { wholeNumber } from '../../usage-error.ts';
 import { defineVerb, type VerbOptions, yesOption } from '../../verb.ts';
 import { withRotationHints } from '../rotation/rotation-results.ts';

@@ -1,7 +1,7 @@
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { describe, expect, it } from 'vitest';
-import { secret } from '../../answers.fixture.ts';
-import { at, transcript } from '../../transcript.fixture.ts';
+import { secret } from '../../fixtures/answers.fixture.ts';
+import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const answers = { createSecret: secret };
 const value = 'correct-horse-battery-staple-0123456789';

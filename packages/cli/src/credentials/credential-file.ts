@@ -1,0 +1,198 @@
+/** Reads a credential that another system checks, from a file, an environment file or a store. */
+
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import {
+  type Answers,
+  namesFor,
+  parseCredential,
+  parseJsonCredential,
+  parseUnshaped,
+  parseValue,
+  parseVariables,
+  shapedOf,
+  unlessMalformed,
+} from '@rollcall/core/internal/credentials';
+import { parseTokenFile } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
+import { decodeText } from '@rollcall/core/text';
+import { WHOLE_VALUE } from '@rollcall/platforms/secret-store';
+import { routes, shellWord } from '@rollcall/protocol';
+import { readSecretFile } from '../input/input-file.ts';
+import { readAsBefore } from '../legacy/earlier-import.ts';
+import { usageError } from '../usage-error.ts';
+import type { Context } from '../verb.ts';
+import { type CommandWith, withAnswers } from './credential-questions.ts';
+import { type FileVariables, readEnvFile, readFileVariables, valuesOf } from './file-variables.ts';
+import { assertOneSource, chooseEntry, type ImportSource, readEntries, readVariable } from './imported-value.ts';
+import type { OpenedCredential } from './opened-credential.ts';
+
+export type CredentialSource = Omit<ImportSource, 'literal'> & Answers;
+
+export interface IssuedImport extends CredentialSource {
+  readonly issuer?: string | undefined;
+  readonly usedBy?: readonly string[] | undefined;
+  readonly weak?: boolean;
+}
+
+type Parse = (answers: Answers) => string;
+type Opened = Pick<OpenedCredential, 'asBefore'> & { readonly parse: Parse };
+
+export async function openImportedCredential(
+  context: Context,
+  secret: string,
+  options: IssuedImport,
+): Promise<OpenedCredential> {
+  const opened = await openCredential(context, secret, options, (flags) => {
+    const { issuer = 'HOST', usedBy = [], weak } = options;
+    const rest = [issuer, ...(usedBy.length > 0 ? ['--used-by', ...usedBy] : []), ...(weak ? ['--weak'] : [])];
+    return `rollcall secret import ${secret} ${flags} --issuer ${rest.map(shellWord).join(' ')}`;
+  });
+  const read = async (assumed?: Answers): Promise<string> => {
+    const value = await opened.read(assumed);
+    if (shapedOf(value) !== undefined && /^0\.[0-3]\./.test((await context.hub().call(routes.hubStatus)).version))
+      throw usageError('this hub is too old for a credential of this shape', 'Upgrade the hub, or add --literal.');
+    return value;
+  };
+  return { ...opened, read };
+}
+
+/** `commandOf` puts the flags of the source into the user's command. */
+export async function openCredential(
+  context: Context,
+  secret: string,
+  source: CredentialSource,
+  commandOf: (flags: string) => string,
+): Promise<OpenedCredential> {
+  assertOneSource(source);
+  const { secretField, database, literal } = source;
+  if (literal && (secretField ?? database) !== undefined)
+    throw usageError('--literal cannot be combined with --secret-field or --database');
+  const commandWith = (changes: CredentialSource): string => commandOf(flagsOf({ ...source, ...changes }));
+  const { parse, asBefore } = await openSource(context, secret, source, commandWith);
+  const read = (assumed?: Answers): Promise<string> =>
+    withAnswers(context, { secretField, database, literal, ...assumed }, commandWith, (answers) =>
+      offeringOneWord(parse, answers, commandWith),
+    );
+  return { read, asBefore: (secretField ?? database) === undefined ? asBefore : undefined };
+}
+
+/** The next version of a secret. The hub reads it in the shape of the current one; a hub of 0.3 gets what it knows. */
+export async function readCredentialFile(context: Context, file: string): Promise<string> {
+  const text = textOf(await readSecretFile(context, file));
+  const refuse = (cause: string): RollcallError => new RollcallError('credential_malformed', { cause });
+  if (text === '') throw refuse('the file is empty');
+  if (/^["'`]/.test(text)) throw refuse('the value is in quotes; remove them');
+  const value = unlessMalformed(() => parseUnshaped(text)) ?? text;
+  if (value.length > limits.importedTokenMaxCharacters) throw refuse('it is too long');
+  return value;
+}
+
+async function openSource(
+  context: Context,
+  secret: string,
+  source: CredentialSource,
+  commandWith: (changes: CredentialSource) => string,
+): Promise<Opened> {
+  const { file, envFile, store, key, variable } = source;
+  const open = (bytes: Uint8Array, variables = readEnvFile(bytes)): Opened =>
+    openVariables(context, bytes, variables, variable, commandWith);
+  if (envFile !== undefined) {
+    const bytes = await readSecretFile(context, envFile);
+    return open(bytes, await readFileVariables(envFile, bytes));
+  }
+  if (store === undefined) {
+    const text = textOf(await readSecretFile(context, file as string));
+    return { parse: (answers) => parseCredential(text, answers), asBefore: readAsBefore(text, 'file') };
+  }
+  const entries = await readEntries(context, secret, source);
+  if (variable !== undefined) return open(chooseEntry(entries, key));
+  const keys = [...entries.keys()].filter((one) => one !== WHOLE_VALUE);
+  const whole = entries.get(WHOLE_VALUE);
+  if (key === undefined && keys.length > 1 && whole !== undefined)
+    return {
+      parse: (answers) =>
+        answers.literal ? parseUnshaped(textOf(whole)) : parseJsonCredential(textOf(whole), answers),
+    };
+  if (key === undefined ? keys.length > 1 : key.includes(',') && !entries.has(key)) {
+    const texts = new Map(keys.map((one) => [one, decodeText(chooseEntry(entries, one))?.trim() ?? '']));
+    return { parse: (answers) => parseVariables(texts, key?.split(','), answers) };
+  }
+  const text = textOf(chooseEntry(entries, key));
+  const parse: Parse = (answers) => {
+    if (text.startsWith('{') && !answers.literal && !text.startsWith('{"rollcall'))
+      return parseJsonCredential(text, answers);
+    return parseCredential(text, answers, key ?? keys[0]);
+  };
+  return { parse, asBefore: readAsBefore(text, 'store') };
+}
+
+function openVariables(
+  context: Context,
+  bytes: Uint8Array,
+  file: FileVariables,
+  variable: string | undefined,
+  commandWith: (changes: CredentialSource) => string,
+): Opened {
+  const all = valuesOf(file.named);
+  const read = (name: string | undefined): Uint8Array =>
+    readVariable(
+      {
+        bytes,
+        commandWith: (likely) => commandWith({ variable: likely }),
+        flags: { value: '--file', variable: '--variable', envFile: '--env-file' },
+        note: (text) => context.progress(`note: ${text}`),
+      },
+      name,
+      file,
+    );
+  if (file.isConfig && variable === undefined) return { parse: (answers) => parseConfig(file, answers) };
+  if (all.size > 0 && (variable === undefined || variable.includes(',')))
+    return { parse: (answers) => parseVariables(all, variable?.split(','), answers) };
+  const text = textOf(read(variable));
+  const [user] = namesFor('user', Object.fromEntries([...all.keys()].map((name) => [name, ''])), variable ?? '');
+  if (user !== undefined)
+    context.progress(`note: ${user} is not imported; a login needs --variable ${user},${variable}`);
+  return { parse: (answers) => parseValue(text, answers, variable), asBefore: readAsBefore(text, 'variable') };
+}
+
+/** A file that also reads as an environment file, such as my.cnf, keeps those names for its fields. */
+function parseConfig({ asEnvironment, listed }: FileVariables, answers: Answers): string {
+  try {
+    return parseVariables(valuesOf(asEnvironment), undefined, answers);
+  } catch (error) {
+    if (!isRollcallError(error)) throw error;
+    return parseVariables(valuesOf(listed), undefined, answers);
+  }
+}
+
+function offeringOneWord(parse: Parse, answers: Answers, commandWith: CommandWith): string {
+  try {
+    return parse(answers);
+  } catch (error) {
+    if (!isRollcallError(error, 'credential_malformed') || !isReadable(parse, { literal: true })) throw error;
+    const command = commandWith({ literal: true, secretField: undefined, database: undefined });
+    const hint = `Correct the value. Or, if all of the text is the secret: \`${command}\``;
+    throw new RollcallError(error.code, { ...error.details, hint });
+  }
+}
+
+function isReadable(parse: Parse, answers: Answers): boolean {
+  try {
+    return !parse(answers).startsWith('{');
+  } catch {
+    return false;
+  }
+}
+
+function flagsOf({ file, envFile, store, key, variable, secretField, database, literal }: CredentialSource): string {
+  const flags = { file, 'env-file': envFile, store, key, variable, 'secret-field': secretField, database };
+  const given = Object.entries(flags).flatMap(([flag, text]) =>
+    text === undefined ? [] : `--${flag} ${shellWord(text)}`,
+  );
+  return [...given, ...(literal ? ['--literal'] : [])].join(' ');
+}
+
+/** `parseTokenFile` says why a file is not text. */
+function textOf(bytes: Uint8Array): string {
+  return decodeText(bytes)?.trim() ?? parseTokenFile(bytes);
+}
