@@ -52,6 +52,10 @@ writeFileSync(join(root, 'docs/reference/configuration.md'), renderConfiguration
 const { renderCapabilities } = await load('scripts/render-capabilities.ts');
 writeFileSync(join(root, 'docs/reference/credentials.md'), renderCapabilities());
 
+const { renderSettlingRules } = await load('scripts/render-settling-rules.ts');
+const callersPage = join(root, 'docs/concepts/callers.md');
+writeFileSync(callersPage, renderSettlingRules(readFileSync(callersPage, 'utf8')));
+
 const { renderCommands } = await load('packages/cli/src/reference/reference.ts');
 writeFileSync(join(root, 'docs/reference/commands.md'), await renderCommands());
 

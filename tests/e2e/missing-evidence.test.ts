@@ -197,7 +197,7 @@ it('keeps naming one of two curl jobs at an address after the other has switched
   await during(2_500, async () => void (await call(token())), 300);
   await stopsAt('observe', ['jobs-host/app caller_ambiguous'], () => call(token()));
   expect((await status()).callersBehind).toMatchObject([
-    { address: '127.0.0.1', userAgent: expect.stringMatching(/^curl/) },
+    { address: '127.0.0.1', userAgent: expect.stringMatching(/^curl/), rule: 'alternated' },
   ]);
   expect((await rotation('accept', 'caller_ambiguous', '--reason', 'checked')).code).toBe(0);
   expect((await rotation('status')).stdout).toMatch(/but accepted:.*Both versions came from curl/s);

@@ -26,6 +26,7 @@ import { formatFields, formatNames, type View, wrap } from './page.ts';
 import { formatOutlook } from './policy.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { formatUnassigned } from './scan.ts';
+import { formatSettlingRules } from './settling-rules.ts';
 import { type Cell, formatTable } from './table.ts';
 import { type Detail, formatVerdict } from './verdict.ts';
 
@@ -88,6 +89,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...formatHostsAhead(rotation.secret, status, view),
     ...(isAdvancing(rotation.phase) ? formatLikelyKey(rotation.secret, status, view) : []),
     ...formatVerdict(status, view, detail),
+    ...(detail.isBrief ? [] : formatSettlingRules(status, view)),
     ...formatEarlierDeadline(rotation, view),
     ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
     ...(isEnded(rotation.phase) ? [] : formatOutlook(status, view)),

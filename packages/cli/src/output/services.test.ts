@@ -2,7 +2,7 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
 import { at, NOW_MS } from '../fixtures/transcript.fixture.ts';
-import { formatBrief, formatRotation } from './rotation.ts';
+import { formatBrief, formatRotation, formatSummary } from './rotation.ts';
 import { plainStyle } from './style.ts';
 
 const view = { width: 80, style: plainStyle, nowMs: NOW_MS };
@@ -94,6 +94,26 @@ describe('the status of a rotation with services', () => {
       'To continue without proof:',
       '  rollcall rotation advance fleet-token --from observe',
     ]);
+  });
+
+  it('names the rule of each caller, and explains each rule once', () => {
+    const rules = ['idle', 'maybe_weekly_job', 'idle', 'of_a_newer_hub'];
+    const status = { ...observing, callersBehind: rules.map((rule, n) => ({ ...nightly, address: `::${n}`, rule })) };
+    const section = [
+      'Callers that are not settled, by rule (docs/concepts/callers.md):',
+      '  idle: nightly-report/1 at ::0, nightly-report/1 at ::2',
+      '    It has not called during this rotation, which is unattended. It holds the',
+      '    rotation until it is overdue.',
+      '  maybe_weekly_job: nightly-report/1 at ::1',
+      '    It was replaced, but is not steady, and has called during this rotation. It',
+      '    holds the rotation until it is overdue, and at least 8 days.',
+      '  of_a_newer_hub: nightly-report/1 at ::3',
+      'To continue without proof:',
+    ].join('\n');
+    expect(formatSummary(status, view).join('\n')).toContain(section);
+    // Before the switch, no caller holds the rotation.
+    const accepting = { ...status, rotation: { ...status.rotation, phase: 'accept' as const } };
+    expect(formatSummary(accepting, view).join('\n')).not.toContain('by rule');
   });
 
   it.each(['reverting', 'withdrawing', 'rolled_back'] as const)('says in %s that the old version stays', (phase) => {

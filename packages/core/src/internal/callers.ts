@@ -1,4 +1,6 @@
+export { PATIENT_WINDOWS } from '../rotation/callers/caller-facts.ts';
 export * from '../rotation/callers/history.ts';
+export type { CallerTerms } from '../rotation/callers/old-callers.ts';
 export * from '../rotation/callers/pod-directory.ts';
 export { PodNames } from '../rotation/callers/pod-names.ts';
 export { OVER_A_MONTH_MS, type Timing } from '../rotation/callers/rhythm.ts';

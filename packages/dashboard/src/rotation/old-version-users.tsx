@@ -1,3 +1,4 @@
+import { explainSettlingRule } from '@rollcall/core/internal/settling-rules';
 import { describeUsageGap, nameOf } from '@rollcall/core/wording';
 import type { RotationStatus } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
@@ -9,7 +10,7 @@ import { Table } from '../ui/table.tsx';
 import { Caller, keyOfCaller, type Source } from './caller.tsx';
 import { kindOf, oldOf } from './describe-rotation.ts';
 
-type Use = Source & { readonly at: string };
+type Use = Source & { readonly at: string; readonly rule?: string };
 
 export function OldVersionUsers({ status }: { readonly status: RotationStatus }) {
   const { rotation, oldUses, callersBehind } = status;
@@ -17,6 +18,8 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
   // Only for a shared token does the hub know which version each caller sent last.
   const isToken = kindOf(rotation) === 'token';
   const listed = isToken ? callersBehind : oldUses.sources;
+  const waitsForCallers = rotation.phase === 'observe' || rotation.phase === 'reverting';
+  const rules = waitsForCallers ? [...new Set(callersBehind.flatMap(({ rule }) => rule ?? []))] : [];
   const gap = describeUsageGap(status);
   const total = <span class="muted">{counted(oldUses.count, 'request')} since the start</span>;
   return (
@@ -33,7 +36,18 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
       {listed.length === 0 ? (
         <Empty title="No known caller" text="A job that runs rarely appears here only after it has run." />
       ) : (
-        <Uses label={`Callers with ${old}`} uses={listed} />
+        <Uses label={`Callers with ${old}`} uses={listed} showsRule={rules.length > 0} />
+      )}
+      {rules.length > 0 && (
+        <details class="card-details">
+          <summary>What these rules mean</summary>
+          <Table
+            label="Rules for callers"
+            rows={rules}
+            keyOf={(rule) => rule}
+            columns={{ Rule: (rule) => <Rule name={rule} />, Meaning: (rule) => explainSettlingRule(rule) }}
+          />
+        </details>
       )}
       {isToken && oldUses.sources.length > 0 && (
         <details class="card-details">
@@ -45,7 +59,21 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
   );
 }
 
-function Uses({ label, uses }: { readonly label: string; readonly uses: readonly Use[] }) {
+function Rule({ name }: { readonly name: string }) {
+  return (
+    <span class="mono">
+      <Untrusted text={name} />
+    </span>
+  );
+}
+
+interface UsesProps {
+  readonly label: string;
+  readonly uses: readonly Use[];
+  readonly showsRule?: boolean;
+}
+
+function Uses({ label, uses, showsRule = false }: UsesProps) {
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the list.
     <section class="card-scroller" aria-label={label} tabIndex={0}>
@@ -58,6 +86,7 @@ function Uses({ label, uses }: { readonly label: string; readonly uses: readonly
           From: ({ address }) => <Untrusted text={address} />,
           Calls: ({ verifier = 'the hub' }) => <Untrusted text={nameOf(verifier)} />,
           'Last use': ({ at }) => <Age time={at} />,
+          ...(showsRule && { Rule: ({ rule = '' }: Use) => <Rule name={rule} /> }),
         }}
       />
     </section>

@@ -246,6 +246,8 @@ export const rotationStatus = Type.Object({
       userAgent: sentence(limits.userAgentCharacters),
       at: time(),
       verifier: sentence(200),
+      /** The row of the table in docs/concepts/callers.md that applies. A later release may add rows. */
+      rule: Type.Optional(word()),
     }),
   ),
   verifyUntil: nullable(time()),

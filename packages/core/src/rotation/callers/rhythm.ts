@@ -31,7 +31,7 @@ export const OVER_A_MONTH_MS: number = 35 * DAY_MS;
 /** Between rotations, an issuer looks every sixth heartbeat, and reports with a later one. */
 const ISSUER_INTERVALS = 8;
 /** Six minutes of the default quiet window. */
-const HANDOVERS_PER_WINDOW = 500;
+const OVERLAPS_PER_WINDOW = 500;
 const SOURCES_PER_RUN = 3;
 
 /** The pause that ends a run. The hub cannot see pauses that are shorter than the time between two reports. */
@@ -82,18 +82,21 @@ export function capSinglePauses(pauses: readonly number[]): number[] {
 
 /** How long a caller and its successor may both call. */
 export function overlapMs({ quietWindowMs, heartbeatMs }: Timing): number {
-  return Math.max(quietWindowMs / HANDOVERS_PER_WINDOW, limits.freshIntervals * heartbeatMs);
+  return Math.max(quietWindowMs / OVERLAPS_PER_WINDOW, limits.freshIntervals * heartbeatMs);
 }
 
-export interface Handover {
+export interface Succession {
   /** Began just as the run ended, as a restarted pod does under a new address. */
   readonly successor: Run;
   /** Since when the run and its predecessors have called. */
   readonly sinceMs: number;
 }
 
-/** A run succeeds only one other, and the oldest chooses first. So a job that ends together with a pod does not get the pod's successor. */
-export function findHandovers(runs: readonly Run[], timing: Timing): ReadonlyMap<Run, Handover> {
+/**
+ * The successor of each run that has one. A run succeeds only one other, and the oldest chooses first. So a job that ends
+ * together with a pod does not get the pod's successor.
+ */
+export function findSuccessors(runs: readonly Run[], timing: Timing): ReadonlyMap<Run, Succession> {
   const earlyMs = overlapMs(timing);
   const lateMs = Math.max(earlyMs, reportLagMs(timing.heartbeatMs));
   const free = new Set(runs.filter(({ fromMs, untilMs }) => untilMs > fromMs).sort((a, b) => a.fromMs - b.fromMs));
@@ -106,15 +109,15 @@ export function findHandovers(runs: readonly Run[], timing: Timing): ReadonlyMap
     }
     return nearest;
   };
-  const handovers = new Map<Run, Handover>();
+  const successors = new Map<Run, Succession>();
   for (const first of free) {
     let run: Run | undefined = first;
     while (run !== undefined) {
       free.delete(run);
       const successor = successorOf(run);
-      if (successor !== undefined) handovers.set(run, { successor, sinceMs: first.fromMs });
+      if (successor !== undefined) successors.set(run, { successor, sinceMs: first.fromMs });
       run = successor;
     }
   }
-  return handovers;
+  return successors;
 }

@@ -4,8 +4,9 @@ import { limits } from '../../limits.ts';
 import { CallerList } from '../evidence/caller-list.ts';
 import type { Rotation } from '../model/phases.ts';
 import { type History, historyOf, historyRule, lastCallOf } from './history.ts';
+import type { CallerTerms } from './old-callers.ts';
 import { DAY_MS, type Timing } from './rhythm.ts';
-import { type CallerTerms, findUnsettled, isToBlame } from './settle.ts';
+import { findUnsettled, isToBlame } from './settle.ts';
 
 /** Times are in quiet windows. The rotation starts at `START`, and all hosts have switched at 0. */
 const START = -0.5;

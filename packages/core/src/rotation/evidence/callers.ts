@@ -9,6 +9,8 @@ export interface Caller extends Pick<UseSource, 'address' | 'userAgent' | 'host'
   readonly verifier: string;
   /** Its first use of this version during the rotation. */
   readonly sinceMs?: number;
+  /** The name of the row of `settlingRules` by which it holds the rotation. */
+  readonly rule?: string;
   /** The other version came later, but perhaps from another program with the same address and user agent. */
   readonly isAmbiguous?: true;
   /** Until then, the hub waits for its next run, and no person is needed. */

@@ -368,6 +368,7 @@ describe('callers that have not switched', () => {
       userAgent: 'nightly-report/1',
       verifier: 'web-1/api',
       at: new Date(hub.wall.now()).toISOString(),
+      rule: 'not_switched',
     });
     await sees(['10.0.4.7'], 2);
     expect(await behind()).toEqual(['10.0.4.8']);

@@ -283,8 +283,8 @@ function describeProgress(view: TokenView, hub: Using<'evidence'>): RotationProg
         return { ...named, address, at: toTime(atMs), verifier, userAgent, route };
       }),
     },
-    callersBehind: view.callersBehind.map(({ host, address, userAgent, verifier, atMs }) => {
-      return { host, address, userAgent, verifier, at: toTime(atMs) };
+    callersBehind: view.callersBehind.map(({ host, address, userAgent, verifier, atMs, rule }) => {
+      return { host, address, userAgent, verifier, at: toTime(atMs), ...(rule && { rule }) };
     }),
     assumedSenders: findRoles(participants).assumedSenders,
     refusedCallers: toRefusedCallers(hub, rotation.secret, retiringVersion(rotation)),

@@ -1,0 +1,1 @@
+export { explainSettlingRule, settlingRules } from '../rotation/callers/settling-rules.ts';

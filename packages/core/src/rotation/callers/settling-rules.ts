@@ -1,0 +1,155 @@
+/**
+ * When a caller of the old version is settled, and so stops holding a rotation. The first row that applies decides.
+ * `caller-facts.ts` defines each fact. The status and docs/concepts/callers.md print these names and sentences.
+ */
+
+import type { CallerFacts } from './caller-facts.ts';
+import { DAY_MS, OVER_A_MONTH_MS, OVER_A_WEEK_MS } from './rhythm.ts';
+
+export interface SettlingRule {
+  /** Never changes, because scripts read it in the status. */
+  readonly name: string;
+  /** Says what `applies` tests, given that no earlier row applies. */
+  readonly condition: string;
+  readonly applies: (caller: CallerFacts) => boolean;
+  /** How long the caller holds the rotation. */
+  readonly wait: Wait;
+  /** How long the hub lets that wait pass before it asks a person. Without this, it never asks. */
+  readonly patience?: Wait;
+  /** The status has the item `caller_ambiguous` instead of `caller_not_switched`. */
+  readonly isAmbiguous?: true;
+}
+
+interface Wait {
+  /** Ends the sentence "It holds the rotation …", or for patience "The hub asks you …". */
+  readonly text: string;
+  /** Counts from the caller's last call with the old version. */
+  readonly ms: (caller: CallerFacts) => number;
+}
+
+const none: Wait = { text: 'no longer', ms: () => 0 };
+const untilOverdue: Wait = { text: 'until it is overdue', ms: (caller) => caller.overdueMs };
+const untilItSwitches: Wait = { text: 'until it sends the new version', ms: () => Infinity };
+
+const untilOverdueAnd = (leastMs: number): Wait => ({
+  text: `until it is overdue, and at least ${leastMs / DAY_MS} days`,
+  ms: (caller) => Math.max(caller.overdueMs, leastMs),
+});
+
+/** Like any forgotten job, a proven second program needs a fix. */
+const asksAfterAlternating: Wait = {
+  text: 'for one quiet window, if it alternated',
+  ms: (caller) => (caller.hasAlternated && caller.isRecent ? 0 : Infinity),
+};
+
+const notSwitched: SettlingRule = {
+  name: 'not_switched',
+  condition: 'It has sent the old version during this rotation, and has neither switched nor been replaced.',
+  applies: () => true,
+  wait: untilItSwitches,
+  patience: { text: 'at once', ms: () => 0 },
+};
+
+export const settlingRules: readonly SettlingRule[] = [
+  {
+    name: 'ended',
+    condition: 'It has ended with its pool host or its pod.',
+    applies: (caller) => caller.hasEnded,
+    wait: none,
+  },
+
+  // Its last call had the new version. A removed copy only ends the minimum, because another job may have a copy too.
+  {
+    name: 'alternated',
+    condition: 'It has alternated between the versions, no copy was removed, and the rotation is attended.',
+    applies: (caller) =>
+      caller.mayBeTwoPrograms && caller.hasAlternated && !caller.isCopyRemoved && !caller.isUnattended,
+    // The person who attends can end this wait.
+    wait: untilOverdueAnd(OVER_A_MONTH_MS),
+    patience: asksAfterAlternating,
+    isAmbiguous: true,
+  },
+  {
+    name: 'maybe_monthly_job',
+    condition: 'It may be two programs, one with an unknown rhythm, and no copy was removed.',
+    applies: (caller) => caller.mayBeTwoPrograms && !caller.isRhythmKnown && !caller.isCopyRemoved,
+    wait: untilOverdueAnd(OVER_A_MONTH_MS),
+    patience: asksAfterAlternating,
+    isAmbiguous: true,
+  },
+  {
+    name: 'maybe_two_programs',
+    condition: 'It may be two programs, of which only one has switched.',
+    applies: (caller) => caller.mayBeTwoPrograms,
+    wait: untilOverdue,
+    patience: asksAfterAlternating,
+    isAmbiguous: true,
+  },
+  {
+    name: 'switched_late',
+    condition: 'It is steady and has switched after a late call, and the rotation is unattended.',
+    applies: (caller) => caller.hasSwitched && caller.wasLate && caller.isSteady && caller.isUnattended,
+    // The late call may have come from a job that runs beside the steady program.
+    wait: untilOverdue,
+  },
+  {
+    name: 'switched',
+    condition: 'It has switched.',
+    applies: (caller) => caller.hasSwitched,
+    wait: none,
+  },
+
+  // Another caller of its workload sends the new version. But this one may be a job between two runs.
+  {
+    name: 'restarted',
+    condition: 'It was replaced, is steady, and has never paused. After a late call, it also has a successor.',
+    applies: (caller) =>
+      caller.isReplaced && caller.isSteady && !caller.hasPaused && (!caller.wasLate || caller.hasSuccessor),
+    wait: { text: 'until it has missed two calls', ms: (caller) => caller.twoCallsMs },
+  },
+  {
+    name: 'maybe_weekly_job',
+    condition: 'It was replaced, but is not steady, and has called during this rotation.',
+    applies: (caller) => caller.isReplaced && !caller.isSteady && caller.wasSeenInRotation,
+    // A pod that lived for an hour looks the same.
+    wait: untilOverdueAnd(OVER_A_WEEK_MS),
+    // After a late call, the status has already told a person to fix it.
+    patience: {
+      text: 'once it is overdue, unless it was late',
+      ms: (caller) => (caller.wasLate ? Infinity : caller.overdueMs),
+    },
+  },
+  {
+    name: 'replaced',
+    condition: 'It was replaced by another caller of its workload.',
+    applies: (caller) => caller.isReplaced,
+    wait: untilOverdue,
+  },
+
+  // Nothing shows that it has the new version.
+  {
+    name: 'idle',
+    condition: 'It has not called during this rotation, which is unattended.',
+    // An attended rotation does not judge such a caller at all: see `findOldCallers`.
+    applies: (caller) => !caller.wasSeenInRotation,
+    wait: untilOverdue,
+  },
+  {
+    name: 'next_run_awaited',
+    condition: 'It has made no late call, so its next run may be correct, and the rotation is unattended.',
+    applies: (caller) => !caller.wasLate && caller.isUnattended,
+    wait: untilItSwitches,
+    patience: { text: 'once it is overdue', ms: (caller) => caller.overdueMs },
+  },
+  notSwitched,
+];
+
+export function findSettlingRule(caller: CallerFacts): SettlingRule {
+  return settlingRules.find((rule) => rule.applies(caller)) ?? notSwitched;
+}
+
+/** The condition and the wait of the row with this name. `undefined` for a row that only a newer hub has. */
+export function explainSettlingRule(name: string): string | undefined {
+  const rule = settlingRules.find((one) => one.name === name);
+  return rule && `${rule.condition} It holds the rotation ${rule.wait.text}.`;
+}
