@@ -7,7 +7,7 @@ import type { RotationRow } from '../machines/store-snapshot.ts';
 import type { World } from '../world.ts';
 import { findDeadline, hasEnded, isExcluded, type Override } from './overrides.ts';
 import { areCurrent, type Instance, isAlive, isHealthy, type Service } from './services.ts';
-import type { Observer, Process } from './wrapper.ts';
+import type { Observer, Process, Wrapper } from './wrapper.ts';
 
 /** `heardAtMs`: the hub has answered a heartbeat that the agent sent after it could see this. */
 interface Fact {
@@ -25,8 +25,8 @@ interface Notes {
   };
   /** That restart has stopped a healthy process, and the instance has not been healthy since. */
   isTaken: boolean;
-  /** A process of a restart has ended by its defect. */
-  failure?: Fact | undefined;
+  /** A process of a restart has ended by its defect. `wrapper`: where that last happened. */
+  failure?: (Fact & { readonly wrapper: Wrapper | undefined }) | undefined;
   /** Why it is not healthy does not matter. */
   outage?: Fact | undefined;
   /** Since when it has been up. Until the hub has heard of that, it need not know that the instance exists. */
@@ -81,9 +81,7 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
       if (isHealthy(instance)) {
         [notes.isTaken, notes.outage] = [false, undefined];
         if (wrapper?.state.step.name === 'running') notes.arrival ??= { atMs };
-        // The program has the versions that it needs, after a rollback or a repair.
-        if (notes.failure && wrapper?.processes.some((one) => !one.defect && areCurrent(instance, one.versions)))
-          notes.failure = undefined;
+        if (isRepaired(instance, notes)) notes.failure = undefined;
       } else if (wrapper?.processes.some(({ state }) => state === 'ready')) notes.outage = undefined;
       else notes.outage ??= { atMs };
       if (!isExcluded(this.#world, instance)) continue;
@@ -146,7 +144,8 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     const isInStop = instance.wrapper?.state.stop !== undefined;
     if (purpose !== 'switch' || isInStop || isExcluded(this.#world, instance)) return;
     this.#world.coverage.note(`a restart failed: the program ${defect}`);
-    this.#of(instance).failure ??= { atMs: this.#world.scheduler.nowMs };
+    const notes = this.#of(instance);
+    notes.failure = { atMs: this.#world.scheduler.nowMs, ...notes.failure, wrapper: instance.wrapper };
   }
 
   #checkBudget(instance: Instance, override: Override | undefined): void {
@@ -222,6 +221,17 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
   #fail(message: string): void {
     this.#world.fail(new Violation('restart budget', message));
   }
+}
+
+/**
+ * Whether the failure of a healthy instance has ended: it has the versions that it needs, or it was started again and has stayed
+ * up. A rollback can change the needed versions during that start. The wrapper's own way back to earlier versions is no repair.
+ */
+function isRepaired(instance: Instance, { failure }: Notes): boolean {
+  const { wrapper } = instance;
+  if (failure === undefined || wrapper === undefined) return false;
+  const hasStayedUp = wrapper !== failure.wrapper && wrapper.state.step.name === 'running';
+  return hasStayedUp || wrapper.processes.some((one) => !one.defect && areCurrent(instance, one.versions));
 }
 
 /** Whether the hub had heard of the fact when it last told this instance's agent what to do. */
