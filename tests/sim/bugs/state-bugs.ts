@@ -133,7 +133,7 @@ export const stateBugs: readonly Bug[] = [
   {
     name: 'no-sync-of-the-file',
     description: 'the agent renames a state file before its content is on the disk',
-    file: 'agent/dist/state/write-new-file.js',
+    file: 'core/dist/replace-atomically.js',
     from: 'await file.sync();',
     to: 'BUG();',
     breaks: 'durable first',
@@ -142,8 +142,8 @@ export const stateBugs: readonly Bug[] = [
     name: 'no-sync-of-the-directory',
     description: 'the agent renames a state file without a sync of the directory',
     file: 'agent/dist/state/persist.js',
-    from: 'await files.syncDirectory(directory);',
-    to: 'BUG();',
+    from: 'afterRename: readBack',
+    to: "sync: (BUG(), 'file'), afterRename: readBack",
     breaks: 'durable first',
   },
   {

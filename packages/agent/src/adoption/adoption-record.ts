@@ -1,8 +1,9 @@
 /** With this file, a restarted agent reports its Secrets in its first heartbeat, and repairs them while the hub is away. */
+
 import { hash } from 'node:crypto';
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { limits } from '@rollcall/core/limits';
-import { writeNewFile } from '../state/write-new-file.ts';
 import type { RecordPorts } from '../token-files/token-file-record.ts';
 import type { Adoption } from './annotations.ts';
 
@@ -23,13 +24,7 @@ export async function readAdoptions(ports: Ports): Promise<readonly Adoption[]> 
 }
 
 export async function writeAdoptions(ports: Ports, adoptions: readonly Adoption[]): Promise<void> {
-  const [{ files, directory }, path] = [ports, pathOf(ports)];
   await ports.takeLock?.();
-  await writeNewFile(
-    files,
-    `${path}.tmp`,
-    utf8(`${JSON.stringify({ adoptions, sha256: hash('sha256', JSON.stringify(adoptions)) })}\n`),
-  );
-  await files.rename(`${path}.tmp`, path);
-  await files.syncDirectory(directory);
+  const json = JSON.stringify({ adoptions, sha256: hash('sha256', JSON.stringify(adoptions)) });
+  await replaceAtomically(ports.files, pathOf(ports), utf8(`${json}\n`));
 }

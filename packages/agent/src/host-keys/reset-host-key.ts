@@ -3,14 +3,15 @@
  * which an attacker may have. The previous state is backed up in the state directory. The hub keeps encrypting
  * to the old key until an operator approves the new one.
  */
+
 import { RollcallError } from '@rollcall/core/errors';
+import { fill } from '@rollcall/core/internal/replace-atomically';
 import { limits } from '@rollcall/core/limits';
 import type { Random } from '@rollcall/core/ports';
 import { type DurableState, encodeDurableState } from '../state/durable-state.ts';
 import { FILE_MODE, slotPath, unwritable } from '../state/files-on-disk.ts';
 import { loadState, type StateDirectory } from '../state/load.ts';
 import { createPersist } from '../state/persist.ts';
-import { fill } from '../state/write-new-file.ts';
 import { generateNextKey, withoutPendingKeys } from './host-keys.ts';
 
 export interface ResetHostKey {

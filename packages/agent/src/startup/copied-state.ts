@@ -9,7 +9,7 @@ import type { AgentState } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 import { systemCode, unreadable, unwritable } from '../state/files-on-disk.ts';
 import type { StateDirectory } from '../state/load.ts';
-import { writeTemporary } from '../state/persist.ts';
+import { replaceStateFile } from '../state/persist.ts';
 import type { Given } from './start.ts';
 import { namesOtherHost } from './start.ts';
 
@@ -131,6 +131,5 @@ async function read({ files }: StateDirectory, file: string): Promise<JoinedMach
 }
 
 async function write({ files }: StateDirectory, file: string, machine: JoinedMachine): Promise<void> {
-  await writeTemporary(files, `${file}.tmp`, utf8(JSON.stringify(machine)));
-  await files.rename(`${file}.tmp`, file);
+  await replaceStateFile(files, file, utf8(JSON.stringify(machine)), { sync: 'file' });
 }

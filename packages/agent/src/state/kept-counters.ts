@@ -8,7 +8,7 @@ import { limits } from '@rollcall/core/limits';
 import { renameFields } from '../legacy/stored-state.ts';
 import { assertPrivate, systemCode, unwritable } from './files-on-disk.ts';
 import type { StateDirectory } from './load.ts';
-import { writeTemporary } from './persist.ts';
+import { replaceStateFile } from './persist.ts';
 
 const LISTENER = 'counters';
 /** Unlike the listener's counts, this file is also written while the agent runs. */
@@ -44,13 +44,9 @@ export async function keepCounters(
   name = LISTENER,
 ): Promise<void> {
   const path = `${directory}/${name}`;
-  const temporary = `${path}.tmp`;
   try {
-    await writeTemporary(files, temporary, utf8(`${JSON.stringify(counters)}\n`));
-    await files.rename(temporary, path);
-    await files.syncDirectory(directory);
+    await replaceStateFile(files, path, utf8(`${JSON.stringify(counters)}\n`));
   } catch (error) {
-    await files.remove(temporary).catch(() => undefined);
     throw unwritable(path, error);
   }
 }

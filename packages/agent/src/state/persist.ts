@@ -1,15 +1,15 @@
 /**
- * The only function that writes the state. It writes and syncs a temporary file, renames it over the older slot, syncs
- * the directory, and reads the slot back. Only then does the new state take effect. A failure at any point leaves the
- * active slot untouched.
+ * The only function that writes the state. It replaces the older slot atomically, and reads it back. Only then does the
+ * new state take effect. A failure at any point leaves the active slot untouched.
  */
+
 import { equalBytes } from '@rollcall/core/bytes';
+import { type Replacement, replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import type { JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Files } from '@rollcall/core/ports';
 import { type SlotIndex, slotPath, TEMPORARY_NAME, unwritable } from './files-on-disk.ts';
 import { encodeSlot } from './slot.ts';
-import { writeNewFile } from './write-new-file.ts';
 
 /** The slot that holds the current state. */
 export interface InForce {
@@ -52,22 +52,24 @@ async function copySlot(files: Files, directory: string, slot: SlotIndex, name: 
 }
 
 async function writeSlot(files: Files, directory: string, path: string, bytes: Uint8Array): Promise<void> {
-  const temporary = `${directory}/${TEMPORARY_NAME}`;
+  const readBack = async (): Promise<void> => {
+    const found = await files.read(path, limits.stateFileMaxBytes);
+    if (!equalBytes(found, bytes)) throw new Error('read-back verification failed');
+  };
   try {
-    await writeTemporary(files, temporary, bytes);
-    await files.rename(temporary, path);
-    await files.syncDirectory(directory);
-    const readBack = await files.read(path, limits.stateFileMaxBytes);
-    if (!equalBytes(readBack, bytes)) throw new Error('read-back verification failed');
+    await replaceStateFile(files, path, bytes, { temporary: `${directory}/${TEMPORARY_NAME}`, afterRename: readBack });
   } catch (error) {
-    // Free the disk space. If this fails too, the next write removes the file.
-    await files.remove(temporary).catch(() => undefined);
     throw unwritable(path, error);
   }
 }
 
-/** Creates, writes and syncs a file that the caller then renames. */
-export async function writeTemporary(files: Files, path: string, bytes: Uint8Array): Promise<void> {
+/** Like `replaceAtomically`, but refuses a file that the agent could not read again because of its size. */
+export async function replaceStateFile(
+  files: Files,
+  path: string,
+  bytes: Uint8Array,
+  how?: Replacement,
+): Promise<void> {
   if (bytes.length > limits.stateFileMaxBytes) throw new RangeError('the state exceeds the maximum file size');
-  await writeNewFile(files, path, bytes);
+  await replaceAtomically(files, path, bytes, how);
 }

@@ -1,9 +1,10 @@
 /** A file in the state directory with what the agent remembers about one store or managed file. */
+
 import { hash } from 'node:crypto';
 import { utf8 } from '@rollcall/core/bytes';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { limits } from '@rollcall/core/limits';
 import { causeOf, systemCode } from '../state/files-on-disk.ts';
-import { writeNewFile } from '../state/write-new-file.ts';
 import type { Failure } from './reload-program.ts';
 import type { RecordPorts } from './token-file-record.ts';
 
@@ -48,9 +49,8 @@ export function keepRecord<Kept>(
     if (text === saved) return;
     try {
       await takeLock?.();
-      await writeNewFile(files, `${path}.tmp`, utf8(`${JSON.stringify({ record, sha256: hash('sha256', text) })}\n`));
-      await files.rename(`${path}.tmp`, path);
-      await files.syncDirectory(directory);
+      const json = JSON.stringify({ record, sha256: hash('sha256', text) });
+      await replaceAtomically(files, path, utf8(`${json}\n`), { keepsLeftover: true });
       saved = text;
     } catch (error) {
       cause = causeOf(error);

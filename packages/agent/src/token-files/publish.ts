@@ -5,11 +5,11 @@
  */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { fill } from '@rollcall/core/internal/replace-atomically';
 import { fieldFileNames } from '@rollcall/platforms/internal/field-formats';
 import { findUnsafeDirectory } from '@rollcall/protocol';
 import { aliasFileNames } from '../legacy/token-file-aliases.ts';
 import { isDiskFull, systemCode } from '../state/files-on-disk.ts';
-import { fill } from '../state/write-new-file.ts';
 import { fileNames, identityFileNames } from './file-formats.ts';
 import { inspectDirectory, type LiveContent } from './live-token-file.ts';
 import type { TokenMount } from './mounts.ts';

@@ -1,14 +1,15 @@
 /** Stores the records of all token files in one file in the state directory, which is replaced atomically. */
+
 import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { canonicalJson, type JsonObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Files } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { readTokenFileRecords } from '../legacy/stored-state.ts';
 import { systemCode } from '../state/files-on-disk.ts';
-import { writeNewFile } from '../state/write-new-file.ts';
 import type { AttemptPorts } from './attempt-token-file.ts';
 import type { TokenFileRecord, WrittenTokenFile } from './plan-token-file.ts';
 import type { TokenFileStorage } from './ports.ts';
@@ -78,11 +79,8 @@ export async function saveRecords(
   const json = `{"format":${FORMAT},${more}"tokenFiles":[${tokenFiles.join()}]}\n`;
   try {
     await takeLock?.();
-    await writeNewFile(files, `${directory}/${TEMPORARY}`, utf8(json));
-    await files.rename(`${directory}/${TEMPORARY}`, recordsPath(directory));
-    await files.syncDirectory(directory);
+    await replaceAtomically(files, recordsPath(directory), utf8(json), { temporary: `${directory}/${TEMPORARY}` });
   } catch (error) {
-    await files.remove(`${directory}/${TEMPORARY}`).catch(() => undefined);
     throw unusable(error);
   }
 }

@@ -1,12 +1,12 @@
 /** Copies the files at the path of a token file into each earlier directory that a container has mounted. */
 
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { limits } from '@rollcall/core/limits';
 import type { Random } from '@rollcall/core/ports';
 import { fieldFileNames } from '@rollcall/platforms/internal/field-formats';
 import { aliasFileNames } from '../legacy/token-file-aliases.ts';
 import { isDiskFull, systemCode } from '../state/files-on-disk.ts';
-import { writeNewFile } from '../state/write-new-file.ts';
 import { fileNames, identityFileNames } from './file-formats.ts';
 import type { TokenMount } from './mounts.ts';
 import type { Permissions, TokenFileStorage } from './ports.ts';
@@ -95,12 +95,11 @@ async function replace(
   if (mayOverwrite && Buffer.compare(present.bytes, wanted.bytes) === 0) return true;
   if (!isMounted || !mayOverwrite) {
     try {
-      await writeNewFile(files, temporary, wanted.bytes);
-      await files.setPermissions(temporary, { mode: wanted.mode & 0o666, uid: wanted.uid, gid: wanted.gid });
-      await files.rename(temporary, path);
+      const permissions = { mode: wanted.mode & 0o666, uid: wanted.uid, gid: wanted.gid };
+      const beforeRename = (): Promise<void> => files.setPermissions(temporary, permissions);
+      await replaceAtomically(files, path, wanted.bytes, { temporary, beforeRename, sync: 'file' });
       return !isMounted;
     } catch (error) {
-      await files.remove(temporary).catch(() => undefined);
       if (!mayOverwrite || !isDiskFull(systemCode(error) ?? '')) throw error;
     }
   }

@@ -1,4 +1,5 @@
 /** Implements `ConfigFiles` on the real file system. */
+
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import {
@@ -10,7 +11,6 @@ import {
   readdir,
   readFile,
   realpath,
-  rename,
   rm,
   rmdir,
   stat,
@@ -18,9 +18,11 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { unreadableFile } from '@rollcall/core/text';
 import { codeOf } from '@rollcall/protocol/adapters/file-info';
 import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
+import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 import type { ConfigFile, ConfigFiles } from '../config/config-files.ts';
 import { usageError } from '../usage-error.ts';
 
@@ -73,17 +75,15 @@ async function edit(path: string, content: Buffer, change: (file: FileHandle) =>
 async function put({ path, text, readers }: ConfigFile): Promise<boolean> {
   await assertSafeForRoot(path);
   await makeDirectory(dirname(path));
-  const temporary = join(dirname(path), `.${randomUUID()}`);
-  try {
-    await writeFile(temporary, text, { flag: 'wx', mode: 0o600, flush: true });
-    if (readers === undefined) await chmod(temporary, 0o644);
-    else await grant(temporary, readers);
-    if ((await describe(temporary)) === (await describe(path).catch(() => undefined))) return false;
-    await rename(temporary, path);
-    return true;
-  } finally {
-    await rm(temporary, { force: true });
-  }
+  return replaceAtomically(systemWrites, path, Buffer.from(text), {
+    temporary: join(dirname(path), `.${randomUUID()}`),
+    sync: 'file',
+    async beforeRename(temporary) {
+      if (readers === undefined) await chmod(temporary, 0o644);
+      else await grant(temporary, readers);
+      return (await describe(temporary)) !== (await describe(path).catch(() => undefined));
+    },
+  });
 }
 
 /** chown(1) resolves names through nsswitch.conf, which Node cannot do. */

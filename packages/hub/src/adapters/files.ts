@@ -1,13 +1,15 @@
 /** Reads and writes the small files of a hub: keys, passwords and the trust record. */
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { open, readFile, rename, rm, stat } from 'node:fs/promises';
+import { open, readFile, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { limits } from '@rollcall/core/limits';
 import { decodeLossyText, decodeText, tooLarge, unreadableFile, whyNotText } from '@rollcall/core/text';
 import { judgedAccess } from '@rollcall/protocol/adapters/file-info';
 import { isSystemdCredential } from '@rollcall/protocol/adapters/systemd';
+import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 
 export function readDatabasePassword(file: string): string {
   return readPrivateText(file, 'database_password_loose_mode');
@@ -74,13 +76,8 @@ export async function createFile(file: string, bytes: Uint8Array, mode: number):
   await syncDirectory(dirname(file));
 }
 
-export async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, 'r');
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
+export function syncDirectory(path: string): Promise<void> {
+  return systemWrites.syncDirectory(path);
 }
 
 /** Where the trust record is kept. */
@@ -148,10 +145,10 @@ export async function stampOf(file: string): Promise<string> {
 }
 
 export async function replaceSmallFile(file: string, bytes: Uint8Array, mode: number): Promise<void> {
-  const next = `${file}.new`;
-  await rm(next, { force: true });
-  await createFile(next, bytes, mode);
-  await moveFile(next, file);
+  await replaceAtomically(systemWrites, file, bytes, {
+    temporary: `${file}.new`,
+    prepare: ({ handle }) => handle.chmod(mode),
+  });
 }
 
 /** Renames a file within its directory, and syncs the new name to disk. */

@@ -1,8 +1,9 @@
 /** Files that are read and written in pieces, because they may not fit in memory. */
-import { open, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+
+import { open } from 'node:fs/promises';
 import { RollcallError } from '@rollcall/core/errors';
-import { syncDirectory } from './files.ts';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
+import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 
 /** Creates or replaces `file` atomically. `verify` gets the path of the complete temporary file, and may throw. */
 export async function replaceFile(
@@ -10,15 +11,10 @@ export async function replaceFile(
   pieces: AsyncIterable<Uint8Array> | Uint8Array,
   verify?: (temporary: string) => Promise<void>,
 ): Promise<void> {
-  const temporary = `${file}.partial`;
   try {
-    await rm(temporary, { force: true });
-    await writeFile(temporary, pieces, { flag: 'wx', mode: 0o600, flush: true });
-    await verify?.(temporary);
-    await rename(temporary, file);
-    await syncDirectory(dirname(file));
+    const how = { temporary: `${file}.partial`, ...(verify && { beforeRename: verify }) };
+    await replaceAtomically(systemWrites, file, pieces, how);
   } catch (error) {
-    await rm(temporary, { force: true }).catch(() => undefined);
     throw asWriteError(file, error);
   }
 }

@@ -2,11 +2,14 @@
  * Reads and replaces a file in a folder that another user may own. Every step goes through the opened folder, so a link
  * that appears anywhere in the path cannot lead elsewhere.
  */
+
 import { type BigIntStats, constants } from 'node:fs';
-import { type FileHandle, lstat, open, readFile, readlink, rename, rm, rmdir } from 'node:fs/promises';
+import { type FileHandle, lstat, open, readFile, readlink, rmdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { limits } from '@rollcall/core/limits';
+import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 import { copyAttributes, isUnwritten } from '@rollcall/run/internal/run-files';
 import type { OpenFile } from '../../managed-files/managed-destination.ts';
 import { causeOf } from '../../state/files-on-disk.ts';
@@ -50,38 +53,36 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   // cron, and patterns such as *.conf, pass over this name.
   const temporary = `${within}/.${basename(path)}.rollcall`;
 
-  async function withSuccessor<Done>(content: Uint8Array, finish: () => Promise<Done>): Promise<Done> {
-    await rm(temporary, { force: true });
-    try {
-      await writeLike(temporary, content, file, stats);
-      await using control = await open(temporary, READ);
-      // The rest of that process's output would be lost. The control shows whether this file system can tell.
-      if (!isUnwritten(file.fd) && isUnwritten(control.fd)) throw unusable('another process is writing to it');
-      return await finish();
-    } finally {
-      await rm(temporary, { force: true });
-    }
-  }
+  const replaceIf = (content: Uint8Array, isWanted: () => Promise<boolean>): Promise<boolean> =>
+    replaceAtomically(systemWrites, own, content, {
+      temporary,
+      prepare: ({ handle }) => copyPermissions(file, stats, handle),
+      async beforeRename() {
+        await using control = await open(temporary, READ);
+        // The rest of that process's output would be lost. The control shows whether this file system can tell.
+        if (!isUnwritten(file.fd) && isUnwritten(control.fd)) throw unusable('another process is writing to it');
+        return await isWanted();
+      },
+    });
 
   return await use({
     content: buffer.subarray(0, bytesRead),
     uid: Number(stats.uid),
     // A real rename would restart programs that watch the file, and detach it from containers that mount it.
-    assertReplaceable: (bytes) =>
-      withSuccessor(Buffer.alloc(bytes, '\n'), async () => {
+    assertReplaceable: async (bytes) => {
+      await replaceIf(Buffer.alloc(bytes, '\n'), async () => {
         if ((await mountOf(file)) !== (await mountOf(folder))) throw unusable('EBUSY');
         // Linux checks whether the name may go, as for a rename, before it finds that this is no directory.
         await rmdir(own).catch((error: unknown) => {
           if (causeOf(error) !== 'ENOTDIR') throw error;
         });
-      }),
+        return false;
+      });
+    },
     replace: (content) =>
-      withSuccessor(content, async () => {
+      replaceIf(content, async () => {
         const now = await lstat(own, { bigint: true });
-        if (now.ino !== stats.ino || now.ctimeNs !== stats.ctimeNs || now.size !== stats.size) return false;
-        await rename(temporary, own);
-        await folder.sync();
-        return true;
+        return now.ino === stats.ino && now.ctimeNs === stats.ctimeNs && now.size === stats.size;
       }),
   });
 }
@@ -90,13 +91,10 @@ async function mountOf({ fd }: FileHandle): Promise<string | undefined> {
   return /^mnt_id:\s*(\d+)/m.exec(await readFile(`/proc/self/fdinfo/${fd}`, 'latin1'))?.[1];
 }
 
-async function writeLike(path: string, content: Uint8Array, model: FileHandle, stats: BigIntStats): Promise<void> {
-  await using file = await open(path, 'wx', 0o600);
-  await file.writeFile(content);
+async function copyPermissions(model: FileHandle, stats: BigIntStats, file: FileHandle): Promise<void> {
   await file.chown(Number(stats.uid), Number(stats.gid));
   if (!copyAttributes(model.fd, file.fd)) throw unusable('its ACL or extended attributes cannot be copied');
   await file.chmod(Number(stats.mode) & 0o7777);
-  await file.sync();
 }
 
 function unusable(cause: string): RollcallError {

@@ -1,9 +1,13 @@
 /** The agent's side of run files, and its search for marked processes. */
+
 import { constants } from 'node:fs';
-import { open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { utf8 } from '@rollcall/core/bytes';
 import type { SharedFile } from '@rollcall/core/internal/managed-files';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { type Claim, GRANTS_TURNS } from '@rollcall/core/internal/run';
 import type { TokenFileConfig } from '@rollcall/protocol';
+import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 import { EARLIER_SUFFIX, marksIn, RUN_FILE_SUFFIX, type RunFile } from '@rollcall/run/internal/credentials';
 import { attempt, Claims, readClaims } from '@rollcall/run/internal/run-files';
 import type { RunPorts } from '../../run/watch-runs.ts';
@@ -91,13 +95,13 @@ async function prepare(
 async function shareFiles({ path, mode }: TokenFileConfig, files: readonly SharedFile[]): Promise<void> {
   if (files.length === 0) return rm(path + EARLIER_SUFFIX, { force: true });
   const { uid, gid } = await stat(path + RUN_FILE_SUFFIX);
-  const temporary = `${path}${EARLIER_SUFFIX}.tmp`;
-  await rm(temporary, { force: true });
-  await using file = await open(temporary, 'wx', 0o600);
-  await file.writeFile(JSON.stringify({ files }));
-  await file.chown(uid, gid);
-  await file.chmod(mode);
-  await rename(temporary, path + EARLIER_SUFFIX);
+  await replaceAtomically(systemWrites, path + EARLIER_SUFFIX, utf8(JSON.stringify({ files })), {
+    sync: 'nothing',
+    async prepare({ handle }) {
+      await handle.chown(uid, gid);
+      await handle.chmod(mode);
+    },
+  });
 }
 
 /** The owner of the file can make it any size. */

@@ -1,11 +1,14 @@
 /** Implements the `Files` port. Never follows symlinks, because a state directory must not contain any. */
+
 import { constants } from 'node:fs';
-import { type FileHandle, lstat, mkdir, open, readdir, realpath, rename, unlink } from 'node:fs/promises';
+import { type FileHandle, lstat, mkdir, open, readdir, realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import type { FileStat, Files, WritableFile } from '@rollcall/core/ports';
+import type { FileStat, Files } from '@rollcall/core/ports';
 import { judgedAccess } from '@rollcall/protocol/adapters/file-info';
+import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 
 export const systemFiles: Files = {
+  ...systemWrites,
   read: async (path, maxBytes) => (await readWithPermissions(path, maxBytes)).bytes,
   stat: async (path) => {
     const stat = await lstat(path);
@@ -13,19 +16,17 @@ export const systemFiles: Files = {
   },
   list: (path) => readdir(path),
   create: async (path, mode) => {
-    const handle = await open(path, 'wx', mode);
-    return closeOnError(handle, async () => {
-      await handle.chmod(mode); // override the umask
-      return writable(handle);
+    const file = await systemWrites.create(path, mode);
+    return closeOnError(file.handle, async () => {
+      await file.handle.chmod(mode); // override the umask
+      return file;
     });
   },
   makeDirectory: async (path, mode) => {
     await mkdir(path, { mode });
-    await withDirectory(path, (handle) => handle.chmod(mode), constants.O_NOFOLLOW);
+    await using directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
+    await directory.chmod(mode);
   },
-  rename,
-  remove: unlink,
-  syncDirectory: (path) => withDirectory(path, (handle) => handle.sync()),
 };
 
 /** Returns the real path. The directory itself may be a symlink, but its entries may not. */
@@ -50,23 +51,6 @@ export async function readWithPermissions(path: string, maxBytes: number) {
   } finally {
     await handle.close();
   }
-}
-
-async function withDirectory(path: string, task: (handle: FileHandle) => Promise<void>, flags = 0): Promise<void> {
-  const handle = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | flags);
-  try {
-    await task(handle);
-  } finally {
-    await handle.close();
-  }
-}
-
-function writable(handle: FileHandle): WritableFile {
-  return {
-    write: async (bytes) => (await handle.write(bytes)).bytesWritten,
-    sync: () => handle.sync(),
-    close: () => handle.close(),
-  };
 }
 
 async function closeOnError<T>(handle: FileHandle, task: () => Promise<T>): Promise<T> {

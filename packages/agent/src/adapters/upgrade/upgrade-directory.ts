@@ -2,16 +2,19 @@
 
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { mkdir, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createZstdDecompress } from 'node:zlib';
+import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
+import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { parseManifest, type ReleaseManifest } from '@rollcall/core/release';
 import { findUnsafePath } from '@rollcall/protocol/adapters/safe-paths';
+import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 import { DIRECTORY_MODE, FILE_MODE, systemCode, unreadable, unwritable } from '../../state/files-on-disk.ts';
 import { systemFiles } from '../system/system-files.ts';
 
@@ -90,16 +93,12 @@ export class UpgradeDirectory {
   }
 
   async #replace(file: string, content: string | AsyncIterable<Uint8Array>, mode: number): Promise<void> {
-    const partial = join(this.#path, 'partial');
     try {
       await mkdir(this.#path, { recursive: true, mode: DIRECTORY_MODE });
-      await systemFiles.syncDirectory(this.#parent);
-      await rm(partial, { force: true });
-      await writeFile(partial, content, { flag: 'wx', mode, flush: true });
-      await rename(partial, file);
-      await systemFiles.syncDirectory(this.#path);
+      await systemWrites.syncDirectory(this.#parent);
+      const bytes = typeof content === 'string' ? utf8(content) : content;
+      await replaceAtomically(systemWrites, file, bytes, { temporary: join(this.#path, 'partial'), mode });
     } catch (error) {
-      await rm(partial, { force: true }).catch(() => undefined);
       throw unwritable(file, error);
     }
   }

@@ -1,0 +1,106 @@
+/** Replaces a file, for the agent, the hub and the command line. Errors are those of the system. */
+import type { Files, WritableFile } from './ports.ts';
+
+/** The part of `Files` that writes. `File` can offer more to `prepare`, such as a descriptor. */
+export interface FileWrites<File extends WritableFile = WritableFile>
+  extends Pick<Files, 'rename' | 'remove' | 'syncDirectory'> {
+  create(path: string, mode: number): Promise<File>;
+}
+
+export interface Replacement<File extends WritableFile = WritableFile> {
+  /** On the file system of `path`. The default is `path` with `.tmp`. */
+  readonly temporary?: string;
+  /** The mode with which the temporary file is created. The default is 0o600. */
+  readonly mode?: number;
+  /** With `file`, a power loss may bring back the old file. With `nothing`, it may also leave an incomplete one. */
+  readonly sync?: 'file and directory' | 'file' | 'nothing';
+  /** Gets the open temporary file with all its content, to set its owner, mode and attributes. */
+  readonly prepare?: (file: File) => Promise<void>;
+  /** Gets the path of the closed temporary file. If it resolves to `false`, `path` stays as it is. */
+  readonly beforeRename?: (temporary: string) => Promise<unknown>;
+  /** Runs last, for example to read the file back. */
+  readonly afterRename?: () => Promise<void>;
+  /** A failure leaves the temporary file to the next write. */
+  readonly keepsLeftover?: boolean;
+}
+
+type Content = Uint8Array | AsyncIterable<Uint8Array>;
+
+/**
+ * Creates or replaces `path`, and resolves to whether it did. A reader sees the old file or the complete new one, with its
+ * final owner and mode. By default, that also holds after a power loss, and the new file is on disk when this resolves.
+ *
+ * It creates a temporary file, writes, prepares and syncs it, renames it to `path`, and syncs the directory. It follows
+ * no link at either name. A failure removes the temporary file. Only after a failure of the directory's sync or of
+ * `afterRename` does `path` have the new file. Calls with the same temporary name must not overlap.
+ */
+export async function replaceAtomically<File extends WritableFile>(
+  files: FileWrites<File>,
+  path: string,
+  content: Content,
+  how: Replacement<File> = {},
+): Promise<boolean> {
+  const { temporary = `${path}.tmp`, mode = 0o600, sync = 'file and directory' } = how;
+  try {
+    await fill(await createAnew(files, temporary, mode), content, how);
+    if (how.beforeRename !== undefined && (await how.beforeRename(temporary)) === false) {
+      await files.remove(temporary);
+      return false;
+    }
+    await files.rename(temporary, path);
+    if (sync === 'file and directory') await files.syncDirectory(directoryOf(path));
+    if (how.afterRename !== undefined) await how.afterRename();
+    return true;
+  } catch (error) {
+    // If this fails too, the next write removes the file.
+    if (how.keepsLeftover !== true) await files.remove(temporary).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** Writes everything to a new file, and syncs it. Closes it, also after a failure. */
+export async function fill<File extends WritableFile>(
+  file: File,
+  content: Content,
+  { prepare, sync }: Pick<Replacement<File>, 'prepare' | 'sync'> = {},
+): Promise<void> {
+  try {
+    if (Symbol.asyncIterator in content) for await (const piece of content) await writeAll(file, piece);
+    else await writeAll(file, content);
+    if (prepare !== undefined) await prepare(file);
+    // Never retry a failed sync: the kernel may have marked the pages clean and would report success.
+    if (sync !== 'nothing') await file.sync();
+  } catch (error) {
+    await file.close().catch(() => undefined);
+    throw error;
+  }
+  await file.close();
+}
+
+/** Removes a leftover instead of opening it, because it could be a link or be open in another process. */
+async function createAnew<File extends WritableFile>(
+  files: FileWrites<File>,
+  path: string,
+  mode: number,
+): Promise<File> {
+  try {
+    return await files.create(path, mode);
+  } catch (error) {
+    if ((error as { readonly code?: unknown } | null)?.code !== 'EEXIST') throw error;
+  }
+  await files.remove(path);
+  return files.create(path, mode);
+}
+
+async function writeAll(file: WritableFile, bytes: Uint8Array): Promise<void> {
+  for (let at = 0; at < bytes.length; ) {
+    const taken = await file.write(bytes.subarray(at));
+    if (taken <= 0) throw new Error('the write made no progress');
+    at += taken;
+  }
+}
+
+function directoryOf(path: string): string {
+  const at = path.lastIndexOf('/');
+  return at < 0 ? '.' : path.slice(0, Math.max(1, at));
+}

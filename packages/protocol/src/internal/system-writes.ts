@@ -1,0 +1,1 @@
+export * from '../adapters/system-writes.ts';
