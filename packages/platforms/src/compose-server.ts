@@ -1,6 +1,13 @@
 /** Decisions about a database that is a Compose service on this host. */
 import { basename, dirname } from 'node:path/posix';
-import { type Container, composeFilesOf, composeUnitOf, isRunning, settingsOf } from '@rollcall/core/internal/units';
+import {
+  type Container,
+  composeFilesOf,
+  composeUnitOf,
+  isRunning,
+  runsServerOfImage,
+  settingsOf,
+} from '@rollcall/core/internal/units';
 import { SetupRefusal } from './issuer-setup.ts';
 
 /** The fields of the engine's `GET /containers/json` that an issuer uses. */
@@ -110,11 +117,9 @@ function serviceOf({ Labels }: RunningContainer): string | undefined {
   return project && service && `compose:${project}/${service}`;
 }
 
-/** The official images pass a command of only flags to their server. */
 function runs({ Config: { Cmd, Entrypoint, Image } }: Container, program: string): boolean {
   const [[first = ''], [entrypoint = '']] = [Cmd ?? [], Entrypoint ?? []];
-  if (!first.startsWith('-')) return basename(first) === program;
-  return Image.includes(program) && basename(entrypoint) === 'docker-entrypoint.sh';
+  return runsServerOfImage(entrypoint, first) ? Image.includes(program) : basename(first) === program;
 }
 
 function projectOf(container: Container): string | undefined {

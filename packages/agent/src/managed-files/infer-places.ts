@@ -25,7 +25,7 @@ export function inferPlaces(
   const isOriginal = inferred === undefined && (earlier.length === 0 || isAsWritten);
 
   /** The hub could make a version equal to a command or address that the file gets later. */
-  const isOwnersChoice = (copy: Copy): boolean =>
+  const isChosenOnHost = (copy: Copy): boolean =>
     copy.digests[0]?.digest === earlier[0]?.digest ||
     GENERATED.test(copy.value.secret) ||
     ((isNamedAsCredential(copy) || placesOf(copy.name).length > 0) && !PATH_OR_ADDRESS.test(copy.value.secret));
@@ -33,7 +33,7 @@ export function inferPlaces(
     // The hub names the variable of a list, so one with other keys needs an approval.
     if (copy.opening) return !/[, ]$/.test(copy.opening.close);
     if (findDoubt(copy, found, isKey, isKnown(copy)) !== undefined) return false;
-    return isOriginal || (isKnown(copy) && isDistinct(copy.value) && isOwnersChoice(copy));
+    return isOriginal || (isKnown(copy) && isDistinct(copy.value) && isChosenOnHost(copy));
   };
   const certain = [...Map.groupBy(found, ({ name }) => name).values()].filter((same) => same.every(isCertain)).flat();
   const kept = inferred?.filter(({ name }) => certain.every((copy) => copy.name !== name)) ?? [];

@@ -1,5 +1,6 @@
 /** The images of database servers read their passwords only while the data folder is empty, so a restart changes nothing. */
 import { basename } from 'node:path';
+import { runsServerOfImage } from '@rollcall/core/internal/units';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import { formatSettings, type SeenContainer } from './containers.ts';
 
@@ -18,9 +19,8 @@ export function isDatabaseServer(container: SeenContainer): boolean {
     (part) => formatSettings(container, part).split('\n')[0],
   );
   if ([main?.name ?? '', command, entrypoint].some((program) => SERVER.test(basename(program)))) return true;
-  // The images pass a command of only flags to their server.
   const isServerImage = OF_SERVER_IMAGE.some((name) => settings.has(`environment.${name}`));
-  return isServerImage && basename(entrypoint) === 'docker-entrypoint.sh' && command.startsWith('-');
+  return isServerImage && runsServerOfImage(entrypoint, command);
 }
 
 /** A shared `env_file` often gives the server the same password again, as in the URL for its clients. */

@@ -1,5 +1,13 @@
 /** Reads what systemd units and cron lines start. It knows just the usual forms. */
 import { basename } from 'node:path';
+import {
+  findWrapperObstacle,
+  isJob,
+  type Properties,
+  parseCommands,
+  sectionOf,
+  serviceSettingsOf,
+} from '@rollcall/core/internal/units';
 
 export interface Launcher {
   /** The words of its commands. */
@@ -55,21 +63,24 @@ export function isWrapped(words: readonly string[]): boolean {
   return words.some((word, at) => basename(word).startsWith('rollcall') && words[at + 1] === 'run');
 }
 
+/** The settings that the rules for units ask about. They take them as `systemctl show` would print them. */
+const TEXTS = ['Type', 'Restart', 'RootDirectory', 'RootImage'];
+const SWITCHES = ['RemainAfterExit', 'DynamicUser', 'MemoryDenyWriteExecute'];
+
 /** `texts` has the unit file, and then its drop-ins. */
 export function parseUnit(name: string, texts: readonly string[], hasTimer = false): UnitFile {
   const instance = /@(.*)\.service$/.exec(name)?.[1] ?? '';
   const settings = new Map<string, string[]>();
-  for (const line of texts
-    .join('\n')
-    .replaceAll(/\\\r?\n/g, ' ')
-    .split('\n')) {
-    const [, key = '', value = ''] = /^(\w+)\s*=\s*(.*)$/.exec(line.trim()) ?? [];
+  for (const [key, value] of texts.flatMap((text) => [...sectionOf(text, 'Unit'), ...serviceSettingsOf(text)]))
     settings.set(key, value === '' ? [] : [...(settings.get(key) ?? []), value.replaceAll(/%i/gi, () => instance)]);
-  }
   const all = (key: string): string[] => (settings.get(key) ?? []).map((value) => value.replace(/^-/, ''));
   const last = (key: string): string => all(key).at(-1) ?? '';
   const isOn = (key: string): boolean => !/^(?:|no|false|off|0)$/i.test(last(key));
-  const obstacles = ['DynamicUser', 'MemoryDenyWriteExecute', 'RootDirectory', 'RootImage'];
+  const properties: Properties = {
+    ...Object.fromEntries(TEXTS.filter(last).map((key) => [key, last(key)])),
+    ...Object.fromEntries(SWITCHES.filter(isOn).map((key) => [key, 'yes'])),
+    ...(hasTimer && { TriggeredBy: name.replace(/service$/, 'timer') }),
+  };
   const split = (key: string): string[] => all(key).flatMap(splitWords);
   const below = (top: string, key: string): string[] => split(key).map((one) => `${top}/${one.split(':')[0]}`);
   const credentials = all('LoadCredential').flatMap((one) => /:(\/.*)/.exec(one)?.[1] ?? `/etc/credstore/${one}`);
@@ -83,12 +94,8 @@ export function parseUnit(name: string, texts: readonly string[], hasTimer = fal
     args: split('ExecStart'),
     variables: split('Environment'),
     startsAsRoot: ['', 'root', '0'].includes(last('User')) && !isOn('DynamicUser'),
-    isJob: last('Type') === 'oneshot' ? !isOn('RemainAfterExit') : hasTimer && last('Restart') !== 'always',
-    canBeWrapped:
-      /^[:-]*[^:@+!|-]/.test(last('ExecStart')) &&
-      !['forking', 'dbus'].includes(last('Type')) &&
-      !(last('Type') === 'oneshot' && isOn('RemainAfterExit')) &&
-      !obstacles.some(isOn),
+    isJob: isJob(properties),
+    canBeWrapped: findWrapperObstacle(properties, parseCommands(texts)) === undefined,
   };
 }
 

@@ -1,4 +1,5 @@
 /** Decides whether a unit has come back from a restart: it listens where it did before, has processes, and stays up. */
+import { STAY_UP_MS } from '@rollcall/core/internal/units';
 import type { FrontState } from '@rollcall/run/internal/fronts';
 import { type Activity, type Ending, hasProcess, type UnitFacts } from './unit-facts.ts';
 import type { Restart } from './unit-memory.ts';
@@ -21,8 +22,6 @@ export type RestartVerdict =
   | { readonly is: 'stopped' }
   | { readonly is: 'failed'; readonly cause: string };
 
-/** nginx avoids a server for 10 seconds after a refused connection. The next host must not restart before that ends. */
-const LISTENING_MS = 11_000;
 /** systemd's own limit for a start, which it cannot apply to a `Type=simple` server that is slow to listen. */
 const READY_WITHIN_MS = 90_000;
 /** For a unit that sets no limit itself. */
@@ -59,7 +58,7 @@ function judgeRun(restart: Restart, { facts, activity, front, startTimeoutMs, no
   }
   const earlier = restart.to === facts.invocation ? restart.readyAtMs : undefined;
   const readyAtMs = lack === undefined ? (earlier ?? nowMs) : undefined;
-  const stayMs = addresses.length > 0 || facts.isHealthy ? Math.min(LISTENING_MS, startTimeoutMs) : startTimeoutMs;
+  const stayMs = addresses.length > 0 || facts.isHealthy ? Math.min(STAY_UP_MS, startTimeoutMs) : startTimeoutMs;
   return readyAtMs !== undefined && nowMs - readyAtMs >= stayMs
     ? { is: 'back', tookMs: Math.ceil(readyAtMs - restart.askedAtMs) }
     : { is: 'pending', restart: { ...restart, to: facts.invocation, readyAtMs } };

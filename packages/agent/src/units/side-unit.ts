@@ -1,5 +1,11 @@
 /** Writes a unit that runs one command, either with the user, variables and sandbox of a service, or as plain root. */
-import { formatCommand, type Properties, serviceSettingsOf, toWord } from '@rollcall/core/internal/units';
+import {
+  environmentFilesOf,
+  formatCommand,
+  type Properties,
+  serviceSettingsOf,
+  toWord,
+} from '@rollcall/core/internal/units';
 
 export interface Model {
   readonly properties: Properties;
@@ -50,7 +56,7 @@ export function formatSideUnit({ command, model, substitutes = [], settings = []
 }
 
 function copySettings({ properties, texts, resolve }: Model, substitutes: readonly Substitute[]): string[] {
-  const { Id = '', User, Group, EnvironmentFiles = '' } = properties;
+  const { Id = '', User, Group } = properties;
   const copyOf = (path: string): string =>
     substitutes.find((one) => one.path === (resolve(path)[0] ?? path))?.copy ?? path;
   const own = texts
@@ -58,9 +64,8 @@ function copySettings({ properties, texts, resolve }: Model, substitutes: readon
     .filter(([key]) => !OF_ITS_PROGRAM.test(key) && key !== 'EnvironmentFile')
     .map(([key, value]) => [key, expandNames(value, Id)] as const)
     .map(([key, value]) => `${key}=${key === 'LoadCredential' ? value.replace(/(?<=:).*/, copyOf) : value}`);
-  const environment = [...EnvironmentFiles.matchAll(/^(.+) \(ignore_errors=(\w+)\)$/gm)].flatMap(
-    ([, pattern = '', isOptional]) =>
-      resolve(pattern).map((path) => `EnvironmentFile=${isOptional === 'yes' ? '-' : ''}${toWord(copyOf(path), ':')}`),
+  const environment = environmentFilesOf(properties).flatMap(({ pattern, isOptional }) =>
+    resolve(pattern).map((path) => `EnvironmentFile=${isOptional ? '-' : ''}${toWord(copyOf(path), ':')}`),
   );
   return [
     ...own,

@@ -1,5 +1,12 @@
 /** What the agent knows about a connected unit and its files at one look. */
-import { isJob, type Properties, parseTimeLimit, startOf, unitFilesOf } from '@rollcall/core/internal/units';
+import {
+  environmentFilesOf,
+  isJob,
+  type Properties,
+  parseTimeLimit,
+  startOf,
+  unitFilesOf,
+} from '@rollcall/core/internal/units';
 
 export interface UnitFacts {
   /** `failed` includes the pause before systemd starts a crashed program again. */
@@ -96,7 +103,6 @@ const STATES: Readonly<Record<string, UnitFacts['state']>> = {
 
 export function factsOf(properties: Properties, nowMs: number, uptimeMs: number): UnitFacts {
   const { ActiveState = '', SubState = '', InvocationID = '', TriggeredBy = '', NRestarts = '0' } = properties;
-  const { EnvironmentFiles = '' } = properties;
   const state = SubState.includes('auto-restart') ? 'failed' : (STATES[ActiveState] ?? 'failed');
   const ageOf = (key: string): number => uptimeMs - Number(properties[`${key}TimestampMonotonic`]) / 1_000;
   return {
@@ -111,7 +117,7 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     hangsForMs: state === 'starting' && properties['TimeoutStartUSec'] === 'infinity' ? ageOf('InactiveExit') : 0,
     stopMs: Math.ceil(Math.min(WEEK_MS, parseTimeLimit(properties['TimeoutStopUSec'] ?? ''))),
     canReload: properties['CanReload'] === 'yes',
-    startFiles: [...unitFilesOf(properties), ...(EnvironmentFiles.match(/^.+(?= \(ignore_errors=)/gm) ?? [])],
+    startFiles: [...unitFilesOf(properties), ...environmentFilesOf(properties).map(({ pattern }) => pattern)],
   };
 }
 

@@ -131,3 +131,8 @@ export function isRunning({ State }: Container): boolean {
 export function invocationOf({ Id, State }: Container): string {
   return hash('sha256', `${Id} ${State.StartedAt}`).slice(0, 32);
 }
+
+/** Whether a container runs the server of its image although it names no program. The official images pass it a command of only flags. */
+export function runsServerOfImage(entrypoint: string, command: string): boolean {
+  return /(?:^|\/)docker-entrypoint\.sh$/.test(entrypoint) && command.startsWith('-');
+}

@@ -49,11 +49,16 @@ export function execStartsOf(text: string): string[] {
 
 /** The lines of the section `[Service]` in one file. */
 export function serviceSettingsOf(text: string): (readonly [key: string, value: string])[] {
+  return sectionOf(text, 'Service');
+}
+
+/** The lines of one section in one file, without comments, and with continued lines joined. */
+export function sectionOf(text: string, name: string): (readonly [key: string, value: string])[] {
   const lines = text.split(/\r\n?|\n/).filter((line) => !/^\s*[#;]/.test(line));
   const joined = `${lines.join('\n')}\n`.replaceAll(/\\./gs, (pair) => (pair === '\\\n' ? ' ' : pair));
   return joined
     .split(/^\s*(?=\[)/m)
-    .filter((section) => section.startsWith('[Service]'))
+    .filter((section) => section.startsWith(`[${name}]`))
     .flatMap((section) => [...section.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)/gm)])
     .map(([, key = '', value = '']) => [key, value.trim()]);
 }

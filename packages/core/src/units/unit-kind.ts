@@ -21,6 +21,12 @@ export function needsRestart(properties: Properties): boolean {
   return !isJob(properties) && ['active', 'activating', 'reloading'].includes(properties['ActiveState'] ?? '');
 }
 
+/**
+ * How long a server must listen before its restart counts as proven. nginx avoids a server for 10 seconds after a refused
+ * connection, and the next host must not restart before that ends.
+ */
+export const STAY_UP_MS = 11_000;
+
 const TIME_UNITS: readonly (readonly [RegExp, number])[] = [
   [/^us/, 0.001],
   [/^ms/, 1],
@@ -41,6 +47,19 @@ export function parseTimeLimit(text: string): number {
 /** The files that systemd reads for the unit: its own file, and then its drop-ins. */
 export function unitFilesOf({ FragmentPath = '', DropInPaths = '' }: Properties): string[] {
   return [FragmentPath, ...splitWords(DropInPaths)];
+}
+
+/** The settings of `EnvironmentFile=`, in order. A pattern may have wildcards. */
+export function environmentFilesOf({ EnvironmentFiles = '' }: Properties): { pattern: string; isOptional: boolean }[] {
+  return [...EnvironmentFiles.matchAll(/^(.+) \(ignore_errors=(\w+)\)$/gm)].map(([, pattern = '', ignores]) => ({
+    pattern,
+    isOptional: ignores === 'yes',
+  }));
+}
+
+/** Without the mark that systemd puts before an optional or a default folder. */
+export function workingDirectoryOf({ WorkingDirectory = '' }: Properties): string | undefined {
+  return WorkingDirectory.replace(/^[!-]/, '') || undefined;
 }
 
 /** The files that a person edits. Podman's Quadlet generates the unit file anew at each `daemon-reload`. */

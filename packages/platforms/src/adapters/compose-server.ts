@@ -1,6 +1,5 @@
 /** Reaches a database that is a Compose service. Its container and address change at each `up`, so nothing is kept. */
-import { lstatSync } from 'node:fs';
-import { type Container, labelsOf, parseComposeUnit } from '@rollcall/core/internal/units';
+import { labelsOf, parseComposeUnit } from '@rollcall/core/internal/units';
 import { addressOfContainer, type RunningContainer, splitLog } from '../compose-server.ts';
 import { askEngine, filterQuery, readEngine } from './docker.ts';
 
@@ -25,16 +24,6 @@ export async function readServerLog(unit: string, since: Date): Promise<string[]
     if (lines.length < tail) return lines;
   }
   throw new Error('it has too many lines');
-}
-
-/** The path of a container's socket on this host. A symbolic link there would lead to the host's own files. */
-export function findSocket({ State }: Container, path: string): string | undefined {
-  let found = `/proc/${State.Pid}/root`;
-  for (const name of path.split('/').slice(1)) {
-    found += `/${name}`;
-    if (lstatSync(found, { throwIfNoEntry: false })?.isSymbolicLink() !== false) return undefined;
-  }
-  return found;
 }
 
 async function findRunning(unit: string): Promise<RunningContainer> {

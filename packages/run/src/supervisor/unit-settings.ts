@@ -36,7 +36,7 @@ export const UNIT_PROPERTIES: readonly string[] = [
 const DEFAULT_TIMEOUT = '90s';
 const OTHERS: Readonly<Record<string, StopRules['others']>> = { mixed: 'kill', process: 'leave', none: 'leave' };
 
-/** `text` is the output of `systemctl show`, or the unit's files in the order in which they apply. */
+/** `text` is the output of `systemctl show`, or the lines of `[Service]` in the order in which they apply. */
 export function parseProperties(text: string): Map<string, string> {
   const properties = new Map<string, string>();
   for (const [, key = '', value = ''] of text.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)/gm))

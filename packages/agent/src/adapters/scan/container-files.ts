@@ -1,7 +1,8 @@
 /** Finds the files of containers: those of a Compose project, mounted ones, and those that only the container sees. */
-import { lstatSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { ComposeFiles } from '@rollcall/core/internal/units';
+import { reachInside } from '@rollcall/platforms/internal/container-root';
 import { attempt } from '@rollcall/run/internal/run-files';
 import { listUsedMounts } from '../../scan/container-mounts.ts';
 import type { ContainerMount, SeenContainer } from '../../scan/containers.ts';
@@ -61,15 +62,9 @@ function readProject({ directory, composeFiles, envFiles }: ComposeFiles, files:
   return { own: new Set([...definitions, ...variables.flatMap(realFile)]), mentioned };
 }
 
-/** The path through which the host reaches a file of a running container. A link would lead to a file of the host. */
-export function reachInside({ pid }: SeenContainer, path: string): string | undefined {
-  if (pid === undefined) return undefined;
-  let reached = `/proc/${pid}/root`;
-  for (const name of resolve('/', path).split('/').filter(Boolean)) {
-    reached += `/${name}`;
-    if (attempt(() => lstatSync(reached).isSymbolicLink()) !== false) return undefined;
-  }
-  return reached;
+/** The path through which the host reaches a file of a running container, unless the agent may not look there. */
+export function reachFile({ pid }: SeenContainer, path: string): string | undefined {
+  return pid === undefined ? undefined : attempt(() => reachInside(pid, path));
 }
 
 /** A mount of one file stays with that file, even after the host has replaced or deleted it. */
@@ -81,7 +76,7 @@ export function listStaleMounts(
     if (files.isAvoided(mount.source)) return [];
     // Most images link /var/run to /run.
     const paths = [mount.destination, mount.destination.replace(/^\/var\/run\//, '/run/')];
-    const [openAs] = paths.flatMap((path) => reachInside(container, path) ?? []);
+    const [openAs] = paths.flatMap((path) => reachFile(container, path) ?? []);
     if (openAs === undefined) return [];
     const [inside, outside] = [openAs, mount.source].map((path) => attempt(() => statSync(path, { bigint: true })));
     const isSame = inside?.dev === outside?.dev && inside?.ino === outside?.ino;

@@ -15,7 +15,7 @@ import type { System } from './system.ts';
 const TOKEN = 'old-token-0123456789-abcdefgh';
 const dir = realpathSync(mkdtempSync(join(tmpdir(), 'rc-nearby-')));
 const files: Record<string, string> = {
-  'systemd/system/web.service': `ExecStart=/web --conf ${dir}/conf/web.conf\nLoadCredential=token:${dir}/store/token`,
+  'systemd/system/web.service': `[Service]\nExecStart=/web --conf ${dir}/conf/web.conf\nLoadCredential=token:${dir}/store/token`,
   'conf/web.conf': `include enabled/*.conf;\n# include ${dir}/etc/unused`,
   'etc/site': `${TOKEN}\npsk_file = ${dir}/etc/psk`,
   'etc/psk': TOKEN,

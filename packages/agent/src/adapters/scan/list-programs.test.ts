@@ -14,9 +14,9 @@ const filesIn = (dir: string): Record<string, string> => ({
   'daemon.cjs': `require('fs').readFileSync('own.env');
     const server = require('net').createServer().listen(0, '127.0.0.1', () => console.log(server.address().port));`,
   'own.env': TOKEN,
-  'systemd/system/web.service': `ExecStart=/web\r\nEnvironmentFile=${dir}/notes\r\nWorkingDirectory=${dir}/app`,
-  'systemd/system/web.service.d/env.conf': `EnvironmentFile=\nEnvironmentFile = -${dir}/web.env`,
-  'systemd/system/old.service': `Type=forking\nExecStart=/old \\\n --token ${TOKEN}`,
+  'systemd/system/web.service': `[Service]\nExecStart=/web\r\nEnvironmentFile=${dir}/notes\r\nWorkingDirectory=${dir}/app`,
+  'systemd/system/web.service.d/env.conf': `[Service]\nEnvironmentFile=\nEnvironmentFile = -${dir}/web.env`,
+  'systemd/system/old.service': `[Service]\nType=forking\nExecStart=/old \\\n --token ${TOKEN}`,
   'web.env': TOKEN,
   'app/.env': TOKEN,
   'cron.d/report': `@daily root true\nT=${TOKEN}\n0 3 * * * root ${dir}/job >> ${dir}/notes`,

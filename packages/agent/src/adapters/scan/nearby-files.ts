@@ -17,7 +17,7 @@ import { isCommonDirectory } from '../../scan/likely-readers.ts';
 import { isOrdinaryUnit, type RunningProcess } from '../../scan/process-owners.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
 import { workingDirectory } from '../system/read-proc.ts';
-import { createProjectFiles, reachInside } from './container-files.ts';
+import { createProjectFiles, reachFile } from './container-files.ts';
 import { createNamedFiles, type NamedFiles } from './named-files.ts';
 import { readUnitFiles } from './read-unit-files.ts';
 import type { System } from './system.ts';
@@ -138,9 +138,7 @@ function listMountedRoots(containers: readonly SeenContainer[], files: NamedFile
 /** The small folders first, because the budget may not reach the last. */
 function listLayerRoots(containers: readonly SeenContainer[]): Root[] {
   const rootOf = (container: SeenContainer, path: string): Root[] =>
-    reachInside(container, path)
-      ? [{ path, depth: LAYER_DEPTH, through: `/proc/${container.pid}/root`, container }]
-      : [];
+    reachFile(container, path) ? [{ path, depth: LAYER_DEPTH, through: `/proc/${container.pid}/root`, container }] : [];
   return [
     ...containers.flatMap((one) => rootOf(one, COPIED_SECRETS)),
     ...containers.flatMap((one) =>

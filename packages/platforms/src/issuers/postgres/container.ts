@@ -2,7 +2,7 @@
 import { dirname } from 'node:path';
 import { type Container, composeUnitOf, isRunning } from '@rollcall/core/internal/units';
 import { postgresLoginOf } from '@rollcall/core/issuers';
-import { findSocket } from '../../adapters/compose-server.ts';
+import { reachInside } from '../../adapters/container-root.ts';
 import { listContainers, listContainersOf } from '../../adapters/docker.ts';
 import { chooseServer, variableOf } from '../../compose-server.ts';
 import { SetupRefusal, type SetupRequest } from '../../issuer-setup.ts';
@@ -28,7 +28,7 @@ export async function findContainer(request: SetupRequest<PostgresSettings>): Pr
     defaults: { host: unit.slice(unit.indexOf('/') + 1), dbname: variableOf(container, 'POSTGRES_DB') ?? '' },
     admin: variableOf(container, 'POSTGRES_USER') ?? 'postgres',
     socketFolder(port) {
-      const socket = findSocket(container, `/run/postgresql/.s.PGSQL.${port}`);
+      const socket = reachInside(container.State.Pid, `/run/postgresql/.s.PGSQL.${port}`);
       return socket && dirname(socket);
     },
   };

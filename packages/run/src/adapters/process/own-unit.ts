@@ -1,6 +1,7 @@
 /** Reads the settings of the systemd unit whose own command is this wrapper. */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
+import { serviceSettingsOf } from '@rollcall/core/internal/units';
 import {
   findUnit,
   parseProperties,
@@ -61,7 +62,8 @@ function readUnitFiles(name: string): string | undefined {
     for (const file of list(folder))
       if (file.endsWith('.conf') && !dropIns.has(file)) dropIns.set(file, `${folder}/${file}`);
   const texts = [main, ...[...dropIns.keys()].sort().map((file) => dropIns.get(file) ?? '')].map(read);
-  return texts.includes(undefined) ? undefined : texts.join('\n');
+  if (texts.includes(undefined)) return undefined;
+  return texts.flatMap((text = '') => serviceSettingsOf(text).map((setting) => setting.join('='))).join('\n');
 }
 
 function read(path: string): string | undefined {

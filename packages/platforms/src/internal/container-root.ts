@@ -1,0 +1,1 @@
+export { reachInside } from '../adapters/container-root.ts';
