@@ -32,6 +32,10 @@ const agentLayers = [
   ['reports', 'state'],
 ];
 
+/** The steps of `service connect`, from last to first. */
+const connectSteps = [['undo'], ['prove'], ['change'], ['plan'], ['find'], ['records']];
+
+const connect = 'packages/cli/src/connect/';
 const hub = 'packages/hub/src/';
 const agent = 'packages/agent/src/';
 
@@ -112,6 +116,16 @@ describe('folders', () => {
     // Control: a type from a higher layer is reported.
     const upward = [{ path: `${agent}state/a.ts`, text: "import type { B } from '../loop/b.ts';" }];
     expect(findHigherLayers(readFolderGraph(upward, { withTypes: true }), agentLayers, agent)).toHaveLength(1);
+  });
+
+  it('of `service connect` call only the steps before them, and no command or output', () => {
+    const graph = readFolderGraph(shipped.filter(({ path }) => path.startsWith(connect)));
+    expect(graph.get(`${connect}prove`)).toContain(`${connect}change`);
+    expect(findHigherLayers(graph, connectSteps, connect)).toEqual([]);
+    expect([...graph.values()].flat().filter((folder) => /\/src\/(?:output|commands)\b/.test(folder))).toEqual([]);
+    // Control: a plan that changes something is reported.
+    const early = [{ path: `${connect}plan/a.ts`, text: "import { b } from '../change/b.ts';" }];
+    expect(findHigherLayers(readFolderGraph(early), connectSteps, connect)).toHaveLength(1);
   });
 
   it('are reported if a subject calls an operation', () => {

@@ -1,7 +1,7 @@
 /** Calls a port of this host as another host would, and reads the beginning of the answer. */
 import { connect, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { type Answer, type Question, readAnswer } from '../units/judge-move.ts';
+import { type Answer, type Question, readAnswer } from '../connect/prove/judge-move.ts';
 
 /** A server that speaks first gets no request. */
 const GREETING_MS = 300;

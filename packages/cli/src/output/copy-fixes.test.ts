@@ -2,7 +2,7 @@ import { isPortMovable } from '@rollcall/agent/internal/readers';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import type { ScanAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { movePort } from '../units/move-port.ts';
+import { movePort } from '../connect/plan/wrapper/move-port.ts';
 import { listSteps } from './copy-fixes.ts';
 import { formatScan, listScanFixes } from './scan.ts';
 import { plainStyle } from './style.ts';

@@ -3,8 +3,8 @@ import { type Fix, shellWord } from '@rollcall/core/internal/fixes';
 import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ScanAnswer } from '@rollcall/protocol';
-import { type Copy, groupFindings, isExact, isUnit, pathOf, type Reader } from '../programs/group-findings.ts';
-import { fixOf, type Target } from '../programs/target.ts';
+import { type Copy, groupFindings, isExact, isUnit, pathOf, type Reader } from '../connect/find/group-findings.ts';
+import { fixOf, type Target } from '../connect/find/target.ts';
 
 type Secret = Pick<ScanAnswer, 'secret' | 'isToken'>;
 

@@ -3,8 +3,8 @@
 import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
 import { countOf, printable } from '@rollcall/core/wording';
 import type { PlanAnswer, ScanAnswer } from '@rollcall/protocol';
-import { type Findings, type FoundProgram, groupFindings } from '../programs/group-findings.ts';
-import { fixOf, nameOfTarget } from '../programs/target.ts';
+import { type Findings, type FoundProgram, groupFindings } from '../connect/find/group-findings.ts';
+import { fixOf, nameOfTarget } from '../connect/find/target.ts';
 import { DETACH } from './copy-fixes.ts';
 import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
 import { isCompleteScan, isOpen } from './scan.ts';

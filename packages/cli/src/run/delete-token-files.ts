@@ -1,7 +1,6 @@
 /** The agent leaves the token file of a removed grant, which would be a stray copy. */
 
-import { type AgentSetup, tokenFilesOf } from '../services/local-agent.ts';
-import { reread } from '../services/managed-files.ts';
+import { type AgentSetup, reread, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import { TLS_SUFFIX } from './register.ts';
 

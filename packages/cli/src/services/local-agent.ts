@@ -121,3 +121,8 @@ export function choiceFlags({ state, config }: AgentChoice): string {
   if (state !== undefined) return ` --state ${shellWord(state)}`;
   return config === undefined ? '' : ` --config ${shellWord(config)}`;
 }
+
+/** The same agent, with the drop-ins that are on disk now. */
+export async function reread(context: Context, setup: AgentSetup): Promise<AgentSetup> {
+  return { ...setup, dropIns: await readDropIns(context, setup.main.file) };
+}

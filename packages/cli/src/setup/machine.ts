@@ -1,7 +1,7 @@
 /** The port through which `hub init`, `agent join` and `service connect` start daemons. */
 
-import type { PortListener } from '../fronts/judge-ports.ts';
-import type { Answer, Question, UnitSockets } from '../units/judge-move.ts';
+import type { PortListener } from '../connect/plan/judge-ports.ts';
+import type { Answer, Question, UnitSockets } from '../connect/prove/judge-move.ts';
 
 export type DaemonName = 'hub' | 'agent';
 

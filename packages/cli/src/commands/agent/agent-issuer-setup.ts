@@ -5,12 +5,12 @@ import { issuerProviderOf } from '@rollcall/platforms/internal/issuers';
 import { shellWord } from '@rollcall/protocol';
 import { readAgentSettings } from '../../config/agent-config.ts';
 import { agentConfigFileOf, stateOption } from '../../config/agent-state.ts';
+import { readHeldSecrets } from '../../connect/find/held-secrets.ts';
 import { type CredentialSource, openCredential } from '../../credentials/credential-file.ts';
 import { answerOptions } from '../../credentials/credential-questions.ts';
 import { issuersOf } from '../../issuer-setup/drop-in.ts';
 import { type SetupOptions, setUpIssuer } from '../../issuer-setup/set-up-issuer.ts';
 import { type AgentChoice, choiceFlags, readSetup } from '../../services/local-agent.ts';
-import { readHeldSecrets } from '../../services/managed-files.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, yesOption } from '../../verb.ts';
 

@@ -2,25 +2,18 @@
 
 import { resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import type { Target } from '../../programs/target.ts';
+import { planConnection } from '../../connect/connect.ts';
+import type { Target } from '../../connect/find/target.ts';
+import type { Plan } from '../../connect/plan/plan.ts';
+import { withFrontIfChecking } from '../../connect/propose.ts';
+import { isFileArgument } from '../../connect/records/unit-names.ts';
 import { readSetup, readStatus } from '../../services/local-agent.ts';
 import { settingFlags } from '../../services/settings.ts';
-import { dropOldKeyOption } from '../../units/guard-keys.ts';
-import { isFileArgument } from '../../units/read-unit.ts';
 import { usageError } from '../../usage-error.ts';
-import {
-  type Context,
-  defineVerb,
-  optionKeyOf,
-  type Result,
-  type Verb,
-  type VerbOptions,
-  yesOption,
-} from '../../verb.ts';
+import { defineVerb, optionKeyOf, type Verb, type VerbOptions, yesOption } from '../../verb.ts';
 import { connectFound } from './connect-found.ts';
-import { connectNow, mayAsk, type Options } from './connect-output.ts';
+import { type ConnectOptions, connectOne, mayAsk } from './connect-one.ts';
 import { connectSeveral, refuse } from './connect-several.ts';
-import { type Prepared, prepare, withFront } from './connect-target.ts';
 import { runVerb } from './run.ts';
 
 /** The other flags are about one program. */
@@ -42,11 +35,15 @@ const unwrapOption: VerbOptions = {
 const unitFlags = [...runFlags, unwrapOption].filter(
   (option) => !['secret', 'state', 'config'].includes(optionKeyOf(option)),
 );
+const dropOldKeyOption: VerbOptions = {
+  flags: '--drop-old-key',
+  description: 'connect although the program loses an encryption key; data that needs it becomes unreadable',
+};
 const fileFlags = ['reload_unit', 'reload_pid_file', 'reload_command', 'restart_unit'].flatMap(
   (key) => settingFlags[key] ?? [],
 );
 
-export const connectVerb: Verb = defineVerb<Options>({
+export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
@@ -93,13 +90,13 @@ export const connectVerb: Verb = defineVerb<Options>({
     await readStatus(context, setup.stateDir);
     // A script gets exactly what it names, and so does a person who has chosen flags.
     const findsChecks = mayAsk(context, options) && listOwnFlags(options).length === 0;
-    const propose = async (target: Target): Promise<Prepared> => {
-      const plain = { target, connecting: await prepare(context, setup, target, options) };
-      return findsChecks ? withFront(context, setup, plain, options) : plain;
+    const propose = async (target: Target): Promise<Plan> => {
+      const plan = await planConnection(context, setup, { target, options, runFlags: runVerb.options });
+      return findsChecks ? withFrontIfChecking(context, plan, true) : plan;
     };
     if (only !== undefined) return connectOne(context, await propose(only), options);
-    if (targets.length === 0) return connectFound(context, setup, options);
-    const prepared: Prepared[] = [];
+    if (targets.length === 0) return connectFound(context, setup, options, runVerb.options);
+    const prepared: Plan[] = [];
     for (const target of targets) {
       const one = await propose(target).catch((error: unknown) => {
         if (!isRollcallError(error)) throw error;
@@ -108,7 +105,7 @@ export const connectVerb: Verb = defineVerb<Options>({
       });
       prepared.push(one);
     }
-    return connectSeveral(context, setup, prepared, [], options);
+    return connectSeveral(context, prepared, [], options);
   },
 });
 
@@ -123,11 +120,11 @@ function readTargets(args: readonly string[]): Target[] {
   return starts.map((at, next) => ({ unit: args[at], paths: pathsIn(args.slice(at, starts[next + 1])) }));
 }
 
-function listOwnFlags(options: Options): VerbOptions[] {
+function listOwnFlags(options: ConnectOptions): VerbOptions[] {
   return connectVerb.options.filter((one) => optionKeyOf(one) in options && !OF_SEVERAL.includes(optionKeyOf(one)));
 }
 
-function assertFlags(only: Target | undefined, options: Options): void {
+function assertFlags(only: Target | undefined, options: ConnectOptions): void {
   const [refused, because] =
     only === undefined
       ? [listOwnFlags(options), 'requires the name of one program']
@@ -136,17 +133,4 @@ function assertFlags(only: Target | undefined, options: Options): void {
         : [fileFlags, 'is for files without a unit'];
   const stray = refused.find((option) => optionKeyOf(option) in options);
   if (stray !== undefined) throw usageError(`${stray.flags.split(' ')[0]} ${because}`);
-}
-
-async function connectOne(
-  context: Context,
-  { connecting, target: { unit } }: Prepared,
-  options: Options,
-): Promise<Result> {
-  const { json, plan } = connecting;
-  if (options.dryRun)
-    return { json, text: [...(json.changed ? plan : ['It is already connected.']), 'Nothing was changed.'] };
-  if (unit !== undefined) return connectNow(context, connecting, options);
-  const result = await connecting.apply();
-  return { ...result, text: [...plan, ...result.text] };
 }

@@ -5,8 +5,10 @@ import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { readAgentConfig } from '@rollcall/protocol';
 import { stateOption } from '../../config/agent-state.ts';
+import { disconnect, type RemoveOptions } from '../../connect/disconnect.ts';
 import { readInnerToken } from '../../credentials/imported-value.ts';
 import { durationOption } from '../../input/time-option.ts';
+import { describeRemoved } from '../../output/connect/removed.ts';
 import { formatLocalInnerTokens } from '../../output/inner-tokens.ts';
 import { type View, wrap } from '../../output/page.ts';
 import { conflictsOf, editsOf, formatProxySteps } from '../../output/proxy-steps.ts';
@@ -33,7 +35,6 @@ import { readRecord } from '../../services/proxy-record.ts';
 import { parseSetting, readSettingFlags, settingFlags } from '../../services/settings.ts';
 import { defineVerb, type Noun, type VerbOptions } from '../../verb.ts';
 import { connectVerb } from './service-connect.ts';
-import { disconnect, type RemoveOptions } from './service-disconnect.ts';
 
 const agentOptions: readonly VerbOptions[] = [
   stateOption,
@@ -238,7 +239,7 @@ const remove = defineVerb<RemoveOptions>({
   run: async (context, [name = ''], options) => {
     const setup = await readSetup(context, options);
     const disconnected = await disconnect(context, setup, name, options);
-    if (disconnected !== undefined) return disconnected;
+    if (disconnected !== undefined) return describeRemoved(name, disconnected, context.view);
     parseSetting('name', name);
     const tokenFile = readAgentConfig(findDropIn(setup, name).existing, {}).tokenFiles?.[0];
     const changed = await removeService(context, setup, name);

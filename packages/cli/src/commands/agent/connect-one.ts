@@ -1,0 +1,83 @@
+/** The dialog of `rollcall service connect` for one program: it shows the plan, asks, and says what has happened. */
+
+import { connectFiles, connectUnit, planConnection } from '../../connect/connect.ts';
+import type { Options } from '../../connect/find/find-unit.ts';
+import { listUnconnectedServices, listUnconnectedUnits } from '../../connect/find/other-readers.ts';
+import type { ManagedFilePlan } from '../../connect/plan/managed-file.ts';
+import { changesAnything, type Plan, riskOf } from '../../connect/plan/plan.ts';
+import type { FilesPlan } from '../../connect/plan/plan-files.ts';
+import {
+  adviseConnecting,
+  describeConnected,
+  describeConnectedFiles,
+  describePlan,
+  planJson,
+} from '../../output/connect/connection.ts';
+import { wrapAll } from '../../output/connect/parts.ts';
+import { reread } from '../../services/local-agent.ts';
+import type { Context, Result } from '../../verb.ts';
+import { attempt } from '../each-in-turn.ts';
+import { offerRestart } from './end-bypass.ts';
+
+export type ConnectOptions = Options & { readonly yes?: boolean; readonly dryRun?: boolean };
+
+export async function connectOne(context: Context, plan: Plan, options: ConnectOptions): Promise<Result> {
+  const { lines, question } = describePlan(plan, context.view);
+  if (options.dryRun) {
+    const text = changesAnything(plan) ? lines : ['It is already connected.'];
+    return { json: planJson(plan), text: [...text, 'Nothing was changed.'] };
+  }
+  if (plan.kind === 'files') {
+    const result = await carryOut(context, plan, options);
+    return { ...result, text: [...lines, ...result.text] };
+  }
+  if (lines.length > 0) showPlan(context, lines, options);
+  const risk = riskOf(plan);
+  if (risk !== undefined && !mayAsk(context, options)) throw risk;
+  if (question !== undefined) await context.confirm(question, options);
+  return carryOut(context, plan, options);
+}
+
+/** The result leaves out the plan. */
+export async function carryOut(context: Context, plan: Plan, options: ConnectOptions): Promise<Result> {
+  if (plan.kind === 'files') return carryOutFiles(context, plan, options);
+  const connected = await connectUnit(context, plan);
+  return describeConnected(mayAsk(context, options) ? await offerRestart(context, connected) : connected, context.view);
+}
+
+async function carryOutFiles(context: Context, plan: Plan<FilesPlan>, options: ConnectOptions): Promise<Result> {
+  const notes = wrapAll(await connectFiles(context, plan), context.view);
+  const text = describeConnectedFiles(plan);
+  for (const file of plan.files) text.push(...(await connectMounting(context, plan, file, options)));
+  const paths = plan.files.map(({ path }) => path);
+  for (const { unit, path } of await listUnconnectedUnits(context, plan.setup, paths))
+    text.push(...adviseConnecting(`${unit} probably reads ${path}`, [unit, path], options));
+  return { json: planJson(plan), notes, text };
+}
+
+/** Without --yes, it only prints the commands, because rotations would then restart what nobody has named. */
+async function connectMounting(
+  context: Context,
+  { setup, request }: Plan,
+  file: ManagedFilePlan,
+  { state, config, yes = false }: ConnectOptions,
+): Promise<string[]> {
+  const choice = { ...(state && { state }), ...(config && { config }) };
+  const text: string[] = [];
+  for (const { unit, secrets } of await listUnconnectedServices(context, setup, file)) {
+    const own = { ...request, target: { unit, paths: [file.path] }, options: { ...choice, secret: secrets } };
+    const connect = async (): Promise<Result> =>
+      connectOne(context, await planConnection(context, await reread(context, setup), own), { yes });
+    const { result } = yes ? await attempt(unit, connect) : {};
+    text.push(...(result?.text ?? adviseConnecting(`${unit} mounts ${file.path}`, [unit], choice)));
+  }
+  return text;
+}
+
+export function mayAsk({ io }: Context, { yes }: ConnectOptions): boolean {
+  return !yes && io.stdin.isTerminal && io.stderr.isTerminal;
+}
+
+export function showPlan(context: Context, lines: readonly string[], { yes }: ConnectOptions): void {
+  if (!(yes && context.global.quiet)) context.io.stderr.write(`${lines.join('\n')}\n`);
+}

@@ -1,0 +1,24 @@
+/** Tells the agent about a unit without a wrapper, which it restarts from then on. */
+
+import { RollcallError } from '@rollcall/core/errors';
+import { loadAgent } from '../../optional-package.ts';
+import { type AgentSetup, readStatus } from '../../services/local-agent.ts';
+import type { Context } from '../../verb.ts';
+import type { Connection } from '../records/connection.ts';
+
+/** Gives the agent a unit. After a failure, its former entry returns. */
+export async function putConnection(context: Context, setup: AgentSetup, to: Connection): Promise<void> {
+  const { configFiles } = context.io;
+  const [former, agent] = [await configFiles.read(to.path), await loadAgent(context.io)];
+  try {
+    await configFiles.put({ path: to.path, text: to.text });
+    await agent.reloadAgent(setup.stateDir);
+    const { tokenFiles = [] } = await readStatus(context, setup.stateDir);
+    if (!tokenFiles.some(({ units }) => units?.includes(to.unit)))
+      throw new RollcallError('drop_in_ignored', { file: to.path });
+  } catch (error) {
+    await (former ? configFiles.put(former) : configFiles.remove(to.path));
+    await agent.reloadAgent(setup.stateDir).catch(() => undefined);
+    throw error;
+  }
+}

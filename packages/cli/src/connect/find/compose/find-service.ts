@@ -1,0 +1,76 @@
+/** Finds a Compose service, and presents it as a unit. */
+
+import type { Target as ComposeTarget } from '@rollcall/agent/internal/compose';
+import { RollcallError } from '@rollcall/core/errors';
+import type { AgentSetup } from '../../../services/local-agent.ts';
+import { usageError } from '../../../usage-error.ts';
+import type { Context } from '../../../verb.ts';
+import { type FoundUnit, findUnit, type Options } from '../find-unit.ts';
+import type { Unit } from '../read-unit.ts';
+import { readProperties } from '../unit-properties.ts';
+import { findFilesOf } from './service-files.ts';
+
+const NO_WRAPPER = 'The image stays as it is, so no flag of `rollcall run` can change how its program starts.';
+
+const REFUSED: readonly (readonly [key: string, flag: string, hint: string])[] = [
+  ['hold', '--hold', 'No connection outlasts its container. Put a load balancer before two instances.'],
+  ['to', '--to', 'Leave it out. The server keeps its port.'],
+  ['tlsCert', '--tls-cert', NO_WRAPPER],
+  ['tlsKey', '--tls-key', NO_WRAPPER],
+  ['tlsIdentity', '--tls-identity', NO_WRAPPER],
+  ['reencrypt', '--reencrypt', 'Re-encrypt the data yourself, as docs/reference/key-gate.md describes.'],
+  ['verify', '--verify', 'Re-encrypt the data yourself, as docs/reference/key-gate.md describes.'],
+];
+
+export interface FoundService extends FoundUnit {
+  readonly service: ComposeTarget;
+}
+
+/** Throws `compose_unknown`, `compose_unusable`, or `usage` for a flag that needs a wrapper. */
+export async function findService(
+  context: Context,
+  setup: AgentSetup,
+  { id, paths, options }: { readonly id: string; readonly paths: readonly string[]; readonly options: Options },
+): Promise<FoundService> {
+  assertFlags(options);
+  const { findTarget } = await import('@rollcall/agent/internal/compose');
+  const service = await findTarget(id).catch(() => {
+    throw new RollcallError('compose_unknown', { hint: 'Start Docker. `docker ps` must work for root on this host.' });
+  });
+  if (service === undefined) throw new RollcallError('compose_unknown');
+  if (service.containers.some(({ State }) => State.Status === 'running' && State.Health?.Status === 'unhealthy'))
+    throw new RollcallError('compose_unusable', {
+      cause: 'it fails its health check, which would be the proof of each restart',
+      hint: 'Repair it first.',
+    });
+  const unit: Unit = {
+    ...{ id, properties: await readProperties(context, id), overriddenBy: undefined },
+    ...{ commands: [], variables: new Map(), settings: [], unitFiles: [], environmentFiles: [] },
+  };
+  const wanted = { unit, paths, options: withOwnPorts(options, service) };
+  return { ...(await findUnit(context, setup, wanted, findFilesOf(service))), service };
+}
+
+function assertFlags(options: Options): void {
+  const [, flag, hint] = REFUSED.find(([key]) => key in options) ?? [];
+  if (flag !== undefined) throw usageError(`${flag} is not for a Compose service`, hint);
+  if (options.secret?.some((text) => text.includes('=')))
+    throw usageError(
+      '--secret VARIABLE=NAME is not for a Compose service',
+      'Name only the secret. Rollcall finds its variables.',
+    );
+}
+
+/** The front is in the container's network, so it has the port behind a published one. */
+function withOwnPorts(options: Options, { containers: [{ NetworkSettings }] }: ComposeTarget): Options {
+  const published = Object.entries(NetworkSettings.Ports ?? {}).filter(([own]) => own.endsWith('/tcp'));
+  const listen = options.listen?.map((text) => {
+    const port = /(?:^|:)(\d+)$/.exec(text)?.[1];
+    const [own] =
+      published.find(([one]) => one === `${port}/tcp`) ??
+      published.find(([, hosts]) => hosts?.some(({ HostPort }) => HostPort === port)) ??
+      [];
+    return port === undefined ? text : `:${own?.replace('/tcp', '') ?? port}`;
+  });
+  return listen ? { ...options, listen } : options;
+}

@@ -1,0 +1,77 @@
+/** Finds the files from which a Compose service gets the secrets of this host. */
+
+import { join } from 'node:path';
+import type { Target as ComposeTarget } from '@rollcall/agent/internal/compose';
+import { RollcallError } from '@rollcall/core/errors';
+import { kindOfFile } from '@rollcall/core/internal/managed-files';
+import { composeFilesOf, settingsOf } from '@rollcall/core/internal/units';
+import { isWithin } from '@rollcall/protocol/adapters/search-files';
+import type { Context } from '../../../verb.ts';
+import { secretsIn, withSentVersion } from '../held-secrets.ts';
+import { readIfFile, realPathOf } from '../read-unit.ts';
+import type { FoundFile, findFiles } from '../unit-files.ts';
+import { addUsers } from './add-users.ts';
+
+/** For each mounted folder. A deeper file can be named in the command. */
+const LIMITS = { depth: 3, entries: 2_000 } as const;
+const OF_TOOLS = /\/(?:\.git|node_modules|vendor|__pycache__|\.?venv|site-packages)$/;
+
+/** One `.env` serves a whole project, so it counts only for the secrets that reach this service. */
+export function findFilesOf(target: ComposeTarget): typeof findFiles {
+  return async (context, { home, stateDir }, _unit, { given, earlier }, held) => {
+    const { listMounted, readService } = await import('@rollcall/agent/internal/compose');
+    const { isSharedFolder, listProjectFiles } = await import('@rollcall/agent/internal/readers');
+    const reading = await readService(target, [], true);
+    const settings = [...settingsOf(target.containers[0]), ...('problem' in reading ? [] : reading.wanted)];
+    const set = secretsIn(Buffer.from(settings.map((pair) => pair.join('=').replace(/^\w+\./, '')).join('\n')), held);
+    const mounted = (await listMounted(target.containers[0])).filter(
+      (path) => !isSharedFolder(path) && !isWithin(path, home) && !isWithin(path, stateDir),
+    );
+    const seen = (await Promise.all(mounted.map((path) => listBelow(context, path)))).flat();
+    const files = new Map<string, FoundFile>();
+    const ofProject = listProjectFiles(composeFilesOf(target.containers[0]));
+    for (const path of [...earlier, ...given, ...ofProject, ...seen]) {
+      const real = await realPathOf(context, path);
+      const content = await readIfFile(context, path);
+      const isGiven = given.includes(path);
+      if (files.has(real) || (!isGiven && (kindOfFile(path, content) || isWithin(real, home)))) continue;
+      const isMounted = mounted.some((one) => isWithin(real, one));
+      const secrets = secretsIn(content, held).filter((one) => isMounted || set.includes(one));
+      if (isGiven && !isMounted && secrets.length === 0)
+        throw new RollcallError('compose_unusable', {
+          cause: `it does not mount ${path}, and has no secret from there`,
+        });
+      const isCurrent = secrets.every((one) => secretsIn(content, held.map(withSentVersion)).includes(one));
+      if (isGiven || secrets.length > 0 || ofProject.includes(real))
+        files.set(real, { path, content, secrets, isUnitFile: false, isLoaded: true, isCurrent });
+    }
+    const lost = set.find((secret) => ![...files.values()].some(({ secrets }) => secrets.includes(secret)));
+    if (lost !== undefined)
+      throw new RollcallError('compose_unusable', {
+        cause: `it has ${lost}, but Rollcall finds no file of its project with that`,
+        hint: 'Add the file to the command. A variable of your shell must be in the file .env.',
+      });
+    return (await addUsers(files, target, new Map(settings), held)).filter(
+      ({ path, secrets }) => secrets.length > 0 || given.includes(path),
+    );
+  };
+}
+
+/** The nearest first. The result includes folders. */
+async function listBelow({ io }: Context, top: string): Promise<string[]> {
+  const found = [top];
+  let level = [top];
+  for (let depth = 0; depth < LIMITS.depth && found.length < LIMITS.entries; depth += 1) {
+    const below = level
+      .filter((folder) => !OF_TOOLS.test(folder))
+      .map(async (folder) => {
+        const names = await io.configFiles.list(folder).catch(() => []);
+        return names.map((name) => join(folder, name));
+      });
+    level = (await Promise.all(below)).flat();
+    found.push(...level.slice(0, LIMITS.entries));
+  }
+  // A container can write a link that leads to any file of the host.
+  const real = await Promise.all(found.map((path) => io.configFiles.realPath(path).catch(() => '')));
+  return real.filter((path) => path !== '' && isWithin(path, top));
+}

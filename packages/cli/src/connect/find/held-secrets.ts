@@ -1,0 +1,37 @@
+/** The secrets that the agent of this host has, and which of them a text contains. */
+
+import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
+import { findCopies, type HashSearch, mayBeKey, valueIn } from '@rollcall/core/internal/managed-files';
+import { loadAgent } from '../../optional-package.ts';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import type { Context } from '../../verb.ts';
+
+/** `readHeldSecrets` loads it, so that other commands start without it. */
+let hashes: HashSearch | undefined;
+
+export async function readHeldSecrets({ io }: Context, { stateDir }: AgentSetup): Promise<HeldSecret[]> {
+  await loadAgent(io);
+  const { bcryptWithSalt, loadBcrypt } = await import('@rollcall/run/internal/templates');
+  await loadBcrypt();
+  hashes = { bcrypt: bcryptWithSalt, names: [], isOpen: true };
+  return (await import('@rollcall/agent/internal/managed-files')).readHeldSecrets(stateDir);
+}
+
+/** A hash counts too, unless the secret may be a key. */
+export function secretsIn(
+  content: Uint8Array,
+  held: readonly (Pick<HeldSecret, 'secret' | 'versions'> & Partial<HeldSecret>)[],
+): string[] {
+  return held
+    .filter(({ versions, assignment }) => {
+      const values = versions.map(({ token }) => valueIn(token));
+      return (
+        findCopies(content, { values, hashes: assignment && mayBeKey(assignment) ? undefined : hashes }).length > 0
+      );
+    })
+    .map(({ secret }) => secret);
+}
+
+export function withSentVersion({ secret, versions, assignment }: HeldSecret): Pick<HeldSecret, 'secret' | 'versions'> {
+  return { secret, versions: versions.filter(({ version }) => version === assignment.send) };
+}

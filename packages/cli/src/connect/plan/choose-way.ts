@@ -1,0 +1,47 @@
+/** Chooses how a unit is connected: as it is, with a front beside it, or through a wrapper. */
+
+import { RollcallError } from '@rollcall/core/errors';
+import { shellWord } from '@rollcall/protocol';
+import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
+import type { Context } from '../../verb.ts';
+import type { FrontChange } from '../records/front-files.ts';
+import { readFront } from '../records/front-files.ts';
+import type { ListLine } from './list-lines.ts';
+import { planFront } from './plan-front.ts';
+import type { UnitSurvey } from './plan-places.ts';
+import { chooseWrapper } from './wrapper/choose-wrapper.ts';
+import { findObstacle } from './wrapper/judge-unit.ts';
+
+export type Way =
+  | { readonly kind: 'plain'; readonly front: FrontChange | undefined }
+  | { readonly kind: 'wrapper'; readonly reason: string };
+
+/** Throws `unit_needs_wrapper` or `unit_unsupported` if the unit needs a wrapper, and cannot or must not have one. */
+export async function chooseWay(
+  context: Context,
+  setup: AgentSetup,
+  survey: UnitSurvey & { readonly lines: readonly ListLine[] },
+  ifWrapped: string | undefined,
+): Promise<Way> {
+  const { unit, options } = survey;
+  const need = chooseWrapper(survey);
+  const front =
+    need === undefined && (options.listen ?? options.hold) ? await planFront(context, setup, survey) : undefined;
+  if (typeof front === 'object') return { kind: 'plain', front };
+  const reason = need ?? (front && `${front}.`);
+  if (reason === undefined) return { kind: 'plain', front: undefined };
+  const unwrappable = findObstacle(unit)?.reason;
+  if (front !== undefined && unwrappable !== undefined)
+    throw new RollcallError('unit_unsupported', {
+      reason: `it can have no front, because ${front}, and no wrapper, because ${unwrappable}`,
+    });
+  const refusal = { reason: reason.replace(/\.$/, '') };
+  if (options.unwrap) throw new RollcallError('unit_needs_wrapper', refusal);
+  if ((await readFront(context, setup, unit.id)) !== undefined)
+    throw new RollcallError('unit_unsupported', {
+      reason: `it has a front, and would need a wrapper instead, because ${reason}`,
+      hint: `Remove the front first: \`rollcall service remove ${shellWord(unit.id)}${choiceFlags(options)}\`.`,
+    });
+  if (ifWrapped !== undefined) throw new RollcallError('unit_needs_wrapper', { ...refusal, hint: ifWrapped });
+  return { kind: 'wrapper', reason };
+}

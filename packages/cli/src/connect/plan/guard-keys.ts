@@ -1,0 +1,190 @@
+/** Keeps `service connect` from taking an encryption key away, as from a host that has missed a rotation. */
+
+import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
+import { RollcallError } from '@rollcall/core/errors';
+import { generateLike } from '@rollcall/core/internal/declaring';
+import { findLost, findLostInFile, listKept, listPresent } from '@rollcall/core/internal/managed-files';
+import { needsRestart } from '@rollcall/core/internal/units';
+import { keyVariables, mayLoseKey, type ProgramLoss, splitKeys } from '@rollcall/core/internal/uses';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import type { Context } from '../../verb.ts';
+import { readHeldSecrets } from '../find/held-secrets.ts';
+import { readIfFile, type Unit } from '../find/read-unit.ts';
+import type { ManagedFilePlan } from './managed-file.ts';
+import type { UnitSurvey } from './plan-places.ts';
+import { isVariable, placesOf } from './wrapper/choose-wrapper.ts';
+
+export interface KeyOptions {
+  readonly verify?: string | undefined;
+  readonly dropOldKey?: boolean | undefined;
+}
+
+/** A secret that a unit is about to get in `variable`. */
+export interface UnitKey extends HeldSecret {
+  readonly variable: string;
+}
+
+interface OldKey {
+  readonly token: string;
+  /** Absent if the host knows no such version. */
+  readonly version?: number;
+}
+
+/** Throws `key_still_needed`. A file has no `--verify`, so only a person can give its key up. */
+export async function guardFileKeys(
+  context: Context,
+  setup: AgentSetup,
+  plans: readonly ManagedFilePlan[],
+  { dropOldKey }: KeyOptions,
+): Promise<void> {
+  const keys = (await readHeldSecrets(context, setup)).filter((held) => !mayLose(held, { isConfirmed: dropOldKey }));
+  for (const plan of plans.filter(({ dropIns }) => dropIns.length > 0)) {
+    const { path, secrets } = plan;
+    for (const held of keys.filter(({ secret }) => secrets.includes(secret))) {
+      const [lost] = findLostInFile(held, plan, await readIfFile(context, path));
+      if (lost !== undefined) throw refusal(held, lost, `the agent would replace that in ${path}`);
+    }
+  }
+}
+
+/** Throws `key_still_needed`. `paths` are the unit's files. Changes nothing. */
+export async function guardUnitKey(
+  context: Context,
+  unit: Unit,
+  paths: readonly string[],
+  key: UnitKey,
+  { verify, dropOldKey }: KeyOptions,
+): Promise<void> {
+  if (mayLose(key, { isConfirmed: dropOldKey })) return;
+  const { readDotenv } = await import('@rollcall/run/internal/launch');
+  const { list } = key.assignment;
+  const files = await Promise.all(paths.map((path) => readIfFile(context, path)));
+  const variables = { ...readDotenv(files.map(String)), ...Object.fromEntries(unit.variables) };
+  const listed = list ? splitKeys(list, variables[list.variable ?? key.variable] ?? '') : [];
+  const own = list && (list.variable ?? key.variable) === key.variable ? listed.shift() : variables[key.variable];
+  const isForeign = (text: string): boolean => key.versions.every(({ token }) => token !== text.trim());
+  // A file may spell a version in a way that dotenv reads differently.
+  const isCertain = unit.variables.has(key.variable) || listPresent(key, files).length === 0;
+  const contents = [...files, ...[...unit.variables].map((pair) => Buffer.from(pair.join('=')))];
+  const lost = [
+    ...(own && isCertain && isForeign(own) ? [{ token: own }] : []),
+    ...findLost(key, contents, list !== undefined),
+  ];
+  const kept = listKept(key, list !== undefined).map(({ token }) => token);
+  const staying = [...kept, ...listed.filter((one) => isForeign(one) && one !== own)];
+  const run = (script: string, [token = '', ...others]: readonly string[]): Promise<number | null> => {
+    const set = list ? keyVariables(list, key.variable, token, others) : [[key.variable, token] as const];
+    const hide = (text: string): string => lost.reduce((rest, old) => rest.replaceAll(old.token, () => token), text);
+    return runInUnit(context, unit, script, [
+      ...[...unit.variables].map(([name, text]) => [name, hide(text)] as const),
+      ...set,
+    ]);
+  };
+  const [first] = lost;
+  const isSeen = Boolean(own) || listPresent(key, contents).length > 0;
+  if (!isSeen && verify !== undefined) return guardUnseenKey(context, unit, key, verify, () => run(verify, staying));
+  if (first === undefined) return;
+  if (verify === undefined) throw refusal(key, first, 'the command has no --verify');
+
+  context.progress(`Running --verify without ${nameOf(key, first)}.`);
+  const status = await run(verify, staying);
+  // The control. A command that passes with a random key reads no data, or gets its keys from somewhere else.
+  const proof =
+    status !== 0
+      ? 'incomplete'
+      : (await run(verify, [generateLike(kept[0] ?? '', context.io.random)]))
+        ? 'passed'
+        : 'unproven';
+  if (!mayLose(key, { proof })) throw refusal(key, first, describeVerify(status));
+  if (needsRestart(unit.properties) && !kept.includes(own ?? '')) {
+    const hint = `--verify passes now. Run \`systemctl stop ${unit.id}\`, repeat this command, and start the unit.`;
+    throw refusal(key, first, 'the running program may still encrypt with it', hint);
+  }
+}
+
+/** The program may get a key from a file that Rollcall does not know, and the wrapper's variable would hide it. */
+async function guardUnseenKey(
+  context: Context,
+  unit: Unit,
+  key: UnitKey,
+  verify: string,
+  runConnected: () => Promise<number | null>,
+): Promise<void> {
+  context.progress(`Running --verify, because Rollcall finds no version of ${key.secret} in the unit.`);
+  if (mayLose(key, { proof: (await runConnected()) === 0 ? 'passed' : 'incomplete' })) return;
+  // A new host has no data yet, and its command may need another secret that only the wrapper supplies.
+  if ((await runInUnit(context, unit, verify, [...unit.variables])) !== 0) {
+    context.progress(
+      `warning: --verify fails with and without ${key.secret}, so check that the program reads its data`,
+    );
+    return;
+  }
+  const hint = 'Add the file that has its key to the command.';
+  throw refusal(key, { token: '' }, `--verify passes only without Rollcall's ${key.variable}`, hint);
+}
+
+function mayLose({ assignment }: HeldSecret, grounds: Omit<ProgramLoss, 'by'>): boolean {
+  return mayLoseKey((assignment.mayEncrypt ?? assignment.isKey) ? 'likely' : 'none', { by: 'connect', ...grounds });
+}
+
+function runInUnit(
+  { io }: Context,
+  { id: unit }: Unit,
+  script: string,
+  variables: readonly (readonly [name: string, value: string])[],
+): Promise<number | null> {
+  return io.machine.runAs({ unit, script, variables: Object.fromEntries(variables) });
+}
+
+function describeVerify(status: number | null): string {
+  return status === 0
+    ? '--verify also passes with a random key'
+    : `--verify fails without it (status ${status ?? 'unknown'})`;
+}
+
+function nameOf({ secret }: HeldSecret, { version }: OldKey): string {
+  return version === undefined
+    ? `a value of ${secret} that this host does not know`
+    : `version ${version} of ${secret}`;
+}
+
+function refusal(
+  held: HeldSecret,
+  lost: OldKey,
+  because: string,
+  remedy: string = adviseKeeping(held, lost),
+): RollcallError {
+  const hint = `${remedy} If no data needs the key, add --drop-old-key. See docs/reference/key-gate.md.`;
+  return new RollcallError('key_still_needed', { cause: `it has ${nameOf(held, lost)}, and ${because}`, hint });
+}
+
+function adviseKeeping({ secret, assignment: { list, accept } }: HeldSecret, { version }: OldKey): string {
+  if (list === undefined)
+    return `The program needs a list of keys. On the hub, run \`rollcall secret declare ${secret} --use encrypts --list VARIABLE=FORMAT\`.`;
+  if (version === undefined)
+    return 'If it is an old version, enable that on the hub with `rollcall secret enable`. Otherwise import it as a secret of its own.';
+  if (accept.some((one) => one.version === version))
+    return `Add the line ${list.variable}= to the file, and do not skip it.`;
+  return `On the hub, run \`rollcall secret enable ${secret} --version ${version} --for 1d\`, and connect the unit with --reencrypt and --verify, which moves its data. Otherwise re-encrypt it yourself within that day.`;
+}
+
+/** Throws `key_still_needed` for a unit without a wrapper. Call it before the agent manages the unit's files. */
+export async function guardPlainKeys(
+  context: Context,
+  setup: AgentSetup,
+  { unit, files, held, options }: UnitSurvey,
+): Promise<void> {
+  const verified: string[] = [];
+  for (const key of options.verify === undefined ? [] : held) {
+    const own = files.filter(({ secrets, dropIns }) => secrets.includes(key.secret) && dropIns.length > 0);
+    const [places, list] = [placesOf(own, key.secret), key.assignment.list?.variable];
+    const variable = [...unit.variables.keys()].find((name) => name !== list && isVariable(unit, places, name));
+    if (variable === undefined || (list !== undefined && own.some(({ withList }) => !withList.includes(key.secret))))
+      continue;
+    const paths = own.map(({ path }) => path);
+    await guardUnitKey(context, unit, paths, { ...key, variable }, options);
+    verified.push(key.secret);
+  }
+  const rest = files.map((file) => ({ ...file, secrets: file.secrets.filter((one) => !verified.includes(one)) }));
+  await guardFileKeys(context, setup, rest, options);
+}

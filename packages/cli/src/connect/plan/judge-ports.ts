@@ -1,0 +1,77 @@
+/** Decides whether the kernel can divert a unit's ports, and which addresses it then takes. */
+
+import { isIPv6 } from 'node:net';
+import { needsRestart, type Properties } from '@rollcall/core/internal/units';
+import type { ListenerOptions } from '@rollcall/run/internal/divert';
+import type { FrontPlan } from '@rollcall/run/internal/fronts';
+import type { Port } from '@rollcall/run/internal/launch';
+
+export interface PortListener {
+  readonly address: string;
+  /** A process of the unit has it. */
+  readonly isOwn: boolean;
+  readonly options: ListenerOptions | undefined;
+}
+
+export type WantedPort = Pick<Port, 'listen' | 'readyPath'> & { readonly listeners: readonly PortListener[] };
+
+const ALL = ['0.0.0.0', '::'];
+
+/** What keeps a front from standing beside this unit, whatever its ports. */
+export function findUnitObstacle(properties: Properties): string | undefined {
+  const { TriggeredBy = '', IPAddressDeny, RestrictNetworkInterfaces, DefaultDependencies } = properties;
+  const obstacles = [
+    [!needsRestart(properties), 'it is not running, so its addresses are unknown'],
+    [/\.socket\b/.test(TriggeredBy), 'a socket unit has its port'],
+    [IPAddressDeny !== undefined, 'a front beside it would not have its IPAddressDeny'],
+    [/\w/.test(RestrictNetworkInterfaces ?? ''), 'a front beside it would not have its RestrictNetworkInterfaces'],
+    [DefaultDependencies === 'no', 'it starts earlier at boot than a front can'],
+  ] as const;
+  return obstacles.find(([applies]) => applies)?.[1];
+}
+
+export function findPortObstacle({ listen: { host, port }, listeners }: WantedPort): string | undefined {
+  const own = listeners.filter(({ isOwn }) => isOwn);
+  const addresses = addressesOf(own);
+  const isAsNamed = host === undefined ? addresses.some((one) => ALL.includes(one)) : addresses.includes(host);
+  const obstacles = [
+    [own.length === 0, `it does not listen at port ${port}`],
+    [listeners.some(({ isOwn, address }) => !isOwn && addresses.includes(address)), `it shares port ${port}`],
+    [
+      !isAsNamed || (host !== undefined && !ALL.includes(host) && addresses.some((one) => ALL.includes(one))),
+      `it listens at ${addresses.join(' and ')}, and the command names another address`,
+    ],
+    [own.some(({ options }) => options === undefined), `the kernel does not show its socket at port ${port}`],
+    [own.some(({ options }) => options?.hasDevice), `it takes port ${port} on one interface only`],
+    [
+      own.some(({ options }) => !options?.reusesAddress),
+      `it binds port ${port} without SO_REUSEADDR, so held connections would keep it from starting`,
+    ],
+  ] as const;
+  return obstacles.find(([applies]) => applies)?.[1];
+}
+
+/** `guards`: the front may be the only check. Such a port stays closed at the addresses that the server opens later. */
+export function routesOf(wanted: readonly WantedPort[], guards: boolean): Pick<FrontPlan, 'ports' | 'routes'> {
+  const ports = [...new Map(wanted.map((one) => [one.listen.port, one])).values()];
+  const parts = ports.map(({ listen: { port }, readyPath, listeners }, listener) => {
+    const addresses = addressesOf(listeners.filter(({ isOwn }) => isOwn));
+    const neighbors = listeners.flatMap(({ isOwn, address }) => (isOwn ? [] : address)).sort();
+    const closed = guards && neighbors.length === 0 ? ALL.filter((one) => !addresses.includes(one)) : [];
+    const [first = ''] = addresses;
+    return {
+      own: { address: { '0.0.0.0': '127.0.0.1', '::': '::1' }[first] ?? first, port, readyPath, neighbors },
+      routes: [
+        ...addresses.map((address) => ({ address, port, listener })),
+        ...closed.map((address) => ({ address, port, listener: ports.length })),
+      ],
+    };
+  });
+  return { ports: parts.map(({ own }) => own), routes: parts.flatMap(({ routes }) => routes) };
+}
+
+/** Those of IPv4 come first. */
+function addressesOf(listeners: readonly PortListener[]): string[] {
+  const all = listeners.flatMap(({ address, options }) => (address === '::' && options?.takesBoth ? ALL : address));
+  return [...new Set(all)].sort((a, b) => Number(isIPv6(a)) - Number(isIPv6(b)) || a.localeCompare(b));
+}

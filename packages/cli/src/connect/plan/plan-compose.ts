@@ -1,0 +1,108 @@
+/** Works out what connecting a Compose service changes, and refuses one that a rotation could not recreate as it is. */
+
+import type { Target as ComposeTarget, ServiceFile } from '@rollcall/agent/internal/compose';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { namesHash } from '@rollcall/core/internal/managed-files';
+import { countReplicas } from '@rollcall/core/internal/units';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import type { Context } from '../../verb.ts';
+import type { FoundService } from '../find/compose/find-service.ts';
+import { assertValid, configOf, plainConnection } from '../records/connection.ts';
+import type { FrontChange } from '../records/front-files.ts';
+import { planFront } from './plan-front.ts';
+import { planPlaces, type UnitSurvey } from './plan-places.ts';
+import { type PlainPlan, planPlain } from './plan-plain.ts';
+
+export interface ComposePlan extends Omit<PlainPlan, 'kind'> {
+  readonly kind: 'compose';
+  /** The data in its container that needs a new consent. */
+  readonly losses: readonly string[];
+  /** Its settings have a secret, so a restart is not enough. */
+  readonly isRecreated: boolean;
+  readonly isBehind: boolean;
+}
+
+/** As many as the agent's settings take. */
+const MAX_DISCARDS = 64;
+
+/** Throws a `compose_` error if a rotation could not recreate the service as it is. */
+export async function planCompose(context: Context, setup: AgentSetup, found: FoundService): Promise<ComposePlan> {
+  return planService(context, setup, found).catch(async (error: unknown) => {
+    if (!isRollcallError(error, 'managed_file_tracked')) throw error;
+    // Its hint leads to --force, which also consents to the loss of data.
+    const { losses } = await planService(context, setup, { ...found, options: { ...found.options, force: true } });
+    const hint = `Take the file out of git, or repeat the command with --force. That also lets rotations discard the container's data in ${losses.join(', ')}.`;
+    throw losses.length > 0 ? new RollcallError(error.code, { ...error.details, hint }) : error;
+  });
+}
+
+async function planService(context: Context, setup: AgentSetup, found: FoundService): Promise<ComposePlan> {
+  const { findObstacle, listLayerData, readService } = await import('@rollcall/agent/internal/compose');
+  const target = found.service;
+  const survey = await planPlaces(context, setup, found);
+  const plain = planPlain(setup, survey, { front: await planOwnFront(context, setup, survey, target) });
+
+  const files = await listServiceFiles(survey);
+  const reading = await readService(target, files);
+  if ('problem' in reading) throw new RollcallError(reading.problem, { cause: reading.cause });
+  const obstacle = await findObstacle(target, files, reading);
+  if (obstacle !== undefined) {
+    const hint = `Undo the change, or deploy it: \`docker compose up -d --force-recreate ${target.service}\`. A variable of your shell must be in the file .env.`;
+    throw new RollcallError(obstacle.problem, {
+      cause: obstacle.cause,
+      ...(obstacle.problem === 'compose_differs' && { hint }),
+    });
+  }
+  const agreed = (survey.from && configOf(survey.from).discards) ?? [];
+  const losses = await listLayerData(target, reading, agreed, MAX_DISCARDS + 1 - agreed.length);
+  const discards = [...agreed, ...losses].sort();
+  if (discards.length > MAX_DISCARDS)
+    throw new RollcallError('compose_data_at_risk', {
+      cause: `it has ${losses.slice(0, 3).join(', ')}, and many more`,
+      hint: 'Move the data to a volume.',
+    });
+  const config = { ...configOf(plain.to), secrets: plain.to.secrets, ...(discards.length > 0 && { discards }) };
+  const to = plainConnection(setup, config, plain.to);
+  assertValid(setup, to);
+  const isBehind = reading.outdated.length > 0 || survey.files.some(({ isCurrent }) => !isCurrent);
+  // The agent restarts it in its turn, where a restart now could meet that of another instance.
+  const later = { restart: undefined, isStale: false, watched: [] };
+  return { ...plain, ...later, kind: 'compose', to, losses, isRecreated: reading.project !== undefined, isBehind };
+}
+
+async function planOwnFront(
+  context: Context,
+  setup: AgentSetup,
+  survey: UnitSurvey,
+  { containers }: ComposeTarget,
+): Promise<FrontChange | undefined> {
+  if (survey.options.listen === undefined) return undefined;
+  const front = countReplicas(containers) > 1 ? 'it has several containers' : await planFront(context, setup, survey);
+  if (typeof front === 'string')
+    throw new RollcallError('compose_unusable', {
+      cause: `it can have no front, because ${front}`,
+      hint: 'Remove that cause, or leave out --listen.',
+    });
+  return front;
+}
+
+async function listServiceFiles({ files, held }: UnitSurvey): Promise<ServiceFile[]> {
+  const { valuesOf } = await import('@rollcall/agent/internal/compose');
+  return files.flatMap(({ path, secrets, copies }) =>
+    held
+      .filter(({ secret }) => secrets.includes(secret))
+      .map(({ secret, assignment }) => ({
+        ...{ name: `${path} ${secret}`, path, secret, values: valuesOf(assignment) },
+        hasHash: copies.some((copy) => copy.secret === secret && namesHash(copy.name)),
+      })),
+  );
+}
+
+/** The refusal for a command that nobody watches, if rotations would discard data without consent. */
+export function findDataRisk({ losses, options }: ComposePlan): RollcallError | undefined {
+  if (losses.length === 0 || options.force) return undefined;
+  return new RollcallError('compose_data_at_risk', {
+    cause: `it has ${losses.join(', ')}`,
+    hint: 'Move the data to a volume. If it may be lost, repeat the command with --force.',
+  });
+}

@@ -1,0 +1,100 @@
+/** Plans the connection of files that the command names without a unit. */
+
+import { needsRestart } from '@rollcall/core/internal/units';
+import { readAgentConfig } from '@rollcall/protocol';
+import { withoutApproval } from '@rollcall/protocol/internal/managed-files';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import { readSettingFlags, type Settings } from '../../services/settings.ts';
+import { usageError } from '../../usage-error.ts';
+import type { Context } from '../../verb.ts';
+import type { Options } from '../find/find-unit.ts';
+import { realPathOf } from '../find/read-unit.ts';
+import { readProperties } from '../find/unit-properties.ts';
+import { assertValid, type Connection, readConnections, withMoreFiles } from '../records/connection.ts';
+import { hasReload } from '../records/managed-entries.ts';
+import { isUnitFile, unitIdOf } from '../records/unit-names.ts';
+import { guardFileKeys } from './guard-keys.ts';
+import { assertFrontsStay } from './guard-removal.ts';
+import { assertChoicesUsed, type ManagedFilePlan, planManagedFile } from './managed-file.ts';
+
+export interface FilesPlan {
+  readonly kind: 'files';
+  readonly files: readonly ManagedFilePlan[];
+  /** How the agent reloads their program. */
+  readonly settings: Settings;
+  /** The files whose settings change, and not only their places. */
+  readonly reconfigured: readonly string[];
+  /** The connection of the daemon that `--restart-unit` names, before and after. */
+  readonly from: Connection | undefined;
+  readonly to: Connection | undefined;
+  /** The units whose restart gives way to the reload. */
+  readonly replaced: readonly string[];
+}
+
+export async function planFiles(
+  context: Context,
+  setup: AgentSetup,
+  paths: readonly string[],
+  options: Options,
+): Promise<FilesPlan> {
+  const { secret: secrets, force, dropOldKey, place, skip, ...rest } = options;
+  const given = readSettingFlags(rest, []);
+  if (paths.some(isUnitFile) && given['reload_command'] === undefined)
+    throw usageError(
+      'systemd would keep the old secret of a unit file',
+      "Connect the unit by its name. For a job, you can add --reload-command '/bin/systemctl daemon-reload' instead.",
+    );
+  const connections = await readConnections(context, setup);
+  const daemon = await findDaemon(context, setup, given, paths, connections);
+  const settings = daemon === undefined ? given : {};
+  const plans: ManagedFilePlan[] = [];
+  for (const path of paths)
+    plans.push(await planManagedFile(context, setup, { path, secrets, force, settings, place, skip }));
+  assertChoicesUsed(options, plans);
+  if (plans.some((plan) => plan.secrets.length === 0))
+    throw usageError('--skip leaves a file without a place', 'Leave that file out.');
+  const dropIns = plans.flatMap((plan) => plan.dropIns);
+  const formerOf = (path: string) => setup.dropIns.find(({ file }) => file === path);
+  const changes = dropIns.filter(
+    ({ path, text }) => withoutApproval(formerOf(path)?.text ?? '') !== withoutApproval(text),
+  );
+  if (!force && changes.some(({ path }) => readAgentConfig(formerOf(path), {}).tokenFiles?.[0]?.reload))
+    throw usageError(
+      'the file already reloads or restarts a program, and can have only one such setting',
+      'To replace it, add --force. For several programs, use one --reload-command.',
+    );
+  const from = connections.find(({ unit }) => unit === daemon);
+  const to = daemon === undefined ? undefined : withMoreFiles(setup, daemon, from, plans);
+  if (to !== undefined) assertValid(setup, to);
+  const replaced = connections.filter(
+    ({ unit, isByFile }) =>
+      Object.keys(settings).length > 0 && (unit === unitIdOf(String(settings['reload_unit'])) || (force && isByFile)),
+  );
+  assertFrontsStay(
+    replaced,
+    plans.map(({ path }) => path),
+  );
+  await guardFileKeys(context, setup, plans, { dropOldKey });
+  const reconfigured = plans.flatMap((plan) => (plan.dropIns.some((one) => changes.includes(one)) ? plan.path : []));
+  return { kind: 'files', files: plans, settings, reconfigured, from, to, replaced: replaced.map(({ unit }) => unit) };
+}
+
+/**
+ * The daemon of --restart-unit, which is then connected like any other unit. For a target, a job or a stopped unit, and for
+ * a file that already has a setting, --restart-unit stays a setting of the file.
+ */
+async function findDaemon(
+  context: Context,
+  setup: AgentSetup,
+  { restart_unit: name, ...others }: Settings,
+  paths: readonly string[],
+  connections: readonly Connection[],
+): Promise<string | undefined> {
+  if (typeof name !== 'string' || Object.keys(others).length > 0 || !setup.hasSystemd) return undefined;
+  const real = await Promise.all(paths.map((path) => realPathOf(context, path)));
+  if (real.some((path) => hasReload(setup, path))) return undefined;
+  const properties = await readProperties(context, unitIdOf(name));
+  const connection = connections.find(({ unit }) => unit === properties['Id']);
+  if (connection !== undefined) return connection.isWrapped ? undefined : connection.unit;
+  return needsRestart(properties) && properties['Type'] !== 'oneshot' ? properties['Id'] : undefined;
+}

@@ -1,0 +1,91 @@
+/** Works out what connecting a unit without a wrapper changes, and changes nothing. */
+
+import { RollcallError } from '@rollcall/core/errors';
+import { isJob, needsRestart } from '@rollcall/core/internal/units';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { readKeyCommands, readSecrets, readService, readTimeout } from '../../run/read-options.ts';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import { usageError } from '../../usage-error.ts';
+import { assertValid, type Connection, configOf, findKept, plainConnection } from '../records/connection.ts';
+import type { FrontChange } from '../records/front-files.ts';
+import { serviceNameOf } from '../records/unit-names.ts';
+import type { ListLine } from './list-lines.ts';
+import type { UnitSurvey } from './plan-places.ts';
+
+export interface PlainPlan extends UnitSurvey {
+  readonly kind: 'plain';
+  /** What its environment files gain. */
+  readonly lines: readonly ListLine[];
+  readonly to: Connection;
+  readonly startTimeoutMs: number;
+  /** Set if the command has --listen or --hold. */
+  readonly front: FrontChange | undefined;
+  /** The files that the program must be seen to open. */
+  readonly watched: readonly string[];
+  /** Why the unit restarts now, if it does. */
+  readonly restart: string | undefined;
+  /** A probe of the front can show the same as that restart. */
+  readonly mayProbe: boolean;
+  /** A file has changed since the unit started. */
+  readonly isStale: boolean;
+}
+
+/** What a plan needs beyond the survey. */
+interface Circumstances {
+  /** The files that have changed since the unit started. */
+  readonly edited?: readonly string[];
+  readonly lines?: readonly ListLine[];
+  readonly front?: FrontChange | undefined;
+}
+
+export function planPlain(
+  setup: AgentSetup,
+  survey: UnitSurvey,
+  { edited = [], lines = [], front }: Circumstances,
+): PlainPlan {
+  const { unit, from, files, connections, options } = survey;
+  const secrets = [...new Set(files.flatMap((file) => file.secrets))].sort();
+  if (secrets.length === 0) throw new RollcallError('unit_secret_missing');
+  const lost = from?.isWrapped ? from.secrets.find((secret) => !secrets.includes(secret)) : undefined;
+  if (lost !== undefined) {
+    const hint =
+      'Put the secret into an EnvironmentFile of the unit, or name the file from which its program reads it.';
+    throw new RollcallError('unit_needs_wrapper', { reason: `no file of the unit has ${lost}`, hint });
+  }
+  const refusal = ['RefuseManualStart', 'RefuseManualStop'].find((key) => unit.properties[key] === 'yes');
+  if (refusal !== undefined && !isJob(unit.properties)) {
+    const hint = 'Connect its file with --reload-unit, or with the --restart-unit that may restart it.';
+    throw new RollcallError('unit_unsupported', { reason: `it has ${refusal}=yes`, hint });
+  }
+  const { name = serviceNameOf(unit), maxUnavailable, startTimeout, reencrypt, verify } = options;
+  if (isJob(unit.properties) && options.restart) throw usageError(`${unit.id} is a job`, 'Leave out --restart.');
+  const checked = { ...options, secret: secrets, ...(!isJob(unit.properties) && { name, restart: true }) };
+  readSecrets(checked);
+  readService(checked, '');
+  readKeyCommands(checked);
+  const startTimeoutMs = readTimeout('--start-timeout', startTimeout);
+  const paths = files.map(({ path }) => path).sort();
+  const frontUnit = front?.to.front ?? (from?.isWrapped === false ? configOf(from).front : undefined);
+  const config: UnitConfig = {
+    ...{ unit: unit.id, name, files: paths },
+    ...(maxUnavailable && { maxUnavailable }),
+    ...(startTimeout && { startTimeoutMs }),
+    ...(reencrypt && verify && { reencrypt, verify }),
+    ...(frontUnit && { front: frontUnit }),
+  };
+  const to = plainConnection(setup, config, { secrets, keeps: findKept(setup, paths, connections) });
+  assertValid(setup, to);
+  const added = files.filter(({ path }) => !from?.needs.includes(path));
+  const watched = added.flatMap(({ path, isLoaded }) => (isLoaded ? [] : path));
+  const changed = [...edited, ...lines.map(({ path }) => path)];
+  const stale = added.find(({ path, isCurrent }) => !isCurrent || changed.includes(path));
+  const reasons = [
+    from?.isWrapped && 'to start without its wrapper',
+    stale && `to load ${stale.path}`,
+    watched.length > 0 && `to see that it reads ${watched.join(' and ')}`,
+  ];
+  const restart = needsRestart(unit.properties) ? reasons.find(Boolean) || undefined : undefined;
+  const mayProbe = !stale && files.length === 1 && secrets.join() === front?.to.check?.secret;
+  const isStale = stale !== undefined;
+  return { ...survey, kind: 'plain', to, lines, startTimeoutMs, front, watched, restart, mayProbe, isStale };
+}

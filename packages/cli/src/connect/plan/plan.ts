@@ -1,0 +1,56 @@
+/** What connecting one program would do, and what follows from a plan of any kind. */
+
+import type { RollcallError } from '@rollcall/core/errors';
+import { needsRestart } from '@rollcall/core/internal/units';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import type { VerbOptions } from '../../verb.ts';
+import type { Options } from '../find/find-unit.ts';
+import type { Target } from '../find/target.ts';
+import type { ListLine } from './list-lines.ts';
+import { type ComposePlan, findDataRisk } from './plan-compose.ts';
+import type { FilesPlan } from './plan-files.ts';
+import type { PlainPlan } from './plan-plain.ts';
+import type { WrapperPlan } from './wrapper/plan-wrapper.ts';
+
+export interface Request {
+  readonly target: Target;
+  /** The flags of `target` come before these. */
+  readonly options: Options;
+  /** Those that go into the command of a wrapper. */
+  readonly runFlags: readonly VerbOptions[];
+  /** Makes the plan refuse a wrapper, with this hint. */
+  readonly ifWrapped?: string | undefined;
+}
+
+export type UnitPlan = PlainPlan | ComposePlan | WrapperPlan;
+
+/** A plan holds for the settings that the agent had when it was made. */
+export type Plan<Kind = UnitPlan | FilesPlan> = Kind & { readonly request: Request; readonly setup: AgentSetup };
+
+export function changesAnything(plan: UnitPlan | FilesPlan): boolean {
+  if (plan.files.some(({ dropIns }) => dropIns.length > 0) || plan.from?.text !== plan.to?.text) return true;
+  if (plan.kind === 'files') return false;
+  return plan.kind === 'wrapper' ? !plan.isApplied : plan.front !== undefined || plan.lines.length > 0;
+}
+
+/** Whether connecting restarts the unit. `maybe`: not if a probe of its front shows that it has the token. */
+export function restartOf(plan: UnitPlan): 'yes' | 'maybe' | 'no' {
+  if (!changesAnything(plan)) return 'no';
+  if (plan.kind === 'wrapper') return needsRestart(plan.unit.properties) ? 'yes' : 'no';
+  if (plan.restart === undefined) return 'no';
+  return plan.mayProbe ? 'maybe' : 'yes';
+}
+
+/** The lines that connecting adds to environment files. A wrapper sets such a variable itself. */
+export function linesOf(plan: UnitPlan): readonly ListLine[] {
+  return plan.kind === 'wrapper' ? [] : plan.lines;
+}
+
+/** The error to throw unless a person has seen the plan. */
+export function riskOf(plan: UnitPlan | FilesPlan): RollcallError | undefined {
+  return plan.kind === 'compose' && changesAnything(plan) ? findDataRisk(plan) : undefined;
+}
+
+export function optionsOf({ options, target }: Request): Options {
+  return { ...options, ...target.flags };
+}

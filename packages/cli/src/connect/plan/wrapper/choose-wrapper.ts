@@ -1,0 +1,128 @@
+/** Decides whether a unit must start through `rollcall run`. Otherwise connecting leaves its command alone. */
+
+import { RollcallError } from '@rollcall/core/errors';
+import { readSecrets } from '../../../run/read-options.ts';
+import type { Connection } from '../../records/connection.ts';
+import { readWrapperFlag } from '../../records/earlier-options.ts';
+import type { ListLine } from '../list-lines.ts';
+import type { UnitSurvey } from '../plan-places.ts';
+import { findObstacle } from './judge-unit.ts';
+import { variableFor } from './secret-values.ts';
+
+interface Choice extends Pick<UnitSurvey, 'unit' | 'options' | 'from' | 'held' | 'files'> {
+  /** What connecting adds to the files. */
+  readonly lines?: readonly Pick<ListLine, 'path' | 'secret'>[];
+}
+
+/** Something that the program gets only from a wrapper, and how it could do without. */
+interface Need {
+  readonly reason: string;
+  readonly remedy: string;
+}
+
+const FLAGS = { to: '--to', tlsCert: '--tls-cert', tlsKey: '--tls-key', tlsIdentity: '--tls-identity' } as const;
+
+/** Returns the reason for a wrapper, or `undefined`. With `--unwrap`, throws `unit_needs_wrapper` instead. */
+export function chooseWrapper(choice: Choice): string | undefined {
+  const { unit, options, from } = choice;
+  const need = findFlag(choice) ?? findPort(choice) ?? findMissingVariable(choice);
+  if (options.unwrap) {
+    const lost =
+      need ??
+      (from?.isWrapped
+        ? (findLostCheck(choice, from) ?? findLostVariable(choice, from) ?? findMissingList(choice))
+        : undefined);
+    if (lost !== undefined) throw new RollcallError('unit_needs_wrapper', { reason: lost.reason, hint: lost.remedy });
+    return undefined;
+  }
+  if (need !== undefined) return `${need.reason}. ${need.remedy}`;
+  if (from?.isWrapped) return 'it already has one.';
+  // Without these, the unit works as it always has. So they never change how it is connected, and refuse no unit.
+  if (from !== undefined || findObstacle(unit) !== undefined) return undefined;
+  const gift = findMissingList(choice) ?? findCommandVariable(choice);
+  return gift && `${gift.reason}. ${gift.remedy}`;
+}
+
+function findFlag({ options }: Choice): Need | undefined {
+  const isIdle = options.drainTimeout !== undefined && (options.listen ?? options.hold) === undefined;
+  const [, flag = isIdle ? '--drain-timeout' : undefined] = Object.entries(FLAGS).find(([key]) => key in options) ?? [];
+  return flag && { reason: `${flag} needs one`, remedy: `Without ${flag}, the unit stays as it is.` };
+}
+
+/** Where a program listens without its wrapper shows only after that has gone. */
+function findPort({ options, from }: Choice): Need | undefined {
+  if (!options.unwrap || !from?.isWrapped || (options.listen ?? options.hold) === undefined) return undefined;
+  const flag = options.listen ? '--listen' : '--hold';
+  return {
+    reason: 'its wrapper has its port',
+    remedy: `Unwrap it without ${flag}, and then connect it with that flag.`,
+  };
+}
+
+function findMissingVariable({ unit, options, files }: Choice): Need | undefined {
+  for (const { secret, variable } of options.secret ? readSecrets({ ...options, restart: true }) : []) {
+    const places = placesOf(files, secret);
+    const remedy = 'Otherwise put the secret into an EnvironmentFile of the unit.';
+    if (places.length === 0) return { reason: `no file of the unit has ${secret}`, remedy };
+    if (variable !== undefined && !isVariable(unit, places, variable))
+      return { reason: `the unit has no variable ${variable} with ${secret}`, remedy };
+  }
+  return undefined;
+}
+
+function findLostCheck({ unit, options }: Choice, from: Connection): Need | undefined {
+  if (options.force || readWrapperFlag(from, '--listen').length === 0) return undefined;
+  return {
+    reason: `its wrapper checks the token of each request to ${unit.id}, and may be all that does`,
+    remedy: 'If the program checks the token itself, add --force. It then accepts one version at a time.',
+  };
+}
+
+/** A variable that exists only for a placeholder in the arguments goes together with that. */
+function findLostVariable(choice: Choice, from: Connection): Need | undefined {
+  const secret = readWrapperFlag(from, '--secret').filter((text) => {
+    const [variable, name = ''] = text.split('=');
+    return variable !== variableFor({ secret: name, variable: undefined });
+  });
+  return findMissingVariable({ ...choice, options: { secret } });
+}
+
+function findMissingList({ held, files, lines = [] }: Choice): Need | undefined {
+  for (const { secret, assignment } of held) {
+    const variable = assignment.list?.variable;
+    const lacking = files
+      .filter(({ secrets, withList }) => secrets.includes(secret) && !withList.includes(secret))
+      .find(({ path }) => !lines.some((line) => line.path === path && line.secret === secret));
+    if (variable !== undefined && lacking !== undefined)
+      return {
+        reason: `the unit has no ${variable} for the other version of ${secret}`,
+        remedy: `Otherwise add the line ${variable}= to ${lacking.path}.`,
+      };
+  }
+  return undefined;
+}
+
+function findCommandVariable({ unit, options, held, files }: Choice): Need | undefined {
+  const keys = held.filter(({ assignment }) => options.verify !== undefined && assignment.isKey);
+  const lacking = keys.find(({ secret }) => {
+    const places = placesOf(files, secret);
+    return places.length > 0 && ![...unit.variables.keys()].some((name) => isVariable(unit, places, name));
+  });
+  return (
+    lacking && {
+      reason: `--reencrypt and --verify get ${lacking.secret} in a variable that the unit does not have`,
+      remedy: 'If they read its file instead, add --unwrap.',
+    }
+  );
+}
+
+export function placesOf(files: UnitSurvey['files'], secret: string): string[] {
+  return files.flatMap(({ copies }) =>
+    copies.flatMap((copy) => (copy.secret === secret && copy.verdict === 'place' ? copy.name : [])),
+  );
+}
+
+/** In a unit file, a place has the name of its section before that of its variable. */
+export function isVariable({ variables }: Choice['unit'], places: readonly string[], variable: string): boolean {
+  return variables.has(variable) && places.some((name) => name.split(/[. ]/).includes(variable));
+}

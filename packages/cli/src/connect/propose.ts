@@ -1,0 +1,36 @@
+/** Plans a program for which the command has no flags, and finds out itself whether it needs a front. */
+
+import { formatFix } from '@rollcall/core/internal/fixes';
+import type { AgentSetup } from '../services/local-agent.ts';
+import type { Context } from '../verb.ts';
+import { planConnection } from './connect.ts';
+import { proposeFront } from './find/checks/propose-front.ts';
+import { fixOf } from './find/target.ts';
+import type { Plan, Request } from './plan/plan.ts';
+import { hasFront } from './records/connection.ts';
+
+/** Never proposes a wrapper, because that changes how the program runs. */
+export async function proposeConnection(
+  context: Context,
+  setup: AgentSetup,
+  request: Request,
+  mayAsk: boolean,
+): Promise<Plan> {
+  return withFrontIfChecking(context, await planConnection(context, setup, refusingWrapper(request)), mayAsk);
+}
+
+/** Plans again with a front if the program turns out to check a token. Throws `unit_check_unclear`. */
+export async function withFrontIfChecking(context: Context, plan: Plan, mayAsk: boolean): Promise<Plan> {
+  if (plan.kind === 'files' || plan.kind === 'wrapper' || hasFront(plan.to)) return plan;
+  const { setup, request, to, files } = plan;
+  const held = plan.all.filter(({ secret }) => to.secrets.includes(secret));
+  const copies = files.flatMap((file) => file.copies);
+  const flags = await proposeFront(context, request.target, { held, copies }, { ...request.options, mayAsk });
+  if (flags === undefined) return plan;
+  return planConnection(context, setup, refusingWrapper({ ...request, target: { ...request.target, flags } }));
+}
+
+function refusingWrapper(request: Request): Request {
+  const command = formatFix(fixOf(request.target, request.options));
+  return { ...request, ifWrapped: `To see what a wrapper would change, run \`${command}\`.` };
+}

@@ -1,0 +1,98 @@
+/** Proves that a new front works with its server. */
+
+import { RollcallError } from '@rollcall/core/errors';
+import { isComposeUnit, needsRestart, type Properties } from '@rollcall/core/internal/units';
+import { type FrontPlan, type FrontState, sendOrder } from '@rollcall/run/internal/fronts';
+import { type Checked, checkServices } from '../../services/check-services.ts';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import type { Context } from '../../verb.ts';
+import { putGuard } from '../change/start-front.ts';
+import { orderFront } from '../find/front-state.ts';
+import { readProperties } from '../find/unit-properties.ts';
+import type { FrontChange } from '../records/front-files.ts';
+import { guards } from '../records/front-files.ts';
+
+const POLL_MS = 200;
+const READY_MS = 60_000;
+const CHECK_MS = 15_000;
+
+const OBSTACLES = {
+  silent: 'The server does not answer. --listen needs HTTP without TLS at that port, and --hold takes any protocol.',
+  refuses: 'The server refuses the token. Name where requests have it, such as --header NAME, or another --ready-path.',
+} as const;
+
+export interface Started {
+  /** A probe tells which version the server has. */
+  readonly isProven: boolean;
+  /** Earlier connections still reach the server directly. */
+  readonly isBypassed: boolean;
+}
+
+/** Throws `front_failed`. `renew` restarts a server that may not have loaded its token yet. */
+export async function proveFront(
+  context: Context,
+  setup: AgentSetup,
+  { to, wanted }: FrontChange,
+  renew?: () => Promise<void>,
+): Promise<Started> {
+  const isRunning = needsRestart(await readProperties(context, to.unit));
+  const { isProven = false } = isRunning ? await awaitServing(context, to, renew) : {};
+  if (isRunning) await nameOwnConnections(context, to, await readProperties(context, to.unit));
+  if (isComposeUnit(to.unit)) await proveInContainer(to, { isRunning, isProven });
+  else if (guards(to)) await putGuard(context, setup, to, isProven);
+  if (!isRunning || wanted?.service === undefined) return { isProven, isBypassed: false };
+  const isBypassed = ({ check }: Checked): boolean => check.problem?.code === 'run_front_bypassed';
+  const [checked] = await checkServices(context, setup.stateDir, {
+    name: wanted.service.name,
+    timeoutMs: CHECK_MS,
+    until: (one) => one.check.ok || (isBypassed(one) && one.check.reportsCallers === true),
+  });
+  const problem = checked && !checked.check.ok && !isBypassed(checked) && checked.check.problem;
+  if (problem) throw new RollcallError('front_failed', { cause: `${problem.text} ${problem.hint}` });
+  return { isProven, isBypassed: checked !== undefined && isBypassed(checked) };
+}
+
+async function awaitServing(context: Context, plan: FrontPlan, renew?: () => Promise<void>): Promise<FrontState> {
+  const { clock } = context.io;
+  for (const untilMs = clock.monotonic() + READY_MS; clock.monotonic() < untilMs; await clock.sleep(POLL_MS)) {
+    const state = await orderFront(plan.front, 'serve');
+    if (state?.obstacle === 'refuses' && renew) return renew().then(() => awaitServing(context, plan));
+    if (state?.obstacle === 'unguarded') throw new RollcallError('run_port_unguarded');
+    if (state?.obstacle !== undefined) throw new RollcallError('front_failed', { cause: OBSTACLES[state.obstacle] });
+    if (state?.serving !== undefined && state.isDiverted) return state;
+  }
+  throw new RollcallError('front_failed', { cause: 'No connection to the server has passed through the front.' });
+}
+
+/** Such a connection, as etcd has for its HTTP gateway, would hold every switch until somebody restarts the server. */
+async function nameOwnConnections(context: Context, { front, ports }: FrontPlan, server: Properties): Promise<void> {
+  const { ControlGroup: group = '', ContainerPID: pid } = server;
+  const found = await Promise.all(ports.map(({ port }) => context.io.machine.listOwnConnections(group, port, pid)));
+  await sendOrder(front, {
+    step: 'serve',
+    invocation: '',
+    versions: {},
+    isFromCommand: true,
+    ownConnections: found.flat(),
+  });
+}
+
+/** Throws `front_failed`. `isProven`: the server has refused a wrong token. */
+async function proveInContainer(
+  plan: FrontPlan,
+  { isRunning, isProven }: Readonly<Record<'isRunning' | 'isProven', boolean>>,
+): Promise<void> {
+  if (guards(plan) && !isProven)
+    throw new RollcallError('front_failed', {
+      cause:
+        'Docker can start the server before its front, so that must not be its only check. The server has not refused a wrong token.',
+      hint: 'Repeat the command with a --ready-path at which the running server checks the token.',
+    });
+  const { findTarget, passesHealthCheck } = await import('@rollcall/agent/internal/compose');
+  const target = isRunning ? await findTarget(plan.unit) : undefined;
+  if (target !== undefined && !(await passesHealthCheck(target)))
+    throw new RollcallError('front_failed', {
+      cause: 'The health check of the service fails behind the front.',
+      hint: 'Repeat the command with --exempt-path and the path that the check asks for.',
+    });
+}

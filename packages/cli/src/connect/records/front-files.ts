@@ -1,0 +1,118 @@
+/** The files of a front: its plan, its unit, and the drop-in that keeps a server from starting without its only check. */
+
+import { hash } from 'node:crypto';
+import { formatCommand, isComposeUnit } from '@rollcall/core/internal/units';
+import { type FrontPlan, pinsOf } from '@rollcall/run/internal/fronts';
+import { toServiceName, type WantedSecret } from '../../run/read-options.ts';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import type { Context } from '../../verb.ts';
+
+export interface FrontChange {
+  readonly from: FrontPlan | undefined;
+  readonly to: FrontPlan;
+  /** The secret that it checks. */
+  readonly wanted: WantedSecret | undefined;
+}
+
+export interface FrontPaths {
+  readonly plan: string;
+  readonly unit: string;
+  readonly guard: string;
+}
+
+const UNITS = '/etc/systemd/system';
+/** The package's removal looks for this line. */
+const CHECKS_ITSELF = '# The server has refused a wrong token itself.';
+const ON_HOST = { pause: '1s', needs: '', namespaces: 'yes' } as const;
+/** It enters the container's network, and ends with each run of that. */
+const IN_CONTAINER = {
+  before: 'docker.service',
+  pause: '100ms',
+  needs: ' CAP_SYS_ADMIN CAP_SYS_PTRACE',
+  namespaces: 'net',
+} as const;
+
+export function namesOf(unit: string): Pick<FrontPlan, 'unit' | 'front' | 'user'> {
+  const [base, id] = [unit.replace(/\.service$/, ''), hash('sha256', unit).slice(0, 8)];
+  const plain = toServiceName(base).slice(0, 40);
+  return { unit, front: `rollcall-front-${plain === base ? base : `${plain}-${id}`}.service`, user: `rollcall-${id}` };
+}
+
+export function pathsOf({ home }: AgentSetup, unit: string): FrontPaths {
+  const { front } = namesOf(unit);
+  return {
+    plan: `${home}/fronts/${front.replace(/service$/, 'json')}`,
+    unit: `${UNITS}/${front}`,
+    guard: `${UNITS}/${unit}.d/rollcall-front.conf`,
+  };
+}
+
+export async function readFront({ io }: Context, setup: AgentSetup, unit: string): Promise<FrontPlan | undefined> {
+  const file = io.configFiles.uid === 0 ? await io.configFiles.read(pathsOf(setup, unit).plan) : undefined;
+  return file && (JSON.parse(file.text) as FrontPlan);
+}
+
+export function formatPlan(plan: FrontPlan): string {
+  return `${JSON.stringify(plan, undefined, 2)}\n`;
+}
+
+export function guards({ check }: FrontPlan): boolean {
+  return check !== undefined && check.sharesPort !== true;
+}
+
+export function formatUnit({ unit, front }: FrontPlan, command: readonly string[]): string {
+  const words = command.map((word) => word.replaceAll(/[%$]/g, '$&$&'));
+  const { before, pause, needs, namespaces } = isComposeUnit(unit) ? IN_CONTAINER : { ...ON_HOST, before: unit };
+  return `# Written by \`rollcall service connect\`. To undo it: rollcall service remove ${unit}
+[Unit]
+Description=Rollcall front of ${unit}
+Before=${before}
+StartLimitIntervalSec=0
+
+[Service]
+Type=notify
+ExecStart=${formatCommand({ prefix: '@', words })}
+Restart=always
+RestartSec=${pause}
+SyslogIdentifier=rollcall-front
+RuntimeDirectory=${front.replace(/\.service$/, '')}
+RuntimeDirectoryMode=0700
+LimitNOFILE=524288
+LimitCORE=0
+# Before Linux 5.11, the table of the diversion counts as locked memory.
+LimitMEMLOCK=16M
+
+# It installs the diversion, and then becomes a user without any capability.
+CapabilityBoundingSet=CAP_BPF CAP_NET_ADMIN CAP_SETUID CAP_SETGID${needs}
+SystemCallFilter=@system-service bpf
+ProtectSystem=strict
+ProtectHome=read-only
+LockPersonality=yes
+NoNewPrivileges=yes
+PrivateDevices=yes
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectProc=invisible
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
+RestrictNamespaces=${namespaces}
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+SystemCallArchitectures=native
+SystemCallErrorNumber=EPERM
+
+[Install]
+WantedBy=multi-user.target
+`;
+}
+
+export function formatGuard({ unit, front }: FrontPlan, checksItself: boolean): string {
+  return `# Written by \`rollcall service connect\`. To undo it: rollcall service remove ${unit}
+# The server starts only while the kernel keeps callers from going around its front.
+${checksItself ? `${CHECKS_ITSELF}\n` : ''}[Unit]
+Wants=${front}
+AssertPathExists=${pinsOf(front)}/divert
+`;
+}

@@ -1,0 +1,83 @@
+/** The plan and the result of `service connect` for one program, as text and as JSON. */
+
+import { printable } from '@rollcall/core/wording';
+import { shellWord } from '@rollcall/protocol';
+import type { Connected } from '../../connect/connect.ts';
+import { changesAnything, type Plan, restartOf } from '../../connect/plan/plan.ts';
+import type { FilesPlan } from '../../connect/plan/plan-files.ts';
+import { configOf } from '../../connect/records/connection.ts';
+import { type AgentChoice, choiceFlags } from '../../services/local-agent.ts';
+import type { Result } from '../../verb.ts';
+import type { View } from '../page.ts';
+import { describeComposeOutcome, describeComposePlan } from './compose.ts';
+import { describeManagedFile } from './managed-file.ts';
+import { type Description, wrapAll } from './parts.ts';
+import { describePlainOutcome, describePlainPlan } from './plain.ts';
+import { describeLimits, describeWrapperOutcome, describeWrapperPlan } from './wrapper.ts';
+
+export function describePlan(plan: Plan, view: View): Description {
+  if (plan.kind === 'files') return { lines: plan.files.flatMap(describeManagedFile) };
+  if (!changesAnything(plan)) return { lines: [] };
+  if (plan.kind === 'wrapper') return describeWrapperPlan(plan, view);
+  return plan.kind === 'compose' ? describeComposePlan(plan, view) : describePlainPlan(plan, view);
+}
+
+/** Without `hasRestarted`, it says what the plan expects. */
+export function planJson(plan: Plan, hasRestarted?: boolean): object {
+  const changed = changesAnything(plan);
+  const files = plan.files.map(({ path, secrets, copies }) => ({ path, secrets, copies }));
+  if (plan.kind === 'files') return { changed, files };
+  const { unit, name, path: dropIn, secrets, isWrapped } = plan.to;
+  const json = {
+    unit,
+    name,
+    changed,
+    restarted: hasRestarted ?? restartOf(plan) === 'yes',
+    wrapped: isWrapped,
+    front: isWrapped ? null : (configOf(plan.to).front ?? null),
+    dropIn,
+    secrets,
+    files,
+  };
+  return json;
+}
+
+export function describeConnected(connected: Connected, view: View): Result {
+  const { plan, hasRestarted } = connected;
+  const { id } = plan.unit;
+  const json = planJson(plan, hasRestarted);
+  const notesWith = (warnings: readonly string[]): string[] => wrapAll([...warnings, ...connected.warnings], view);
+  if (!changesAnything(plan))
+    return {
+      json,
+      notes: notesWith(plan.kind === 'wrapper' ? describeLimits(plan) : []),
+      text: [`${id} is already connected.`],
+    };
+  const { state, details, warnings } =
+    plan.kind === 'wrapper'
+      ? describeWrapperOutcome(plan, connected)
+      : plan.kind === 'compose'
+        ? describeComposeOutcome(plan, connected)
+        : describePlainOutcome(plan, connected);
+  return {
+    json,
+    notes: notesWith(warnings),
+    text: [`Connected ${id}. ${state}`, ...details, formatUndo(id, plan.options)],
+  };
+}
+
+export function describeConnectedFiles({ files, request }: Plan<FilesPlan>): string[] {
+  return files.flatMap(({ path }) => [`Connected ${printable(path)}.`, formatUndo(path, request.options)]);
+}
+
+/** `fact` says how a program that is not connected uses a managed file, and `args` name it in the command. */
+export function adviseConnecting(fact: string, args: readonly string[], choice: AgentChoice): string[] {
+  return [
+    printable(`${fact}, and would keep the old version. Connect it too:`),
+    printable(`  rollcall service connect ${args.map(shellWord).join(' ')}${choiceFlags(choice)}`),
+  ];
+}
+
+function formatUndo(target: string, options: AgentChoice): string {
+  return `To undo that: rollcall service remove ${printable(shellWord(target))}${choiceFlags(options)}`;
+}

@@ -1,0 +1,35 @@
+/** What `service connect` says about a front, before and after it sets one up. */
+
+import { REVOKED_JWTS } from '@rollcall/core/internal/plan-wording';
+import { isComposeUnit } from '@rollcall/core/internal/units';
+import type { FrontPlan } from '@rollcall/run/internal/fronts';
+import type { Proven } from '../../connect/prove/prove-plain.ts';
+import type { FrontChange } from '../../connect/records/front-files.ts';
+import { guards } from '../../connect/records/front-files.ts';
+
+export function portsOf({ ports }: FrontPlan): string {
+  return `port ${ports.map(({ port }) => port).join(' and ')}`;
+}
+
+export function describeFront({ from, to }: FrontChange): string[] {
+  const { unit, front, check } = to;
+  const holds = `holds requests while ${unit} restarts`;
+  const rest = isComposeUnit(unit) ? 'cannot hold requests while the container is replaced' : holds;
+  const task = check ? `accepts each current version of ${check.secret}, and ${rest}` : holds;
+  return [
+    `${from ? 'Restart' : 'Start'} ${front}, to which the kernel diverts new connections to ${portsOf(to)}. It ${task}. The server keeps its port, and sees each caller's address.`,
+    guards(to)
+      ? `The front refuses each request without the token. While it is down, ${portsOf(to)} is closed${isComposeUnit(unit) ? ', until the container starts again' : ''}.`
+      : 'While the front is down, callers reach the server directly.',
+    ...(check?.places.jwt ? [`Warning: ${REVOKED_JWTS}`] : []),
+    ...(from && guards(from) ? [`Restarting the front closes ${portsOf(from)} for a moment.`] : []),
+  ];
+}
+
+export function describeBypass(front: FrontChange | undefined, { isBypassed }: Proven): string[] {
+  return front && isBypassed
+    ? [
+        `Warning: connections from before still reach ${portsOf(front.to)} directly, and a rotation waits until they have ended. Restarting their callers or ${front.to.unit} ends them.`,
+      ]
+    : [];
+}

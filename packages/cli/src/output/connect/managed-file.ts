@@ -1,0 +1,36 @@
+/** Shows what will change in a managed file. It shows names and no lines, because those may have other secrets. */
+import type { JudgedCopy } from '@rollcall/agent/internal/managed-files';
+import { printable } from '@rollcall/core/wording';
+import type { ManagedFilePlan } from '../../connect/plan/managed-file.ts';
+
+const RESTART_WRAPPERS =
+  '  A wrapped program that has this file in its variables must restart before the next rotation.';
+
+export function describeManagedFile({ path, judged, question, remarks }: ManagedFilePlan): string[] {
+  return [
+    `Keep ${printable(path)} up to date:`,
+    ...judged.map((copy) => describeCopy(copy.secret, copy)),
+    ...(question ? [`  Rotations ask until you decide. ${question}`] : []),
+    ...(remarks.maySkip ? ['  To leave one out, repeat the command with --skip NAME.'] : []),
+    ...(remarks.changesPlaces ? [RESTART_WRAPPERS] : []),
+    ...(remarks.isBehindLink
+      ? ['  A link leads there. If it changes, as in a new release, connect the file again.']
+      : []),
+    ...(remarks.restartsAgent ? ['  The agent restarts once, to get write access to that folder.'] : []),
+  ];
+}
+
+function describeCopy(secret: string, copy: JudgedCopy): string {
+  return `  line ${copy.line}: ${printable(copy.name)} = ****  ${describeVerdict(secret, copy)}`;
+}
+
+function describeVerdict(secret: string, copy: JudgedCopy): string {
+  const { verdict, doubt, isList, isUser, hasUserElsewhere, value, line, userLine, hash } = copy;
+  if (verdict === 'skipped') return 'stays as it is';
+  if (verdict === 'undecided') return `stays for now, because ${doubt}`;
+  if (hash) return `gets ${{ bcrypt: 'a bcrypt', apr1: 'an apr1', sha256: 'a SHA-256' }[hash]} hash of ${secret}`;
+  if (isUser) return `gets the user of ${secret}`;
+  if (isList) return `gets the other version of ${secret}, and keeps its own keys`;
+  if (userLine !== undefined) return `gets ${secret}, with its user${userLine === line ? '' : ` in line ${userLine}`}`;
+  return `gets ${secret}${value.user === '' || hasUserElsewhere ? '' : ' (no user found, so a rotation that changes the user will stop)'}`;
+}

@@ -1,0 +1,94 @@
+/** What `service connect` says about a unit without a wrapper, before and after. */
+
+import { isJob } from '@rollcall/core/internal/units';
+import { printable } from '@rollcall/core/wording';
+import { shellWord } from '@rollcall/protocol';
+import type { Connected } from '../../connect/connect.ts';
+import type { Options } from '../../connect/find/find-unit.ts';
+import type { ListLine } from '../../connect/plan/list-lines.ts';
+import { restartOf } from '../../connect/plan/plan.ts';
+import type { PlainPlan } from '../../connect/plan/plan-plain.ts';
+import { hasFront } from '../../connect/records/connection.ts';
+import { choiceFlags } from '../../services/local-agent.ts';
+import type { Openers } from '../../setup/machine.ts';
+import type { View } from '../page.ts';
+import { describeBypass, describeFront } from './front.ts';
+import { describeManagedFile } from './managed-file.ts';
+import { type Description, type Report, wrapAll } from './parts.ts';
+
+export function describePlainPlan(plan: PlainPlan, view: View): Description {
+  const { unit, front, lines, restart } = plan;
+  return {
+    lines: [
+      ...wrapAll(front ? describeFront(front) : [], view),
+      ...lines.map(describeListLine),
+      ...formatPlainPlan(plan),
+    ],
+    question: (restart ?? front) && `Connect ${restartOf(plan) === 'yes' ? 'and restart ' : ''}${unit.id}?`,
+  };
+}
+
+export function describePlainOutcome(plan: PlainPlan, connected: Connected): Report {
+  const { unit, options } = plan;
+  const { hasRestarted, isRunning, isSpared, openers } = connected;
+  const state = isJob(unit.properties)
+    ? 'Each run reads the current version.'
+    : !isRunning
+      ? 'It is not running, and stays stopped.'
+      : hasRestarted
+        ? 'It has restarted, and stays up.'
+        : 'It already has the current version.';
+  const { seen, warnings } = describeOpeners(hasRestarted ? plan : { ...plan, watched: [] }, openers, options);
+  if (isSpared)
+    warnings.push(
+      `Warning: Rollcall has not seen ${unit.id} read ${printable(plan.watched.join(' and '))}. It left out the restart, which could have cut a request on a connection from before the front.`,
+    );
+  return { state, details: seen, warnings: [...warnings, ...describeBypass(plan.front, connected)] };
+}
+
+function describeListLine({ path, variable, secret }: ListLine): string {
+  return printable(`Add ${variable} to ${path}, for the other version of ${secret}.`);
+}
+
+function formatPlainPlan({ unit, from, to, files, restart, mayProbe, options }: PlainPlan): string[] {
+  const mayReload = !hasFront(to) && unit.properties['CanReload'] === 'yes' && files.every(({ isLoaded }) => !isLoaded);
+  const paths = files.map(({ path }) => shellWord(path)).join(' ');
+  const reload = `rollcall service connect ${paths} --reload-unit ${shellWord(unit.id)}${choiceFlags(options)}`;
+  const ports = from?.ports.join(' and ');
+  return [
+    ...files.flatMap(describeManagedFile),
+    ...(from?.isWrapped ? [`Delete ${from.path}. The program then has only the variables of its unit.`] : []),
+    ...(ports ? [`Rollcall then no longer holds port ${ports}, and checks no tokens there.`] : []),
+    ...(isJob(unit.properties)
+      ? []
+      : [
+          `At each rotation, systemd restarts ${unit.id} in its turn${options.listen && unit.properties['CanReload'] === 'yes' ? ', unless a probe proves that a reload is enough' : ''}.`,
+        ]),
+    ...(restart === undefined
+      ? []
+      : [
+          `${mayProbe ? 'Unless a probe shows that it has the token, it' : 'It'} also restarts once now, ${printable(restart)}.`,
+        ]),
+    ...(mayReload ? [`If you know that a reload loads the secret, choose that with: ${printable(reload)}`] : []),
+  ];
+}
+
+function describeOpeners(
+  { unit: { id }, watched, restart }: PlainPlan,
+  openers: Openers | undefined,
+  options: Options,
+): { readonly seen: string[]; readonly warnings: string[] } {
+  const { seen = [], unseen = [] } = Object.groupBy(restart === undefined ? [] : watched, (path) =>
+    openers?.get(path)?.has(id) ? 'seen' : 'unseen',
+  );
+  const warn = (path: string): string => {
+    const found = [...(openers?.get(path) ?? [undefined])].filter((unit) => unit !== 'rollcall-agent.service');
+    const [other] = found.filter((unit) => unit !== undefined);
+    if (other !== undefined)
+      return `Warning: ${other} opened ${path}, and ${id} did not. If that is its daemon, connect it instead: rollcall service connect ${shellWord(other)} ${shellWord(path)}${choiceFlags(options)}`;
+    return found.length > 0
+      ? `Warning: Rollcall could not see whether ${id} opened ${path}.`
+      : `Warning: ${id} did not open ${path} when it started. Unless it does so later, another program reads that file.`;
+  };
+  return { seen: seen.map((path) => `It opened ${printable(path)}.`), warnings: unseen.map(warn).map(printable) };
+}

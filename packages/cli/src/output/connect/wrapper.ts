@@ -1,0 +1,59 @@
+/** What `service connect` says about a unit that starts through `rollcall run`, before and after. */
+
+import { describeUnhonored, isJob, listUnhonored } from '@rollcall/core/internal/units';
+import { printable } from '@rollcall/core/wording';
+import type { Connected } from '../../connect/connect.ts';
+import { restartOf } from '../../connect/plan/plan.ts';
+import type { WrapperPlan } from '../../connect/plan/wrapper/plan-wrapper.ts';
+import { hasPlaceholder } from '../../connect/plan/wrapper/wrap-command.ts';
+import { choiceFlags } from '../../services/local-agent.ts';
+import type { View } from '../page.ts';
+import { describeManagedFile } from './managed-file.ts';
+import { type Description, type Report, wrapAll } from './parts.ts';
+
+const FROM_LOOPBACK =
+  'Warning: the program will see every caller come from loopback. If it trusts local callers, as for a page such as /admin or a login without a password, it will trust everyone who passes Rollcall. Check its rules for addresses first.';
+
+export function describeWrapperPlan(plan: WrapperPlan, view: View): Description {
+  const { unit, to, reason } = plan;
+  return {
+    lines: [
+      ...wrapAll([`${unit.id} starts through a wrapper, because ${printable(reason)}`], view),
+      ...formatWrappedPlan(plan),
+      ...wrapAll([...describeLimits(plan), ...(to.ports.length > 0 ? [FROM_LOOPBACK] : [])], view),
+    ],
+    question: `Connect ${restartOf(plan) === 'yes' ? 'and restart ' : ''}${unit.id}?`,
+  };
+}
+
+/** The settings of the unit that do not apply when the wrapper restarts its program. */
+export function describeLimits({ unit: { id, properties, settings }, options }: WrapperPlan): string[] {
+  const unhonored = isJob(properties) ? [] : listUnhonored(settings);
+  return unhonored.length === 0 ? [] : [`Warning: ${describeUnhonored(id, unhonored)}${choiceFlags(options)}`];
+}
+
+export function describeWrapperOutcome({ options }: WrapperPlan, { hasRestarted, exposed }: Connected): Report {
+  return {
+    state: hasRestarted ? 'It has restarted, and stays up.' : 'The drop-in is untested until its next start.',
+    details: [
+      ...(!hasRestarted && options.listen ? ['Rotations wait until it has started.'] : []),
+      'The drop-in has a copy of ExecStart. After a change there, repeat this command.',
+      'Do so too after you edit a variable like $ARGS that has the port or a secret.',
+    ],
+    warnings: exposed.map(
+      (port) =>
+        `Warning: the program now listens at port ${port} on every address. Let it listen on 127.0.0.1, or close that port in your firewall${options.listen ? ' and accept backend_exposed when a rotation asks' : ''}.`,
+    ),
+  };
+}
+
+function formatWrappedPlan({ to, grant, files }: WrapperPlan): string[] {
+  const settings = to.text.split('\n').filter((line) => /^[^#]/.test(line));
+  return [
+    `Write ${to.path}:`,
+    ...settings.map((line) => `  ${printable(line)}`),
+    `Grant ${to.secrets.join(', ')} to ${grant.owner ?? 'root'}.`,
+    ...files.flatMap(describeManagedFile),
+    ...(settings.some(hasPlaceholder) ? ['Warning: other users of this host can see a secret in the arguments.'] : []),
+  ];
+}
