@@ -11,6 +11,7 @@ export const unitRows = {
   unit_port_unclear: [409, 2, 'Rollcall cannot move the program to another port.', 'Set a loopback address such as 127.0.0.1:8081 in its configuration, and do not restart it. Then repeat the command with --to and that address.'],
   unit_change_undone: [409, 1, 'The change failed, and the unit is as it was before.', 'Fix the cause, and repeat the command. Its log has the details.'],
   unit_down: [500, 1, 'The unit has its previous configuration again, but DOES NOT WORK.', 'Read its log now, fix the cause, and restart it.'],
+  unit_connected_down: [500, 1, 'The unit is connected, but DOES NOT WORK since its restart.', 'Read its log now, fix the cause, and restart it. To disconnect it, run `rollcall service remove UNIT`.'],
   key_still_needed: [409, 3, 'The program would lose a key that its data may need, so nothing was connected.', 'Re-encrypt its data as docs/reference/key-gate.md describes. If no data needs the key, add --drop-old-key.'],
   unit_state_unknown: [500, 1, 'The agent cannot ask systemd or Docker about a connected unit, so it cannot tell which version that has.', 'Check that `systemctl show UNIT` or `docker ps` works on this host, and that the agent runs as root.', 'retry'],
   unit_depends: [409, 2, 'A connected unit needs this file or grant.', 'Remove the unit instead: `rollcall service remove UNIT`.'],

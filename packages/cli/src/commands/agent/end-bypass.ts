@@ -2,24 +2,28 @@
 
 import { printable } from '@rollcall/core/wording';
 import type { Connected } from '../../connect/connect.ts';
-import { staysBypassed } from '../../connect/find/front-state.ts';
-import { endBypass } from '../../connect/prove/end-bypass.ts';
+import { endBypass, reachServer } from '../../connect/prove/end-bypass.ts';
 import { wrap } from '../../output/page.ts';
 import { askYesOrNo, tell } from '../../questions/ask.ts';
 import type { Context } from '../../verb.ts';
 
-/** Resolves to the state of the unit afterward. Throws `unit_down` if the unit does not come back. */
-export async function offerRestart(context: Context, connected: Connected): Promise<Connected> {
+/** Resolves to the state of the unit afterward. Throws `unit_connected_down` if the unit does not come back. */
+export async function offerRestart(
+  context: Context,
+  connected: Connected,
+  reach: typeof reachServer = reachServer,
+): Promise<Connected> {
   const { plan, isBypassed } = connected;
   if (plan.kind !== 'plain' || plan.front === undefined || !isBypassed) return connected;
   const ended = { ...connected, isBypassed: false };
-  if (!(await staysBypassed(context, plan.front.to))) return ended;
+  const server = reach(context, plan, plan.front.to);
+  if (!(await server.staysBypassed())) return ended;
   const unit = printable(plan.to.unit);
   const reason = `Callers keep connections to ${unit} from before its front, and a rotation waits for those. A restart ends them, and can cut a request that is under way on one.`;
   tell(context, wrap(reason, context.view.width));
   // The unit is connected, whatever the answer is.
   if (!(await askYesOrNo(context, `Restart ${unit} in its turn?`).catch(() => false))) return connected;
-  await endBypass(context, plan, plan.front.to);
+  await endBypass(context, plan.to.unit, server);
   // Nobody has watched which files it opened.
   return { ...ended, plan: { ...plan, watched: [] }, hasRestarted: true, isSpared: false };
 }

@@ -47,6 +47,7 @@ it('goes on with a warning without the hub', async () => {
 
 it.each([
   ['unit_down', 'down'],
+  ['unit_connected_down', 'down'],
   ['unit_change_undone', 'done'],
 ] as const)('after %s, tells the agent: %s', async (code, last) => {
   const run = await connect(

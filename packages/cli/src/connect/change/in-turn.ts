@@ -50,7 +50,7 @@ export async function holdTurn<Result>(ports: TurnPorts, unit: string, change: (
     holding = hold();
     return await change();
   } catch (error) {
-    isDown = isRollcallError(error, 'unit_down');
+    isDown = isRollcallError(error, 'unit_down') || isRollcallError(error, 'unit_connected_down');
     throw error;
   } finally {
     ended.abort();

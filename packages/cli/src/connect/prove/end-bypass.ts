@@ -5,33 +5,42 @@ import { printable } from '@rollcall/core/wording';
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
 import type { Context } from '../../verb.ts';
 import { inTurn } from '../change/in-turn.ts';
+import { staysBypassed } from '../find/front-state.ts';
 import type { Plan } from '../plan/plan.ts';
 import type { PlainPlan } from '../plan/plan-plain.ts';
 import { announceRestart, logOf } from './recover.ts';
 import { prepareRestart } from './restart-plain.ts';
 
-/**
- * `restartAndJudge` resolves to the problem, if there is one. Throws `unit_down` after two failures.
- * The unit stays connected, because its front has already passed its proof.
- */
-export async function restartTwiceAtMost(
-  context: Context,
-  unit: string,
-  restartAndJudge: () => Promise<string | undefined>,
-): Promise<void> {
-  announceRestart(context, printable(unit));
-  const cause = await restartAndJudge();
-  if (cause === undefined) return;
-  context.progress(printable(`${cause} Restarting ${unit} once more.`));
-  const now = await restartAndJudge();
-  if (now !== undefined) throw new RollcallError('unit_down', { cause, now, log: logOf(unit) });
+/** A server with a front, which callers may still pass by. */
+export interface BypassedServer {
+  staysBypassed(): Promise<boolean>;
+  inTurn(change: () => Promise<void>): Promise<void>;
+  /** Each call of the result restarts it, and resolves to the problem, if there is one. */
+  prepareRestart(): Promise<() => Promise<string | undefined>>;
 }
 
-/** Takes the unit's turn for that. */
-export async function endBypass(context: Context, plan: Plan<PlainPlan>, { front }: FrontPlan): Promise<void> {
+export function reachServer(context: Context, plan: Plan<PlainPlan>, front: FrontPlan): BypassedServer {
   const { setup, to, options, startTimeoutMs } = plan;
-  await inTurn(context, setup, to, options.maxUnavailable, async () => {
+  return {
+    staysBypassed: () => staysBypassed(context, front),
+    inTurn: (change) => inTurn(context, setup, to, options.maxUnavailable, change),
+    prepareRestart: () => prepareRestart(context, to.unit, startTimeoutMs, front.front),
+  };
+}
+
+/**
+ * Restarts the unit in its turn, and once more if it does not come back. Throws `unit_connected_down` after that.
+ * The unit stays connected, because its front has already passed its proof.
+ */
+export async function endBypass(context: Context, unit: string, server: BypassedServer): Promise<void> {
+  await server.inTurn(async () => {
     using _held = context.io.machine.holdInterrupts();
-    await restartTwiceAtMost(context, to.unit, await prepareRestart(context, to.unit, startTimeoutMs, front));
+    const restartAndJudge = await server.prepareRestart();
+    announceRestart(context, printable(unit));
+    const cause = await restartAndJudge();
+    if (cause === undefined) return;
+    context.progress(printable(`${cause} Restarting ${unit} once more.`));
+    const now = await restartAndJudge();
+    if (now !== undefined) throw new RollcallError('unit_connected_down', { cause, now, log: logOf(unit) });
   });
 }
