@@ -17,6 +17,7 @@ process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, '.bootstrap/comp
 /** The decisions, and the main paths of the rotation engine, the agent and the front. Also the rules for imports. */
 const quick = [
   'packages/core/src',
+  'packages/hub/src/operations/issued-login',
   'packages/hub/src/operations/rotate',
   'packages/agent/src/loop',
   'packages/run/src',

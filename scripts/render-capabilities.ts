@@ -7,18 +7,6 @@ import {
   whyUnsupported,
 } from '@rollcall/core/internal/capabilities';
 
-const kindLabels: Readonly<Record<CredentialKind, string>> = {
-  shared_token: 'Shared token',
-  signing_key: 'Signing key',
-  encryption_key: 'Encryption key',
-  fixed: 'Fixed',
-  issued: 'Issued',
-  issued_by_hand: 'Issued by hand',
-  master_key: 'Master key',
-  authority: 'Authority',
-  auth_method: 'Auth method',
-};
-
 const capabilityLabels: Readonly<Record<Capability, string>> = {
   plan: 'Plan',
   rotate: 'Rotate',
@@ -30,6 +18,10 @@ const capabilityLabels: Readonly<Record<Capability, string>> = {
   host_loss: 'Continue without a lost host',
   delete: 'Delete',
 };
+
+function labelOf(kind: CredentialKind): string {
+  return kind.replaceAll('_', ' ').replace(/^./, (first) => first.toUpperCase());
+}
 
 const row = (...cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
 const head = (...cells: readonly string[]): string => `${row(...cells)}\n|${'---|'.repeat(cells.length)}`;
@@ -44,17 +36,17 @@ export function renderCapabilities(): string {
   const refusals = credentialKinds.flatMap((kind) =>
     capabilities.flatMap((capability) => {
       const why = whyUnsupported(kind, capability);
-      return why ? row(kindLabels[kind], capabilityLabels[capability], `\`${why.code}\``, why.reason) : [];
+      return why ? row(labelOf(kind), capabilityLabels[capability], `\`${why.code}\``, why.reason) : [];
     }),
   );
   return `# Kinds of credentials
 
-<!-- Written by \`npm run docs\` from packages/core/src/rotation/model/capabilities.ts. Change that file, not this one. -->
+<!-- Written by \`npm run docs\` from packages/core/src/secret-kinds. Change those files, not this one. -->
 
 A token in a [secret manager](../guides/secret-stores.md) is a shared token. A PostgreSQL login and a key from a command are
 [issued](issuers.md). Recovery after a restore [differs by kind](../operations/backup.md#what-a-restore-recovers).
 
-${head('Operation', ...credentialKinds.map((kind) => kindLabels[kind]))}
+${head('Operation', ...credentialKinds.map((kind) => labelOf(kind)))}
 ${support.join('\n')}
 
 The hub refuses an unsupported operation when you request or schedule it:

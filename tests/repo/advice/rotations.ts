@@ -7,7 +7,7 @@ const testsIn =
 
 /** A real hub. The test plays the agents, and sends requests between the steps. */
 const atHub = testsIn('packages/hub/src/operations/rotate/advice.long.test.ts', true);
-const withIssuer = testsIn('packages/hub/src/operations/rotate/obtain-value.test.ts', true);
+const withIssuer = testsIn('packages/hub/src/operations/issued-login/obtain-value.test.ts', true);
 const withOrphan = testsIn('packages/hub/src/secrets/dependents/dependents.test.ts', false);
 const inTopology = testsIn('packages/platforms/src/issuers/postgres/topology.long.test.ts', false);
 const standbyListed = inTopology('standby_unseen, sessions_unseen: the standby is listed');
@@ -19,7 +19,7 @@ const byAddress = testsIn('packages/platforms/src/issuers/postgres/hba.long.test
 const ofAuthority = testsIn('packages/hub/src/operations/rotate/authority-kind.test.ts', false);
 const serverFixed = ofAuthority('holds the rotation until its probe shows the new certificate');
 const serverProbed = ofAuthority('stops a strict hub until it has a new agent and a probe');
-const ofKeys = testsIn('packages/hub/src/operations/rotate/key-kind.test.ts', false);
+const ofKeys = testsIn('packages/hub/src/operations/rotate/key-rotation.test.ts', false);
 const listDeclared = ofKeys('stops until a program has the key, and gets it as a list');
 const withKeys = testsIn('tests/e2e/run/keys.main.test.ts', false);
 const commandsFixed = withKeys('keeps the old encryption key until the commands prove that no data needs it');
@@ -132,7 +132,7 @@ export const rotations: Ledger = {
   )('holds up a rotation across a restart, until %s'),
   'output:leak': atHub('after a leak, the intruder gets no new version, and an earlier deadline locks it out'),
   'output:detour': testsIn(
-    'packages/hub/src/operations/rotate/enable-with-detour.long.test.ts',
+    'packages/hub/src/operations/issued-login/enable-with-detour.long.test.ts',
     true,
   )('can be hastened as the status says'),
   deadline_pending: atHub('deadline_pending: the deadline is moved'),

@@ -23,7 +23,7 @@ export const issuerBugs: readonly Bug[] = [
   {
     name: 'leak-disables-at-once',
     description: 'after a leak, the issuer disables the only key before it has created another',
-    file: 'core/dist/issuers/order.js',
+    file: 'core/dist/secret-kinds/issued-login/order.js',
     from: 'if (one.version === running.from)',
     to: "if (one.version === running.from && !(running.reason === 'leak' && BUG()))",
     breaks: 'containment',
@@ -32,7 +32,7 @@ export const issuerBugs: readonly Bug[] = [
   {
     name: 'late-value-keeps-deadline',
     description: 'a deadline that passed while the vendor was down leaves hosts no time to switch',
-    file: 'core/dist/issuers/next-version.js',
+    file: 'core/dist/secret-kinds/issued-login/next-version.js',
     from: 'Math.max(terms.deadlineMs, earliestMs)',
     to: '(BUG(), terms.deadlineMs)',
     breaks: 'hub clock',
@@ -42,8 +42,8 @@ export const issuerBugs: readonly Bug[] = [
     name: 'issued-key-authenticates',
     description: "the hub takes the vendor's key as a shared token",
     file: 'hub/dist/access/authentication/authenticate.js',
-    from: '|| hub.secrets.isIssued?.(token.secret) ?',
-    to: '|| (hub.secrets.isIssued?.(token.secret) && !BUG()) ?',
+    from: 'isKnownElsewhere = isCheckedElsewhere ||',
+    to: 'isKnownElsewhere = (isCheckedElsewhere && !BUG()) ||',
     breaks: 'no trust from a bearer',
     scenario: 'issuers',
   },

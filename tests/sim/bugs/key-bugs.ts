@@ -17,8 +17,8 @@ export const keyBugs: readonly Bug[] = [
   {
     name: 'lifetime-from-the-phase',
     description: 'the lifetime counts from the start of a rollback, when programs still sign with the new key',
-    file: 'core/dist/uses/end-of-key.js',
-    from: '(ending?.sinceMs ?? nowMs)',
+    file: 'core/dist/secret-kinds/signing-key/signing-key.js',
+    from: '(progress?.sinceMs ?? nowMs)',
     to: '(BUG() && rotation.phaseStartedAtMs)',
     ...inKeys,
   },
@@ -58,10 +58,10 @@ export const keyBugs: readonly Bug[] = [
   {
     name: 'one-proof-for-all-hosts',
     description: 'the proof of one instance counts for the data on other hosts',
-    file: 'core/dist/uses/end-of-key.js',
+    file: 'core/dist/secret-kinds/encryption-key/reencrypt-in-turns.js',
     // A name without the host would do no harm in `dataOf`, because a group passes only if each member has.
-    from: 'ending?.passed?.includes(dataOf(one))',
-    to: 'ending?.passed?.some((data) => data === dataOf(one) || (data.endsWith(one.service) && BUG()))',
+    from: 'progress?.passed?.includes(dataOf(one))',
+    to: 'progress?.passed?.some((data) => data === dataOf(one) || (data.endsWith(one.service) && BUG()))',
     ...inAbsences,
   },
   {
@@ -84,8 +84,8 @@ export const keyBugs: readonly Bug[] = [
     name: 'vanished-host-needs-no-key',
     description: 'a rotation ends without the proof of a pool host that has vanished',
     file: 'core/dist/rotation/evidence/orphan-items.js',
-    from: '{ encrypts, ruleOf }, isLeftOut, rotation) {',
-    to: '{ encrypts, ruleOf }, isLeftOut, rotation) { if (encrypts && BUG()) return false;',
+    from: '{ locksData, ruleOf }, isLeftOut, rotation) {',
+    to: '{ locksData, ruleOf }, isLeftOut, rotation) { if (locksData && BUG()) return false;',
     ...inAbsences,
   },
   {

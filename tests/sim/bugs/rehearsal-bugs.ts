@@ -23,8 +23,8 @@ export const rehearsalBugs: readonly Bug[] = [
   {
     name: 'no-handover',
     description: 'a real rotation refuses the version of a rehearsal before callers have returned',
-    from: 'if (!needsHandover(superseded))',
-    to: 'if (!needsHandover(superseded) || BUG())',
+    from: 'if (!needsRecall(superseded))',
+    to: 'if (!needsRecall(superseded) || BUG())',
     breaks: 'containment',
     ...inRehearsal,
     file: 'core/dist/rotation/steps/supersede.js',

@@ -1,16 +1,15 @@
 /** What is declared about a secret, and the steps that follow from it. */
-import { adviseDeclaring, describeDeclaration, isKey, type Use } from '@rollcall/core/internal/declaring';
+
+import { adviseDeclaring, describeDeclaration, type Use } from '@rollcall/core/internal/declaring';
 import type { Fix } from '@rollcall/core/internal/fixes';
+import { chooseKind } from '@rollcall/core/internal/secret-kinds';
 import type { SecretRow } from '@rollcall/protocol';
 import { formatAfterImport } from './after-import.ts';
 import { formatFields, type View, wrap } from './page.ts';
 
-export const meanings: Readonly<Record<Use, string>> = {
-  sent: 'programs send it, like a token or password',
-  signs: 'it signs sessions, cookies or messages',
-  encrypts: 'it encrypts stored data',
-  fixed: 'it must never change',
-};
+export function meaningOf(use: Use): string {
+  return chooseKind({ use }).words.meaning;
+}
 
 export function formatDeclared(secret: SecretRow, view: View): string[] {
   const fields = describeDeclaration(secret);
@@ -41,7 +40,7 @@ function formatNextSteps(secret: SecretRow): string[] {
       'To replace it, get a new key from its vendor, and run:',
       `  rollcall rotation start ${name} --value-file FILE --expires DATE`,
     ];
-  if (!isKey(secret)) return [];
+  if (!chooseKind(secret).takes.includes('list')) return [];
   return [
     ...(list === undefined
       ? [

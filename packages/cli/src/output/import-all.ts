@@ -2,7 +2,7 @@
 import type { DeclaredSecret } from '@rollcall/core/internal/fleet-file';
 import { countOf } from '@rollcall/core/wording';
 import type { Entry, Proposal } from '../proposal/propose.ts';
-import { meanings } from './declaration.ts';
+import { meaningOf } from './declaration.ts';
 import { formatNames, indented, type View, wrap } from './page.ts';
 
 export function formatFound({ entries, settings }: Proposal, existing: readonly Entry[], view: View): string[] {
@@ -37,6 +37,6 @@ function describeSecret({ use, lifetime, list, expires, database, issuer }: Decl
     return issuer === undefined ? `${login}, not rotated until it has an issuer` : `${login} that ${issuer} manages`;
   }
   if (use === 'sent') return expires ? 'someone else issues it; no expiry date' : 'your own servers check it';
-  if (use === 'fixed') return meanings.fixed;
-  return `${meanings[use]}${lifetime ? `, valid for ${lifetime}` : ''}; ${list ? `list: ${list}` : 'one key at a time'}`;
+  if (use === 'fixed') return meaningOf('fixed');
+  return `${meaningOf(use)}${lifetime ? `, valid for ${lifetime}` : ''}; ${list ? `list: ${list}` : 'one key at a time'}`;
 }

@@ -2,7 +2,7 @@
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
-import { isKey } from '@rollcall/core/internal/uses';
+import { chooseKind } from '@rollcall/core/internal/secret-kinds';
 import { AUTHORITY, isRehearsal, type Phase, phases } from '@rollcall/core/rotation';
 import {
   countOf,
@@ -67,11 +67,11 @@ export function formatRotation(
     ['phase', formatPhase(rotation)],
     ['started', `${formatInstant(rotation.startedAt, view.nowMs)}, reason: ${rotation.reason}`],
     ...(isAdvancing(rotation.phase) ? [['progress', formatProgress(status)] as const] : []),
-    ...(isVerbose && !isKey(status) && assumedSenders.length > 0 ? [['not probed', assumed] as const] : []),
+    ...(isVerbose && chooseKind(status).isSent && assumedSenders.length > 0 ? [['not probed', assumed] as const] : []),
     ...formatIssuer(status.issuer, view),
     windowField(status, view),
     // The hub drops usage counts when a rotation ends, so showing zero would be misleading.
-    ...(isEnded(rotation.phase) || isKey(status) ? [] : formatOldUses(status, view)),
+    ...(isEnded(rotation.phase) || !chooseKind(status).isSent ? [] : formatOldUses(status, view)),
     ...(asleep.length === 0 ? [] : [['asleep', `${formatNames(asleep)} (will update on return)`] as const]),
     ...formatExceptions(status, view),
     ...(status.policy?.owner === undefined ? [] : [['owner', status.policy.owner] as const]),
@@ -209,7 +209,7 @@ function formatProgress(status: RotationStatus): string {
   const probed = unverified.some(({ code }) => code === 'no_service')
     ? 'no service is probed'
     : `${who} ${accepts} both`;
-  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to)${isKey(status) ? '' : `; ${probed}`}`;
+  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to)${chooseKind(status).isSent ? `; ${probed}` : ''}`;
 }
 
 function formatPause(because: NonNullable<RotationRow['pausedBecause']>): string {
@@ -251,7 +251,7 @@ export function formatBrief(status: RotationStatus): string {
   const { verdict, unverified } = judgePhase(status);
   const canEnd = verdict === 'proven' || (verdict === 'unverified' && unverified.length === 0);
   // A key has no probes to count.
-  const counts = isAdvancing(phase) && !(phase === 'accept' && isKey(status)) ? `, ${summary}` : '';
+  const counts = isAdvancing(phase) && !(phase === 'accept' && !chooseKind(status).isSent) ? `, ${summary}` : '';
   const running = isEnded(phase) ? '' : `${counts}, ${canEnd ? 'can end' : verdict}`;
   const paused = rotation.pausedBecause === null ? '' : ', paused';
   const names = cutOff.length === 0 ? '' : `: ${cutOff.join(', ')}`;
@@ -274,8 +274,7 @@ function formatPhase(rotation: RotationRow): string {
 /** What ends the old version if there is no deadline. */
 function describeEnd({ rotation, use }: RotationStatus): string {
   if (rotation.secret === AUTHORITY) return 'is trusted until the disable phase';
-  if (use === 'signs') return 'is accepted until its signatures have expired';
-  return `is accepted until ${use === 'encrypts' ? 'its data is re-encrypted' : 'callers stop sending it'}`;
+  return `is accepted until ${chooseKind({ use }).words.acceptedUntil}`;
 }
 
 function formatWindow(status: RotationStatus, view: View): string {

@@ -1,6 +1,7 @@
 /** Formats a scan of all secrets by program, with one command for each host. */
 
 import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
+import { findKindNamed, type SecretKind } from '@rollcall/core/internal/secret-kinds';
 import { countOf, printable } from '@rollcall/core/wording';
 import type { PlanAnswer, ScanAnswer } from '@rollcall/protocol';
 import { type Findings, type FoundProgram, groupFindings } from '../connect/find/group-findings.ts';
@@ -27,8 +28,8 @@ export function groupByHost(answers: readonly ScanAnswer[]): HostFindings[] {
     .map(([host, copies]) => ({ host, ...groupFindings(copies) }));
 }
 
-/** The hub or an issuer creates the next value of these kinds. */
-const GENERATED: ReadonlySet<string> = new Set(['shared_token', 'signing_key', 'encryption_key', 'issued']);
+/** These sources need no person for the next value. */
+const AUTOMATIC: ReadonlySet<SecretKind['source'] | undefined> = new Set(['hub', 'issuer']);
 const ISSUER_UNREADY: ReadonlySet<string> = new Set(['issuer_gone', 'issuer_silent', 'issuer_problem']);
 
 /** Connecting programs clears other blockers, but none of these. A rotation would harm a key that is not declared. */
@@ -43,7 +44,8 @@ export function listFixes(
   plans: readonly PlanAnswer[],
 ): Record<'connect' | 'unread' | 'scan' | 'start' | 'plan', Fix[]> {
   const idle = plans.filter(
-    ({ kind = 'shared_token', refusal }) => GENERATED.has(kind) && refusal?.code !== 'rotation_running',
+    ({ kind = 'shared_token', refusal }) =>
+      AUTOMATIC.has(findKindNamed(kind)?.source) && refusal?.code !== 'rotation_running',
   );
   const ready = idle.filter(canStart).map(({ secret }) => secret);
   const secrets = new Set([

@@ -2,7 +2,7 @@
 import { systems } from '@rollcall/core/internal/credentials';
 import { assertDeclaration, parseKeyList } from '@rollcall/core/internal/declaring';
 import { limits } from '@rollcall/core/limits';
-import { meanings } from '../output/declaration.ts';
+import { meaningOf } from '../output/declaration.ts';
 import { askToChoose, askUntilValid } from '../questions/ask.ts';
 import type { Context } from '../verb.ts';
 import type { Decision } from './decide.ts';
@@ -20,9 +20,9 @@ export interface Known {
 const USES = [
   ['sent', 'programs send it, and my own servers check it'],
   ['vendor', 'programs send it, and a vendor’s or someone else’s server checks it'],
-  ['signs', meanings.signs],
-  ['encrypts', meanings.encrypts],
-  ['fixed', meanings.fixed],
+  ['signs', meaningOf('signs')],
+  ['encrypts', meaningOf('encrypts')],
+  ['fixed', meaningOf('fixed')],
   ['skip', 'do not import it'],
 ] as const;
 

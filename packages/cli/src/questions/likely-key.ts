@@ -7,7 +7,7 @@ import {
   uses,
 } from '@rollcall/core/internal/declaring';
 import type { CreateSecretBody, SecretRow } from '@rollcall/protocol';
-import { meanings } from '../output/declaration.ts';
+import { meaningOf } from '../output/declaration.ts';
 import { wrap } from '../output/page.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
@@ -21,7 +21,7 @@ export async function askForUse(
   if (name === 'master' || (use ?? expires) !== undefined || !io.stdin.isTerminal || !io.stderr.isTerminal) return {};
   const likely = findLikelyUse(name, variable, Buffer.from(value, 'base64url').toString());
   if (likely === undefined) return {};
-  const choices = uses.map((one, at) => `  ${at + 1}) ${one.padEnd(8)}  ${meanings[one]}`);
+  const choices = uses.map((one, at) => `  ${at + 1}) ${one.padEnd(8)}  ${meaningOf(one)}`);
   io.stderr.write(`${[...wrap(describeLikelyKey(name, likely), view.width), ...choices].join('\n')}\n`);
   const answer = (await io.stdin.ask('What is it for? Press Enter to decide later: ')).trim().toLowerCase();
   if (answer === '') return {};

@@ -1,6 +1,6 @@
 /** A secret that waits for its value exists only as a declaration, so changes go into that. */
 
-import { mergeDeclaration } from '../uses/change-declaration.ts';
+import { mergeDeclaration } from '../secret-kinds/change-declaration.ts';
 import type { Change } from './difference.ts';
 import { type EntryKind, keyOfRisk } from './entries.ts';
 import type { DeclaredSecret } from './file.ts';

@@ -1,8 +1,9 @@
 /** The content of a fleet file. `fleetFile` in protocol is its schema. */
-import type { System } from '../issuers/login-url.ts';
+
 import type { Platform } from '../jwt/index.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { AcceptedRisk } from '../rotation/evidence/risks.ts';
+import type { System } from '../secret-kinds/issued-login/login-url.ts';
 import type { Declaration } from '../uses/declaration.ts';
 
 /** An absent section is not compared with the hub. */

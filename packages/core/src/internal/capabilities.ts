@@ -1,2 +1,3 @@
 /** What each kind of credential supports. */
-export * from '../rotation/model/capabilities.ts';
+export * from '../secret-kinds/capabilities.ts';
+export type { Capability, Unsupported } from '../secret-kinds/kind.ts';

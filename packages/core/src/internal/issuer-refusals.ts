@@ -1,1 +1,1 @@
-export * from '../issuers/refusals.ts';
+export * from '../secret-kinds/issued-login/refusals.ts';

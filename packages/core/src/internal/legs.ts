@@ -1,5 +1,6 @@
 /** Rotations that use a second login only in passing. */
-export type * from '../issuers/detour.ts';
-export * from '../issuers/old-password.ts';
-export * from '../issuers/way-back.ts';
+
 export * from '../rotation/model/legs.ts';
+export type * from '../secret-kinds/issued-login/detour.ts';
+export * from '../secret-kinds/issued-login/old-password.ts';
+export * from '../secret-kinds/issued-login/way-back.ts';

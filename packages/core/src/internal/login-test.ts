@@ -1,1 +1,1 @@
-export * from '../issuers/login-test.ts';
+export * from '../secret-kinds/issued-login/login-test.ts';

@@ -1,1 +1,1 @@
-export * from '../issuers/unknown-credentials.ts';
+export * from '../secret-kinds/issued-login/unknown-credentials.ts';

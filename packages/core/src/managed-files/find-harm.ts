@@ -1,5 +1,5 @@
 /** Finds reasons why a login would not work after its replacement, or why another login would stop working. */
-import { systemNamedBy } from '../issuers/login-url.ts';
+import { systemNamedBy } from '../secret-kinds/issued-login/login-url.ts';
 import { findUnpaired } from './find-user.ts';
 import { leadOf } from './find-words.ts';
 import { lineAt } from './layers.ts';

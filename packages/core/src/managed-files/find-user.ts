@@ -1,6 +1,6 @@
 /** Finds the user that belongs to a password. The same word often names the database, or the user of another login. */
 import { RollcallError } from '../errors.ts';
-import { namesFor } from '../issuers/field-names.ts';
+import { namesFor } from '../secret-kinds/issued-login/field-names.ts';
 import { leadOf, nameAt } from './find-words.ts';
 import { findSpelled, type Spelled } from './spelling.ts';
 

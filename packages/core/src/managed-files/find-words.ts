@@ -1,7 +1,7 @@
 /** Recognizes the versions of a secret in a text. */
 import { hash } from 'node:crypto';
-import { rankOf } from '../issuers/field-names.ts';
 import { isWordAt, wordsOfLength } from '../search/words.ts';
+import { rankOf } from '../secret-kinds/issued-login/field-names.ts';
 import { findSpelled, type Spelled } from './spelling.ts';
 import type { Value } from './value.ts';
 

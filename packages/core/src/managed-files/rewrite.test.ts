@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { encodeCredential } from '../issuers/fields.ts';
+import { encodeCredential } from '../secret-kinds/issued-login/fields.ts';
 import { parseKeyList } from '../uses/key-list.ts';
 import { findCopies } from './copies.ts';
 import { rewrite as rewriteCopies } from './rewrite.ts';

@@ -1,8 +1,8 @@
 /** The parts of a version that can differ in a file. */
-import { namesFor } from '../issuers/field-names.ts';
-import { secretOf } from '../issuers/fields.ts';
-import { type Database, loginIn, namedOf, systemOf } from '../issuers/login.ts';
-import { secretIn } from '../issuers/shaped.ts';
+import { namesFor } from '../secret-kinds/issued-login/field-names.ts';
+import { secretOf } from '../secret-kinds/issued-login/fields.ts';
+import { type Database, loginIn, namedOf, systemOf } from '../secret-kinds/issued-login/login.ts';
+import { secretIn } from '../secret-kinds/issued-login/shaped.ts';
 
 export interface Value {
   readonly secret: string;

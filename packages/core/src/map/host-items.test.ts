@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type Dependent, HEALTHY } from '../dependents/dependent.ts';
-import type { IssuerEvidence } from '../issuers/dated-report.ts';
 import type { HostScan } from '../rotation/model/participant.ts';
+import type { IssuerEvidence } from '../secret-kinds/issued-login/dated-report.ts';
 import { holderItem, issuerItem, type MappedHost, scanItems, serviceItem } from './host-items.ts';
 
 const host: MappedHost = {

@@ -1,10 +1,10 @@
 /** How the map shows dependents, agents and the results of scans. */
 
 import type { Dependent } from '../dependents/dependent.ts';
-import type { IssuerEvidence } from '../issuers/dated-report.ts';
-import { issuerId } from '../issuers/evidence.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
 import { type CoverageGap, type HostScan, type Probe, serviceId } from '../rotation/model/participant.ts';
+import type { IssuerEvidence } from '../secret-kinds/issued-login/dated-report.ts';
+import { issuerId } from '../secret-kinds/issued-login/evidence.ts';
 import { nameCopy } from '../units/container-places.ts';
 import { databases } from '../wording/issuer.ts';
 import { type MapItem, ORDINARY, type Remark } from './model.ts';

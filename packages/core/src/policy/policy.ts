@@ -1,7 +1,7 @@
 /** The policy of a secret, as operators write it. Texts stay as typed, so that an export equals its source. */
 import { limits } from '../limits.ts';
 import type { Auto } from '../rotation/model/phases.ts';
-import { secretKind } from '../rotation/model/secret-kind.ts';
+import { versionRulesOf } from '../rotation/model/version-rules.ts';
 import { parseDuration } from '../time.ts';
 import { isTimeZone, parseRanges } from './allowed-hours.ts';
 
@@ -57,7 +57,7 @@ export function findPolicyProblems(secret: string, typed: Policy): PolicyProblem
   );
   check('timeZone', isTimeZone(timeZone), 'The time zone must be UTC or an IANA name, such as Europe/Berlin.');
   check('quietWindow', isInRange(quietWindow), `The quiet window must be ${range}, such as 8d.`);
-  const { isShared } = secretKind(secret);
+  const { isShared } = versionRulesOf(secret);
   check('quietWindow', isShared, 'The master key has no quiet window. Set `grace_period` on the hub instead.');
   for (const field of ['auto', 'batch'] as const) {
     check(field, isShared, `The master key takes no \`${field}\`: all hosts switch by themselves.`);

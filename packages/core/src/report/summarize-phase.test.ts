@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { dateReport, type IssuerEvidence } from '../issuers/evidence.ts';
-import type { IssuerOrder } from '../issuers/order.ts';
 import { dateRefusal } from '../rotation/evidence/date-refusal.ts';
 import { startEvidence } from '../rotation/evidence/evidence.ts';
 import { acceptsBoth, participant, refusesOld, service, tokenRotation } from '../rotation/model/participant.fixture.ts';
+import { dateReport, type IssuerEvidence } from '../secret-kinds/issued-login/evidence.ts';
+import type { IssuerOrder } from '../secret-kinds/issued-login/order.ts';
 import { groupOf, type PhaseEvidence } from './phase-evidence.ts';
 import { type PhaseView, summarizePhase } from './summarize-phase.ts';
 

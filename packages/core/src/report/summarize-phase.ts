@@ -1,6 +1,5 @@
 /** Condenses the hub's view at the end of a phase for the audit log. The hub forgets that view when the rotation ends. */
 
-import { type IssuerEvidence, issuerId } from '../issuers/evidence.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
 import type { Unverified } from '../rotation/evidence/unverified.ts';
 import type { Blocker } from '../rotation/model/blocker.ts';
@@ -13,6 +12,7 @@ import {
 } from '../rotation/model/participant.ts';
 import type { Rotation } from '../rotation/model/phases.ts';
 import { isEvicted } from '../rotation/model/registry.ts';
+import { type IssuerEvidence, issuerId } from '../secret-kinds/issued-login/evidence.ts';
 import { nameCopy } from '../units/container-places.ts';
 import { fillIn, templatesOf } from '../wording/problems.ts';
 import {

@@ -4,6 +4,7 @@ export * from '../legacy/callers.ts';
 export * from '../legacy/pacing.ts';
 export * from '../legacy/rotation.ts';
 export * from '../legacy/schedule.ts';
+export * from '../legacy/secret-kinds.ts';
 export { decideAccept } from './evidence/accept.ts';
 export {
   type Caller,
@@ -47,17 +48,14 @@ export {
   type UsedVersion,
   type VersionUse,
 } from './evidence/reversion.ts';
-export { type Departures, judgeTurnover, type Turnover } from './evidence/turnover.ts';
+export type { Departures, Turnover } from './evidence/turnover.ts';
 export { waitsForUnprobedReaders } from './evidence/unprobed-readers.ts';
 export {
   type Acceptance,
-  copyGap,
-  findUnverified,
-  predictUnverified,
-  type TokenEvidence,
   type Unverified,
   waitsForOperator,
 } from './evidence/unverified.ts';
+export { copyGap } from './evidence/unverified-item.ts';
 export { type LeakAct, type LeakFact, whatAttackerCanStillDo } from './master-key/leak.ts';
 export {
   type HostProblemCode,
@@ -93,7 +91,6 @@ export {
   previousMasterVersion,
 } from './model/master-versions.ts';
 export type {
-  EvidencePolicy,
   Observations,
   ReplicaObservation,
 } from './model/observations.ts';
@@ -129,7 +126,6 @@ export {
   type RegisteredHost,
   type UnreadablePart,
 } from './model/registry.ts';
-export { secretKind } from './model/secret-kind.ts';
 export { judgePhase, needsFix, type Verdict } from './model/verdict.ts';
 export { type Batch, type BatchPolicy, planBatch } from './pacing/batch.ts';
 export { describeBatch, findRestarting, GROWING_BATCH, grownBatch, planGrowth } from './pacing/batch-growth.ts';
@@ -146,7 +142,7 @@ export {
   outgoingVersion,
   splitAuthorityHosts,
 } from './requirements/authority.ts';
-export { findBlockers, sortBlockers } from './requirements/find-blockers.ts';
+export { sortBlockers } from './requirements/find-blockers.ts';
 export { estimateDuration, findRoles, predictBlockers } from './requirements/plan.ts';
 export { decideAdoption, type OfferedVersion, type TokenHolder } from './restore/adopt-tokens.ts';
 export {
@@ -183,13 +179,7 @@ export {
 } from './steps/rehearsal.ts';
 export { findLacks, findReplicaBlockers, type Holdings, holdingOf } from './steps/replicas.ts';
 export { rotationDueMs } from './steps/schedule.ts';
-export {
-  assertMayEndHandover,
-  assertMayHandOver,
-  decideHandover,
-  findHandoverBlockers,
-  isSuperseded,
-} from './steps/supersede.ts';
+export { isSuperseded } from './steps/supersede.ts';
 export {
   decideTokenDeadline,
   decideTokenStart,

@@ -33,13 +33,3 @@ export interface UseTerms {
   readonly lifetimeMs?: number;
   readonly keyList?: KeyList;
 }
-
-/** Nobody sends a key. So its rotation rests on the versions that processes have, and not on probes and callers. */
-export function isKey({ use }: UseTerms): boolean {
-  return use === 'signs' || use === 'encrypts';
-}
-
-/** Stored data may need any version, so only an operator's command destroys one. */
-export function keepsVersions({ use }: UseTerms): boolean {
-  return use === 'encrypts' || use === 'fixed';
-}

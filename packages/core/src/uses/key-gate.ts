@@ -3,8 +3,6 @@
  * that loss do not ask, because they are a person's word: docs/reference/key-gate.md lists them.
  */
 import type { Reencryption } from '../run/reencryption.ts';
-import { keepsVersions, type UseTerms } from './declaration.ts';
-import type { LikelyUse } from './likely-key.ts';
 
 /** Whether stored data needs a secret. `likely`: it looks like a key, and has no declared use. */
 export type DataNeed = 'declared' | 'likely' | 'none';
@@ -41,10 +39,4 @@ export function mayLoseKey(need: DataNeed, loss: KeyLoss): boolean {
     case 'prune':
       return false;
   }
-}
-
-/** Any likely use counts, because programs also encrypt with keys that are named after sessions. */
-export function judgeDataNeed(declared: UseTerms, likely: LikelyUse | undefined): DataNeed {
-  if (keepsVersions(declared)) return 'declared';
-  return declared.use === undefined && likely !== undefined ? 'likely' : 'none';
 }

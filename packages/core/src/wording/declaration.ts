@@ -1,19 +1,20 @@
 /** Words for what is declared about a secret. */
 
-import { type Declaration, isKey, type Use } from '../uses/declaration.ts';
+import { chooseKind } from '../secret-kinds/kinds.ts';
+import type { Declaration } from '../uses/declaration.ts';
 import type { LikelyUse } from '../uses/likely-key.ts';
 import { citeCommand } from './fix.ts';
 
-const useWords: Readonly<Record<Use, string>> = {
-  sent: 'sent',
-  signs: 'signs',
-  encrypts: 'encrypts (old versions stay until you destroy them)',
-  fixed: 'fixed (never rotated)',
-};
-
 export function describeDeclaration(declared: Declaration): [label: string, text: string][] {
-  const { use, lifetime, list = isKey(declared) ? 'none' : undefined, format, expires } = declared;
-  const fields = { use: use && useWords[use], lifetime, list, format, expires };
+  const { takes, words } = chooseKind(declared);
+  const { use, lifetime, list = takes.includes('list') ? 'none' : undefined, format, expires } = declared;
+  const fields = {
+    use: use && (words.note === undefined ? use : `${use} (${words.note})`),
+    lifetime,
+    list,
+    format,
+    expires,
+  };
   return Object.entries(fields).filter((field): field is [string, string] => field[1] !== undefined);
 }
 

@@ -1,7 +1,7 @@
 /** When the owner of a vendor's key must act, and what to tell them. */
 
+import { expiryMsOf } from '../secret-kinds/change-declaration.ts';
 import { encodeTime } from '../time.ts';
-import { expiryMsOf } from '../uses/change-declaration.ts';
 import type { Use } from '../uses/declaration.ts';
 import { formatAge } from './age.ts';
 import { citeCommand } from './fix.ts';

@@ -1,6 +1,6 @@
 /** Warns before a value that programs may need in its present form becomes `rcf_…`. */
 
-import type { FormatRisk } from '../uses/next-value.ts';
+import type { FormatRisk } from '../secret-kinds/next-value.ts';
 import { citeCommand } from './fix.ts';
 
 export function adviseFormat(secret: string, risk: FormatRisk): string {

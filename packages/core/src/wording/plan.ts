@@ -2,8 +2,9 @@
 
 import { runRows } from '../error-rows/run.ts';
 import type { WrapperNotes } from '../run/port-claims.ts';
+import { chooseKind, findKindNamed } from '../secret-kinds/kinds.ts';
+import type { FormatRisk } from '../secret-kinds/next-value.ts';
 import { judgePlan } from '../summary/summary.ts';
-import type { FormatRisk } from '../uses/next-value.ts';
 import { formatSpan } from './age.ts';
 import { formatCommand, formatFix } from './fix.ts';
 import { adviseFormat } from './format-change.ts';
@@ -63,7 +64,7 @@ export function isOfAgents({ secret, kind }: Plan): boolean {
 
 /** Whether programs have the secret without sending it to each other. */
 export function isOnlyHeld({ kind }: Plan): boolean {
-  return kind === 'signing_key' || kind === 'encryption_key' || kind === 'fixed';
+  return findKindNamed(kind)?.isSent === false;
 }
 
 /** A text without a label continues the one before it. The texts contain names that hosts and callers chose. */
@@ -160,10 +161,14 @@ function describeLogin({ originalLogin }: Plan): string {
     : `two legs: to a second login, then back to ${name} with a new password`;
 }
 
+function needsValue(kind: Plan['kind']): boolean {
+  return findKindNamed(kind)?.source === 'operator';
+}
+
 export function startOf({ kind, secret, hasExpiry }: Plan): string {
   if (kind === 'authority') return 'rollcall authority rotate FILE';
   if (kind === 'auth_method') return `rollcall disable ${secret.replace('auth-method:', '')}`;
-  if (kind === 'issued_by_hand')
+  if (needsValue(kind))
     return `rollcall rotation start ${secret} --value-file FILE${hasExpiry ? ' --expires DATE' : ''}`;
   return formatCommand('rotation start', secret);
 }
@@ -171,7 +176,7 @@ export function startOf({ kind, secret, hasExpiry }: Plan): string {
 /** Only for the kinds that `rotation start SECRET` alone does not start. */
 function describeStart(plan: Plan): string {
   const { kind } = plan;
-  if (kind === 'issued_by_hand') return `create the new version, and run \`${startOf(plan)}\``;
+  if (needsValue(kind)) return `create the new version, and run \`${startOf(plan)}\``;
   if (kind === 'authority') return 'run `rollcall authority request`, and have the root sign the request';
   return kind === 'auth_method' ? `run \`${startOf(plan)}\`` : '';
 }
@@ -181,13 +186,12 @@ function describeDuration({
   kind,
   duration: { batch, largestBatch = batch, switchMs, observeMs, quietMs },
 }: Plan): string {
-  if (kind === 'fixed') return '';
-  const window =
-    secret === 'master' ? 'grace period' : kind === 'signing_key' ? 'signatures’ lifetime' : 'quiet window';
+  const { source, words } = findKindNamed(kind) ?? chooseKind({});
+  if (source === 'nobody') return '';
   const pace =
     largestBatch > batch ? `batches grow to ${countOf(largestBatch, 'host')}` : `${countOf(batch, 'host')} at a time`;
   const wait =
-    kind === 'encryption_key' ? 'the time to re-encrypt the data' : `the ${window} of ${formatWindow(observeMs)}`;
+    secret === 'master' ? `the grace period of ${formatWindow(observeMs)}` : words.wait(formatWindow(observeMs));
   const quiet =
     quietMs === undefined ? '' : `, and a quiet window of ${formatWindow(quietMs)} after the last old signature`;
   return `about ${formatSpan(Math.max(switchMs, 1_000))} to switch (${pace}), then ${wait}${quiet}`;

@@ -1,19 +1,10 @@
 /** The words for the summary of a secret. */
 
 import { durationMsOf } from '../duration.ts';
+import { findKindNamed } from '../secret-kinds/kinds.ts';
 import type { Readiness, Summary } from '../summary/summary.ts';
 import { formatAge, formatSpan, spellCode, spellOut } from './age.ts';
 import { databases } from './issuer.ts';
-
-const kinds: Readonly<Record<string, string>> = {
-  shared_token: 'shared token',
-  signing_key: 'signing key',
-  encryption_key: 'encryption key',
-  fixed: 'fixed value',
-  issued: 'from an issuer',
-  issued_by_hand: 'issued by hand',
-  master_key: 'master key',
-};
 
 export const readinessWords: Readonly<Record<Readiness, string>> = {
   ready: 'can start',
@@ -49,7 +40,9 @@ export function describeObstacle({ obstacle }: Summary): string | undefined {
 
 function describeKind({ kind, issuer }: Summary): string {
   if (kind === null) return 'unknown';
-  return databases.has(issuer) ? `${databases.get(issuer)} login` : (kinds[kind] ?? kind);
+  return databases.has(issuer)
+    ? `${databases.get(issuer)} login`
+    : (findKindNamed(kind)?.words.label ?? kind.replace('master_key', 'master key'));
 }
 
 function describeAge({ age }: Summary, nowMs: number): string {

@@ -1,6 +1,6 @@
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { describeLeg } from '@rollcall/core/internal/leg-wording';
-import { isKey } from '@rollcall/core/internal/uses';
+import { chooseKind } from '@rollcall/core/internal/secret-kinds';
 import type { RotationStatus } from '@rollcall/protocol';
 import { useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
@@ -130,7 +130,7 @@ function Evidence({ status }: { readonly status: RotationStatus }) {
       {/* The hub does not count uses of certificates. */}
       {kindOf(rotation) !== 'authority' && (
         <div class="halves">
-          {!isKey(status) && <OldVersionUsers status={status} />}
+          {chooseKind(status).isSent && <OldVersionUsers status={status} />}
           <WithCharts>{({ OldVersionChart }) => <OldVersionChart status={status} />}</WithCharts>
         </div>
       )}

@@ -2,9 +2,9 @@ import { parseCredential } from '@rollcall/core/internal/credentials';
 import { expect, it, onTestFinished } from 'vitest';
 import { createTestHost, joinNew } from '../host.fixture.ts';
 import { createTestHub, operator } from '../hub.fixture.ts';
+import { setIssuer } from '../operations/issued-login/set-issuer.ts';
 import { addHost } from '../operations/join/add-host.ts';
 import { changeParticipants } from '../operations/manage-secrets/create-secret.ts';
-import { setIssuer } from '../operations/manage-secrets/set-issuer.ts';
 
 it('hands an agent of 0.3 only what it can write', async () => {
   const hub = await createTestHub();

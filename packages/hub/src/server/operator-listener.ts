@@ -24,6 +24,7 @@ import { registerSetupRoutes } from '../operations/apply/routes.ts';
 import { registerAuditRoutes } from '../operations/archive-audit/audit-log.ts';
 import { registerRevocationRoutes } from '../operations/certify/publish-revocations.ts';
 import { registerCompromiseRoutes } from '../operations/contain/routes.ts';
+import { registerLoginRoutes } from '../operations/issued-login/routes.ts';
 import { registerJoiningRoutes } from '../operations/join/routes.ts';
 import { registerAuthMethodRoutes } from '../operations/manage-access/auth-method-routes.ts';
 import { registerHostTokenRoutes } from '../operations/manage-access/issue-host-token.ts';
@@ -122,6 +123,7 @@ export function registerOperatorApi(
   registerScanRoutes(on, hub);
   registerRehearsalRoutes(on, hub);
   registerRotationRoutes(on, hub);
+  registerLoginRoutes(on, hub);
   registerAuthorityRoutes(on, hub);
   registerReleaseRoutes(on, hub);
   const fleet = new FleetView(hub);

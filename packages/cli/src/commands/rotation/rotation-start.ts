@@ -1,8 +1,8 @@
 /** `rollcall rotation start`, and what it shares with `rollcall disable`. */
 
 import { adviseDeclaring, adviseExpiry, adviseFormat } from '@rollcall/core/internal/declaring';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
-import { secretKind } from '@rollcall/core/rotation';
 import { judgePhase } from '@rollcall/core/wording';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';
 import { readCredentialFile } from '../../credentials/credential-file.ts';
@@ -113,7 +113,7 @@ function isMeantToFinish({ auto, reason, deadline, schedule }: CommandOptions): 
 async function startOne(context: Context, secret: string, options: CommandOptions): Promise<Result> {
   const { expires } = options;
   if (options.schedule !== undefined) return scheduleRotations(context, secret, options, start.options);
-  if (options.reason === 'leak' && secretKind(secret).isShared) await confirmVerifiers(context, secret, options);
+  if (options.reason === 'leak' && versionRulesOf(secret).isShared) await confirmVerifiers(context, secret, options);
   if (options.valueFile === undefined) return startRotation(context, secret, options);
   const value = await readCredentialFile(context, options.valueFile);
   return startRotation(context, secret, options, ({ secret: _name, ...body }) =>

@@ -1,7 +1,8 @@
 /** `rollcall secret scan` and `dismiss`: copies of a shared token that must be replaced before a version is disabled. */
+
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { parseHostId, parseSecretName } from '@rollcall/core/keys';
-import { secretKind } from '@rollcall/core/rotation';
 import { type PlanAnswer, routes, type ScanAnswer } from '@rollcall/protocol';
 import { searchHosts } from '../../hub/search-hosts.ts';
 import { formatRepository, lacksOnlyHistory } from '../../output/repository-scan.ts';
@@ -76,7 +77,7 @@ async function scanHosts(context: Context, name: string, { verbose: isVerbose = 
 
 async function scanAll(context: Context): Promise<Result> {
   const { secrets } = await context.hub().call(routes.listSecrets);
-  const names = secrets.map(({ name }) => name).filter((name) => secretKind(name).isShared);
+  const names = secrets.map(({ name }) => name).filter((name) => versionRulesOf(name).isShared);
   const answers = (await searchHosts(context, names)).filter(({ hosts }) => hosts.length > 0);
   if (answers.length === 0)
     throw new RollcallError('scan_incomplete', {

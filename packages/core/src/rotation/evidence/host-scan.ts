@@ -13,13 +13,6 @@ export function scanDueMs({ phaseStartedAtMs }: Rotation, nowMs: number): number
   return phaseStartedAtMs + passed - (passed % limits.scanAgainMs);
 }
 
-/** A process with both versions of a key has got its list from a token file, such as `env`, whose restart the phase awaits. */
-export function withoutLists({ from, to }: Rotation, scan: HostScan): HostScan {
-  const has = (pid: number, version: number): boolean =>
-    scan.copies.some((copy) => copy.pid === pid && copy.version === version);
-  return { ...scan, copies: scan.copies.filter(({ pid }) => pid === undefined || !has(pid, from) || !has(pid, to)) };
-}
-
 /** Why the retiring version may still be needed on this host; `null`: nothing is known to contain it. */
 export function findCopy(rotation: Rotation, { copies, more, moreOf }: HostScan): Reason | null {
   const version = retiringVersion(rotation);

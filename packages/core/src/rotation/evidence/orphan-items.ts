@@ -3,10 +3,9 @@
 import { type Dependent, dependentId } from '../../dependents/dependent.ts';
 import { POOL_PREFIX } from '../../keys/participant.ts';
 import { limits } from '../../limits.ts';
-import { isEndingKey } from '../../uses/end-of-key.ts';
 import { mayLoseKey } from '../../uses/key-gate.ts';
 import { isExcluded, stayingVersion } from '../model/participant.ts';
-import { isRunning, type Rotation } from '../model/phases.ts';
+import { isEndingPhase, isRunning, type Rotation } from '../model/phases.ts';
 
 /** What a pool says about its vanished hosts. `unset`: the default on a hub from before 0.4.0. */
 export type PoolRule = 'stop' | 'warn' | 'unset' | 'deleted';
@@ -26,7 +25,8 @@ export interface OrphanEvidence {
   readonly ruleOf?: (pool: string) => PoolRule;
   /** An earlier release has created the hub. */
   readonly storesOnlyWarn?: boolean;
-  readonly encrypts?: boolean;
+  /** See `SecretKind`. */
+  readonly locksData?: boolean;
 }
 
 const ON_OLDER_HUB =
@@ -72,14 +72,14 @@ export function findOrphanItems(evidence: OrphanEvidence, rotation?: Rotation): 
 /** A vanished host may return with data that nothing has re-encrypted. */
 function wouldLoseKey(
   { kind, pool }: Dependent,
-  { encrypts, ruleOf }: OrphanEvidence,
+  { locksData, ruleOf }: OrphanEvidence,
   isLeftOut: boolean,
   rotation?: Rotation,
 ): boolean {
-  if (kind !== 'service' || (rotation !== undefined && !isEndingKey(rotation))) return false;
+  if (kind !== 'service' || (rotation !== undefined && !isEndingPhase(rotation))) return false;
   const rule = ruleOf?.(pool ?? '');
   const isConfirmed = isLeftOut || rule === 'warn' || rule === 'deleted';
-  return !mayLoseKey(encrypts ? 'declared' : 'none', { by: 'rotation', isConfirmed });
+  return !mayLoseKey(locksData ? 'declared' : 'none', { by: 'rotation', isConfirmed });
 }
 
 function codeOfStore({ host, health }: Dependent): string {

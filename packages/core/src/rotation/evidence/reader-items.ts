@@ -2,13 +2,12 @@
 import { limits } from '../../limits.ts';
 import { isWayBack } from '../model/legs.ts';
 import { type HostScan, isExcluded, type Participant, retiringVersion } from '../model/participant.ts';
-import type { Rotation } from '../model/phases.ts';
+import type { Phase, Rotation } from '../model/phases.ts';
 import { isEvicted } from '../model/registry.ts';
 import { hostOfParticipant } from './turnover.ts';
 
 export interface ReaderEvidence {
   readonly participants: readonly Participant[];
-  readonly isKey?: boolean;
   /** The secret is from before 0.6, and its operator has not opted in. */
   readonly hasOldSetup?: boolean;
 }
@@ -45,8 +44,12 @@ export function readersDueMs(rotation: Rotation): number {
   return Math.min(phaseStartedAtMs, Math.max(startedAtMs, phaseStartedAtMs - RECENT_MS));
 }
 
-/** After accept, and for a key, a listed copy is a blocker, so only the other readers are items. */
-export function findReaderItems(rotation: Rotation, evidence: ReaderEvidence): ReaderItem[] {
+/** In the phases of `searchedIn`, a listed copy is a blocker, so only the other readers are items. */
+export function findReaderItems(
+  rotation: Rotation,
+  evidence: ReaderEvidence,
+  searchedIn: readonly Phase[],
+): ReaderItem[] {
   const { phase, excluded } = rotation;
   if (!['accept', 'observe', 'reverting'].includes(phase)) return [];
   const left = new Set(excluded);
@@ -54,7 +57,7 @@ export function findReaderItems(rotation: Rotation, evidence: ReaderEvidence): R
     ({ id, scan }) => !isExcluded(id, left) && scan !== null && scan.askedAtMs >= readersDueMs(rotation),
   );
   const counts = ({ version, isListed }: Reader): boolean =>
-    version === retiringVersion(rotation) && (!isListed || (phase === 'accept' && evidence.isKey !== true));
+    version === retiringVersion(rotation) && !(isListed && searchedIn.includes(phase));
   const items = [...findNothingConnected(rotation, evidence), ...hosts.flatMap((one) => ofHost(one, counts, evidence))];
   return phase === 'accept' && !awaitsReaders(rotation) ? items.map((item) => ({ ...item, warning: URGENT })) : items;
 }
@@ -91,12 +94,12 @@ function describeReaders(readers: readonly Reader[]): string {
 }
 
 /**
- * For a key, `key-items.ts` reports that nothing at all is connected. Without systemd, a host may have the agent as a
+ * Reports a secret, or a named group of hosts, that no program has. Without systemd, a host may have the agent as a
  * library, which needs no token file. A listener checks a token, but no login.
  */
 function findNothingConnected(
   { secret, excluded }: Pick<Rotation, 'secret' | 'excluded'>,
-  { participants, isKey, hasOldSetup }: ReaderEvidence,
+  { participants, hasOldSetup }: ReaderEvidence,
 ): ReaderItem[] {
   const present = participants.filter((one) => !isEvicted(one) && !one.isReleased);
   if (!present.some(({ seesUnits }) => seesUnits)) return [];
@@ -108,7 +111,7 @@ function findNothingConnected(
       : one.kind === 'service' && !isIssuer(one),
   );
   const warning = hasOldSetup ? OLD_SETUP : undefined;
-  if (connected.length === 0) return isKey ? [] : [{ who: secret, code: 'no_program', warning }];
+  if (connected.length === 0) return [{ who: secret, code: 'no_program', warning }];
   const [left, users] = [new Set(excluded), new Set(connected.map(({ id }) => hostOfParticipant(id)))];
   // What a search has found has its own item or blocker.
   const isExplained = ({ id, scan }: Participant): boolean =>

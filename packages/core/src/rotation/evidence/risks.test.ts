@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
+import { findUnverified } from '../../legacy/secret-kinds.ts';
 import { unverifiedAdvice } from '../../wording/unverified.ts';
 import { nothingSkipped, participant, service, tokenRotation } from '../model/participant.fixture.ts';
 import { decideRisks } from './accept.ts';
 import { withoutAccepted } from './accepted-blockers.ts';
 import { findRiskIn, findRiskProblem, lastingScope, MAX_RISKS, riskCodes } from './risks.ts';
-import { findUnverified } from './unverified.ts';
 
 const author = { by: 'ops', atMs: 1 };
 const risk = (code: string, scope: string) => ({ code, for: scope, reason: 'known' });

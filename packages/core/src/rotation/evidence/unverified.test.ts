@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { callersNotSwitched } from '../../legacy/callers.ts';
+import { findUnverified, predictUnverified } from '../../legacy/secret-kinds.ts';
 import { refusalOf } from '../../refusal.fixture.ts';
+import { sentToken } from '../../secret-kinds/sent-token/sent-token.ts';
 import { caller, nothingSkipped, participant, replica, service, tokenRotation } from '../model/participant.fixture.ts';
 import type { Participant, TokenFileState } from '../model/participant.ts';
 import type { Phase } from '../model/phases.ts';
@@ -8,7 +10,7 @@ import { judgePhase } from '../model/verdict.ts';
 import { estimateDuration, findRoles, predictBlockers } from '../requirements/plan.ts';
 import { decideAccept } from './accept.ts';
 import type { Caller } from './callers.ts';
-import { findUnverified, predictStop, predictUnverified, type TokenEvidence, waitsForOperator } from './unverified.ts';
+import { predictStop, type TokenEvidence, waitsForOperator } from './unverified.ts';
 
 const scan = { ...nothingSkipped, askedAtMs: 0, copies: [], more: 0, gaps: [] };
 const file = (name: string, more: Partial<TokenFileState> = {}) => ({
@@ -212,7 +214,7 @@ it('a caller that last sent the old version stops a rotation whose other items o
 
 it('predicts that `auto: all` waits for a self-reported probe, also where items only warn', () => {
   const stop = (auto: 'all' | 'to_disable', given: TokenEvidence, excluded: string[] = []) =>
-    predictStop(tokenRotation('accept', { excluded, terms: { auto, batch: 1, deadlineMs: null } }), given);
+    predictStop(sentToken, tokenRotation('accept', { excluded, terms: { auto, batch: 1, deadlineMs: null } }), given);
   const lenient = evidence(healthy, { warnsBecause: 'setting' });
   const waits = { phase: 'observe', items: [], isSelfReported: true };
   expect(stop('all', evidence(healthy))).toEqual(waits);

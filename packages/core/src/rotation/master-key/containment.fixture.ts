@@ -4,6 +4,7 @@
  * wrong ones.
  */
 
+import { findBlockers } from '../../legacy/secret-kinds.ts';
 import {
   isWindowOpen,
   liveMasterVersions,
@@ -15,7 +16,6 @@ import { isRunning, type Phase, type Rotation, type RotationReason } from '../mo
 import { registeredHost } from '../model/registry.fixture.ts';
 import type { RegisteredHost } from '../model/registry.ts';
 import { planBatch } from '../pacing/batch.ts';
-import { findBlockers } from '../requirements/find-blockers.ts';
 import { decideAdvance } from '../steps/advance.ts';
 import { type AssignmentSets, assignmentSets, commandVersions, contains } from '../versions/assignment-sets.ts';
 import { decideRetire } from './retire.ts';

@@ -24,10 +24,6 @@ export interface ReplicaObservation {
 export interface EvidencePolicy {
   /** For shared tokens: how long the retiring version must be unused. The master key has no quiet window. */
   readonly quietWindowMs: number;
-  /** The secret signs or encrypts. */
-  readonly isKey?: boolean;
-  /** It is a key that only signs. */
-  readonly signs?: boolean;
   /** The maximum age of the last report of a verifier. */
   readonly reportedWithinMs: number;
   /** Callers whose uses of the retiring version need no fix, by `callerKey`. Those uses still restart the quiet window. */

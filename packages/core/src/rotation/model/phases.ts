@@ -105,3 +105,8 @@ export function refusingVerifier({ pausedBecause }: Pick<Rotation, 'pausedBecaus
 export function causeOfReturn({ pausedBecause: pause }: Pick<Rotation, 'pausedBecause'>): string | undefined {
   return pause !== null && 'reason' in pause ? (pause.refusedBy ?? pause.returnedFor) : undefined;
 }
+
+/** Whether the end of this phase takes the retiring version away from programs. */
+export function isEndingPhase({ phase }: Pick<Rotation, 'phase'>): boolean {
+  return phase === 'observe' || phase === 'reverting';
+}

@@ -1,8 +1,9 @@
 /** Checks everything that a phase requires of hosts or participants, in one pass over the fleet. */
+import assert from 'node:assert/strict';
 import type { Blocker, Reason } from '../model/blocker.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
 import { isExcluded } from '../model/participant.ts';
-import type { Rotation } from '../model/phases.ts';
+import type { Phase, Rotation } from '../model/phases.ts';
 import { isEvicted, type RegisteredHost } from '../model/registry.ts';
 
 /** What a phase requires of every participant to which the requirement applies. */
@@ -21,6 +22,21 @@ export type RequirementFactory<T extends RegisteredHost> = (
   policy: EvidencePolicy,
   nowMs: number,
 ) => Requirement<T>;
+
+/** The requirements of each phase that a rotation can be in. */
+export type Requirements<T extends RegisteredHost> = Partial<Record<Phase, readonly RequirementFactory<T>[]>>;
+
+export function createRequirements<T extends RegisteredHost>(
+  table: Requirements<T>,
+  rotation: Rotation,
+  observations: Observations,
+  policy: EvidencePolicy,
+  nowMs: number,
+): Requirement<T>[] {
+  const factories = table[rotation.phase];
+  assert(factories !== undefined, `${rotation.secret} has no phase ${rotation.phase}`);
+  return factories.map((create) => create(rotation, observations, policy, nowMs));
+}
 
 /** Returns a blocker for every unmet requirement. Excluded and evicted participants never block. */
 export function checkRequirements<T extends RegisteredHost>(

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { findBlockers } from '../../legacy/secret-kinds.ts';
 import type { Blocker, Reason } from '../model/blocker.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
 import type { Phase, Rotation } from '../model/phases.ts';
 import { invitedHost, now, observed, registeredHost, rotationIn } from '../model/registry.fixture.ts';
 import type { RegisteredHost } from '../model/registry.ts';
-import { findBlockers } from './find-blockers.ts';
 
 const policy: EvidencePolicy = { quietWindowMs: 1_000, reportedWithinMs: 100 };
 

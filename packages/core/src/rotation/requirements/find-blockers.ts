@@ -1,39 +1,51 @@
 /** Finds what keeps a rotation in its phase. The phase ends when there are no blockers. */
 
+import type { SecretKind } from '../../secret-kinds/kind.ts';
 import type { Blocker } from '../model/blocker.ts';
 import { isWindowOpen } from '../model/master-versions.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
 import { isRunning, type Phase, type Rotation } from '../model/phases.ts';
-import { secretKind } from '../model/secret-kind.ts';
 import { oldTokenVerifies } from '../steps/token-start.ts';
-import { findMissing } from './requirements.ts';
+import { checkRequirements, createRequirements } from './check-requirements.ts';
+import { findMissingOfMaster } from './requirements.ts';
 
-/** Sorted by name, then by code. An ended rotation has none. */
-export function findBlockers(
+/** The unmet requirements of the kind, sorted by name and then by code. An ended rotation has none. */
+export function findBlockersOf(
+  kind: SecretKind,
   rotation: Rotation,
   observations: Observations,
   policy: EvidencePolicy,
   nowMs: number,
 ): readonly Blocker[] {
-  if (!isRunning(rotation) || skipsBlockers(rotation, observations, nowMs)) return [];
-  return sortBlockers(findMissing(rotation, observations, policy, nowMs));
+  const { participants } = observations;
+  if (!isRunning(rotation)) return [];
+  if (isContainingLeak(rotation) && participants.length > 0 && !oldTokenVerifies(rotation, nowMs)) return [];
+  const requirements = createRequirements(kind.requirements(rotation), rotation, observations, policy, nowMs);
+  return sortBlockers(checkRequirements(rotation, participants, requirements));
+}
+
+/** Like `findBlockersOf`, for the master key. */
+export function findMasterBlockers(
+  rotation: Rotation,
+  observations: Observations,
+  policy: EvidencePolicy,
+  nowMs: number,
+): readonly Blocker[] {
+  const { hosts, verifyUntilMs } = observations;
+  if (!isRunning(rotation)) return [];
+  if (isContainingLeak(rotation) && hosts.length > 0 && !isWindowOpen(verifyUntilMs, nowMs)) return [];
+  return sortBlockers(findMissingOfMaster(rotation, observations, policy, nowMs));
 }
 
 /** Phases that wait for hosts. In `accept`, all replicas of the hub must have the new version, even after a leak. */
 const phasesWaitingForHosts: ReadonlySet<Phase> = new Set(['switch', 'observe', 'disable']);
 
 /**
- * After a leak, the rotation stops waiting once the hub refuses the old version, because an attacker must not delay it.
- * An empty registry still blocks.
+ * Whether the phase stops waiting once the hub refuses the old version, because an attacker must not delay it. An empty
+ * registry still blocks.
  */
-function skipsBlockers(
-  rotation: Rotation,
-  { hosts, participants, verifyUntilMs }: Observations,
-  nowMs: number,
-): boolean {
-  if (rotation.reason !== 'leak' || !phasesWaitingForHosts.has(rotation.phase)) return false;
-  if (secretKind(rotation.secret).isShared) return participants.length > 0 && !oldTokenVerifies(rotation, nowMs);
-  return hosts.length > 0 && !isWindowOpen(verifyUntilMs, nowMs);
+function isContainingLeak({ reason, phase }: Rotation): boolean {
+  return reason === 'leak' && phasesWaitingForHosts.has(phase);
 }
 
 /** Sorts by name and code, and removes duplicates. */

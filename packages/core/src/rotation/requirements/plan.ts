@@ -1,6 +1,6 @@
 /** Predicts a rotation from what the hub knows before it starts. */
 
-import { listFronted } from '../../uses/key-items.ts';
+import { listFronted } from '../evidence/wrapped-services.ts';
 import { type Blocker, nameFile, type Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
 import { type Participant, serviceId, type TokenFileState } from '../model/participant.ts';

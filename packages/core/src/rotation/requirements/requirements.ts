@@ -1,35 +1,15 @@
-/** What each phase requires before it can end: one table for each kind of secret. */
+/** What each phase of the master key requires before it can end. Other secrets have their tables in `secret-kinds`. */
 
-import assert from 'node:assert/strict';
 import type { Blocker, Reason } from '../model/blocker.ts';
 import { findObstacle, reasonOf } from '../model/host-reason.ts';
 import { isWindowOpen } from '../model/master-versions.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
-import type { Participant } from '../model/participant.ts';
-import type { Phase, Rotation } from '../model/phases.ts';
+import type { Rotation } from '../model/phases.ts';
 import { hasProven, type RegisteredHost } from '../model/registry.ts';
-import { isRehearsal } from '../steps/rehearsal.ts';
-import { checkRequirements, type Requirement, type RequirementFactory } from './check-requirements.ts';
-import {
-  everyCallerReturned,
-  everyCallerSwitched,
-  everyHostAdmitted,
-  everyHostHasBoth,
-  everyHostSearched,
-  everyReaderKnown,
-  everyTokenFileCurrent,
-  everyTokenFileReloaded,
-  everyVerifierAcceptsBoth,
-  everyVerifierQuiet,
-  everyVerifierRefusesRetiring,
-  everyWrapperQuiet,
-  noCallerAtSilentVerifier,
-} from './token-requirements.ts';
-
-type Table<T extends RegisteredHost> = Partial<Record<Phase, readonly RequirementFactory<T>[]>>;
+import { checkRequirements, createRequirements, type Requirement, type Requirements } from './check-requirements.ts';
 
 /** Hosts are the callers of the master key. The replicas of the hub are its verifiers: see `findMissingInHub`. */
-const ofMaster: Table<RegisteredHost> = {
+const ofMaster: Requirements<RegisteredHost> = {
   planned: [],
   accept: [],
   switch: [everyHostReadable, everyHostProven],
@@ -37,63 +17,18 @@ const ofMaster: Table<RegisteredHost> = {
   disable: [everyHostReadable, everyHostDisabled],
 };
 
-/** Verifiers are the replicas of the hub and the listeners of hosts. Callers are hosts and declared callers. */
-const ofToken: Table<Participant> = {
-  planned: [everyCallerReturned, everyTokenFileReloaded],
-  accept: [everyVerifierAcceptsBoth, everyTokenFileReloaded, everyHostAdmitted, everyReaderKnown],
-  switch: [everyCallerSwitched],
-  observe: [
-    everyCallerSwitched,
-    everyVerifierQuiet,
-    everyTokenFileCurrent,
-    everyHostSearched,
-    noCallerAtSilentVerifier,
-  ],
-  disable: [everyVerifierRefusesRetiring, everyTokenFileReloaded],
-  // A rollback disables the new version, so it has the same requirements.
-  reverting: [
-    everyCallerSwitched,
-    everyVerifierQuiet,
-    everyTokenFileCurrent,
-    everyHostSearched,
-    noCallerAtSilentVerifier,
-  ],
-  withdrawing: [everyVerifierRefusesRetiring, everyTokenFileReloaded],
-};
-
-/** A rehearsal reports every caller of the old version in observe, so programs must have reloaded before that phase. */
-const ofRehearsal: Table<Participant> = { ...ofToken, switch: [everyCallerSwitched, everyTokenFileReloaded] };
-
-/**
- * Every holder of a key may read what any other has written. So all need the new version before the first switch, and a
- * stray copy shows one that would not get it. `uses/end-of-key.ts` takes the place of the quiet window, except
- * behind a wrapper, where both apply.
- */
-const ofKey: Table<Participant> = {
-  ...ofToken,
-  accept: [everyVerifierAcceptsBoth, everyHostHasBoth, everyTokenFileReloaded, everyHostSearched],
-  switch: [everyCallerSwitched, everyTokenFileReloaded],
-  observe: [everyCallerSwitched, everyTokenFileReloaded, everyHostSearched, everyWrapperQuiet],
-  reverting: [everyCallerSwitched, everyTokenFileReloaded, everyHostSearched, everyWrapperQuiet],
-};
-
 /** Everything that is missing before the phase can end, not sorted. */
-export function findMissing(
+export function findMissingOfMaster(
   rotation: Rotation,
   observations: Observations,
   policy: EvidencePolicy,
   nowMs: number,
 ): Blocker[] {
-  const find = <T extends RegisteredHost>(table: Table<T>, participants: readonly T[]) => {
-    const factories = table[rotation.phase];
-    assert(factories !== undefined, `${rotation.secret} has no phase ${rotation.phase}`);
-    const requirements = factories.map((create) => create(rotation, observations, policy, nowMs));
-    return checkRequirements(rotation, participants, requirements);
-  };
-  if (policy.isKey === true) return find(ofKey, observations.participants);
-  if (rotation.secret !== 'master')
-    return find(isRehearsal(rotation) ? ofRehearsal : ofToken, observations.participants);
-  const blockers = find(ofMaster, observations.hosts);
+  const blockers = checkRequirements(
+    rotation,
+    observations.hosts,
+    createRequirements(ofMaster, rotation, observations, policy, nowMs),
+  );
   blockers.push(...findMissingInHub(rotation, observations, nowMs));
   return blockers;
 }

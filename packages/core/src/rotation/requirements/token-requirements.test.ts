@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { findBlockers } from '../../legacy/secret-kinds.ts';
 import { limits } from '../../limits.ts';
 import type { Blocker, Reason } from '../model/blocker.ts';
 import {
@@ -17,7 +18,6 @@ import {
 import type { Participant } from '../model/participant.ts';
 import type { Phase, Rotation } from '../model/phases.ts';
 import { now } from '../model/registry.fixture.ts';
-import { findBlockers } from './find-blockers.ts';
 
 function find(rotation: Rotation, participants: readonly Participant[]): readonly Blocker[] {
   return findBlockers(rotation, observedParticipants(participants), tokenPolicy, now);

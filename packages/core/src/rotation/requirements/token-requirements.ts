@@ -1,14 +1,15 @@
-/** What the phases of a shared token require of verifiers, callers and token files. */
+/** What a phase can require of verifiers, callers and token files. Each kind of secret builds its table from these. */
 
 import { isStartFailure } from '../../run/judge-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
-import { findCopy, findScanGap, scanDueMs, withoutLists } from '../evidence/host-scan.ts';
+import { findCopy, findScanGap, scanDueMs } from '../evidence/host-scan.ts';
 import { awaitsReaders, readersDueMs } from '../evidence/reader-items.ts';
 import { nameFile, type Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
 import {
+  type HostScan,
   isCatchingUp,
   type Participant,
   type Probe,
@@ -19,21 +20,12 @@ import {
 } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
 import { isHalfOver } from '../time/shortest-deadline.ts';
-import type { Requirement } from './check-requirements.ts';
+import type { Requirement, RequirementFactory } from './check-requirements.ts';
 
 /** Every verifier accepts both versions, and refuses a random value. */
 export function everyVerifierAcceptsBoth(rotation: Rotation, observations?: Observations): Requirement<Participant> {
   const probed = everyVerifierProbed(rotation, { accepts: [rotation.from, rotation.to], refuses: [] });
   return awaitingPods(probed, rotation.to, observations);
-}
-
-/** Also a host without a token file, because a program can start there at any time. */
-export function everyHostHasBoth(): Requirement<Participant> {
-  return {
-    appliesTo: ({ sends, isReleased }) => sends && !isReleased,
-    findMissing: (host) => (host.provenVersion === null ? reasonOf(host, { code: 'delivery_unconfirmed' }) : null),
-    ifNoneApplies: null,
-  };
 }
 
 /** No host finds that a database admits only its old login. */
@@ -184,20 +176,6 @@ export function everyVerifierQuiet(
   });
 }
 
-/** Of the verifiers of a signing key, only a wrapper sees which version has signed a request. */
-export function everyWrapperQuiet(
-  rotation: Rotation,
-  observations: Observations,
-  policy: EvidencePolicy,
-  nowMs: number,
-): Requirement<Participant> {
-  return {
-    ...everyVerifierQuiet(rotation, observations, policy, nowMs),
-    appliesTo: ({ wrapper }) => policy.signs === true && wrapper !== undefined,
-    ifNoneApplies: null,
-  };
-}
-
 /** Keeps naming the last caller of the retiring version while `everyVerifierQuiet` reports another problem. */
 export function noCallerAtSilentVerifier(
   rotation: Rotation,
@@ -267,25 +245,23 @@ export function everyTokenFileCurrent(rotation: Rotation): Requirement<Participa
 }
 
 /** Every host was searched recently, and has no copy of the retiring version outside its token files. */
-export function everyHostSearched(
-  rotation: Rotation,
-  _observations: Observations,
-  { isKey, signs }: EvidencePolicy,
-  nowMs: number,
-): Requirement<Participant> {
-  const dueMs = scanDueMs(rotation, nowMs);
-  return {
-    appliesTo: ({ kind, isReleased }) => kind === 'host' && !isReleased,
-    findMissing: (participant) => {
-      const { scan } = participant;
-      if (scan === null || scan.askedAtMs < dueMs) return reasonOf(participant, { code: 'scan_pending' });
-      // A program without a list rightly has only the old version until the switch. The search in observe covers processes.
-      const keepsOld =
-        signs && rotation.phase === 'accept' && participant.tokenFiles?.some(({ hasList }) => hasList === false);
-      const found = keepsOld ? { ...scan, copies: scan.copies.filter(({ pid }) => pid === undefined) } : scan;
-      return findCopy(rotation, isKey ? withoutLists(rotation, found) : found) ?? findScanGap(scan);
-    },
-    ifNoneApplies: null,
+export const everyHostSearched: RequirementFactory<Participant> = everyHostSearchedFor((scan) => scan);
+
+/** Like `everyHostSearched`, but only the copies that `select` leaves in a search count. */
+export function everyHostSearchedFor(
+  select: (scan: HostScan, rotation: Rotation, host: Participant) => HostScan,
+): RequirementFactory<Participant> {
+  return (rotation, _observations, _policy, nowMs) => {
+    const dueMs = scanDueMs(rotation, nowMs);
+    return {
+      appliesTo: ({ kind, isReleased }) => kind === 'host' && !isReleased,
+      findMissing: (host) => {
+        const { scan } = host;
+        if (scan === null || scan.askedAtMs < dueMs) return reasonOf(host, { code: 'scan_pending' });
+        return findCopy(rotation, select(scan, rotation, host)) ?? findScanGap(scan);
+      },
+      ifNoneApplies: null,
+    };
   };
 }
 

@@ -6,7 +6,7 @@ import { RollcallError } from '../../errors.ts';
 import { limits } from '../../limits.ts';
 import { isDrop } from '../../seal/assignment.ts';
 import type { Rotation, RotationReason } from '../model/phases.ts';
-import { secretKind } from '../model/secret-kind.ts';
+import { versionRulesOf } from '../model/version-rules.ts';
 
 export interface Revision {
   readonly epoch: number;
@@ -50,7 +50,7 @@ export function classifyAssignment(
   const isProven = issued.ackedRevision === issued.revision;
   if (held === undefined) return isProven && isDrop(issued) ? 'current' : 'behind';
   if (held.epoch === issued.epoch && held.revision === issued.revision) {
-    if (isProven || held.issuedAtMs === undefined || !secretKind(issued.secret).isShared) return 'current';
+    if (isProven || held.issuedAtMs === undefined || !versionRulesOf(issued.secret).isShared) return 'current';
     return held.issuedAtMs !== issued.issuedAt ? 'diverged' : 'current';
   }
   if (!isAheadOf(held, issued)) return 'behind';

@@ -8,7 +8,7 @@ import type { Blocker } from '../model/blocker.ts';
 import { coverExclude } from '../model/exclude.ts';
 import type { Participant } from '../model/participant.ts';
 import { isRunning, type Phase, phases, type Rotation, type RotationReason } from '../model/phases.ts';
-import { secretKind } from '../model/secret-kind.ts';
+import { versionRulesOf } from '../model/version-rules.ts';
 import { assertReal, isRehearsal } from './rehearsal.ts';
 
 /**
@@ -66,7 +66,7 @@ export function decideRollback(rotation: Rotation, nowMs: number): Rotation {
 
 function findRollbackPhase(rotation: Rotation): Phase | null {
   // With a deadline there is no rollback either, because the old version will be refused then.
-  const canRollBack = secretKind(rotation.secret).canRollBack && rotation.terms.deadlineMs === null;
+  const canRollBack = versionRulesOf(rotation.secret).canRollBack && rotation.terms.deadlineMs === null;
   return canRollBack ? rollbackPhase(rotation) : null;
 }
 

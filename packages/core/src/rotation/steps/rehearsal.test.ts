@@ -5,7 +5,7 @@ import type { BlockerCode } from '../model/blocker.ts';
 import type { Phase, Rotation } from '../model/phases.ts';
 import { shortestDeadlineMs } from '../time/shortest-deadline.ts';
 import { decideRehearsalStep, type ObservedRehearsal } from './rehearsal.ts';
-import { decideHandover } from './supersede.ts';
+import { decideRecall } from './supersede.ts';
 
 const rehearsal = (phase: Phase): Rotation => ({
   id: 'r-1',
@@ -98,7 +98,7 @@ it.each<[Phase, deadlineMs: number | null, untilMs: number | null]>([
   ['observe', switchMs, null],
 ])('a rotation during %s with the deadline %s accepts the rehearsed version until %s', (phase, deadlineMs, untilMs) => {
   const real = { ...rehearsal('accept'), terms: { auto: 'off', batch: 1, deadlineMs } } as const;
-  expect(decideHandover(rehearsal(phase), real, 1_000)).toBe(untilMs);
+  expect(decideRecall(rehearsal(phase), real, 1_000)).toBe(untilMs);
 });
 
 describe('missing evidence in a rehearsal', () => {

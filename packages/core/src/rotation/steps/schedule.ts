@@ -2,7 +2,7 @@
 import { limits } from '../../limits.ts';
 import { isWayBack } from '../model/legs.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
-import { secretKind } from '../model/secret-kind.ts';
+import { versionRulesOf } from '../model/version-rules.ts';
 import { isRehearsal, rehearsalDueMs } from './rehearsal.ts';
 
 /** A phase that outlasts this many quiet windows may never end, for example because the window keeps restarting. */
@@ -99,6 +99,6 @@ function isUnderway(run: Rotation | undefined): boolean {
 
 /** A new run prevents `secret enable`, so it waits until callers that the last rotation cut off have shown up. */
 export function rotationDueMs(scheduledMs: number, newest: Rotation | undefined, quietWindowMs: number): number {
-  const isShared = newest !== undefined && secretKind(newest.secret).isShared;
+  const isShared = newest !== undefined && versionRulesOf(newest.secret).isShared;
   return isShared ? rehearsalDueMs(scheduledMs, newest, { quietWindowMs }) : scheduledMs;
 }

@@ -3,13 +3,7 @@ import { caller, participant, replica, tokenRotation } from '../model/participan
 import type { Participant } from '../model/participant.ts';
 import { isRunning, type Phase, phases, type Rotation } from '../model/phases.ts';
 import { shortestDeadlineMs } from '../time/shortest-deadline.ts';
-import {
-  assertMayEndHandover,
-  assertMayHandOver,
-  decideHandover,
-  findHandoverBlockers,
-  isSuperseded,
-} from './supersede.ts';
+import { assertMayEndRecall, assertMayRecall, decideRecall, findRecallBlockers, isSuperseded } from './supersede.ts';
 import { decideTokenDeadline, hintAfterLeak } from './token-start.ts';
 
 const heartbeatMs = 1_000;
@@ -59,7 +53,7 @@ it.each<[Phase, deadlineMs: number, untilMs: number | null]>([
   ['reverting', switchMs + 1, 1],
   ['reverting', switchMs, null],
 ])('a leak during %s with the deadline %s hands over until %s', (phase, deadlineMs, untilMs) => {
-  expect(decideHandover(tokenRotation(phase), leak(deadlineMs), heartbeatMs)).toBe(untilMs);
+  expect(decideRecall(tokenRotation(phase), leak(deadlineMs), heartbeatMs)).toBe(untilMs);
 });
 
 const behind = (changes: Partial<Participant> = {}) => participant('a', { provenVersion: null, ...changes });
@@ -77,9 +71,9 @@ it.each<[string, Phase, Participant, switches: number, isNamed: boolean]>([
   ['a declared caller', 'reverting', caller('caller:cron'), 2, true],
   ['the hub', 'reverting', replica(), 1, false],
   ['a declared caller', 'withdrawing', caller('caller:cron'), 1, false],
-])('a handover and %s in %s', (_name, phase, one, switches, isNamed) => {
+])('a recall and %s in %s', (_name, phase, one, switches, isNamed) => {
   const start = (excluded: string[]) => () =>
-    assertMayHandOver(tokenRotation(phase), leak(switches * switchMs, excluded), [one], heartbeatMs);
+    assertMayRecall(tokenRotation(phase), leak(switches * switchMs, excluded), [one], heartbeatMs);
   const refusal = expect.objectContaining({ code: 'would_strand', details: { hosts: [one.id] } });
   if (isNamed) expect(start([])).toThrow(refusal);
   expect(start(isNamed ? [one.id] : [])).not.toThrow();
@@ -92,8 +86,8 @@ it.each<[string, Participant, isNamed: boolean]>([
   ['a host whose program has not returned', behind({ ...returned, tokenFiles: [oldFile] }), true],
   ['an evicted host', behind({ status: 'evicted' }), false],
   ['the hub', replica(), false],
-])('an operator ends a handover early, and %s', (_name, one, isNamed) => {
-  const end = (excluded: string[]) => () => assertMayEndHandover(leak(10 * switchMs, excluded), [one]);
+])('an operator ends a recall early, and %s', (_name, one, isNamed) => {
+  const end = (excluded: string[]) => () => assertMayEndRecall(leak(10 * switchMs, excluded), [one]);
   const details = { hosts: [one.id], hint: expect.stringContaining('rotation exclude api') };
   if (isNamed) expect(end([])).toThrow(expect.objectContaining({ code: 'would_strand', details }));
   expect(end(isNamed ? [one.id] : [])).not.toThrow();
@@ -102,7 +96,7 @@ it.each<[string, Participant, isNamed: boolean]>([
 it('a caller of the superseded version delays a leak rotation only until halfway to the deadline', () => {
   const blockersAt = (nowMs: number) => {
     const program = { address: '10.0.0.9', userAgent: 'cron/1', host: null, verifier: 'a', version: 2, atMs: nowMs };
-    return findHandoverBlockers(leak(10 * switchMs), [program], { nowMs, quietWindowMs: 9, heartbeatMs }).length;
+    return findRecallBlockers(leak(10 * switchMs), [program], { nowMs, quietWindowMs: 9, heartbeatMs }).length;
   };
   expect([5 * switchMs - 1, 5 * switchMs].map(blockersAt)).toEqual([1, 0]);
 });

@@ -1,6 +1,6 @@
 /**
  * A new rotation of a shared token can end a running one, and never reuses its version, which may have leaked too. At
- * most two versions are accepted, so callers of that version first return to the old one. This is the handover.
+ * most two versions are accepted, so callers of that version first return to the old one. This is the recall.
  */
 import { RollcallError } from '../../errors.ts';
 import { limits } from '../../limits.ts';
@@ -26,11 +26,11 @@ export function isSuperseded(latest: Rotation, reason: RotationReason): boolean 
 }
 
 /** Until when verifiers still accept the new version of `superseded`, so that its callers can return; `null`: not at all. */
-export function decideHandover(superseded: Rotation, real: Rotation, heartbeatMs: number): number | null {
-  if (!needsHandover(superseded)) return null;
+export function decideRecall(superseded: Rotation, real: Rotation, heartbeatMs: number): number | null {
+  if (!needsRecall(superseded)) return null;
   const { startedAtMs, terms } = real;
   if (terms.deadlineMs === null) return startedAtMs + limits.enabledVersionMaxMs;
-  const latestMs = endOfHandover(real, heartbeatMs);
+  const latestMs = endOfRecall(real, heartbeatMs);
   // Only token files have the version of a rehearsal, so its callers return as fast as hosts switch.
   const untilMs = isRehearsal(superseded)
     ? Math.min(startedAtMs + shortestDeadlineMs(heartbeatMs), latestMs)
@@ -39,17 +39,17 @@ export function decideHandover(superseded: Rotation, real: Rotation, heartbeatMs
 }
 
 /**
- * A handover ends a version before the deadline. So this throws `would_strand` with the participants that may still send
+ * A recall ends a version before the deadline. So this throws `would_strand` with the participants that may still send
  * that version and that the hub cannot move in time, unless `real` excludes them. No rehearsal may delay a real rotation.
  */
-export function assertMayHandOver(
+export function assertMayRecall(
   superseded: Rotation,
   real: Rotation,
   participants: readonly Participant[],
   heartbeatMs: number,
 ): void {
-  if (isRehearsal(superseded) || !needsHandover(superseded)) return;
-  const hasTime = endOfHandover(real, heartbeatMs) - real.startedAtMs >= shortestDeadlineMs(heartbeatMs);
+  if (isRehearsal(superseded) || !needsRecall(superseded)) return;
+  const hasTime = endOfRecall(real, heartbeatMs) - real.startedAtMs >= shortestDeadlineMs(heartbeatMs);
   const stranded = participants.filter((participant) => {
     const { kind, fresh, isSilent } = participant;
     if (kind === 'caller') return true;
@@ -60,8 +60,8 @@ export function assertMayHandOver(
   coverExclude({ exclude: [], excluded: real.excluded }, ids, [], 'would_strand');
 }
 
-/** `secret disable` ends a handover early. Throws `would_strand` with the hosts that have not returned and are not excluded. */
-export function assertMayEndHandover(real: Rotation, participants: readonly Participant[]): void {
+/** `secret disable` ends a recall early. Throws `would_strand` with the hosts that have not returned and are not excluded. */
+export function assertMayEndRecall(real: Rotation, participants: readonly Participant[]): void {
   const excludedIds = new Set(real.excluded);
   const hosts = participants
     .filter((participant) => mustStillReturn(participant, real) && !isExcluded(participant.id, excludedIds))
@@ -80,26 +80,26 @@ function mustStillReturn(participant: Participant, { from }: Rotation): boolean 
 }
 
 /** `callers` last sent the version of the superseded rotation. They may be the attacker, so a deadline limits the wait. */
-export function findHandoverBlockers(
+export function findRecallBlockers(
   real: Rotation,
   callers: readonly Caller[],
   { nowMs, quietWindowMs, heartbeatMs }: Omit<RehearsalClock, 'uptimeMs'>,
 ): Blocker[] {
   const excludedIds = new Set(real.excluded);
   return callers.flatMap(({ verifier: who, version, address, userAgent, atMs }) => {
-    const untilMs = Math.min(atMs + quietWindowMs, endOfHandover(real, heartbeatMs));
+    const untilMs = Math.min(atMs + quietWindowMs, endOfRecall(real, heartbeatMs));
     if (nowMs >= untilMs || isExcluded(who, excludedIds)) return [];
     const sinceMs = real.phaseStartedAtMs;
     return [{ who, code: 'old_version_used', sinceMs, version, address, userAgent, atMs, untilMs }];
   });
 }
 
-function needsHandover({ phase }: Rotation): boolean {
+function needsRecall({ phase }: Rotation): boolean {
   return phase === 'reverting' || (phases[phase].rollback !== null && phases[phase].callerSends.after === 'new');
 }
 
 /** Callers switch twice before the deadline: back, and then to the newest version. The second switch gets half the time. */
-function endOfHandover({ startedAtMs, terms: { deadlineMs } }: Rotation, heartbeatMs: number): number {
+function endOfRecall({ startedAtMs, terms: { deadlineMs } }: Rotation, heartbeatMs: number): number {
   if (deadlineMs === null) return Number.POSITIVE_INFINITY;
   return deadlineMs - Math.max(Math.ceil((deadlineMs - startedAtMs) / 2), shortestDeadlineMs(heartbeatMs));
 }

@@ -4,12 +4,12 @@
  * wrong ones.
  */
 
+import { findBlockers } from '../../legacy/secret-kinds.ts';
 import { type Evidence, noteReport } from '../evidence/evidence.ts';
 import { caller, observedParticipants, participant, replica } from '../model/participant.fixture.ts';
 import { type Participant, type Probe, replicaAccepts, retiringVersion } from '../model/participant.ts';
 import { isRunning, type Phase, phases, type Rotation } from '../model/phases.ts';
 import { planBatch } from '../pacing/batch.ts';
-import { findBlockers } from '../requirements/find-blockers.ts';
 import { type AssignmentSets, assignmentSets, contains } from '../versions/assignment-sets.ts';
 import { continuesAutomatically, decideAdvance, decideRollback } from './advance.ts';
 import { decideTokenStart } from './token-start.ts';

@@ -5,7 +5,7 @@
 
 import { retiringVersion } from '../model/participant.ts';
 import { isRunning, type Phase, phases, type Rotation, type Side } from '../model/phases.ts';
-import { secretKind } from '../model/secret-kind.ts';
+import { versionRulesOf } from '../model/version-rules.ts';
 
 export interface AssignmentSets {
   /** Newest first, at most two. */
@@ -73,7 +73,7 @@ const REFUSING: ReadonlySet<Phase> = new Set(['disable', 'withdrawing']);
 
 /** Only while the rotation is running, and not for the master key, with which hosts only verify commands. */
 function refusal(rotation: Rotation, version: number): Pick<AssignmentSets, 'refuse'> {
-  return secretKind(rotation.secret).keepsDisabledVersions && isRunning(rotation) ? { refuse: [version] } : {};
+  return versionRulesOf(rotation.secret).keepsDisabledVersions && isRunning(rotation) ? { refuse: [version] } : {};
 }
 
 function versionOf(rotation: Rotation, side: Side): number {

@@ -7,7 +7,7 @@ import { limits } from '../../limits.ts';
 import { isWindowOpen } from '../model/master-versions.ts';
 import { retiringVersion } from '../model/participant.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
-import { secretKind } from '../model/secret-kind.ts';
+import { versionRulesOf } from '../model/version-rules.ts';
 import { oldTokenVerifies } from '../steps/token-start.ts';
 import type { AssignmentSets } from './assignment-sets.ts';
 
@@ -62,7 +62,7 @@ function numberOf({ version }: TokenVersion): number {
 
 /** What happens to the version that a rotation takes out of use. After a leak, it can never be enabled again. */
 export function endOfVersion(rotation: Rotation): 'disabled' | 'destroyed' {
-  if (!secretKind(rotation.secret).keepsDisabledVersions) return 'destroyed';
+  if (!versionRulesOf(rotation.secret).keepsDisabledVersions) return 'destroyed';
   return rotation.reason === 'leak' && retiringVersion(rotation) === rotation.from ? 'destroyed' : 'disabled';
 }
 

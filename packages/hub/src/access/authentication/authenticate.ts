@@ -3,6 +3,7 @@
  * from its cache, but always checks the database for changes before refusing one. All refusals take the same code path
  * and get the same response.
  */
+
 import type { IncomingMessage } from 'node:http';
 import { type AuthMethodVerdict, decideAuthMethod, noPolicy } from '@rollcall/core/auth-methods';
 import { utf8 } from '@rollcall/core/bytes';
@@ -12,6 +13,7 @@ import { findBySecret } from '../../database/by-secret.ts';
 import type { PeerCertificate } from '../../fleet/registry/host-entry.ts';
 import { createEntry, type HostEntry } from '../../fleet/registry/registry.ts';
 import { authCounts, type Counts } from '../../http/counts.ts';
+import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import type { LiveSecrets, PresentedToken } from '../../secrets/versions/live-secrets.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { catchUp } from '../../transactions/refresh.ts';
@@ -249,15 +251,15 @@ function verifyTokens(
   presented: readonly string[],
 ): readonly PresentedToken[] | undefined {
   const { secrets } = hub;
+  const isForeign = (secret: string): boolean => kindOfSecret(secrets, secret).isCheckedElsewhere;
   const tokens: PresentedToken[] = [];
   for (const text of presented) {
     const token = verifyToken(hub, text);
     if (token === undefined) {
-      if (secrets.isKnownToken(text) && !secrets.isIssued?.(secrets.findToken(text)?.secret ?? MASTER))
-        return undefined;
+      if (secrets.isKnownToken(text) && !isForeign(secrets.findToken(text)?.secret ?? MASTER)) return undefined;
     } else if (tokens.some(({ secret }) => secret === token.secret)) {
-      if (!secrets.isIssued?.(token.secret)) return undefined;
-    } else if (!secrets.isIssued?.(token.secret) || findBySecret(entry.assignments, token.secret)) tokens.push(token);
+      if (!isForeign(token.secret)) return undefined;
+    } else if (!isForeign(token.secret) || findBySecret(entry.assignments, token.secret)) tokens.push(token);
   }
   return tokens;
 }
@@ -269,9 +271,10 @@ function verifyTokens(
 function verifySharedToken(hub: AuthHub, presented: string, purpose: Purpose): PresentedToken | undefined {
   const token = verifyToken(hub, presented);
   if (token === undefined || purpose === 'probe') return token;
-  const declared = hub.secrets.declaration?.(token.secret);
-  const isGuessable = declared?.use === 'fixed' && presented.trim().length < limits.importedTokenMinCharacters;
-  return isGuessable || declared?.expiries !== undefined || hub.secrets.isIssued?.(token.secret) ? undefined : token;
+  const { source, isCheckedElsewhere } = kindOfSecret(hub.secrets, token.secret);
+  const isKnownElsewhere = isCheckedElsewhere || hub.secrets.declaration?.(token.secret).expiries !== undefined;
+  const isGuessable = source === 'nobody' && presented.trim().length < limits.importedTokenMinCharacters;
+  return isKnownElsewhere || isGuessable ? undefined : token;
 }
 
 function verifyToken({ secrets }: AuthHub, presented: string): PresentedToken | undefined {

@@ -1,8 +1,10 @@
 /** A restore can lose a rotation while the trust record keeps its result: the old version ends, and may have leaked. */
+
 import { encodeHex } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { type RecordedVersion, refusalAt } from '@rollcall/core/pins';
-import { decideRestoredDeadline, type Rotation, secretKind, withDeadline } from '@rollcall/core/rotation';
+import { decideRestoredDeadline, type Rotation, withDeadline } from '@rollcall/core/rotation';
 import { describeEnding } from '@rollcall/core/wording';
 import type { EndingRow } from '@rollcall/protocol';
 import type { Tx } from '../../database/schema.ts';
@@ -37,7 +39,7 @@ export async function findEnding(hub: EndingHub, secret: string): Promise<Ending
   const untilMs = refusalAt(recorded, hub.clock.now()) === null ? recorded.expiresAtMs : null;
   if (untilMs === undefined) return undefined;
   const ending = { secret, version, until: toTimeOrNull(untilMs) };
-  if (!recorded.isLeaked) return { ...ending, next: secretKind(secret).isShared ? 'adopt' : 'rotate' };
+  if (!recorded.isLeaked) return { ...ending, next: versionRulesOf(secret).isShared ? 'adopt' : 'rotate' };
   return { ...ending, next: (await canAdoptLater(hub, secret, version)) ? 'adopt' : 'rotate_after_leak' };
 }
 
@@ -69,7 +71,7 @@ export async function throwWithEnding(hub: EndingHub, secret: string, error: unk
 
 /** A planned rotation of a shared token waits for the leaked version's callers, and one of them may be the attacker. */
 export async function assertNoLostLeak(hub: EndingHub, { secret, reason, overwrite }: StartInput): Promise<void> {
-  if (reason === 'leak' || overwrite === true || !secretKind(secret).isShared) return;
+  if (reason === 'leak' || overwrite === true || !versionRulesOf(secret).isShared) return;
   const ending = await findEnding(hub, secret);
   if (ending?.next === 'rotate_after_leak')
     throw new RollcallError('version_leaked', { version: ending.version, hint: describeEnding(ending) });

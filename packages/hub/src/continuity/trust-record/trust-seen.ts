@@ -3,16 +3,9 @@
 import { hash } from 'node:crypto';
 import { encodeHex } from '@rollcall/core/bytes';
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { type RecordedVersion, recordTrust, type TrustRecord, type TrustSeen } from '@rollcall/core/pins';
-import {
-  AUTHORITY,
-  isBeforeDisable,
-  isEnabled,
-  isLeaked,
-  isWindowOpen,
-  type Rotation,
-  secretKind,
-} from '@rollcall/core/rotation';
+import { AUTHORITY, isBeforeDisable, isEnabled, isLeaked, isWindowOpen, type Rotation } from '@rollcall/core/rotation';
 import { readArchiveMark } from '../../audit/archived-hashes.ts';
 import { extendsTree, readTree, toTree } from '../../audit/tree.ts';
 import { EVERY_HOST, listChanges, readLastChange } from '../../database/changes.ts';
@@ -142,7 +135,7 @@ function whyRefused(version: VersionRecord, rotation: Rotation | undefined, nowM
   if (version.state === 'disabled') return isEnabled(version, nowMs) ? null : 'disabled';
   if (rotation === undefined || !isRetired(version.version, rotation, nowMs)) return null;
   // The record never takes `destroyed` back, and the hub may keep a leaked version for its data.
-  return secretKind(rotation.secret).keepsDisabledVersions ? 'disabled' : 'destroyed';
+  return versionRulesOf(rotation.secret).keepsDisabledVersions ? 'disabled' : 'destroyed';
 }
 
 function deadlineOf(
@@ -159,7 +152,7 @@ function deadlineOf(
 function isRetired(version: number, { secret, phase, from, to, terms }: Rotation, nowMs: number): boolean {
   if (phase === 'withdrawing') return version === to;
   if (version !== from) return false;
-  return phase === 'disable' || (secretKind(secret).hasGracePeriod && !isWindowOpen(terms.deadlineMs, nowMs));
+  return phase === 'disable' || (versionRulesOf(secret).hasGracePeriod && !isWindowOpen(terms.deadlineMs, nowMs));
 }
 
 /** Identifies the audit record `seq`, by default the newest. */

@@ -4,12 +4,12 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { answerInScope } from '../../access/operators/scope.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
+import { setIssuer } from '../../operations/issued-login/set-issuer.ts';
 import { rejoinHost } from '../../operations/join/add-host.ts';
 import { evictHost, removeHost } from '../../operations/manage-hosts/end-host.ts';
 import { issuePoolToken } from '../../operations/manage-pools/issue-pool-token.ts';
 import { addPool, removePool, setPool } from '../../operations/manage-pools/manage-pools.ts';
 import { changeParticipants, createSecret } from '../../operations/manage-secrets/create-secret.ts';
-import { setIssuer } from '../../operations/manage-secrets/set-issuer.ts';
 import { addWebPool, joinWith, leave } from './pool.fixture.ts';
 
 let hub: TestHub;

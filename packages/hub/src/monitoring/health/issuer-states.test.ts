@@ -7,7 +7,7 @@ import { importToken, rotateSecret } from '../../operations/rotate/rotation.fixt
 import { showCalendar } from '../../operations/schedule/calendar.ts';
 import { scheduleRehearsals, scheduleRotations } from '../../operations/schedule/schedules.ts';
 import { startDueRuns } from '../../operations/schedule/start-due-runs.ts';
-import { writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { scrape } from '../metrics/metrics.fixture.ts';
 import { listNotices } from '../webhook/notices.ts';
 

@@ -2,7 +2,7 @@
 import type { IssuerRow } from '@rollcall/protocol';
 import type { Caches } from '../../hub.ts';
 import { listDeclared } from '../../secrets/dependents/declared.ts';
-import { listIssuers, showIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { listIssuers, showIssuer } from '../../secrets/issued-login/issuer-record.ts';
 
 interface IssuerHealth extends Partial<Pick<IssuerRow, 'host' | 'unknownCredentials'>> {
   /** Why the next rotation would get no value. */

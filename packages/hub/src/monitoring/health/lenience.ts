@@ -5,7 +5,7 @@ import { listNames } from '../../http/list-names.ts';
 import type { Caches } from '../../hub.ts';
 import { readHubDefaults } from '../../legacy/old-hub.ts';
 import { listUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
-import { listIssuers } from '../../secrets/issuers/issuer-record.ts';
+import { listIssuers } from '../../secrets/issued-login/issuer-record.ts';
 import { decideStrictness, hasOldSetup, knownFacts } from '../../secrets/shared-tokens/strictness.ts';
 
 const OPT_IN = 'To make them stop rotations, set `unverified: stop` on the hub.';

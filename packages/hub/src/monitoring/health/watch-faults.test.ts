@@ -21,7 +21,7 @@ import { syncReplica } from '../../operations/replicate/sync-replica.ts';
 import { importToken, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { writePolicy } from '../../operations/schedule/policies.ts';
 import { showHost } from '../../operations/show-fleet/show-host.ts';
-import { writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { changeVerifiers } from '../../secrets/probes/change-verifiers.ts';
 import { createOperatorTcp } from '../../server/operator-listener.ts';
 import { commitChange } from '../../transactions/refresh.ts';

@@ -11,7 +11,7 @@ import { planRotation } from '../../operations/rotate/plan.ts';
 import { importToken, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { showCalendar } from '../../operations/schedule/calendar.ts';
 import { changePolicy } from '../../operations/schedule/policies.ts';
-import { writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { listNotices } from '../webhook/notices.ts';
 import { SecretList } from './secret-list.ts';
 

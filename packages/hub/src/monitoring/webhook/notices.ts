@@ -19,7 +19,7 @@ import { listOpenCompromises } from '../../operations/contain/show-compromises.t
 import { kindOf } from '../../operations/rotate/kind-of.ts';
 import { readRecent } from '../../operations/rotate/read-recent.ts';
 import { listRotationRows } from '../../operations/schedule/calendar.ts';
-import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { findIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { readCutOff } from '../../secrets/phases/enter-phase.ts';
 import { currentExpiry } from '../../secrets/policy/declarations.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';

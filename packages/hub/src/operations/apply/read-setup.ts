@@ -26,7 +26,7 @@ import type { Basics } from '../../hub.ts';
 import { readGrantedNames } from '../../keys/names/name-rows.ts';
 import { permissions } from '../../secrets/adoption/permissions.ts';
 import { listParticipants, showParticipant } from '../../secrets/assignments/participants.ts';
-import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { findIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { readDeclaration, toDeclaration } from '../../secrets/policy/declarations.ts';
 import { listVerifiers, redactVerifier } from '../../secrets/probes/verifiers.ts';
 import { listRisks } from '../../secrets/rotation/acceptances.ts';

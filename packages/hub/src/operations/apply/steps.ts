@@ -32,13 +32,13 @@ import { deleteNames, insertNames } from '../../keys/names/grant-names.ts';
 import { changePermission } from '../../secrets/adoption/permissions.ts';
 import { updateVerifiers } from '../../secrets/probes/change-verifiers.ts';
 import { setRisks } from '../../secrets/rotation/acceptances.ts';
+import { assignIssuer } from '../issued-login/set-issuer.ts';
 import { createHostValidator, registerHosts } from '../join/register-hosts.ts';
 import { changeOperator, insertOperator, revokeOperator } from '../manage-access/manage-operators.ts';
 import { deletePool, insertPool, roleFor, updatePool } from '../manage-pools/manage-pools.ts';
 import { ensureMasterKey, storeSecret, writeParticipants } from '../manage-secrets/create-secret.ts';
 import { storeDeclaration } from '../manage-secrets/declare-secret.ts';
 import { eraseSecret } from '../manage-secrets/delete-secret.ts';
-import { assignIssuer } from '../manage-secrets/set-issuer.ts';
 import { writePolicy } from '../schedule/policies.ts';
 import type { Plan } from './plan-setup.ts';
 

@@ -18,6 +18,7 @@ import {
 import { joinBodyWith, newRequest } from '../../keys/certificates/certificate.fixture.ts';
 import { findRotation, updateRotation } from '../../secrets/rotation/rotations.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { setIssuer } from '../issued-login/set-issuer.ts';
 import { addHost, issueJoinToken } from '../join/add-host.ts';
 import { admitToPool } from '../join/admit-to-pool.ts';
 import { joinHost } from '../join/join-host.ts';
@@ -27,7 +28,6 @@ import { issuePoolToken } from '../manage-pools/issue-pool-token.ts';
 import { addPool } from '../manage-pools/manage-pools.ts';
 import { changeParticipants, createSecret } from '../manage-secrets/create-secret.ts';
 import { declareSecret } from '../manage-secrets/declare-secret.ts';
-import { setIssuer } from '../manage-secrets/set-issuer.ts';
 import { acceptFirstUse } from '../pin-keys/accept-first-use.ts';
 import { confirmPin } from '../pin-keys/decide-pin.ts';
 import { pauseRotation, resumeRotation } from '../rotate/change-rotation.ts';

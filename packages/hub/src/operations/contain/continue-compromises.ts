@@ -19,7 +19,7 @@ import type { Using } from '../../hub.ts';
 import { recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
-import { wakeIssuer } from '../rotate/await-issuer.ts';
+import { wakeIssuer } from '../issued-login/steps/await-issuer.ts';
 import { storeStart } from '../rotate/rotation.ts';
 import { isSame, storeCompromise } from './compromise-records.ts';
 import { readFacts } from './read-facts.ts';

@@ -24,7 +24,7 @@ import { listTokensOf } from '../../secrets/assignments/participants.ts';
 import { listStoresAndOrphans } from '../../secrets/dependents/list-dependents.ts';
 import { reportedStores } from '../../secrets/dependents/reported.ts';
 import { readAllOrphans } from '../../secrets/evidence/orphan-records.ts';
-import { findIssuer, listIssuers } from '../../secrets/issuers/issuer-record.ts';
+import { findIssuer, listIssuers } from '../../secrets/issued-login/issuer-record.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { knowsMasterVersion, listMasterVersions, versionKnownByFleet } from '../../secrets/versions/master-versions.ts';

@@ -13,8 +13,8 @@ import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts
 import { addMembers, toStoredParticipant } from '../../secrets/assignments/participants.ts';
 import { createVersion, writeSecret, writeVersion } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { setIssuer } from '../issued-login/set-issuer.ts';
 import { changeParticipants, createSecret } from '../manage-secrets/create-secret.ts';
-import { setIssuer } from '../manage-secrets/set-issuer.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { admitBody } from './large-heartbeats.ts';
 

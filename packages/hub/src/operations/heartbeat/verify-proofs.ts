@@ -1,4 +1,5 @@
 /** Finds the versions that a host proves in the body of its heartbeat. A proof is no credential, so a wrong one refuses nothing. */
+
 import type { IncomingMessage } from 'node:http';
 import { type HeartbeatBody, routes } from '@rollcall/protocol';
 import type { AuthenticatedHost } from '../../access/authentication/authenticate.ts';
@@ -7,6 +8,7 @@ import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { heldAssignmentOf, versionIn } from '../../secrets/assignments/value-digests.ts';
 import { noteTokenUse } from '../../secrets/evidence/note-uses.ts';
+import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 
 /** Each note rewrites the host's list of used versions. */
@@ -43,7 +45,9 @@ const READS_PROOFS = field('readsProofs', true);
 
 export function answerProofs({ secrets }: Caches, { sender: { entry }, body }: ReceivedHeartbeat): string {
   if (body.proofs === undefined) return '';
-  const issued = entry.assignments.filter(({ secret }) => secrets.isIssued(secret) && heldAssignmentOf(entry, secret));
+  const issued = entry.assignments.filter(
+    ({ secret }) => kindOfSecret(secrets, secret).isCheckedElsewhere && heldAssignmentOf(entry, secret),
+  );
   return (
     READS_PROOFS +
     field(

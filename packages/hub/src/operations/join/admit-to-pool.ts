@@ -32,7 +32,7 @@ import type { Using } from '../../hub.ts';
 import { assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { listTokensOf } from '../../secrets/assignments/participants.ts';
-import { listIssuers } from '../../secrets/issuers/issuer-record.ts';
+import { listIssuers } from '../../secrets/issued-login/issuer-record.ts';
 import { findRunning, includeAgain } from '../../secrets/rotation/rotations.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { setPin } from '../pin-keys/set-pin.ts';

@@ -7,17 +7,17 @@ import { codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '
 import { ageValues } from '../../monitoring/metrics/age-values.ts';
 import { SecretList } from '../../monitoring/summaries/secret-list.ts';
 import { listNotices } from '../../monitoring/webhook/notices.ts';
-import { textOf } from '../../secrets/issuers/check-start.ts';
 import { describeTurnover } from '../../secrets/shared-tokens/departed-evidence.ts';
 import { createVersion, disableVersion } from '../../secrets/versions/secrets.ts';
+import { textOf } from '../../secrets/versions/value-text.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { setIssuer } from '../issued-login/set-issuer.ts';
 import { planRotation } from '../rotate/plan.ts';
 import { probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { removeSchedule, scheduleRehearsals, scheduleRotations } from '../schedule/schedules.ts';
 import { createSecret } from './create-secret.ts';
 import { declareSecret } from './declare-secret.ts';
 import { previewDataLoss } from './preview-change.ts';
-import { setIssuer } from './set-issuer.ts';
 import { showSecret } from './show-secret.ts';
 
 const KEY = 'q83vEjRWeJCrze8SNFZ4kA==';

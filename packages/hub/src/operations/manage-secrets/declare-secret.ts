@@ -11,10 +11,10 @@ import {
   declarationKeys,
   findLikelyUse,
   isOwnToken,
-  keepsVersions,
   mergeDeclaration,
   pickDeclaration,
 } from '@rollcall/core/internal/declaring';
+import { chooseKind, findKindNamed } from '@rollcall/core/internal/secret-kinds';
 import type { CreateSecretBody, SecretRow } from '@rollcall/protocol';
 import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
 import { type Actor, auditChange } from '../../audit/audit.ts';
@@ -24,9 +24,9 @@ import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
-import { hasFields, listReplicasOf, textOf } from '../../secrets/issuers/check-start.ts';
-import { kindOfToken } from '../../secrets/issuers/credential-kind.ts';
-import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { listReplicasOf } from '../../secrets/issued-login/check-start.ts';
+import { findIssuer } from '../../secrets/issued-login/issuer-record.ts';
+import { kindOfToken } from '../../secrets/kinds/read-kind.ts';
 import {
   damagedDeclaration,
   findNewest,
@@ -38,6 +38,7 @@ import {
 } from '../../secrets/policy/declarations.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { listVersions, MASTER, readSecret, type VersionRecord } from '../../secrets/versions/secrets.ts';
+import { textOf } from '../../secrets/versions/value-text.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { propagate } from './disabled-versions.ts';
 import { showSecret } from './show-secret.ts';
@@ -78,7 +79,8 @@ export async function storeDeclaration(
     await assertAtRest(hub, tx, secret);
   const concernsHosts = isDamaged || changesUse || changesList;
   if (concernsHosts) await assertHostsKnown(hub, tx, secret);
-  if ((isDamaged || keepsVersions(before)) && !keepsVersions(after)) assertConfirmed(secret, versions, body);
+  const keptVersions = isDamaged || chooseKind(before).keepsVersions;
+  if (keptVersions && !chooseKind(after).keepsVersions) assertConfirmed(secret, versions, body);
 
   await writeDeclaration(tx, hub.vault, secret, record);
   await auditChange(hub, tx, actor, 'secret.declaration_changed', secret, { ...after });
@@ -141,8 +143,9 @@ async function verifyDeclaration(
 ): Promise<StoredDeclaration> {
   const { expires, ...fields } = after;
   const issuer = await findIssuer(hub, db, secret);
-  const isForeign = issuer !== undefined || versions.some(hasFields);
-  if (secret === MASTER || (isForeign && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
+  // The kind that the secret has whatever is declared.
+  const source = findKindNamed(kindOfToken(issuer, versions))?.source;
+  if (secret === MASTER || (source !== 'hub' && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
     throw new RollcallError('declaration_unsupported', { secret });
   if (expires !== undefined && (issuer?.evidence?.kind ?? 'manual') !== 'manual') {
     const hint = `Its issuer creates each version, so rotate it in time instead: \`rollcall secret policy ${secret} --every 30d\`.`;

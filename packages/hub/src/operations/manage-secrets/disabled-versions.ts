@@ -6,13 +6,13 @@
 import { decodeUtf8, encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { type Detour, findDetour, findWaiting, isRolledBack, needsDetour } from '@rollcall/core/internal/legs';
+import { assertMayEndRecall } from '@rollcall/core/internal/recall';
 import { mayLoseKey } from '@rollcall/core/internal/uses';
 import { isSilent } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import {
   assertDestroyable,
   assertEnabled,
-  assertMayEndHandover,
   decideEnable,
   dueChange,
   type EnableRequest,
@@ -32,13 +32,14 @@ import { toTime } from '../../http/to-time.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { gapOf } from '../../secrets/assignments/hosts-ahead.ts';
 import { type IssueOptions, issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
-import { describeGoneIssuer, type IssuerRecord, isIssuerGone } from '../../secrets/issuers/issuer-record.ts';
-import { changeOldPasswords, findLogins } from '../../secrets/issuers/old-passwords.ts';
+import { describeGoneIssuer, type IssuerRecord, isIssuerGone } from '../../secrets/issued-login/issuer-record.ts';
+import { changeOldPasswords, findLogins } from '../../secrets/issued-login/old-passwords.ts';
 import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
 import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
+import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import {
   destroyVersion,
   disableVersion,
@@ -67,7 +68,7 @@ export async function enableVersion(
       (rotation) => rotation.id !== after?.id || !isRunning(rotation),
     );
     // Only the leaked version of an encryption key can read its data.
-    const mayHaveLeaked = isDeclaredToEncrypt(hub, secret);
+    const mayHaveLeaked = locksData(hub, secret);
     const untilMs = decideEnable(
       versions,
       mayHaveLeaked ? rotations.filter(isRunning) : rotations,
@@ -99,13 +100,12 @@ export function findBan(
   { secret, digest, value }: VersionRecord,
 ): 'version_leaked' | 'version_destroyed' | undefined {
   const recorded = hub.trust.record.versions.get(encodeHex(digest));
-  if (recorded?.isLeaked && !isDeclaredToEncrypt(hub, secret)) return 'version_leaked';
+  if (recorded?.isLeaked && !locksData(hub, secret)) return 'version_leaked';
   return value === undefined || recorded?.refused === 'destroyed' ? 'version_destroyed' : undefined;
 }
 
-function isDeclaredToEncrypt({ secrets }: Pick<Hub, 'secrets'>, secret: string): boolean {
-  const { use, isUnreadable } = secrets.declaration(secret);
-  return use === 'encrypts' && !isUnreadable;
+function locksData({ secrets }: Pick<Hub, 'secrets'>, secret: string): boolean {
+  return kindOfSecret(secrets, secret).locksData && !secrets.declaration(secret).isUnreadable;
 }
 
 /** Call last in its transaction. */
@@ -159,7 +159,7 @@ export function endEnabledVersion(
       assertEnabled(versions, wanted, hub.clock.now());
       const rotation = await findRotation(tx, hub.vault, secret);
       if (rotation?.phase === 'planned')
-        assertMayEndHandover(rotation, (await viewToken(hub, tx, rotation)).participants);
+        assertMayEndRecall(rotation, (await viewToken(hub, tx, rotation)).participants);
     }
     const version = withNumber(versions, wanted);
     await disableVersion(tx, hub.vault, version, hub.clock.now());

@@ -2,9 +2,10 @@
 
 import { decodeUtf8, encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { secretOf } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
-import { findScanGap, isRunning, type Participant, secretKind, stayingVersion } from '@rollcall/core/rotation';
+import { findScanGap, isRunning, type Participant, stayingVersion } from '@rollcall/core/rotation';
 import { digestWords } from '@rollcall/core/search';
 import { type DismissBody, routes, type ScanAnswer, type TokenDigestsAnswer } from '@rollcall/protocol';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
@@ -29,6 +30,7 @@ import { reloadScanRequests } from '../../secrets/scans/request-scans.ts';
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
 import { hasOldSetup } from '../../secrets/shared-tokens/strictness.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
+import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import { listVersions, readSecret } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 
@@ -54,10 +56,10 @@ export async function showScan(hub: Using<'evidence'>, secret: string): Promise<
     if (kind === 'host' && !isReleased && status === 'active') hosts.push(participant);
   });
   const isLenient = await hasOldSetup(hub, hub.db, secret);
-  const { use = 'sent', expiries } = hub.secrets.declaration(secret);
+  const { isSent, source } = kindOfSecret(hub.secrets, secret);
   return {
     secret,
-    isToken: use === 'sent' && expiries === undefined && !hub.secrets.isIssued(secret),
+    isToken: isSent && source === 'hub',
     stayingVersion: rotation !== null && isRunning(rotation) ? stayingVersion(rotation) : null,
     hosts: hosts.flatMap(({ id, fresh }) => {
       const entry = hub.registry.get(id);
@@ -99,7 +101,7 @@ function describeHost(
         dismissed: findDismissed(dismissed, entry.id, copy)?.reason ?? null,
       }));
   // The system that checks an issued credential must have its hash. Agents cannot tell that of a single word.
-  const hashes = secrets.isIssued(secret) ? [] : show(report?.hashes ?? []);
+  const hashes = kindOfSecret(secrets, secret).isCheckedElsewhere ? [] : show(report?.hashes ?? []);
   const suspects = show(report?.suspects ?? []);
   return {
     host: entry.id,
@@ -175,7 +177,7 @@ export async function digestToken(hub: Basics, secret: string): Promise<TokenDig
 
 /** The master key is never on a host, so there is nothing to search for. */
 async function readToken(hub: Basics, db: Db, secret: string): Promise<void> {
-  if (!secretKind(secret).isShared) throw new RollcallError('master_not_searched');
+  if (!versionRulesOf(secret).isShared) throw new RollcallError('master_not_searched');
   await readSecret(hub, db, secret);
 }
 

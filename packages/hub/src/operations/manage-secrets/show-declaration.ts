@@ -2,14 +2,17 @@
 
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
 import { canKeepFormat, findFormatChange, findFormatRisk, findLikelyUse } from '@rollcall/core/internal/declaring';
+import { findKindNamed } from '@rollcall/core/internal/secret-kinds';
 import type { PlanAnswer, SecretRow } from '@rollcall/protocol';
 import { findMeta } from '../../database/meta.ts';
 import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Hub } from '../../hub.ts';
-import { hasFields, textOf } from '../../secrets/issuers/check-start.ts';
 import { toDeclaration } from '../../secrets/policy/declarations.ts';
+import { isUndeclared } from '../../secrets/versions/data-need.ts';
+import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
+import { hasFields, textOf } from '../../secrets/versions/value-text.ts';
 
 type Deps = Pick<Hub, 'secrets' | 'vault'>;
 
@@ -26,7 +29,7 @@ export async function showDeclaration(hub: Deps, db: Db, secret: string): Promis
 export function showFormatRisk({ secrets }: Deps, secret: string): Pick<SecretRow, 'formatRisk'> {
   const declared = secrets.declaration(secret);
   const current = secrets.versions(secret).find(({ state }) => state === 'current');
-  const isGenerated = secret !== MASTER && declared.use !== 'fixed' && !declared.expiries && !secrets.isIssued(secret);
+  const isGenerated = secret !== MASTER && kindOfSecret(secrets, secret).source === 'hub';
   const value = isGenerated && current !== undefined && !hasFields(current) ? textOf(current) : undefined;
   const formatRisk = value === undefined ? undefined : findFormatRisk(declared, value);
   return formatRisk === undefined ? {} : { formatRisk };
@@ -37,8 +40,7 @@ export async function showLikelyUse(
   db: Db,
   secret: string,
 ): Promise<Pick<SecretRow, 'likelyUse'>> {
-  const { use, expiries } = secrets.declaration(secret);
-  if (secret === MASTER || (use ?? expiries) !== undefined || secrets.isIssued(secret)) return {};
+  if (!isUndeclared(secrets, secret)) return {};
   const current = secrets.versions(secret).find(({ state }) => state === 'current');
   if (current === undefined || hasFields(current)) return {};
   const variable = await awaitOrUnreadable(findMeta(db, vault, `variable ${secret}`));
@@ -46,15 +48,13 @@ export async function showLikelyUse(
   return likelyUse === undefined ? {} : { likelyUse };
 }
 
-const GENERATED: readonly CredentialKind[] = ['shared_token', 'signing_key', 'encryption_key'];
-
 export function showFormatChange(
   { secrets }: Deps,
   secret: string,
   kind: CredentialKind,
 ): Pick<PlanAnswer, 'formatChange'> {
   const current = secrets.versions(secret).find(({ state }) => state === 'current');
-  const value = current && GENERATED.includes(kind) ? textOf(current) : undefined;
+  const value = current && findKindNamed(kind)?.source === 'hub' ? textOf(current) : undefined;
   if (value === undefined) return {};
   const to = findFormatChange(secrets.declaration(secret), value);
   return to === undefined ? {} : { formatChange: { to, canKeep: canKeepFormat(value) } };

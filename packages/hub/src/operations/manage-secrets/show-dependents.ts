@@ -1,7 +1,8 @@
 /** Adds the list of dependents to the secrets that operators read. */
+
 import { describeDependent } from '@rollcall/core/internal/dependents';
 import { groupDependents } from '@rollcall/core/internal/faults';
-import { secretKind } from '@rollcall/core/rotation';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import type { SecretRow } from '@rollcall/protocol';
 import type { DependentRow } from '@rollcall/protocol/internal/dependents';
 import type { Using } from '../../hub.ts';
@@ -9,7 +10,7 @@ import { listDependents } from '../../secrets/dependents/list-dependents.ts';
 import { listFaults } from '../../secrets/dependents/list-faults.ts';
 
 export async function withDependents(hub: Using<'evidence'>, secret: SecretRow): Promise<SecretRow> {
-  if (!secretKind(secret.name).isShared) return secret;
+  if (!versionRulesOf(secret.name).isShared) return secret;
   const dependents = await listDependents(hub, hub.db, secret.name);
   return { ...withIssuerHealth(secret, dependents), dependents };
 }

@@ -3,16 +3,9 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
 import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/legs';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { mayLoseKey } from '@rollcall/core/internal/uses';
-import {
-  destroyAtMs,
-  isEnabled,
-  isLeaked,
-  isRunning,
-  phases,
-  type Rotation,
-  secretKind,
-} from '@rollcall/core/rotation';
+import { destroyAtMs, isEnabled, isLeaked, isRunning, phases, type Rotation } from '@rollcall/core/rotation';
 import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
 import { findEnding, findRecorded } from '../../continuity/lost-changes/lost-rotations.ts';
 import { showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
@@ -25,8 +18,8 @@ import type { Hub } from '../../hub.ts';
 import type { AheadHub, GapHub } from '../../secrets/assignments/hosts-ahead.ts';
 import { listParticipants, showParticipant } from '../../secrets/assignments/participants.ts';
 import { toRefusedCallers } from '../../secrets/evidence/show-refused.ts';
-import { findIssuer, showIssuer } from '../../secrets/issuers/issuer-record.ts';
-import { findLogins } from '../../secrets/issuers/old-passwords.ts';
+import { findIssuer, showIssuer } from '../../secrets/issued-login/issuer-record.ts';
+import { findLogins } from '../../secrets/issued-login/old-passwords.ts';
 import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
@@ -47,7 +40,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
     ...(await showReverted(hub, db, name)),
     ...(ending && { ending }),
   };
-  if (!secretKind(name).keepsDisabledVersions) return row;
+  if (!versionRulesOf(name).keepsDisabledVersions) return row;
   const recent = await hub.callers.recent(db, name);
   const refused = row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version));
   return {
@@ -124,7 +117,7 @@ async function showVersions({ vault, clock, trust, secrets }: SecretHub, db: Db,
     const isRevoked = !hasEnded && version.value !== undefined && trust.refuses(version.value);
     return isRevoked ? { ...row, verifyUntil: null, revoked: true } : row;
   });
-  if (!secretKind(name).isShared) return { name, versions };
+  if (!versionRulesOf(name).isShared) return { name, versions };
   const participants = await listParticipants(db, vault, name);
   return {
     name,
@@ -156,7 +149,7 @@ function stateAndTimes(
 }
 
 function deadlineOf({ secret, state }: VersionRecord, rotation: Rotation): number | null {
-  const isAccepted = secretKind(secret).hasGracePeriod ? state === 'previous' : isRunning(rotation);
+  const isAccepted = versionRulesOf(secret).hasGracePeriod ? state === 'previous' : isRunning(rotation);
   return isAccepted ? deadlineInForce(rotation) : null;
 }
 
@@ -165,7 +158,7 @@ function deadlineOf({ secret, state }: VersionRecord, rotation: Rotation): numbe
  * the old version stays current until the end.
  */
 function stateOf({ secret, version, state }: VersionRecord, rotation: Rotation | undefined): VersionRecord['state'] {
-  if (state === 'destroyed' || secretKind(secret).hasGracePeriod || rotation === undefined || !isRunning(rotation))
+  if (state === 'destroyed' || versionRulesOf(secret).hasGracePeriod || rotation === undefined || !isRunning(rotation))
     return state;
   const sent = phases[rotation.phase].callerSends.after === 'new' ? rotation.to : rotation.from;
   if (version === sent) return 'current';

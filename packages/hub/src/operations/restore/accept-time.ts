@@ -4,6 +4,7 @@
  * does not lock out any host.
  */
 
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { limits } from '@rollcall/core/limits';
 import { isHostFresh } from '@rollcall/core/liveness';
 import {
@@ -14,7 +15,6 @@ import {
   isWindowOpen,
   moveDeadline,
   type Rotation,
-  secretKind,
   shortestDeadlineMs,
   type TimeChange,
 } from '@rollcall/core/rotation';
@@ -183,7 +183,7 @@ async function moveDeadlines(hub: Basics, tx: Tx, rotations: readonly Rotation[]
   let masterVersion: number | null = null;
   for (const rotation of rotations) {
     const { secret, terms, reason, startedAtMs: setAtMs } = rotation;
-    const longestMs = secretKind(secret).hasGracePeriod ? hub.settings.gracePeriodMs : limits.deadlineMaxMs;
+    const longestMs = versionRulesOf(secret).hasGracePeriod ? hub.settings.gracePeriodMs : limits.deadlineMaxMs;
     const deadline = { untilMs: terms.deadlineMs, leaked: reason === 'leak', setAtMs };
     const untilMs = moveDeadline(deadline, { ...change, shortestMs, longestMs });
     if (secret === MASTER && !isWindowOpen(untilMs, change.afterMs)) masterVersion = rotation.from;

@@ -3,7 +3,7 @@
 import { decodeUtf8, encodeHex, equalBytes, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type HostTokens, rankCandidates } from '@rollcall/core/internal/lost-tokens';
-import { isKey, mayLoseKey } from '@rollcall/core/internal/uses';
+import { mayLoseKey } from '@rollcall/core/internal/uses';
 import { assertSuccessor } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import { refusalAt } from '@rollcall/core/pins';
@@ -32,6 +32,7 @@ import { listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
 import { endVersions } from '../../secrets/shared-tokens/token-kind.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
+import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import {
   createVersion,
   disableVersion,
@@ -162,8 +163,8 @@ function findKeyRotation(
   send: number,
   second: VersionRecord | undefined,
 ): Pick<Rotation, 'secret' | 'from' | 'to'> | undefined {
-  if (second === undefined || !isKey(secrets.declaration(second.secret)) || trust.expiryOf(second.digest))
-    return undefined;
+  if (second === undefined || trust.expiryOf(second.digest)) return undefined;
+  if (!kindOfSecret(secrets, second.secret).takes.includes('list')) return undefined;
   return { secret: second.secret, from: Math.min(send, second.version), to: Math.max(send, second.version) };
 }
 

@@ -1,13 +1,9 @@
 /** `rotation accept`: stops asking about unverified items in all rotations of a secret, or starts asking again. */
+
 import { RollcallError } from '@rollcall/core/errors';
-import {
-  type Acceptance,
-  AUTHORITY,
-  decideAccept,
-  predictUnverified,
-  secretKind,
-  type Unverified,
-} from '@rollcall/core/rotation';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
+import { predictUnverifiedOf } from '@rollcall/core/internal/unverified';
+import { type Acceptance, AUTHORITY, decideAccept, type Unverified } from '@rollcall/core/rotation';
 import type { AcceptBody } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
@@ -64,8 +60,8 @@ async function readItems(
   }
   const evidence = await readEvidence(hub, tx, secret, (await findRunning(tx, hub.vault, secret)) ?? null);
   const vanished = await listVanishing(hub, tx, secret);
-  const current = secretKind(secret).isShared
-    ? predictUnverified(secret, { ...evidence, vanished }, hub.clock.now())
+  const current = versionRulesOf(secret).isShared
+    ? predictUnverifiedOf(evidence.kind, secret, { ...evidence, vanished }, hub.clock.now())
     : [];
   return { before: evidence.acceptances, current };
 }

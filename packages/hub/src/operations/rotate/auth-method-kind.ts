@@ -35,6 +35,7 @@ import {
   withoutExcluded,
 } from '../../secrets/rotation/kind.ts';
 import { insertRotation } from '../../secrets/rotation/rotations.ts';
+import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { writeFleetRule } from '../manage-access/decide-auth-method.ts';
 import { observeAuthMethods } from '../manage-access/show-auth-methods.ts';
@@ -188,7 +189,7 @@ async function probeOwnListener(
 /** Any shared token whose value the hub can read. Which one does not matter, because all use the same auth method. */
 function findSharedToken({ secrets }: Caches): string | undefined {
   for (const secret of secrets.tokens()) {
-    if (secrets.isIssued(secret)) continue;
+    if (kindOfSecret(secrets, secret).isCheckedElsewhere) continue;
     const version = secrets.accepts(secret)[0];
     if (version !== undefined) return decodeUtf8(secrets.read(secret, version).value.reveal());
   }

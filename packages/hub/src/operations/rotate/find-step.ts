@@ -19,9 +19,7 @@ import { findRehearsalStep } from '../../secrets/rehearsals/step-rehearsal.ts';
 import type { ObservedRotation, RotationKind, Step } from '../../secrets/rotation/kind.ts';
 import { disableAtOnce, recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
-import { findRoomStep } from './obtain-value.ts';
 import { waitsAfterRestore } from './restored-kind.ts';
-import { startNextLeg } from './way-back.ts';
 
 interface DueStep {
   readonly take: Step;
@@ -45,9 +43,8 @@ export async function findStep(
 
   const because = kind.whyDisableNow(view, nowMs);
   if (because !== null) return { take: () => enter(disableAtOnce(rotation, nowMs), because) };
-  // Safe casts: only shared tokens have issuers, and are rehearsed.
-  const makeRoom = awaitsValue(rotation) && (await findRoomStep(hub, tx, view as TokenView));
-  if (makeRoom) return { take: makeRoom };
+  const forValue = awaitsValue(rotation) && (await kind.awaitedValue?.findStep(hub, tx, view));
+  if (forValue) return { take: forValue };
   if (waitsAfterRestore(view)) return undefined;
   const own = await kind.findOwnStep?.(hub, tx, view);
   if (own) return { take: own };
@@ -56,6 +53,7 @@ export async function findStep(
     return { take: () => applyBatch(hub, tx, kind, view, batch) };
 
   if (isRehearsal(rotation)) {
+    // Safe cast: only shared tokens are rehearsed.
     const take = await findRehearsalStep(hub, tx, kind, view as TokenView);
     return take && { take, followsReissue: true };
   }
@@ -79,7 +77,7 @@ export async function advance(
   const after = decideAdvance(view.rotation, view.blockers, expected, hub.clock.now());
   const because = judgePhase(view).verdict === 'proven' ? 'no_blockers' : 'unverified';
   await enterPhase(hub, tx, { kind, view, after, actor, because });
-  if (!isRunning(after)) await startNextLeg(hub, tx, view, after);
+  if (!isRunning(after)) await kind.startNext?.(hub, tx, view, after);
 }
 
 async function applyBatch(

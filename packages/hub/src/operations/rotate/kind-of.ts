@@ -4,9 +4,11 @@ import { masterKind } from '../../secrets/master-key/master-kind.ts';
 import type { ObservedRotation, RotationKind } from '../../secrets/rotation/kind.ts';
 import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
+import { withDataGuard } from '../encryption-key/guard-data.ts';
+import { withIssuer } from '../issued-login/steps/login-kind.ts';
 import { authMethodKind } from './auth-method-kind.ts';
 import { authorityKind } from './authority-kind.ts';
-import { withKeys } from './key-kind.ts';
+import { withEnding } from './ending-kind.ts';
 import { withPolicy } from './policy-kind.ts';
 import { findPoolBlockers } from './pool-blockers.ts';
 import { withRestoreGap } from './restored-kind.ts';
@@ -38,7 +40,8 @@ function findKind(secret: string): RotationKind {
   // Safe casts: each kind receives only views that its own `view` returned.
   if (secret === MASTER) return masterKind as RotationKind;
   if (secret === AUTHORITY) return authorityKind as RotationKind;
-  return (isDisabling(secret) ? authMethodKind : withPolicy(withKeys(withRestoreGap(tokenKind)))) as RotationKind;
+  if (isDisabling(secret)) return authMethodKind as RotationKind;
+  return withPolicy(withEnding(withDataGuard(withIssuer(withRestoreGap(tokenKind))))) as RotationKind;
 }
 
 // Hosts that the deadline of a running rotation will lock out unless they switch in time.

@@ -2,9 +2,10 @@
 
 import { isRollcallError } from '@rollcall/core/errors';
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
-import { concernsKey, listReencrypters, listSigners, predictCopies } from '@rollcall/core/internal/key-rotation';
+import { whyUnsupported } from '@rollcall/core/internal/capabilities';
 import { withoutAccepted } from '@rollcall/core/internal/risks';
-import { findCopy, isOnlySelfReported, predictStop } from '@rollcall/core/internal/unverified';
+import { findKindNamed, versionRulesOf } from '@rollcall/core/internal/secret-kinds';
+import { findCopy, isOnlySelfReported, predictStop, predictUnverifiedOf } from '@rollcall/core/internal/unverified';
 import {
   type Acceptance,
   callerKey,
@@ -15,12 +16,9 @@ import {
   grownBatch,
   isEvicted,
   predictBlockers,
-  predictUnverified,
   type RegisteredHost,
   type Rotation,
-  secretKind,
   sortBlockers,
-  type TokenEvidence,
   UNVERIFIED_PROBE,
 } from '@rollcall/core/rotation';
 import { type PlanAnswer, type ScanReport, type StartRotationAnswer, version } from '@rollcall/protocol';
@@ -30,16 +28,14 @@ import { namedHint } from '../../http/named-hint.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
-import { readCredentialKind } from '../../secrets/issuers/credential-kind.ts';
-import { showIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { readCredentialKind } from '../../secrets/kinds/read-kind.ts';
 import { viewRegistry } from '../../secrets/master-key/view.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
 import { listAcceptances } from '../../secrets/rotation/acceptances.ts';
 import type { Prediction } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { findDismissed, listDismissed } from '../../secrets/scans/dismissed-copies.ts';
-import { predictIssuerBlockers } from '../../secrets/shared-tokens/issuer-evidence.ts';
-import { readEvidence } from '../../secrets/shared-tokens/view-token.ts';
+import { readEvidence, type TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 import { showFormatChange, showFormatRisk, showLikelyUse } from '../manage-secrets/show-declaration.ts';
@@ -47,15 +43,8 @@ import { predictDisabling } from './auth-method-kind.ts';
 import { predictAuthority } from './authority-kind.ts';
 import { checkStart } from './rotation.ts';
 import { toJudgedRow, toUnverifiedRow } from './show-rotation.ts';
-import { planLegs } from './way-back.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
-
-const OBSTACLE = {
-  code: 'issuer_pending',
-  message: 'The issuer could not create the new version.',
-  hint: 'Fix what the issuer reports, and plan again.',
-};
 
 export async function planRotation(hub: Deps, secret: string, batch: number = GROWING_BATCH): Promise<PlanAnswer> {
   await hub.updates.catchUp();
@@ -68,7 +57,8 @@ export async function planRotation(hub: Deps, secret: string, batch: number = GR
     ...showFormatChange(hub, secret, plan.kind),
     ...showFormatRisk(hub, secret),
     ...(hub.secrets.declaration(secret).expiries && { hasExpiry: true }),
-    ...(plan.kind === 'issued' && disabled.length > 0 && { destroys: disabled.map((one) => one.version) }),
+    ...(findKindNamed(plan.kind)?.source === 'issuer' &&
+      disabled.length > 0 && { destroys: disabled.map((one) => one.version) }),
   };
 }
 
@@ -82,23 +72,19 @@ export async function predictRotation(
   batch: number = GROWING_BATCH,
 ): Promise<PlanAnswer & { kind: CredentialKind }> {
   const kind = await readCredentialKind(hub, hub.db, secret);
-  return { ...(await planners[kind](hub, secret, batch)), kind, ...(await findRefusal(hub, secret)) };
+  return { ...(await planKind(hub, kind, secret, batch)), kind, ...(await findRefusal(hub, secret)) };
 }
 
-const planners: Record<CredentialKind, (hub: Deps, secret: string, batch: number) => Promise<PlanAnswer>> = {
-  shared_token: planToken,
-  signing_key: planToken,
-  encryption_key: planToken,
-  fixed: async (hub, secret, batch) => {
-    const { copies: _copies, isSelfReported: _isSelfReported, ...plan } = await planToken(hub, secret, batch);
-    return { ...plan, restarts: [], blockers: [], unverified: [] };
-  },
-  issued: planToken,
-  issued_by_hand: planToken,
-  master_key: planMaster,
-  authority: planAuthority,
-  auth_method: async (hub, secret) => planFleet(hub, secret, await predictDisabling(hub, imagine(hub, secret))),
-};
+async function planKind(hub: Deps, kind: CredentialKind, secret: string, batch: number): Promise<PlanAnswer> {
+  if (kind === 'master_key') return planMaster(hub);
+  if (kind === 'authority') return planAuthority(hub, secret);
+  if (kind === 'auth_method') return planFleet(hub, secret, await predictDisabling(hub, imagine(hub, secret)));
+  const plan = await planToken(hub, secret, batch);
+  if (whyUnsupported(kind, 'rotate') === undefined) return plan;
+  // The plan of a secret that never rotates only says who has it.
+  const { copies: _copies, isSelfReported: _isSelfReported, ...holders } = plan;
+  return { ...holders, restarts: [], blockers: [], unverified: [] };
+}
 
 async function findRefusal(hub: Deps, secret: string): Promise<Pick<PlanAnswer, 'refusal'>> {
   try {
@@ -124,11 +110,21 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const nowMs = hub.clock.now();
   const evidence = await readEvidence(hub, hub.db, secret, (await findRunning(hub.db, hub.vault, secret)) ?? null);
   const roles = findRoles(evidence.participants);
-  const predicted = predictBlockers(evidence.participants, nowMs);
-  const blockers = withoutAccepted(evidence.isKey ? predicted.filter(concernsKey) : predicted, evidence);
-  if (evidence.isKey)
-    blockers.push(...predictCopies(evidence.participants, hub.secrets.stateOf(secret).current, nowMs));
-  blockers.push(...predictIssuerBlockers(hub, evidence.issuer, nowMs));
+  const {
+    blockers: ofKind,
+    observeMs,
+    quietMs,
+    ...kindFields
+  } = evidence.kind.plan({
+    participants: evidence.participants,
+    blockers: withoutAccepted(predictBlockers(evidence.participants, nowMs), evidence),
+    terms: hub.secrets.declaration(secret),
+    current: hub.secrets.stateOf(secret).current,
+    quietWindowMs: quietWindowOf(hub, secret),
+    nowMs,
+  });
+  const { blockers: ofCounterpart, ...counterpartFields } = evidence.counterpart.plan(nowMs);
+  const blockers = [...ofKind, ...ofCounterpart];
   if (roles.senders.length === 0) blockers.push({ who: secret, code: 'token_unassigned', sinceMs: nowMs });
   const { unreported = [], ahead = [] } = await showRestoreGap(hub, secret);
   for (const who of unreported) blockers.push({ who, code: 'report_missing', sinceMs: nowMs });
@@ -136,46 +132,34 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const hosts = evidence.participants.filter((one) => one.sends && !isEvicted(one));
   const uses = (await hub.callers.recent(hub.db, secret)).filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE);
   const newest = [...Map.groupBy(uses, callerKey).values()].flatMap((same) => same.slice(0, 1));
-  const { issuer } = evidence;
-  const originalLogin = planLegs(issuer, hub.secrets.stateOf(secret).staying);
   const restarting = batch === GROWING_BATCH ? findRestarting(hosts).size : 0;
   const restarts = planRestarts(hub, secret, batch);
   blockers.push(...predictDownInstances(hub, secret, restarts));
-  const observeMs = evidence.isKey ? (hub.secrets.declaration(secret).lifetimeMs ?? 0) : quietWindowOf(hub, secret);
   const pace = estimate(hub, hosts, batch, observeMs, restarting);
   const restartsMs = estimateRestartsMs(restarts);
   const wrapped = evidence.participants.flatMap((one) =>
     one.wrapper && !isEvicted(one) ? { who: one.id, ...one.wrapper } : [],
   );
-  const isWrappedKey = hub.secrets.declaration(secret).use === 'signs' && wrapped.length > 0;
-  const quietMs = isWrappedKey ? quietWindowOf(hub, secret) : 0;
   const duration = {
     ...pace,
     switchMs: pace.switchMs + restartsMs,
-    ...(isWrappedKey && { quietMs }),
-    totalMs: pace.totalMs + restartsMs + quietMs,
+    ...(quietMs !== undefined && { quietMs }),
+    totalMs: (pace.totalMs + restartsMs + (quietMs ?? 0)) * (counterpartFields.originalLogin?.legs ?? 1),
   };
-  const hasObstacle =
-    issuer?.evidence?.obstacle !== undefined && blockers.some(({ code }) => code === 'issuer_problem');
   return {
     secret,
-    ...showIssuer(secret, issuer, nowMs),
-    ...(originalLogin && { originalLogin }),
-    ...(hasObstacle && { refusal: { ...OBSTACLE, hosts: [issuer.host] } }),
+    ...counterpartFields,
     ...roles,
     ...(wrapped.length > 0 && { wrapped }),
-    ...(isWrappedKey && { assumedSigners: listSigners(evidence.participants) }),
+    ...kindFields,
     callers: newest.map(({ address, userAgent, atMs }) => ({ address, userAgent, at: toTime(atMs) })),
     ...(await findListeningProcesses(hub, secret, evidence.participants)),
-    ...(evidence.encrypts && {
-      reencrypts: listReencrypters(evidence.participants, []).map(({ host, service }) => `${host}/${service}`),
-    }),
     ...(restarts.length > 0 && { restarts }),
     ...predictEnd(hub, secret, evidence),
     blockers: sortBlockers(blockers).map(toJudgedRow),
-    unverified: predictUnverified(secret, evidence, nowMs).map(toUnverifiedRow),
+    unverified: predictUnverifiedOf(evidence.kind, secret, evidence, nowMs).map(toUnverifiedRow),
     acceptances: evidence.acceptances.map(toAcceptanceRow),
-    duration: { ...duration, totalMs: duration.totalMs * (originalLogin?.legs ?? 1) },
+    duration,
   };
 }
 
@@ -183,12 +167,13 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
 function predictEnd(
   hub: Deps,
   secret: string,
-  { participants, isKey }: Pick<TokenEvidence, 'participants' | 'isKey'>,
+  { participants, kind: { searchedIn } }: Pick<TokenView, 'participants' | 'kind'>,
 ): Pick<PlanAnswer, 'copies' | 'isSelfReported'> {
   const { current } = hub.secrets.stateOf(secret);
   const rotation: Rotation = { ...imagine(hub, secret), from: current, to: current + 1, phase: 'observe' };
   const present = participants.filter((one) => !isEvicted(one));
-  const copies = (isKey ? [] : present).flatMap(({ id, kind, scan }) => {
+  // A copy that blocks accept is among the kind's blockers already.
+  const copies = (searchedIn.includes('accept') ? [] : present).flatMap(({ id, kind, scan }) => {
     // A process may have been connected since that search.
     const files = scan?.copies.filter(({ pid }) => pid === undefined) ?? [];
     const reason = kind === 'host' && scan !== null ? findCopy(rotation, { ...scan, copies: files }) : null;
@@ -216,9 +201,10 @@ function toAcceptanceRow({ items, atMs, ...decision }: Acceptance): PlanAnswer['
 
 /** For a rotation that has just started. */
 export async function showStop(hub: Using<'evidence'>, secret: string): Promise<Pick<StartRotationAnswer, 'willStop'>> {
-  const rotation = secretKind(secret).isShared ? await findRunning(hub.db, hub.vault, secret) : undefined;
+  const rotation = versionRulesOf(secret).isShared ? await findRunning(hub.db, hub.vault, secret) : undefined;
   if (rotation === undefined || rotation.terms.auto === 'off') return {};
-  const stop = predictStop(rotation, await readEvidence(hub, hub.db, secret, rotation));
+  const evidence = await readEvidence(hub, hub.db, secret, rotation);
+  const stop = predictStop(evidence.kind, rotation, evidence);
   if (stop === undefined) return {};
   const { phase, items } = stop;
   const isSelfReported = stop.isSelfReported && !policyOf(hub, secret).unattended;

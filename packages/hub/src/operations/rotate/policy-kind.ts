@@ -1,5 +1,3 @@
-/** Applies the policy of a secret to the steps that the hub takes by itself. */
-import { findWaiting } from '@rollcall/core/internal/legs';
 import { findHoldMs, type RunPolicy, underPolicy } from '@rollcall/core/internal/policy';
 import { type Batch, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import type { RotationStatus } from '@rollcall/protocol';
@@ -7,7 +5,6 @@ import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Caches } from '../../hub.ts';
-import { findLogins } from '../../secrets/issuers/old-passwords.ts';
 import { policyOf, scheduledRunRecord } from '../../secrets/policy/policy.ts';
 import type { ObservedRotation, RotationKind } from '../../secrets/rotation/kind.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
@@ -35,10 +32,7 @@ export function withPolicy(kind: RotationKind<TokenView>): RotationKind<TokenVie
       const view = { ...(await kind.view(hub, db, rotation)), policy };
       const nowMs = hub.clock.now();
       const opensMs = findHoldMs(rotation, policy, nowMs);
-      if (opensMs === undefined) return view;
-      // An operator has asked for this move with `secret enable`, and a job is locked out until it ends.
-      const logins = view.issuer?.oldPasswords?.detour && (await findLogins(hub, db, rotation.secret));
-      if (logins && findWaiting(logins) !== undefined) return view;
+      if (opensMs === undefined || (await view.counterpart.isUrgent(db))) return view;
       const hasStep =
         rotation.phase === 'switch'
           ? switchesHosts(kind.planBatch(view, nowMs, hub.settings.heartbeatMs))

@@ -10,7 +10,7 @@ import type { Using } from '../../hub.ts';
 import { listDependents } from '../../secrets/dependents/list-dependents.ts';
 import { reportedStores } from '../../secrets/dependents/reported.ts';
 import { changeOrphans } from '../../secrets/evidence/orphan-records.ts';
-import { findIssuer, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { findIssuer, writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { readSecret } from '../../secrets/versions/secrets.ts';
 
 type Deps = Using<'evidence'>;

@@ -25,23 +25,20 @@ import type { Basics, Using } from '../../hub.ts';
 import { hasSkippedJwtWait } from '../../legacy/jwt-wait.ts';
 import { describeAhead, listHostsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
-import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
+import { assertSupported } from '../../secrets/kinds/read-kind.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
 import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import type { ObservedRotation, RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { recordRotation } from '../../secrets/rotation/write.ts';
 import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
-import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange, refresh } from '../../transactions/refresh.ts';
+import { assertMayOverwriteKey } from '../encryption-key/guard-data.ts';
 import { storeDeclaration } from '../manage-secrets/declare-secret.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
-import { wakeIssuer } from './await-issuer.ts';
 import { advance } from './find-step.ts';
-import { assertMayOverwriteKey } from './key-kind.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
-import { askIssuer } from './obtain-value.ts';
 import { forEachSecret, pollRunning } from './poll-running.ts';
 import { storeStep } from './store-step.ts';
 
@@ -71,9 +68,10 @@ export async function storeStart(
   actor: Actor,
 ): Promise<Started> {
   const latest = await checkAnyStart(hub, tx, input);
-  const { rotation: begun, details, supersedes = null } = await kindOf(input.secret).start(hub, tx, latest, input);
+  const kind = kindOf(input.secret);
+  const { rotation: begun, details, supersedes = null } = await kind.start(hub, tx, latest, input);
   if (input.expires !== undefined) await storeDeclaration(hub, tx, input.secret, { expires: input.expires }, actor);
-  if (begun.lacksValue) await askIssuer(hub, tx, input, actor);
+  if (begun.lacksValue) await kind.awaitedValue?.request(hub, tx, input, actor);
   const rotation = begun.lacksValue ? begun : await alignDeadline(hub, tx, begun, input.deadlineMs);
   const { deadlineMs } = rotation.terms;
   const moved = deadlineMs !== begun.terms.deadlineMs && { recordedDeadline: toTimeOrNull(deadlineMs) };
@@ -130,7 +128,7 @@ export async function stepRotation(hub: Deps, secret: string, fence?: Fence): Pr
   }
   if (changed !== true) return false;
   await refresh(hub);
-  if (awaitsValue(hub.secrets.rotation(secret))) await wakeIssuer(hub, secret);
+  if (awaitsValue(hub.secrets.rotation(secret))) await kindOf(secret).awaitedValue?.remind(hub, secret);
   return true;
 }
 
@@ -160,9 +158,7 @@ export async function rollBackRotation(
     const after = decideRollback(view.rotation, hub.clock.now());
     if (after.lacksValue) return cancelRotation(hub, tx, view.rotation, actor, reason);
     assertMayReturnTo(after.from, hub.secrets.refused(after.secret));
-    // After a restore, an issuer that holds a later version has probably ended the old one.
-    if (!overwrite && (view as Partial<TokenView>).issuer?.evidence?.unknown?.some(({ isHeld }) => isHeld))
-      throw new RollcallError('version_revoked', { version: after.from });
+    if (!overwrite) kind.assertMayRollBack?.(view);
     const ahead = (await listHostsAhead(hub)).get(after.secret) ?? [];
     assertMayOverwriteKey(hub, after.secret, overwrite);
     assertMayOverwrite(ahead, { reason: after.reason, overwrite });

@@ -10,12 +10,10 @@ import type { Using } from '../../hub.ts';
 import { awaitAdoption } from '../../secrets/adoption/await-adoption.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
 import { listRotations } from '../../secrets/rotation/rotations.ts';
+import { awaitCheck, awaitValue } from '../issued-login/steps/await-issuer.ts';
 import { showAccessToSecret } from '../show-access/open-access.ts';
 import { acceptUnverified } from './accept-unverified.ts';
-import { awaitCheck, awaitValue } from './await-issuer.ts';
 import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './change-rotation.ts';
-import { chooseIssuer } from './choose-issuer.ts';
-import { enableWithDetour } from './enable-with-detour.ts';
 import { planRotation, showStop } from './plan.ts';
 import { retireDependents } from './retire-dependents.ts';
 import { advanceRotation, rollBackRotation, startRotation, stepRotation } from './rotation.ts';
@@ -56,8 +54,6 @@ export function registerRotationRoutes(
   };
   on(routes.startRotation, ({ body, actor }) => start(body, actor));
   on(routes.addVersion, ({ name, body, actor }) => start({ ...body, secret: name }, actor, body.value, body.expires));
-  on(routes.enableVersion, ({ name, body, actor }) => enableWithDetour(hub, name, body, actor));
-  on(routes.setIssuer, ({ name, body, actor }) => chooseIssuer(hub, name, body, actor));
 
   const show = (name: string, change: Promise<unknown>) => change.then(() => showRotation(hub, name));
   on(routes.advanceRotation, async ({ name, body, actor }) => show(name, advanceRotation(hub, name, body.from, actor)));

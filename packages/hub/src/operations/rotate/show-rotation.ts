@@ -26,12 +26,12 @@ import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
+import { readCutOffOfLegs, showLeg } from '../issued-login/steps/way-back.ts';
 import { showUnassigned } from '../manage-secrets/scan-hosts.ts';
 import { showDeclaration } from '../manage-secrets/show-declaration.ts';
 import { judgeRefused } from '../manage-secrets/show-secret.ts';
 import { hostsDeadlineWouldCutOff, kindOf } from './kind-of.ts';
 import { showRunPolicy } from './policy-kind.ts';
-import { readCutOffOfLegs, showLeg } from './way-back.ts';
 
 export async function showRotation(
   hub: Using<'evidence' | 'replicas'>,

@@ -9,7 +9,7 @@ import type { Calendar, RotationScheduleRow as Row } from '@rollcall/protocol';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Caches, Using } from '../../hub.ts';
-import { readCredentialKind } from '../../secrets/issuers/credential-kind.ts';
+import { readCredentialKind } from '../../secrets/kinds/read-kind.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
 import { findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
 import { kindOf } from '../rotate/kind-of.ts';

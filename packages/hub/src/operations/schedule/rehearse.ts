@@ -7,7 +7,7 @@ import type { Actor } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import { estimateRestartsMs, planRestarts } from '../../fleet/restarts/plan-restarts.ts';
 import type { Caches, Using } from '../../hub.ts';
-import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
+import { assertSupported } from '../../secrets/kinds/read-kind.ts';
 import { quietWindowOf } from '../../secrets/policy/policy.ts';
 import { newRehearsal, writeRehearsal } from '../../secrets/rehearsals/rehearsals.ts';
 import { readSecret } from '../../secrets/versions/secrets.ts';

@@ -5,7 +5,7 @@ import { limits } from '@rollcall/core/limits';
 import { routes } from '@rollcall/protocol';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import type { Using } from '../../hub.ts';
-import { awaitFirstReport } from '../rotate/await-issuer.ts';
+import { awaitFirstReport } from '../issued-login/steps/await-issuer.ts';
 import { showCalendar } from './calendar.ts';
 import { changePolicy, showPolicy } from './policies.ts';
 import { startRehearsal } from './rehearse.ts';

@@ -17,7 +17,7 @@ import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { awaitOrUnreadable, type Readable } from '../../database/trust-row.ts';
 import type { Basics, Caches } from '../../hub.ts';
-import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
+import { assertSupported } from '../../secrets/kinds/read-kind.ts';
 import { policyOf, policyRecord, quietWindowOf } from '../../secrets/policy/policy.ts';
 import { findRotation, findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
 import { listVersions, MASTER, readSecret } from '../../secrets/versions/secrets.ts';

@@ -7,7 +7,7 @@ import type { Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Using } from '../../hub.ts';
-import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
+import { assertSupported } from '../../secrets/kinds/read-kind.ts';
 import { scheduledRunRecord } from '../../secrets/policy/policy.ts';
 import { refresh } from '../../transactions/refresh.ts';
 import { storeStart } from '../rotate/rotation.ts';

@@ -1,4 +1,5 @@
 /** Adds what hosts report to the census of a map. */
+
 import { type Dependent, HEALTHY, judgeService } from '@rollcall/core/internal/dependents';
 import {
   agentItem,
@@ -22,6 +23,7 @@ import { reportedDependents } from '../../secrets/dependents/reported.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
 import { probedPhaseOf, probeOf } from '../../secrets/probes/probe-verifiers.ts';
 import { listDismissed, withoutDismissed } from '../../secrets/scans/dismissed-copies.ts';
+import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 
 /** Longer than usual, because a person waits for the map, and each pause takes a millisecond. */
@@ -47,7 +49,8 @@ export async function countHosts(
 ): Promise<{ readonly listeners: readonly string[] }> {
   const time = hub.clock.read();
   const dismissed = await listDismissed(hub.db, hub.vault, secret);
-  const [arriving, isIssued] = [running && stayingVersion(running), hub.secrets.isIssued(secret)];
+  const arriving = running && stayingVersion(running);
+  const { isCheckedElsewhere } = kindOfSecret(hub.secrets, secret);
   const listeners: string[] = [];
   const visit = (entry: HostEntry): void => {
     if (statusOf(entry) === 'evicted' || !hasToken(entry, secret)) return;
@@ -57,7 +60,7 @@ export async function countHosts(
     for (const item of scanItems(host, scan && withoutDismissed(scan, entry.id, secret, dismissed), arriving))
       census.add(item);
     const [report, isReachable] = [hub.reports.of(entry.id, entry.incarnation), entry.reachableAt !== null];
-    if (isIssued || (report.listener === null && !isReachable)) return;
+    if (isCheckedElsewhere || (report.listener === null && !isReachable)) return;
     const wanted = assignmentOf(entry, secret)?.wanted;
     census.add(listenerItem(host, wanted === undefined ? null : probeOf(hub, report, wanted, isReachable)));
     listeners.push(entry.id);

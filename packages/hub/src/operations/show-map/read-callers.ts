@@ -1,15 +1,15 @@
 /** Collects the callers of a shared token from services, listeners, the hub and the issuer. */
+
 import { type CallerFacts, isSwitchOpen } from '@rollcall/core/internal/map';
-import { issuerId } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import { type Caller, type Rotation, retiringVersion, stayingVersion } from '@rollcall/core/rotation';
 import type { Using } from '../../hub.ts';
 import { timingOf } from '../../secrets/evidence/timing.ts';
-import type { IssuerRecord } from '../../secrets/issuers/issuer-record.ts';
+import type { Counterpart } from '../../secrets/kinds/counterpart.ts';
 import { judgeCallers } from '../../secrets/shared-tokens/judge-callers.ts';
 
 interface Verifiers {
-  readonly issuer: IssuerRecord | undefined;
+  readonly counterpart: Counterpart;
   /** The hosts whose agents verify the token. */
   readonly listeners: readonly string[];
 }
@@ -18,13 +18,13 @@ export async function readCallers(
   hub: Using<'evidence'>,
   secret: string,
   running: Rotation | undefined,
-  { issuer, listeners }: Verifiers,
+  { counterpart, listeners }: Verifiers,
 ): Promise<CallerFacts & { readonly isCut: boolean }> {
   const versions = hub.secrets.versions(secret);
   const staying = running ? stayingVersion(running) : versions.find(({ state }) => state === 'current')?.version;
   const recent = await hub.callers.recent(hub.db, secret);
-  const { unsettled, hasLost } = await judgeCallers(hub, hub.db, running ?? null, issuer);
-  const sessions = openSessions(issuer);
+  const { unsettled, hasLost } = await judgeCallers(hub, hub.db, running ?? null, counterpart);
+  const sessions = counterpart.listSessions();
   const ofListeners = running === undefined ? [] : callersOfListeners(hub, running, listeners);
   return {
     recent: [...recent, ...sessions],
@@ -37,12 +37,6 @@ export async function readCallers(
     accepted: hub.secrets.accepts(secret),
     isCut: hasLost || recent.length >= limits.recentCallers || ofListeners.length >= limits.callersPerSecret,
   };
-}
-
-function openSessions(issuer: IssuerRecord | undefined): Caller[] {
-  if (issuer?.evidence?.usage === undefined) return [];
-  const verifier = issuerId(issuer.host);
-  return issuer.evidence.usage.callers.filter(({ open }) => open > 0).map((use) => ({ ...use, host: null, verifier }));
 }
 
 /** A listener does not report that a caller has switched, so only uses after the switch and within the quiet window count. */

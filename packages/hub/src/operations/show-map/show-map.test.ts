@@ -3,7 +3,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { transact } from '../../database/transaction.ts';
 import { addExisting, joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, MINUTE_MS, type TestHub } from '../../hub.fixture.ts';
-import { writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { observeRotations } from '../rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { stepRotations } from '../rotate/rotation.ts';

@@ -1,4 +1,5 @@
 /** Serves the map of a secret, from a pass over the hosts in memory. */
+
 import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
 import {
@@ -10,8 +11,9 @@ import {
   hubItem,
   issuerItem,
 } from '@rollcall/core/internal/map';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { CALLER_PREFIX } from '@rollcall/core/keys';
-import { isRunning, type Rotation, retiringVersion, secretKind } from '@rollcall/core/rotation';
+import { isRunning, type Rotation, retiringVersion } from '@rollcall/core/rotation';
 import type { MapAnswer } from '@rollcall/protocol/internal/map';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
@@ -19,8 +21,8 @@ import type { Using } from '../../hub.ts';
 import { listParticipants } from '../../secrets/assignments/participants.ts';
 import { listDeclared } from '../../secrets/dependents/declared.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
-import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
-import { withNamedLogins } from '../../secrets/shared-tokens/name-workloads.ts';
+import { NO_COUNTERPART } from '../../secrets/kinds/counterpart.ts';
+import { readCounterpart } from '../../secrets/kinds/read-kind.ts';
 import { findSecret } from '../../secrets/versions/secrets.ts';
 import { countAgents, countHosts, verifierItem } from './count-hosts.ts';
 import { readCallers } from './read-callers.ts';
@@ -37,7 +39,7 @@ async function readMap(hub: Using<'evidence'>, secret: string): Promise<MapAnswe
   const running = rotation !== undefined && isRunning(rotation) ? rotation : undefined;
   const census = new Census();
   let hasMoreCallers = false;
-  if (secretKind(secret).isShared) ({ hasMoreCallers } = await countToken(hub, census, secret, running));
+  if (versionRulesOf(secret).isShared) ({ hasMoreCallers } = await countToken(hub, census, secret, running));
   else await countAgents(hub, census, secret);
   return {
     secret,
@@ -59,15 +61,17 @@ async function countToken(
   running: Rotation | undefined,
 ): Promise<Pick<MapAnswer, 'hasMoreCallers'>> {
   // `listDeclared` reports a damaged record.
-  const record = await awaitOrUnreadable(findIssuer(hub, hub.db, secret));
-  const issuer = record === 'unreadable' ? undefined : withNamedLogins(record, hub.reports.podNames(secret));
+  const found = await awaitOrUnreadable(readCounterpart(hub, hub.db, secret));
+  const counterpart = found === 'unreadable' ? NO_COUNTERPART : found;
   const retiring = running && retiringVersion(running);
   for (const one of await listDeclared(hub, hub.db, secret))
-    census.add(one.kind === 'issuer' ? issuerItem(one, issuer?.evidence, retiring) : verifierItem(hub, one, running));
+    census.add(
+      one.kind === 'issuer' ? issuerItem(one, counterpart.issuer?.evidence, retiring) : verifierItem(hub, one, running),
+    );
   for (const one of await listParticipants(hub.db, hub.vault, secret))
     if (one.startsWith(CALLER_PREFIX)) census.add(declaredCallerItem(one));
   const { listeners } = await countHosts(hub, census, secret, running);
-  const facts = await readCallers(hub, secret, running, { issuer, listeners });
+  const facts = await readCallers(hub, secret, running, { counterpart, listeners });
   const callers = callerItems(facts);
   for (const item of callers) census.add(item);
   addUnknownServices(census);

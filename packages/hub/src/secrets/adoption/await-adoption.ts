@@ -1,5 +1,5 @@
 /** A script may start a rotation right after it has annotated the Secret, and the agent needs a few heartbeats. */
-import { secretKind } from '@rollcall/core/rotation';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import type { Using } from '../../hub.ts';
 import { permissions } from './permissions.ts';
 
@@ -14,7 +14,8 @@ export async function awaitAdoption(
   const isUnreported = ({ id }: { readonly id: string }): boolean =>
     reports.last(id)?.report.tokenFiles.some((file) => file.secret === secret && file.isExpected) === true;
   const isAdopted = (): boolean => secrets.tokens().includes(secret) && !registry.cached().some(isUnreported);
-  if (!secretKind(secret).isShared || isAdopted() || (await permissions.find(db, vault, secret)) === undefined) return;
+  if (!versionRulesOf(secret).isShared || isAdopted() || (await permissions.find(db, vault, secret)) === undefined)
+    return;
   const untilMs = clock.monotonic() + PATIENCE_MS;
   while (!isAdopted() && clock.monotonic() < untilMs) await clock.sleep(LOOK_EVERY_MS);
 }

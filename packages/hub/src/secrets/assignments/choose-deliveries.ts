@@ -1,10 +1,12 @@
 /** Chooses the due deliveries that fit into one response. The agent asks again as soon as it has applied them. */
+
 import { limits } from '@rollcall/core/limits';
 import { isDrop } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import type { HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Hub } from '../../hub.ts';
 import { listWithheld, longestValue } from '../../legacy/values-in-headers.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { AssignmentRecord } from './assignments.ts';
 
@@ -54,5 +56,5 @@ export function chooseJoinDeliveries(hub: Pick<Hub, 'secrets' | 'revocations'>, 
   const fits = entry.assignments.length <= limits.deliveriesPerAnswer && listWithheld(hub, entry, {}).size === 0;
   const secrets =
     fits && hub.revocations.recovery() === undefined ? entry.assignments.map(({ secret }) => secret) : [MASTER];
-  return new Set(secrets.filter((secret) => !hub.secrets.isIssued(secret)));
+  return new Set(secrets.filter((secret) => !kindOfSecret(hub.secrets, secret).isCheckedElsewhere));
 }

@@ -1,11 +1,11 @@
 /** Deliveries that are due. They are computed for each response and not queued, so a lost response loses nothing. */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { isKey } from '@rollcall/core/internal/uses';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { deriveHostKeys, deriveSsoSeed, ed25519PublicKey, SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { mayGetDeliveries } from '@rollcall/core/pins';
-import { classifyAssignment, secretKind } from '@rollcall/core/rotation';
+import { classifyAssignment } from '@rollcall/core/rotation';
 import { type Assignment, type Envelope, type HostPublicKey, sealDelivery } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { readOrUnreadable } from '../../database/trust-row.ts';
@@ -15,6 +15,7 @@ import type { HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Basics, Caches, Hub, Using } from '../../hub.ts';
 import { wouldMisread } from '../../legacy/old-readers.ts';
 import { dataNeedOf } from '../versions/data-need.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { AssignmentEntry } from './assignment-entries.ts';
 import type { AssignmentRecord } from './assignments.ts';
@@ -116,7 +117,7 @@ function isDeliverable(hub: DeliveryHub, { id }: HostTrust, wanted: AssignmentRe
 
 /** An assignment in a restored database can contain a token that was disabled since. */
 function hasRevokedToken({ secrets }: DeliveryHub, { secret, accept }: AssignmentRecord): boolean {
-  if (!secretKind(secret).isShared) return false;
+  if (!versionRulesOf(secret).isShared) return false;
   // Checked first, because asking the trust record takes a digest of each version.
   if (accept.every((version) => secrets.accepts(secret).includes(version))) return false;
   return secrets.refused(secret).some((version) => accept.includes(version));
@@ -152,7 +153,7 @@ function sealAndCache(
 function seal(hub: DeliveryHub, entry: HostTrust, wanted: AssignmentRecord, recipient: HostPublicKey): Envelope {
   const { secret, epoch, revision, accept, send, issuedAt } = wanted;
   const value = (version: number) =>
-    secretKind(secret).isShared ? hub.secrets.read(secret, version).value : hostKeys(hub, entry, version);
+    versionRulesOf(secret).isShared ? hub.secrets.read(secret, version).value : hostKeys(hub, entry, version);
   const assignment = {
     secret,
     epoch,
@@ -172,7 +173,7 @@ function describeKey({ secrets }: DeliveryHub, secret: string): Pick<Assignment,
   if (declared.isUnreadable)
     throw new RollcallError('store_unreadable', { table: 'meta', row: `declaration ${secret}` });
   const mayEncrypt = dataNeedOf({ secrets }, secret) !== 'none';
-  if (!isKey(declared)) return mayEncrypt ? { mayEncrypt } : {};
+  if (!kindOfSecret(secrets, secret).takes.includes('list')) return mayEncrypt ? { mayEncrypt } : {};
   return { isKey: true, mayEncrypt, ...(declared.keyList && { list: declared.keyList }) };
 }
 

@@ -1,8 +1,10 @@
 /**
  * Tells hosts which versions of a secret to accept and which one to send. Both follow from the phase of its rotation.
  */
+
 import { RollcallError } from '@rollcall/core/errors';
 import { refusingVerifier } from '@rollcall/core/internal/return-hosts';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import {
   type AssignmentSets,
   assignmentSets,
@@ -11,7 +13,6 @@ import {
   isRunning,
   oldTokenVerifies,
   type Rotation,
-  secretKind,
   stayingVersion,
   withDisabledVersions,
   withoutRevoked,
@@ -21,6 +22,7 @@ import type { Tx } from '../../database/schema.ts';
 import type { Hub } from '../../hub.ts';
 import { findRotation } from '../rotation/rotations.ts';
 import { refusedOf } from '../versions/accepted-versions.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { listVersions, MASTER } from '../versions/secrets.ts';
 import { issueRevisions, listAssignments, type NewRevision } from './assignments.ts';
 import { listTokensOf, readMembership } from './participants.ts';
@@ -63,12 +65,14 @@ export async function issueAssignments(
   const rotation = newest !== undefined && isRunning(newest) ? newest : null;
   const now = hub.clock.now();
   const hasOldValue = versions.some(({ version, value }) => version === rotation?.from && value !== undefined);
-  const revoked = secretKind(secret).isShared ? refusedOf(versions, hub.trust).filter((one) => one !== enables) : [];
+  const revoked = versionRulesOf(secret).isShared
+    ? refusedOf(versions, hub.trust).filter((one) => one !== enables)
+    : [];
   const trusted = versions.map((one) => (revoked.includes(one.version) ? { ...one, enabledUntilMs: null } : one));
   const isOldRevoked = rotation !== null && replacesRevoked(rotation, revoked);
   const oldVerifies = rotation === null || (hasOldValue && !isOldRevoked && oldTokenVerifies(rotation, now));
   const assignments = await listAssignments(tx, hub.vault, secret, hosts);
-  const isIssued = hub.secrets?.isIssued(secret) === true;
+  const { isCheckedElsewhere } = kindOfSecret(hub.secrets ?? {}, secret);
   const wasCanceled = newest?.lacksValue === true && !always;
   const lacksTestedVersion =
     wasCanceled || rotation?.phase === 'planned' || (rotation?.phase === 'accept' && !isTested);
@@ -79,9 +83,9 @@ export async function issueAssignments(
     const hadSwitched = rotation !== null && typeof before === 'object' && before.send === rotation.to;
     const switched = !hasReturned && (hadSwitched || switching.has(host));
     // The other system has probably disabled the hub's old version, so such a host keeps its own until the new one works.
-    const skipsOld = isIssued && mayBeAhead(hub, before);
+    const skipsOld = isCheckedElsewhere && mayBeAhead(hub, before);
     if (skipsOld && lacksTestedVersion) return [];
-    const isEarly = isIssued && rotation?.phase === 'accept' && (skipsOld || hadSwitched);
+    const isEarly = isCheckedElsewhere && rotation?.phase === 'accept' && (skipsOld || hadSwitched);
     const ofPhase = withoutRevoked(assignmentSets(rotation, current.version, { switched }, oldVerifies), revoked);
     if (ofPhase === null) return [];
     const sent = isEarly && ofPhase.accept.includes(rotation.to) ? { ...ofPhase, send: rotation.to } : ofPhase;

@@ -11,7 +11,7 @@ import {
   isIssuerRetired,
   listIssuers,
   showIssuer,
-} from '../issuers/issuer-record.ts';
+} from '../issued-login/issuer-record.ts';
 import { listVerifiers, listVerifiersBySecret } from '../probes/verifiers.ts';
 
 type Deps = Pick<Hub, 'clock' | 'registry' | 'vault'>;

@@ -1,4 +1,5 @@
 /** Changes the stored dependents when a host leaves the registry, and when a rotation ends. */
+
 import {
   type Departure,
   decideDeparture,
@@ -14,6 +15,7 @@ import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Basics } from '../../hub.ts';
 import { hasToken } from '../assignments/assignment-entries.ts';
 import { changeOrphans, readAllOrphans, readOrphans } from '../evidence/orphan-records.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { MASTER } from '../versions/secrets.ts';
 import { type DependentsHub, listStoresAndOrphans } from './list-dependents.ts';
 import { reportedDependents, toSuccessor } from './reported.ts';
@@ -50,7 +52,7 @@ function leftBehind(hub: DependentsHub, entry: HostEntry): { readonly secret: st
       .map(({ secret }) => ({ secret, orphan: unknownOrphans(sinceMs) }));
   const files = hub.reports.last(entry.id)?.report.tokenFiles ?? [];
   const hasData = (secret: string, name: string): boolean =>
-    hub.secrets.declaration(secret).use === 'encrypts' &&
+    kindOfSecret(hub.secrets, secret).locksData &&
     files.some((file) => file.name === name && file.reencrypters !== undefined);
   return reportedDependents(hub, entry).flatMap(
     ({ secret, kind, name, host, pool, uri, site, version, checksTokens }) => {

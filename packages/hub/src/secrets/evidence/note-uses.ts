@@ -3,6 +3,7 @@
  * out when the hub disables it. So the use is recorded as soon as the caller is authenticated, even if its request
  * fails later.
  */
+
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { disablingOf } from '@rollcall/core/auth-methods';
@@ -17,6 +18,7 @@ import type { HubClock } from '../../continuity/clock/hub-clock.ts';
 import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import type { Registry } from '../../fleet/registry/registry.ts';
 import type { Counts } from '../../http/counts.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import type { LiveSecrets, PresentedToken } from '../versions/live-secrets.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { Callers } from './callers.ts';
@@ -74,7 +76,7 @@ function noteRefusedUses(
   let hasDisabledToken = false;
   for (const presented of claim.kind === 'shared' ? [claim.token] : claim.tokens) {
     const found = hub.secrets.findToken(presented);
-    if (found === undefined || hub.secrets.isIssued?.(found.secret)) continue;
+    if (found === undefined || kindOfSecret(hub.secrets, found.secret).isCheckedElsewhere) continue;
     const address = request.socket.remoteAddress ?? '';
     if (!mayBeOld) noteClaimedVersion(hub, claim.host, found, { address, isTokenOnly: claim.kind === 'shared' });
     if (!hub.secrets.disabled(found.secret).includes(found.version)) continue;

@@ -1,7 +1,8 @@
 /** `rotation retire [--now] [--exclude NAME…]`: destroys the previous master key version. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { decideRetire, phases, secretKind } from '@rollcall/core/rotation';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
+import { decideRetire, phases } from '@rollcall/core/rotation';
 import type { Actor } from '../../audit/audit.ts';
 import type { Using } from '../../hub.ts';
 import { commitChange } from '../../transactions/refresh.ts';
@@ -19,7 +20,7 @@ export async function retireRotation(
 ): Promise<void> {
   await commitChange(hub, async (tx) => {
     const running = await readRotation(hub, tx, id);
-    if (!secretKind(running.secret).hasGracePeriod) throw new RollcallError('not_retired');
+    if (!versionRulesOf(running.secret).hasGracePeriod) throw new RollcallError('not_retired');
     const view = await viewRotation(hub, tx, running);
     const { rotation, masterVersions, sweep } = view;
     const { destroys, excluded, stranded } = decideRetire({ ...request, excluded: rotation.excluded }, sweep);

@@ -1,8 +1,9 @@
 /** A master key rotation and the observations needed to advance it. */
+
 import { RollcallError } from '@rollcall/core/errors';
+import { findMasterBlockers } from '@rollcall/core/internal/blockers';
 import {
   type Blocker,
-  findBlockers,
   isWindowOpen,
   type RegisteredHost,
   type Rotation,
@@ -71,7 +72,7 @@ function blockersOf(
 ): readonly Blocker[] {
   const replicas = [thisReplica(hub, rotation)];
   const observations = { hosts, participants: [], replicas, verifyUntilMs };
-  return findBlockers(rotation, observations, { quietWindowMs: 0, reportedWithinMs: 0 }, hub.clock.now());
+  return findMasterBlockers(rotation, observations, { quietWindowMs: 0, reportedWithinMs: 0 }, hub.clock.now());
 }
 
 /**

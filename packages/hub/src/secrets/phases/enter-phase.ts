@@ -1,7 +1,6 @@
 /** Ends a phase of any kind of rotation, and records what the hub knew at that time. */
 
 import { type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
-import { isKey } from '@rollcall/core/internal/uses';
 import { assertReal, isRehearsal, judgePhase, type Rotation, type Unverified } from '@rollcall/core/rotation';
 import type { Actor } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
@@ -10,6 +9,7 @@ import type { Basics, Hub, Using } from '../../hub.ts';
 import { quietWindowOf } from '../policy/policy.ts';
 import type { AuditDetails, ObservedRotation, RotationKind } from '../rotation/kind.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { readDeparted } from './departed-hosts.ts';
 
 const cutOffHosts = keyedRecord<string[]>('cut_off');
@@ -53,7 +53,7 @@ async function readContext(hub: Using<'evidence'>, tx: Tx, rotation: Rotation): 
   return {
     departed: await readDeparted(hub, tx, rotation),
     activeHosts: [...hub.registry.entries()].filter(({ status }) => status === 'active').map(({ id }) => id),
-    quietWindowMs: isKey(hub.secrets.declaration(rotation.secret)) ? null : quietWindowOf(hub, rotation.secret),
+    quietWindowMs: kindOfSecret(hub.secrets, rotation.secret).isSent ? quietWindowOf(hub, rotation.secret) : null,
   };
 }
 

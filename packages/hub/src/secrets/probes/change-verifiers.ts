@@ -1,8 +1,9 @@
 /** `rollcall secret verifier`: declares programs without an agent that check a shared token. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { parseVerifierUrl, verifierId } from '@rollcall/core/keys';
-import { isRehearsal, type Rotation, secretKind } from '@rollcall/core/rotation';
+import { isRehearsal, type Rotation } from '@rollcall/core/rotation';
 import { routes, type VerifierRow, type VerifiersBody } from '@rollcall/protocol';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
@@ -26,7 +27,7 @@ export async function changeVerifiers(
   body: VerifiersBody,
   actor: Actor,
 ): Promise<{ verifiers: VerifierRow[] }> {
-  if (!secretKind(secret).isShared) throw new RollcallError('no_verifiers_of_master');
+  if (!versionRulesOf(secret).isShared) throw new RollcallError('no_verifiers_of_master');
   if (body.add !== undefined) parseVerifierUrl(body.add.url);
   await commitChange(hub, (tx) => updateVerifiers(hub, tx, secret, body, actor));
   hub.nudgeRotation();

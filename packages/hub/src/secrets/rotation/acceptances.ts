@@ -2,7 +2,8 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { decideRisks, risksOf } from '@rollcall/core/internal/risks';
-import { type Acceptance, secretKind } from '@rollcall/core/rotation';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
+import type { Acceptance } from '@rollcall/core/rotation';
 import type { AcceptedRisk } from '@rollcall/protocol/internal/risks';
 import { type Actor, auditChange } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
@@ -36,7 +37,7 @@ export async function setRisks(
   risks: readonly AcceptedRisk[],
   actor: Actor,
 ): Promise<boolean> {
-  if (risks.length > 0 && !secretKind(secret).isShared)
+  if (risks.length > 0 && !versionRulesOf(secret).isShared)
     throw new RollcallError('risk_invalid', { reason: `rotations of ${secret} have no unverified items` });
   const before = await listAcceptances(tx, hub.vault, secret);
   const { acceptances, added, withdrawn } = decideRisks(before, risks, { by: actor.id, atMs: hub.clock.now() });

@@ -1,6 +1,6 @@
 /**
- * The interface for each kind of rotation: master key, shared token, auth method or authority. A kind defines its
- * participants, assignments and cleanup. `rotation.ts` has the shared logic.
+ * The interface for each kind of rotation: master key, auth method, authority, or any of core's `secret-kinds`, which
+ * share `tokenKind`. A kind defines its participants, assignments and cleanup. `rotation.ts` has the shared logic.
  */
 import {
   type Auto,
@@ -12,7 +12,7 @@ import {
   type Unverified,
 } from '@rollcall/core/rotation';
 import type { RotationStatus } from '@rollcall/protocol';
-import type { AuditEntry } from '../../audit/audit.ts';
+import type { Actor, AuditEntry } from '../../audit/audit.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 
@@ -81,6 +81,15 @@ export interface RotationKind<View extends ObservedRotation = ObservedRotation> 
   check(hub: Using<'evidence'>, db: Db, latest: Rotation | null, input: StartInput): Promise<Rotation>;
   /** Stores a new rotation, and the encrypted new version unless an issuer must create that first. */
   start(hub: Using<'evidence' | 'keys'>, tx: Tx, latest: Rotation | null, input: StartInput): Promise<RotationChange>;
+  /** For a rotation that starts without its new version, and waits for it in `planned`. */
+  readonly awaitedValue?: {
+    /** Called in the transaction of each start. */
+    request(hub: Using<'evidence'>, tx: Tx, input: StartInput, actor: Actor): Promise<void>;
+    /** Comes before all steps but the deadline's. */
+    findStep(hub: Using<'evidence'>, tx: Tx, view: View): Promise<Step | undefined>;
+    /** Called after each committed step. */
+    remind(hub: Using<'wakeups'>, secret: string): Promise<void>;
+  };
   /**
    * Collects evidence over the network. Verifiers may be slow, so never call this in a transaction or from
    * `stepRotation`.
@@ -106,6 +115,10 @@ export interface RotationKind<View extends ObservedRotation = ObservedRotation> 
    * needs.
    */
   enter(hub: Using<'evidence'>, tx: Tx, view: View, after: Rotation): Promise<void>;
+  /** May start a rotation that follows `ended`, in the transaction in which that advances to its end. */
+  startNext?(hub: Using<'evidence'>, tx: Tx, view: View, ended: Rotation): Promise<void>;
+  /** Throws if the old version has probably stopped working. `--overwrite` skips this. */
+  assertMayRollBack?(view: View): void;
   /**
    * Issues a new revision to each active host whose assignment does not match the current phase, for example because
    * its database row was restored. Returns whether there was one.

@@ -1,7 +1,6 @@
 /** Asks hosts for the scans that are due, and records their results. */
 
 import { awaitsReaders, readersDueMs } from '@rollcall/core/internal/unverified';
-import { isKey } from '@rollcall/core/internal/uses';
 import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
 import type { ScanReport } from '@rollcall/protocol';
 import {
@@ -14,11 +13,12 @@ import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
 import { assignmentOf } from '../assignments/assignment-entries.ts';
 import { policyOf } from '../policy/policy.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { listUnconnected } from './unconnected-readers.ts';
 
 /** Whether the phase ends only after every host that has the token was searched. */
 function needsSearch({ secrets }: Using<'evidence'>, { secret, phase }: Rotation): boolean {
-  return phase === 'observe' || phase === 'reverting' || (phase === 'accept' && isKey(secrets.declaration(secret)));
+  return kindOfSecret(secrets, secret).searchedIn.includes(phase);
 }
 
 const RECHECK_HEARTBEATS = 30;

@@ -1,8 +1,10 @@
 /** The running programs of a host that would keep a version, as its last search has found them. */
+
 import type { UnconnectedReader } from '@rollcall/core/internal/unverified';
 import type { HostScan } from '@rollcall/core/rotation';
 import type { ScanReport } from '@rollcall/protocol';
 import type { Hub } from '../../hub.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { type DismissedCopy, findDismissed } from './dismissed-copies.ts';
 
 interface Found {
@@ -33,7 +35,7 @@ export function showUnconnected(
   const unconnected = listUnconnected(report, secret)
     .filter(({ copy }) => secrets.accepts(secret).includes(copy.version) && !findDismissed(dismissed, host.id, copy))
     // The system that checks an issued credential must have its hash.
-    .filter(({ copy }) => copy.hash === undefined || !secrets.isIssued(secret))
+    .filter(({ copy }) => copy.hash === undefined || !kindOfSecret(secrets, secret).isCheckedElsewhere)
     .filter(({ copy }) => !(host.hasService && hasEveryHash(report, copy, secrets.accepts(secret))))
     .map(({ reader }) => reader);
   return unconnected.length === 0 ? {} : { unconnected };

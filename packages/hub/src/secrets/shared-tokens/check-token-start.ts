@@ -3,10 +3,9 @@
 import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { assertMayRepeat, awaitsValue } from '@rollcall/core/internal/awaited-value';
-import { listReencrypters } from '@rollcall/core/internal/key-rotation';
+import { assertMayRecall } from '@rollcall/core/internal/recall';
 import { limits } from '@rollcall/core/limits';
 import {
-  assertMayHandOver,
   assertMayOverwrite,
   assertMayReturnTo,
   decideTokenStart,
@@ -20,8 +19,9 @@ import {
 import type { Db } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 import { listHostsAhead } from '../assignments/hosts-ahead.ts';
-import { assertIssuerPresent } from '../issuers/check-start.ts';
+import { assertIssuerPresent } from '../issued-login/check-start.ts';
 import type { StartInput } from '../rotation/kind.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { listVersions, type VersionRecord } from '../versions/secrets.ts';
 import { observeParticipants } from './observe-participants.ts';
 
@@ -56,11 +56,12 @@ export async function checkTokenStart(
 
   const participants: Participant[] = [];
   await observeParticipants(hub, db, secret, latest, (participant) => participants.push(participant));
+  const kind = kindOfSecret(hub.secrets, secret);
   // After a restore, hosts that were ahead send an issued version from the start, and have none to return to.
   const isInUse =
     latest?.phase === 'accept' &&
     !isRehearsal(latest) &&
-    hub.secrets.isIssued(secret) &&
+    kind.isCheckedElsewhere &&
     participants.some(({ switched }) => switched);
   const superseded = latest !== null && !isInUse && isSuperseded(latest, reason) ? latest : null;
   const from = superseded?.phase === 'disable' ? superseded.to : current.version;
@@ -72,11 +73,7 @@ export async function checkTokenStart(
   const request = { ...input, auto, batch, id, heartbeatMs, deadlineMaxMs: limits.deadlineMaxMs };
   const before = superseded === null && !isRepeated ? latest : null;
   const rotation = decideTokenStart(before, from, highest, request, participants, hub.clock.read());
-
-  const { use, keyList } = hub.secrets.declaration(secret);
-  if (use === 'encrypts' && keyList === undefined) throw new RollcallError('key_list_missing', { secret });
-  if (use === 'encrypts' && listReencrypters(participants, rotation.excluded).length === 0)
-    throw new RollcallError('key_commands_missing', { secret });
+  kind.assertMayStart?.(rotation, participants, hub.secrets.declaration(secret));
 
   const hosts = assignableHostsOf(participants);
   const ahead = (await listHostsAhead(hub)).get(secret) ?? [];
@@ -84,7 +81,7 @@ export async function checkTokenStart(
   // If the trust record rejects the old version, all hosts have a later one, even those that have not reported it yet.
   const isLost = ahead.length === 0 && hub.secrets.refused(secret).includes(from);
   assertMayOverwrite(isLost ? hosts : ahead, input);
-  if (superseded !== null) assertMayHandOver(superseded, rotation, participants, heartbeatMs);
+  if (superseded !== null) assertMayRecall(superseded, rotation, participants, heartbeatMs);
   return { rotation, superseded, isRepeated, current, enabled, hosts, ahead };
 }
 

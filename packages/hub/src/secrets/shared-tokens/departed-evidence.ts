@@ -27,10 +27,10 @@ import { listTokensOf } from '../assignments/participants.ts';
 import { reportedWithinMs } from '../evidence/evidence.ts';
 import type { ReportedService } from '../evidence/host-reports.ts';
 import { readOrphans } from '../evidence/orphan-records.ts';
-import { textOf } from '../issuers/check-start.ts';
 import { quietWindowOf } from '../policy/policy.ts';
 import { listAcceptances } from '../rotation/acceptances.ts';
 import { findRunning } from '../rotation/rotations.ts';
+import { textOf } from '../versions/value-text.ts';
 
 interface Stored {
   /** The rotation and its retiring version, which a rollback changes. */

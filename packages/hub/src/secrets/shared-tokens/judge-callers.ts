@@ -1,4 +1,5 @@
 /** Judges the callers of services, of the hub and of an issuer by one rule. */
+
 import {
   CallerList,
   type CallerTerms,
@@ -25,10 +26,9 @@ import { networkOf } from '@rollcall/protocol';
 import type { Db } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 import { timingOf } from '../evidence/timing.ts';
-import type { IssuerRecord } from '../issuers/issuer-record.ts';
+import type { Counterpart } from '../kinds/counterpart.ts';
 import { policyOf } from '../policy/policy.ts';
 import { findRemovedCopies, withHosts } from './caller-hosts.ts';
-import { observeIssuer } from './issuer-evidence.ts';
 
 export interface JudgedCallers {
   /** Callers that may still need the retiring version, newest first. */
@@ -46,7 +46,7 @@ export async function judgeCallers(
   hub: Using<'evidence'>,
   db: Db,
   rotation: Rotation | null,
-  issuer: IssuerRecord | undefined,
+  counterpart: Pick<Counterpart, 'delayMs' | 'observe'>,
 ): Promise<JudgedCallers> {
   if (rotation === null || !isRunning(rotation))
     return { unsettled: [], behind: new Set(), excused: new Set(), hasLost: false };
@@ -58,7 +58,7 @@ export async function judgeCallers(
     policyOf(hub, secret).unattended === true &&
     rotation.reason === 'planned' &&
     (phase === 'observe' || phase === 'reverting');
-  const delayMs = issuer?.evidence?.usage?.delayMs ?? 0;
+  const delayMs = counterpart.delayMs;
   const terms: CallerTerms = {
     rotation,
     quietWindowMs,
@@ -73,8 +73,7 @@ export async function judgeCallers(
     historyRule(() => rotation, networkOf),
     histories,
   );
-  for (const call of issuer === undefined ? [] : observeIssuer(issuer, rotation).callersBehind)
-    all.note(historyOf(call, terms, rotation));
+  for (const call of counterpart.observe(rotation).callersBehind) all.note(historyOf(call, terms, rotation));
   const unsettled = callersBehind(findUnsettled(all.values(), terms), retiringVersion(rotation), shown);
   const blamed = new Set(unsettled.filter((call) => isToBlame(call, terms)).map(callerKey));
   const seen = all.values().filter((one) => wasBehindIn(rotation, one));

@@ -8,9 +8,8 @@ import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rot
 import { stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { changePolicy } from '../../operations/schedule/policies.ts';
-import type { IssuerRecord } from '../issuers/issuer-record.ts';
-import { callersAtIssuer } from './issuer-evidence.ts';
-import { withNamedLogins } from './name-workloads.ts';
+import { issuerCounterpart } from '../issued-login/issuer-counterpart.ts';
+import type { IssuerRecord } from '../issued-login/issuer-record.ts';
 
 /** More rounds than a quiet window and the phases before it take. */
 const LONG = 12;
@@ -107,8 +106,6 @@ it('names the logins at an issuer, only for a secret that the reporting host has
   await runJob('10.0.0.1', 1);
   const callers = [{ version: 1, address: '10.0.0.1', atMs: hub.clock.now(), isLatest: true }];
   const issuer = { host: 'db', evidence: { usage: { callers } } } as unknown as IssuerRecord;
-  const named = ['fleet', 'other'].flatMap((secret) =>
-    callersAtIssuer(withNamedLogins(issuer, hub.reports.podNames(secret)) ?? issuer, 1),
-  );
+  const named = ['fleet', 'other'].flatMap((secret) => issuerCounterpart(hub, secret, issuer).listCallersOf(1));
   expect(named.map(({ address }) => address)).toEqual([JOB, '10.0.0.1']);
 });

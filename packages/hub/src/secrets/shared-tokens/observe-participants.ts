@@ -24,6 +24,7 @@ import type { Hub, Using } from '../../hub.ts';
 import { type AssignmentEntry, assignmentOf } from '../assignments/assignment-entries.ts';
 import { isAheadOfRotation, lostSwitchOf } from '../assignments/hosts-ahead.ts';
 import { type Membership, readMembership, readMembershipOf } from '../assignments/participants.ts';
+import { emptyParticipant } from '../evidence/empty-participant.ts';
 import { REPLICA } from '../evidence/evidence.ts';
 import type { ReportedService, TokenFileReport } from '../evidence/host-reports.ts';
 import { observeRegistry, refusalOf } from '../master-key/observe-registry.ts';
@@ -298,31 +299,4 @@ function thisReplica(hub: Using<'evidence'>, secret: string, rotation: Rotation 
  */
 function toDeclaredCaller(participant: string): Participant {
   return { ...emptyParticipant(participant), kind: 'caller', verifies: false, probe: null, evidence: null };
-}
-
-export function emptyParticipant(
-  id: string,
-): RegisteredHost & Pick<Participant, 'sends' | 'isReleased' | 'isClosed' | 'probedBy' | 'tokenFiles' | 'scan'> {
-  return {
-    id,
-    status: 'active',
-    fresh: true,
-    lastSeenAtMs: null,
-    pin: 'usable',
-    unusableKey: false,
-    pendingPins: 0,
-    holdsMaster: false,
-    provenVersion: null,
-    sendsOld: false,
-    switched: false,
-    disabled: false,
-    refusal: null,
-    unreadable: [],
-    sends: false,
-    isClosed: false,
-    isReleased: false,
-    probedBy: 'hub',
-    tokenFiles: [],
-    scan: null,
-  };
 }

@@ -1,7 +1,6 @@
 /** Returns hosts to the old version while a verifier refuses the new one, and continues once that is fixed. */
 
 import {
-  type Answer,
   answersOf,
   decideReturn,
   findRefusals,
@@ -9,14 +8,12 @@ import {
   type Returns,
   refusingVerifier,
 } from '@rollcall/core/internal/return-hosts';
-import { isSilent, issuerId } from '@rollcall/core/issuers';
 import { hubActor } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Using } from '../../hub.ts';
 import { issueAssignments } from '../assignments/issue-assignments.ts';
-import { isIssuerGone } from '../issuers/issuer-record.ts';
 import type { Step } from '../rotation/kind.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
 import { assignableHostsOf } from './check-token-start.ts';
@@ -34,7 +31,7 @@ export function withRefusals(view: TokenView): TokenView {
 export async function findReturnStep(hub: Using<'evidence'>, tx: Tx, view: TokenView): Promise<Step | undefined> {
   const { rotation, participants } = view;
   const { id, secret, phase, from } = rotation;
-  const answers = mayReturn(rotation) ? answersOf(rotation, participants, answerOfIssuer(hub, view)) : [];
+  const answers = mayReturn(rotation) ? answersOf(rotation, participants, view.counterpart.answer(rotation)) : [];
   if (refusingVerifier(rotation) === undefined && findRefusals(rotation, answers).length === 0) return undefined;
   // A damaged row only shortens the wait, and must not keep hosts on a refused version.
   const stored = await awaitOrUnreadable(returnRecords.find(tx, hub.vault, secret));
@@ -51,13 +48,4 @@ export async function findReturnStep(hub: Using<'evidence'>, tx: Tx, view: Token
     await recordRotation(hub, tx, step.rotation, hubActor, `rotation.${step.kind}`, { out_of: phase, refusedBy });
     if (step.kind === 'returned') await issueAssignments(hub, tx, secret, assignableHostsOf(participants));
   };
-}
-
-/** An issuer lists the new version as refused only after it has seen the old one work. */
-function answerOfIssuer(hub: Using<'evidence'>, { rotation, issuer }: TokenView): Answer | undefined {
-  if (issuer === undefined) return undefined;
-  const [who, { evidence }] = [issuerId(issuer.host), issuer];
-  if (evidence?.rotation !== rotation.id || isSilent(evidence, hub.clock.now()) || isIssuerGone(hub, issuer))
-    return { who, probe: null };
-  return { who, probe: { accepts: [...evidence.accepts, rotation.from], refuses: evidence.refuses } };
 }

@@ -3,7 +3,6 @@
  * What is older than a check only warns, because its scripts expect no question, until an operator opts in.
  */
 
-import { isKey } from '@rollcall/core/internal/uses';
 import type { TokenEvidence } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Caches } from '../../hub.ts';
@@ -11,6 +10,7 @@ import { readHubDefaults } from '../../legacy/old-hub.ts';
 import { isOldSetup } from '../../legacy/old-setups.ts';
 import { listUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
 import { policyOf } from '../policy/policy.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 
 interface StrictnessFacts {
   /** The hub's setting `unverified`. */
@@ -22,8 +22,8 @@ interface StrictnessFacts {
   /** The secret's issuer. One from before 0.4.0 lacks `isStrict`. */
   readonly issuer?: { readonly isStrict?: boolean | undefined } | undefined;
   readonly isUnattended?: boolean;
-  /** The secret is declared to sign or encrypt, which no earlier script can have done. */
-  readonly isDeclaredKey?: boolean;
+  /** See `SecretKind`. No earlier script can have declared a secret of such a kind. */
+  readonly isAlwaysStrict?: boolean;
 }
 
 export interface Strictness {
@@ -42,9 +42,9 @@ export function decideStrictness({
   isOldSecret,
   issuer,
   isUnattended,
-  isDeclaredKey,
+  isAlwaysStrict,
 }: StrictnessFacts): Strictness {
-  const setting = isDeclaredKey === true ? 'stop' : ofHub;
+  const setting = isAlwaysStrict === true ? 'stop' : ofHub;
   const mayWarn = setting !== 'stop';
   // Nobody would read the warnings of an unattended secret.
   const isSpared = mayWarn && isUnattended !== true;
@@ -61,7 +61,7 @@ export function knownFacts(hub: Caches, secret: string): StrictnessFacts {
   return {
     setting: hub.settings.unverified,
     isUnattended: policyOf(hub, secret).unattended === true,
-    isDeclaredKey: isKey(hub.secrets.declaration(secret)),
+    isAlwaysStrict: kindOfSecret(hub.secrets, secret).isAlwaysStrict,
   };
 }
 

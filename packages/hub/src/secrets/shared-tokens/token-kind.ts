@@ -1,12 +1,12 @@
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
 import type { RunPolicy } from '@rollcall/core/internal/policy';
+import { decideRecall } from '@rollcall/core/internal/recall';
 import { isOpenDrop } from '@rollcall/core/internal/risks';
 import { mayLoseKey } from '@rollcall/core/internal/uses';
 import { limits } from '@rollcall/core/limits';
 import {
   canaryMs,
   continuesAutomatically,
-  decideHandover,
   decideTokenDeadline,
   describeBatch,
   endOfVersion,
@@ -39,8 +39,8 @@ import { describeAhead, reserveLostNumbers } from '../assignments/hosts-ahead.ts
 import { issueAssignments } from '../assignments/issue-assignments.ts';
 import { retirePassedServices } from '../dependents/keep-dependents.ts';
 import { toRefusedCallers } from '../evidence/show-refused.ts';
-import { showIssuer } from '../issuers/issuer-record.ts';
-import { chooseNextValue } from '../issuers/next-value.ts';
+import { showIssuer } from '../issued-login/issuer-record.ts';
+import { chooseNextValue } from '../kinds/next-value.ts';
 import { hasPassedOwnProbe, probeVerifiers } from '../probes/probe-verifiers.ts';
 import { notePhaseEnd, supersede } from '../rehearsals/step-rehearsal.ts';
 import { type RotationKind, type RotationProgress, withoutExcluded } from '../rotation/kind.ts';
@@ -71,13 +71,13 @@ export const tokenKind: RotationKind<TokenView> = {
     const checked = await checkTokenStart(hub, tx, latest, input);
     const { superseded, isRepeated, enabled, ahead } = checked;
     const value = await chooseNextValue(hub, tx, checked.current, checked.rotation.to, input.value);
-    const isHandingOver = isRepeated && enabled.length > 0;
-    if (isHandingOver) await shortenHandover(hub, tx, enabled, checked.rotation);
+    const isRecalling = isRepeated && enabled.length > 0;
+    if (isRecalling) await shortenRecall(hub, tx, enabled, checked.rotation);
     else for (const version of enabled) await disableVersion(tx, hub.vault, version, hub.clock.now());
     const begun = superseded === null ? checked.rotation : await takeOver(hub, tx, superseded, checked.rotation);
     const rotation: Rotation = {
       ...begun,
-      ...(isHandingOver && { phase: 'planned' }),
+      ...(isRecalling && { phase: 'planned' }),
       ...(value === undefined && { phase: 'planned', lacksValue: true }),
     };
     if (value !== undefined) await storeNextVersion(hub, tx, rotation, value);
@@ -151,8 +151,8 @@ export const tokenKind: RotationKind<TokenView> = {
   async enter(hub, tx, view, after) {
     const { rotation, participants } = view;
     if (isRehearsal(rotation)) await notePhaseEnd(hub, tx, view, after);
-    // After a cancellation, callers still need the rest of the handover.
-    if (rotation.phase === 'planned' && isRunning(after)) await endHandover(hub, tx, rotation);
+    // After a cancellation, callers still need the rest of the recall.
+    if (rotation.phase === 'planned' && isRunning(after)) await endRecall(hub, tx, rotation);
     if (!isRunning(after)) await endVersions(hub, tx, after);
     if (after.phase === 'done') await retirePassedServices(hub, tx, after);
     await issueAssignments(hub, tx, after.secret, assignableHostsOf(participants));
@@ -193,7 +193,7 @@ export function storeNextVersion(hub: Basics, tx: Tx, { secret, to }: Rotation, 
 }
 
 /** With a deadline, callers get only the time that hosts need to return. */
-async function shortenHandover(
+async function shortenRecall(
   hub: Basics,
   tx: Tx,
   enabled: readonly VersionRecord[],
@@ -208,7 +208,7 @@ async function shortenHandover(
 /** Ends `running`. If callers may still send its new version, `real` starts in the phase in which they return. */
 async function takeOver(hub: Using<'evidence'>, tx: Tx, running: Rotation, real: Rotation): Promise<Rotation> {
   await endVersions(hub, tx, await supersede(hub, tx, running));
-  const enabledUntilMs = decideHandover(running, real, hub.settings.heartbeatMs);
+  const enabledUntilMs = decideRecall(running, real, hub.settings.heartbeatMs);
   if (enabledUntilMs === null) return real;
   for (const version of await listVersions(tx, hub.vault, real.secret)) {
     if (version.version === running.to) await writeVersion(tx, hub.vault, { ...version, enabledUntilMs });
@@ -216,7 +216,7 @@ async function takeOver(hub: Using<'evidence'>, tx: Tx, running: Rotation, real:
   return { ...real, phase: 'planned' };
 }
 
-async function endHandover({ vault, clock }: Basics, tx: Tx, { secret }: Rotation): Promise<void> {
+async function endRecall({ vault, clock }: Basics, tx: Tx, { secret }: Rotation): Promise<void> {
   for (const version of await listVersions(tx, vault, secret)) {
     if (version.enabledUntilMs !== null) await disableVersion(tx, vault, version, clock.now());
   }

@@ -1,37 +1,38 @@
 /** A shared token's rotation and the observations needed to advance it. */
 
-import { RollcallError } from '@rollcall/core/errors';
-import { awaitsValue } from '@rollcall/core/internal/awaited-value';
+import { findBlockersOf } from '@rollcall/core/internal/blockers';
 import { markLeaked } from '@rollcall/core/internal/leak-wording';
+import { findRecallBlockers } from '@rollcall/core/internal/recall';
 import { judgeLostPods, withoutStalledWindows } from '@rollcall/core/internal/risks';
-import { isKey } from '@rollcall/core/internal/uses';
+import type { SecretKind } from '@rollcall/core/internal/secret-kinds';
+import { findUnverifiedOf, type TokenEvidence } from '@rollcall/core/internal/unverified';
 import {
   type Blocker,
   type Caller,
-  findBlockers,
-  findHandoverBlockers,
-  findUnverified,
   isEnabled,
   type Participant,
   type Rotation,
-  type TokenEvidence,
   type Unverified,
 } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { listStoresAndOrphans, ruleOfPool } from '../dependents/list-dependents.ts';
 import { timingOf } from '../evidence/timing.ts';
-import { findIssuer, type IssuerRecord } from '../issuers/issuer-record.ts';
+import type { IssuerRecord } from '../issued-login/issuer-record.ts';
+import type { Counterpart } from '../kinds/counterpart.ts';
+import { readCounterpart } from '../kinds/read-kind.ts';
 import { listAcceptances } from '../rotation/acceptances.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { allowForTurnover, describeTurnover } from './departed-evidence.ts';
-import { callersAtIssuer, issuerBlockers, observeIssuer } from './issuer-evidence.ts';
 import { callersOfVersion, type JudgedCallers, judgeCallers } from './judge-callers.ts';
-import { withNamedLogins, withNamedSources } from './name-workloads.ts';
+import { withNamedSources } from './name-workloads.ts';
 import { observeParticipants } from './observe-participants.ts';
 import { hasOldSetup, readStrictness } from './strictness.ts';
 
 export interface TokenView {
+  readonly kind: SecretKind;
+  readonly counterpart: Counterpart;
   readonly rotation: Rotation;
   readonly participants: readonly Participant[];
   readonly blockers: readonly Blocker[];
@@ -41,31 +42,28 @@ export interface TokenView {
   readonly callersBehind: readonly Caller[];
   readonly issuer?: IssuerRecord | undefined;
   /** Callers have yet to return from the version of a superseded rotation. */
-  readonly isHandingOver?: boolean;
+  readonly isRecalling?: boolean;
 }
 
 export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotation): Promise<TokenView> {
   const evidence = await readEvidence(hub, db, rotation.secret, rotation);
-  const { participants, callersBehind, issuer, excused } = evidence;
-  // Only the issuer's blockers keep such a rotation from advancing.
-  if (awaitsValue(rotation) && issuer === undefined)
-    throw new RollcallError('store_unreadable', { table: 'meta', row: `issuer ${rotation.secret}` });
+  const { kind, counterpart, participants, callersBehind, excused } = evidence;
   const found =
     rotation.phase === 'planned'
-      ? await blockersOfHandover(hub, db, rotation, evidence)
-      : withoutStalledWindows(blockersOf(hub, rotation, participants, excused), participants);
+      ? await blockersOfRecall(hub, db, rotation, evidence)
+      : withoutStalledWindows(blockersOf(hub, rotation, evidence, excused), participants);
   const { blockers, vanished } = await allowForTurnover(hub, db, rotation, evidence, found);
+  const own = counterpart.findBlockers(rotation, participants, excused);
   return {
+    kind,
+    counterpart,
     rotation,
     participants,
     callersBehind,
-    issuer,
-    isHandingOver: rotation.phase === 'planned' && blockers.length > 0,
-    blockers: markLeaked(
-      issuer === undefined ? blockers : [...issuerBlockers(hub, issuer, rotation, participants, excused), ...blockers],
-      rotation,
-    ),
-    unverified: markLeaked(findUnverified(rotation, { ...evidence, vanished }), rotation),
+    issuer: counterpart.issuer,
+    isRecalling: rotation.phase === 'planned' && blockers.length > 0,
+    blockers: markLeaked(own.length === 0 ? blockers : [...own, ...blockers], rotation),
+    unverified: markLeaked(findUnverifiedOf(kind, rotation, { ...evidence, vanished }), rotation),
     warnsBecause: evidence.warnsBecause,
   };
 }
@@ -75,39 +73,37 @@ export async function readEvidence(
   db: Db,
   secret: string,
   rotation: Rotation | null,
-): Promise<TokenEvidence & Pick<TokenView, 'issuer'> & Pick<JudgedCallers, 'excused'>> {
+): Promise<TokenEvidence & Pick<TokenView, 'kind' | 'counterpart'> & Pick<JudgedCallers, 'excused'>> {
   const acceptances = await listAcceptances(db, hub.vault, secret);
   const pods = hub.reports.podNames(secret);
-  const issuer = withNamedLogins(await findIssuer(hub, db, secret), pods);
-  const ofIssuer = issuer && observeIssuer(issuer, rotation);
-  const participants: Participant[] = ofIssuer === undefined ? [] : [ofIssuer.participant];
-  const { unsettled, behind, excused, hasLost } = await judgeCallers(hub, db, rotation, issuer);
+  const counterpart = await readCounterpart(hub, db, secret);
+  const participants = [...counterpart.observe(rotation).participants];
+  const { unsettled, behind, excused, hasLost } = await judgeCallers(hub, db, rotation, counterpart);
   await observeParticipants(hub, db, secret, rotation, (participant) => participants.push(participant), behind);
   const dependents = await listStoresAndOrphans(hub, db, secret);
   const hasOrphans = dependents.some(({ health }) => health === 'orphaned');
   const { quietWindowMs } = timingOf(hub, secret);
   return {
     participants: participants.map((one) => judgeLostPods(withNamedSources(one, pods), rotation, quietWindowMs)),
-    issuer,
-    isKey: isKey(hub.secrets.declaration(secret)),
-    encrypts: hub.secrets.declaration(secret).use === 'encrypts',
+    kind: kindOfSecret(hub.secrets, secret),
+    counterpart,
     callersBehind: unsettled,
     excused,
     hasLostCallers: hasLost,
     acceptances,
     dependents,
-    ...(await readStrictness(hub, db, secret, { issuer, hasOrphans })),
+    ...(await readStrictness(hub, db, secret, { issuer: counterpart.issuer, hasOrphans })),
     hasOldSetup: participants.some(({ seesUnits }) => seesUnits) && (await hasOldSetup(hub, db, secret)),
     ruleOf: (pool) => ruleOfPool(hub, pool),
     ...describeTurnover(hub, secret),
   };
 }
 
-async function blockersOfHandover(
+async function blockersOfRecall(
   hub: Using<'evidence'>,
   db: Db,
   rotation: Rotation,
-  { participants, issuer }: Pick<TokenView, 'participants' | 'issuer'>,
+  evidence: Pick<TokenView, 'kind' | 'counterpart' | 'participants'>,
 ): Promise<readonly Blocker[]> {
   const { quietWindowMs, heartbeatMs } = timingOf(hub, rotation.secret);
   const clock = { nowMs: hub.clock.now(), quietWindowMs, heartbeatMs };
@@ -116,19 +112,18 @@ async function blockersOfHandover(
   if (outgoing === undefined) return [];
   const callers = [
     ...(await callersOfVersion(hub, db, rotation.secret, outgoing.version)),
-    ...(issuer === undefined ? [] : callersAtIssuer(issuer, outgoing.version)),
+    ...evidence.counterpart.listCallersOf(outgoing.version),
   ];
-  return [...blockersOf(hub, rotation, participants), ...findHandoverBlockers(rotation, callers, clock)];
+  return [...blockersOf(hub, rotation, evidence), ...findRecallBlockers(rotation, callers, clock)];
 }
 
 function blockersOf(
   hub: Caches,
   rotation: Rotation,
-  participants: readonly Participant[],
+  { kind, participants }: Pick<TokenView, 'kind' | 'participants'>,
   excused?: ReadonlySet<string>,
 ): readonly Blocker[] {
-  const terms = hub.secrets.declaration(rotation.secret);
-  const policy = { ...timingOf(hub, rotation.secret), excused, isKey: isKey(terms), signs: terms.use === 'signs' };
+  const policy = { ...timingOf(hub, rotation.secret), excused };
   const observations = { hosts: [], participants, replicas: [], verifyUntilMs: null };
-  return findBlockers(rotation, observations, policy, hub.clock.now());
+  return findBlockersOf(kind, rotation, observations, policy, hub.clock.now());
 }

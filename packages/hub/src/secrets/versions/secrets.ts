@@ -1,8 +1,9 @@
 /** Secrets that Rollcall rotates, and their numbered versions with encrypted values. The master key is the secret `master`. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { type MasterScheme, SecretBytes } from '@rollcall/core/keys';
-import { secretKind, type TokenVersion } from '@rollcall/core/rotation';
+import type { TokenVersion } from '@rollcall/core/rotation';
 import { upsertRows } from '../../database/batches.ts';
 import { compileOnce } from '../../database/compile-once.ts';
 import { findMeta } from '../../database/meta.ts';
@@ -97,7 +98,7 @@ function openVersion(vault: Vault, stored: SecretVersionsTable): VersionRecord {
     value:
       ciphertext === null
         ? undefined
-        : new SecretBytes(secretKind(secret).name, vault.decrypt(versionPlace(secret, version), ciphertext)),
+        : new SecretBytes(versionRulesOf(secret).name, vault.decrypt(versionPlace(secret, version), ciphertext)),
     digest: row.digest,
     createdAtMs: row.created_at,
     disabledAtMs: row.disabled_at,
@@ -115,7 +116,7 @@ export function createVersion(
   return {
     ...fields,
     ...notDisabled,
-    value: new SecretBytes(secretKind(fields.secret).name, value),
+    value: new SecretBytes(versionRulesOf(fields.secret).name, value),
     digest: vault.digest(value),
   };
 }

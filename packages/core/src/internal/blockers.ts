@@ -1,0 +1,2 @@
+/** What keeps a rotation in its phase. */
+export { findBlockersOf, findMasterBlockers } from '../rotation/requirements/find-blockers.ts';

@@ -1,0 +1,118 @@
+/** Applies a change to a declaration, and checks that its fields fit each other and the secret's values. */
+
+import { durationMsOf } from '../duration.ts';
+import { RollcallError } from '../errors.ts';
+import { isDuration, parseTime } from '../time.ts';
+import { type Declaration, pickDeclaration } from '../uses/declaration.ts';
+import { isListOfKeys } from '../uses/infer-format.ts';
+import { parseKeyList } from '../uses/key-list.ts';
+import type { SecretKind } from './kind.ts';
+import { chooseKind } from './kinds.ts';
+import { chooseFormat } from './next-value.ts';
+
+const LIFETIME_MAX_MS = 3_650 * 86_400_000;
+
+/** Omitted fields stay while they apply, and `none` removes one. */
+export function mergeDeclaration(before: Declaration, change: Declaration): Declaration {
+  const both = { ...before, ...pickDeclaration(change) };
+  const merged = pickDeclaration({
+    ...both,
+    ...(!takes(both, 'lifetime') && { lifetime: change.lifetime }),
+    ...(!takes(both, 'list') && { list: change.list }),
+    ...((both.expires ?? 'none') !== 'none' && { format: change.format }),
+  });
+  return Object.fromEntries(Object.entries(merged).filter(([, text]) => text !== 'none'));
+}
+
+/** Throws `declaration_invalid`, `format_invalid` or `format_guessable`. */
+export function assertDeclaration(declared: Declaration): void {
+  assertLifetime(declared);
+  assertList(declared);
+  assertExpiry(declared);
+  const format = chooseFormat(declared, undefined);
+  if (typeof format === 'object' && hasSeparator(declared, format.join('')))
+    throw invalid(
+      'list',
+      'the format has a comma, which separates the keys of the list',
+      'Remove the comma from the alphabet, or use a list in json.',
+    );
+}
+
+function assertLifetime(declared: Declaration): void {
+  const [{ lifetime }, needsOne] = [declared, takes(declared, 'lifetime')];
+  const hint = 'Set the lifetime to how long a session or signature stays valid, such as `--lifetime 14d`.';
+  if (lifetime === undefined) {
+    if (needsOne) throw invalid('use', 'a key that signs needs a lifetime', hint);
+    return;
+  }
+  if (!needsOne)
+    throw invalid('lifetime', 'only a key that signs has a lifetime', 'Remove the lifetime, or set the use to signs.');
+  const ms = durationMsOf(lifetime) ?? 0;
+  if (ms <= 0 || ms > LIFETIME_MAX_MS)
+    throw invalid('lifetime', 'the lifetime must be a duration above 0, and at most 3650d', hint);
+}
+
+function assertList(declared: Declaration): void {
+  if (declared.list === undefined) return;
+  if (!takes(declared, 'list'))
+    throw invalid('list', 'only a key has a list', 'Remove the list, or set the use to signs or encrypts.');
+  if (parseKeyList(declared.list) === undefined)
+    throw invalid(
+      'list',
+      'the list must be comma, space or json, optionally after VARIABLE=',
+      'A part of the variable’s name must end in KEY, KEYS, SECRET or SECRETS, as in SECRET_KEY_FALLBACKS=json.',
+    );
+}
+
+function assertExpiry(declared: Declaration): void {
+  if (declared.expires === undefined) return;
+  if (!takes(declared, 'expires') || declared.format !== undefined)
+    throw invalid(
+      'expires',
+      'a vendor’s key with an expiry date cannot have a format, sign or encrypt',
+      'If Rollcall should generate its values, remove the date with `--expires none`.',
+    );
+  expiryMsOf(declared.expires);
+}
+
+/** Returns `undefined` for `never` and `unknown`. Refuses a duration, which would move each time a file is applied. */
+export function expiryMsOf(expires: string): number | undefined {
+  if (expires === 'never' || expires === 'unknown') return undefined;
+  const refusal = (): RollcallError =>
+    invalid(
+      'expires',
+      'the expiry must be a date',
+      'Use a date (2030-01-31), a time with its zone (2030-01-31T14:00Z), or never.',
+    );
+  if (isDuration(expires)) throw refusal();
+  try {
+    return parseTime(expires, 0);
+  } catch {
+    throw refusal();
+  }
+}
+
+/** For each value that programs may get. */
+export function assertValueFits(declared: Declaration, value: string): void {
+  if (takes(declared, 'list') && isListOfKeys(value))
+    throw invalid(
+      'use',
+      'the value is already a list of several keys',
+      'A version is one key, and Rollcall builds the list. Finish your own rotation until nothing needs the other keys, then import only the first. Until then, declare the use as fixed.',
+    );
+  if (hasSeparator(declared, value))
+    throw invalid('list', 'a value has a comma, which separates the keys of the list', 'Use a list in json or space.');
+}
+
+/** No value has a space, and JSON escapes its separators. */
+function hasSeparator({ list = '' }: Declaration, text: string): boolean {
+  return parseKeyList(list)?.format === 'comma' && text.includes(',');
+}
+
+function takes(declared: Declaration, field: SecretKind['takes'][number]): boolean {
+  return chooseKind(declared).takes.includes(field);
+}
+
+function invalid(field: keyof Declaration, reason: string, hint: string): RollcallError {
+  return new RollcallError('declaration_invalid', { field, reason, hint });
+}

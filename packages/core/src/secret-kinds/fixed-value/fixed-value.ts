@@ -1,0 +1,22 @@
+/** A value that Rollcall delivers to programs, and never rotates. */
+import type { SecretKind, Unsupported } from '../kind.ts';
+import { sentToken } from '../sent-token/sent-token.ts';
+
+const neverChanges: Unsupported = { code: 'secret_fixed', reason: 'its use is declared as fixed' };
+
+export const fixedValue: SecretKind<'fixed'> = {
+  ...sentToken,
+  name: 'fixed',
+  words: { ...sentToken.words, label: 'fixed value', meaning: 'it must never change', note: 'never rotated' },
+  unsupported: {
+    rotate: neverChanges,
+    rehearse: neverChanges,
+    schedule: neverChanges,
+    roll_back: neverChanges,
+    leak: neverChanges,
+    host_loss: neverChanges,
+  },
+  source: 'nobody',
+  isSent: false,
+  keepsVersions: true,
+};

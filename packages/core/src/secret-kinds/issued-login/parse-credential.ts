@@ -1,0 +1,166 @@
+/** Reads a credential as people have it: one word, a URL, variables or JSON. No error repeats a value. */
+import { utf8 } from '../../bytes.ts';
+import { isRollcallError, RollcallError } from '../../errors.ts';
+import { isEnvFile, parseEnvFile, parseTokenFile } from '../../keys/index.ts';
+import { likelySecrets, rankOf, relatedTo } from './field-names.ts';
+import { encodeCredential, fieldsOf } from './fields.ts';
+import { hasLoginFields, inferSystem, loginIn, namedOf } from './login.ts';
+import { isDatabaseUrl, type System, systems } from './login-url.ts';
+import { parsePostgresLogin } from './postgres-login.ts';
+import {
+  encodeShaped,
+  MEMBER_NAME,
+  type Members,
+  malformed,
+  membersOf,
+  type Shape,
+  secretIn,
+  UNNAMED,
+  urlWithPassword,
+} from './shaped.ts';
+
+/** `credential_ambiguous` names the missing one in `question`, and its possible values in `choices`. */
+export interface Answers {
+  readonly secretField?: string | undefined;
+  readonly database?: System | undefined;
+  /** Whether all of `abc=def` is the secret. */
+  readonly literal?: boolean | undefined;
+}
+
+/** `null` for a value that programs read in different ways. */
+export type Variables = ReadonlyMap<string, string | null>;
+
+const MOST_VARIABLES = 1_000;
+const URL_FORM = 'write SCHEME://USER:PASSWORD@HOST:PORT/DATABASE, with one host and with %XX for special characters';
+
+/** Throws `credential_malformed`, `malformed_file` or `credential_ambiguous`. */
+export function parseCredential(given: string, answers: Answers = {}, name: string = UNNAMED): string {
+  const text = given.trim();
+  if (answers.literal === true || text.startsWith('{')) return parseValue(text, answers);
+  if (/^["'`]/.test(text)) throw malformed('the value is in quotes; remove them');
+  if (/^\[\s*["{]/.test(text)) throw malformed('it is a JSON list; give one object');
+  if (!isEnvFile(utf8(text))) return parseValue(text, answers, name);
+  if (answers.literal === undefined && !isAssignment(text))
+    throw ambiguous('literal', 'the text before = may be the name of a variable, or a part of the secret', []);
+  return parseVariables(parseEnvFile(utf8(text)), undefined, answers);
+}
+
+/** For the value of a variable or of a store's key, in which `=` has no meaning. */
+export function parseValue(text: string, answers: Answers = {}, name: string = UNNAMED): string {
+  if (answers.literal === true || fieldsOf(text) !== undefined) return parseUnshaped(text);
+  const plain = unlessMalformed(() => parseUnshaped(text));
+  if (text.startsWith('{'))
+    return plain !== undefined && isEnough(plain, answers) ? plain : parseJsonCredential(text, answers);
+  if (plain !== undefined && hasLoginFields(plain) && answers.database === undefined) return plain;
+  if (isDatabaseUrl(text) || urlWithPassword(text) !== undefined) {
+    const member = MEMBER_NAME.test(name) ? name : UNNAMED;
+    return encode('url', JSON.stringify({ [member]: text }), member, answers);
+  }
+  if ((answers.secretField ?? answers.database) !== undefined) throw malformed('it is one word, and has no fields');
+  return parseUnshaped(text);
+}
+
+/** The forms that agents of 0.3 know: a plain PostgreSQL URL, JSON with strings and whole numbers, or one word. */
+export function parseUnshaped(text: string): string {
+  if (fieldsOf(text) !== undefined) return text;
+  if (/^postgres(?:ql)?:\/\//.test(text)) return encodeCredential(parsePostgresLogin(text));
+  if (!text.startsWith('{')) return parseTokenFile(utf8(text));
+  try {
+    return encodeCredential(JSON.parse(text, (_name, one: unknown) => (Number.isSafeInteger(one) ? String(one) : one)));
+  } catch (error) {
+    throw isRollcallError(error) ? error : malformed('invalid JSON');
+  }
+}
+
+export function parseJsonCredential(json: string, answers: Answers = {}): string {
+  return encode('json', json, chooseSecret(membersOf(json), answers), answers);
+}
+
+/** Without `names`, takes the secret and the variables that belong to it. */
+export function parseVariables(all: Variables, names: readonly string[] | undefined, answers: Answers = {}): string {
+  if (all.size > MOST_VARIABLES) throw malformed(`it has more than ${MOST_VARIABLES} variables`);
+  // A value in doubt may be the secret, so its name takes part in the choice.
+  const offered =
+    names === undefined
+      ? Object.fromEntries([...all].map(([name, text]) => [name, text ?? name]))
+      : pickVariables(all, names);
+  const secret = chooseSecret(offered, answers);
+  const members = pickVariables(all, names ?? relatedTo(secret, offered));
+  const isUrl = Object.keys(members).length === 1 && urlWithPassword(members[secret]) !== undefined;
+  return encode(isUrl ? 'url' : 'variables', JSON.stringify(members), secret, answers);
+}
+
+export function pickVariables(all: Variables, names: readonly string[]): Members {
+  const read = (name: string): string => {
+    const text = all.get(name);
+    const shown = isPlainName(name) ? name : 'a variable';
+    if (text === undefined) throw malformed(`${shown} is missing`);
+    if (text === null)
+      throw malformed(`programs read the value of ${shown} in different ways; set it once, in single quotes`);
+    return text;
+  };
+  return Object.fromEntries(names.map((name) => [name, read(name)]));
+}
+
+/** Whether the text sets variables, and is not one word with an inner `=`. */
+export function isAssignment(text: string): boolean {
+  if (!isEnvFile(utf8(text))) return false;
+  const [name = ''] = text.split('=', 1);
+  const isTelling = /^[A-Z\d]+_[A-Z\d_]+$/.test(name) || rankOf(name, text.slice(name.length + 1)) >= 0;
+  return /\s/.test(text) || (isPlainName(name) && isTelling);
+}
+
+export function unlessMalformed<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (isRollcallError(error, 'credential_malformed') || isRollcallError(error, 'malformed_file')) return undefined;
+    throw error;
+  }
+}
+
+/** JSON that 0.3 read correctly keeps that form, and with it its files, its variables and its agents. */
+function isEnough(plain: string, { secretField, database }: Answers): boolean {
+  const { members = {}, secret = '' } = namedOf(plain) ?? {};
+  const text = members[secret];
+  if (database !== undefined || secretIn(text) !== text) return false;
+  if (secretField !== undefined) return secretField === secret;
+  const rank = rankOf(secret, text);
+  const isRival = (name: string): boolean => secretIn(members[name]) !== text && rankOf(name, members[name]) <= rank;
+  return rank >= 0 && !likelySecrets(members).some(isRival);
+}
+
+function chooseSecret(members: Members, { secretField }: Answers): string {
+  const filled = Object.keys(members).filter((name) => members[name] !== '');
+  if (secretField !== undefined && filled.includes(secretField)) return secretField;
+  const likely = likelySecrets(members);
+  const hasEmptySecret = Object.keys(members).some((name) => members[name] === '' && rankOf(name, name) >= 0);
+  if (filled.length === 0 || (likely.length === 0 && hasEmptySecret)) throw malformed('its secret is missing or empty');
+  const choices = likely.length > 0 ? likely : filled;
+  const ask = (cause: string): RollcallError => ambiguous('secretField', cause, choices.filter(isPlainName));
+  if (secretField !== undefined) throw ask('the chosen field is missing or empty');
+  if (choices.length === 1) return choices[0] as string;
+  throw ask(likely.length > 0 ? 'several fields look like a secret' : 'no field is named like a secret');
+}
+
+function encode(shape: Shape['shape'], json: string, secret: string, { database }: Answers): string {
+  const named = { members: membersOf(json), secret };
+  const text = named.members[secret] ?? '';
+  if (isDatabaseUrl(text) && urlWithPassword(text) === undefined) throw malformed(URL_FORM);
+  const system = database ?? inferSystem(named);
+  const { user, host, dbname } = loginIn(named);
+  // Hosts test a login before they switch to it, so they must know its protocol.
+  if (system === undefined && user && host && (dbname || /^(?:db|database)/i.test(secret)))
+    throw ambiguous('database', 'the login does not say which kind of database it is for', systems);
+  return encodeShaped({ shape, secret, system, json });
+}
+
+/** Made of short words. Other text before `=` may be a secret, such as a line of base64. */
+export function isPlainName(name: string): boolean {
+  const isWord = (word: string): boolean => /^(?:[A-Z]{0,14}|[A-Z]?[a-z]{1,14})\d{0,2}$/.test(word);
+  return MEMBER_NAME.test(name) && name.split(/[_.-]|(?<=[a-z]{2})(?=[A-Z])/).every(isWord);
+}
+
+function ambiguous(question: keyof Answers, cause: string, choices: readonly string[]): RollcallError {
+  return new RollcallError('credential_ambiguous', { question, cause, choices: choices.slice(0, 20) });
+}

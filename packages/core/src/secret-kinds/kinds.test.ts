@@ -1,0 +1,52 @@
+/** What the engine relies on in every kind. A new kind is tested here once `kinds.ts` lists it. */
+import { describe, expect, it } from 'vitest';
+import { participant, tokenRotation } from '../rotation/model/participant.fixture.ts';
+import { isEndingPhase, isRunning, type Phase, phases } from '../rotation/model/phases.ts';
+import { findBlockersOf } from '../rotation/requirements/find-blockers.ts';
+import { uses } from '../uses/declaration.ts';
+import { chooseKind, findKindNamed, secretKindNames } from './kinds.ts';
+
+const running = (Object.keys(phases) as Phase[]).filter((phase) => isRunning({ phase }));
+const policy = { quietWindowMs: 1_000, reportedWithinMs: 1_000 };
+
+describe.for(secretKindNames)('%s', (name) => {
+  const kind = findKindNamed(name) ?? expect.unreachable();
+  const codesIn = (phase: Phase) => {
+    const participants = [participant('web-1', { scan: null })];
+    const observations = { hosts: [], participants, replicas: [], verifyUntilMs: null };
+    return findBlockersOf(kind, tokenRotation(phase), observations, policy, 0).map(({ code }) => code);
+  };
+
+  it('waits for a search in exactly the phases in which the hub orders one', () => {
+    expect(running.filter((phase) => codesIn(phase).includes('scan_pending'))).toEqual(
+      running.filter((phase) => kind.searchedIn.includes(phase)),
+    );
+  });
+
+  it('searches before a version ends', () => {
+    expect(kind.searchedIn).toEqual(expect.arrayContaining(running.filter((phase) => isEndingPhase({ phase }))));
+  });
+
+  it('is scheduled only if no person must create its versions', () => {
+    expect(kind.unsupported.schedule === undefined).toBe(kind.source === 'hub' || kind.source === 'issuer');
+  });
+
+  it('keeps every version if data needs the one that wrote it', () => {
+    expect(kind.locksData && !kind.keepsVersions).toBe(false);
+  });
+});
+
+it('gives each use a kind and a name of its own', () => {
+  expect(new Set(uses.map((use) => chooseKind({ use }))).size).toBe(uses.length);
+  expect(new Set(secretKindNames).size).toBe(secretKindNames.length);
+});
+
+it.for([
+  [{}, 'shared_token', false],
+  [{ isFromVendor: true }, 'issued_by_hand', false],
+  [{ use: 'fixed', isFromVendor: true }, 'fixed', false],
+  [{ issuedBy: 'issuer', isFromVendor: true }, 'issued', true],
+  [{ issuedBy: 'operator' }, 'issued_by_hand', true],
+] as const)('takes %j for %s', ([facts, name, isCheckedElsewhere]) => {
+  expect(chooseKind(facts)).toMatchObject({ name, isCheckedElsewhere });
+});

@@ -1,0 +1,104 @@
+/** What Rollcall cannot see of the services, senders and callers of a token. */
+import { POOL_PREFIX } from '../../keys/participant.ts';
+import { findBlindSpot } from '../../rotation/evidence/accepted-blockers.ts';
+import type { Caller } from '../../rotation/evidence/callers.ts';
+import { ofUntestedLogin } from '../../rotation/evidence/login-items.ts';
+import { describeRule } from '../../rotation/evidence/orphan-items.ts';
+import { findRiskIn, type RiskEvidence } from '../../rotation/evidence/risks.ts';
+import { type Claim, copyGap, type Item, type TokenEvidence } from '../../rotation/evidence/unverified-item.ts';
+import {
+  type CoverageGap,
+  isCatchingUp,
+  isExcluded,
+  type Participant,
+  serviceId,
+} from '../../rotation/model/participant.ts';
+import type { Rotation } from '../../rotation/model/phases.ts';
+import { isEvicted } from '../../rotation/model/registry.ts';
+
+export function findTokenItems(
+  claim: Claim,
+  rotation: Pick<Rotation, 'secret' | 'excluded'>,
+  evidence: TokenEvidence,
+): Item[] {
+  const excluded = new Set(rotation.excluded);
+  const participants = evidence.participants.filter((one) => !isEvicted(one) && !one.isReleased);
+  const services = new Set(participants.filter(({ kind }) => kind === 'service').map(({ id }) => id));
+  const items: Item[] = [];
+  // The hub and the listeners of agents say nothing about the programs that read token files.
+  const isProbed = [...services].some((id) => !isExcluded(id, excluded));
+  if (claim !== 'ended' && !isProbed && participants.some(({ tokenFiles }) => tokenFiles?.length)) {
+    items.push({ who: rotation.secret, code: 'no_service' });
+  }
+  const spare = evidence.participants.filter(({ id, isSpare }) => isSpare === true && !excluded.has(id));
+  if (claim !== 'ended' && evidence.isImported === true && spare.length > 0) {
+    items.push({ who: rotation.secret, code: 'names_unused', count: spare.length });
+  }
+  for (const participant of participants) {
+    if (isExcluded(participant.id, excluded)) continue;
+    if (claim !== 'accepted') items.push(...ofOwnGaps(participant, evidence));
+    else
+      items.push(
+        ...ofGaps(participant.id, participant.gaps).filter(({ code }) => code === 'login_unproven'),
+        ...ofUntestedLogin(participant),
+      );
+    if (claim !== 'ended') items.push(...ofSender(claim, participant, services));
+  }
+  if (claim !== 'unused') return items;
+  const awaited = participants.filter(({ id }) => !isExcluded(id, excluded));
+  for (const [pool, count] of evidence.vanished ?? []) {
+    const warning = evidence.ruleOf?.(pool) === 'warn' ? describeRule(pool, 'warn') : undefined;
+    items.push({ who: POOL_PREFIX + pool, code: 'hosts_vanished', count, warning });
+  }
+  if (evidence.hasLostCallers) items.push({ who: rotation.secret, code: 'callers_forgotten' });
+  return [...items, ...ofBlindSpots(awaited, evidence), ...evidence.callersBehind.map(ofCaller)];
+}
+
+/** A service that reports no callers does not report the agent's probes either, which is no further risk. */
+function ofOwnGaps(participant: Participant, evidence: RiskEvidence): Item[] {
+  return ofGaps(participant.id, participant.gaps).filter(
+    ({ code }) => code !== 'usage_incomplete' || ofBlindSpots([participant], evidence).length === 0,
+  );
+}
+
+/** Without an acceptance, these are blockers. */
+function ofBlindSpots(participants: readonly Participant[], evidence: RiskEvidence): Item[] {
+  const findRisk = findRiskIn(evidence);
+  return participants.flatMap((one) => {
+    const code = findBlindSpot(one);
+    return code === undefined || findRisk(code, one.id) === undefined ? [] : { who: one.id, code };
+  });
+}
+
+function ofSender(claim: Claim, { id, kind, tokenFiles, scan }: Participant, services: ReadonlySet<string>): Item[] {
+  if (kind === 'caller') return claim === 'unused' ? [{ who: id, code: 'caller_unseen' }] : [];
+  if (kind !== 'host') return [];
+  const searched = claim === 'unused' ? scan : null;
+  const items = ofGaps(id, searched?.gaps);
+  let isOutdated = searched !== null && searched.gaps === undefined;
+  for (const { name, checksTokens, gaps } of tokenFiles ?? []) {
+    const who = serviceId(id, name);
+    items.push(...ofGaps(who, gaps));
+    if (services.has(who)) continue;
+    if (checksTokens === true) items.push({ who, code: 'probe_missing' });
+    isOutdated ||= checksTokens === undefined;
+  }
+  return isOutdated ? [...items, { who: id, code: 'coverage_unknown' }] : items;
+}
+
+function ofGaps(who: string, gaps: readonly CoverageGap[] = []): Item[] {
+  return gaps.filter((gap) => !isCatchingUp(gap)).map((gap) => ({ ...copyGap(gap), who }));
+}
+
+function ofCaller({ verifier: who, version, address, userAgent, atMs, isAmbiguous, untilMs, place }: Caller): Item {
+  return {
+    who,
+    code: isAmbiguous ? 'caller_ambiguous' : 'caller_not_switched',
+    version,
+    address,
+    userAgent,
+    atMs,
+    ...(untilMs !== undefined && { untilMs }),
+    ...(place && { place }),
+  };
+}

@@ -1,0 +1,77 @@
+/** A key that signs sessions or messages. The old version ends one lifetime after the last process has signed with it. */
+import { listWrapped } from '../../rotation/evidence/wrapped-services.ts';
+import type { Blocker } from '../../rotation/model/blocker.ts';
+import type { HostScan, Participant } from '../../rotation/model/participant.ts';
+import type { Rotation } from '../../rotation/model/phases.ts';
+import { everyHostSearchedFor } from '../../rotation/requirements/token-requirements.ts';
+import { endKey, ofRetiring } from '../keys/key-ending.ts';
+import { findKeyItems, findMissingLists } from '../keys/key-items.ts';
+import { predictKeyBlockers, requireOfKey, SEARCHED_IN, withoutLists } from '../keys/key-requirements.ts';
+import type { EndingFacts, EndingProgress, EndingView, SecretKind } from '../kind.ts';
+import { everyWrapperQuiet, listCovered, listSigners } from './wrapped-key.ts';
+
+const requirements = requireOfKey(everyHostSearchedFor(selectCopies), everyWrapperQuiet);
+
+export const signingKey: SecretKind<'signing_key'> = {
+  name: 'signing_key',
+  words: {
+    label: 'signing key',
+    meaning: 'it signs sessions, cookies or messages',
+    acceptedUntil: 'its signatures have expired',
+    wait: (span) => `the signatures’ lifetime of ${span}`,
+  },
+  takes: ['lifetime', 'list'],
+  unsupported: {
+    rehearse: { code: 'not_supported', reason: 'signatures of the trial key would outlast the rehearsal' },
+  },
+
+  source: 'hub',
+  defaultFormat: 'keep',
+
+  plan(facts) {
+    const { participants, terms, quietWindowMs } = facts;
+    const plan = { blockers: predictKeyBlockers(facts), observeMs: terms.lifetimeMs ?? 0 };
+    if (listWrapped(participants).length === 0) return plan;
+    return { ...plan, quietMs: quietWindowMs, assumedSigners: listSigners(participants) };
+  },
+  requirements: () => requirements,
+  searchedIn: SEARCHED_IN,
+  findUnverified(claim, rotation, evidence) {
+    const covered = new Set(listCovered(evidence.participants));
+    return findKeyItems(claim, rotation, evidence, {
+      watching: new Set(listWrapped(evidence.participants)),
+      judgeFiles: (files) => findMissingLists(files.filter(({ who }) => !covered.has(who))),
+    });
+  },
+  ending: endKey({
+    // Only a process counts. A job may have used a copy in a file, but that is too unlikely to cost another lifetime.
+    mayHaveWritten: ({ pid, others = [] }) => [{ pid }, ...others].some((copy) => copy.pid !== undefined),
+    advance: (_view, progress) => progress,
+    findBlockers: awaitExpiry,
+  }),
+
+  isSent: false,
+  isCheckedElsewhere: false,
+  keepsVersions: false,
+  locksData: false,
+  isAlwaysStrict: true,
+};
+
+/** In accept, processes do not count on a host where a program has no list: it rightly has only the old version until the switch. */
+function selectCopies(scan: HostScan, rotation: Rotation, { tokenFiles }: Participant): HostScan {
+  const keepsOld = rotation.phase === 'accept' && tokenFiles?.some(({ hasList }) => hasList === false);
+  return keepsOld
+    ? { ...scan, copies: scan.copies.filter(({ pid }) => pid === undefined) }
+    : withoutLists(scan, rotation);
+}
+
+function awaitExpiry(
+  { rotation }: EndingView,
+  progress: EndingProgress | undefined,
+  { terms: { lifetimeMs = 0 }, nowMs }: EndingFacts,
+): Blocker[] {
+  const untilMs = Math.min((progress?.sinceMs ?? nowMs) + lifetimeMs, rotation.terms.deadlineMs ?? Infinity);
+  return progress !== undefined && nowMs >= untilMs
+    ? []
+    : [{ ...ofRetiring(rotation), code: 'signatures_valid', untilMs }];
+}

@@ -1,0 +1,73 @@
+/** Keeps deadlines and overwrites from a secret that stored data needs, or may need. The rule is core's `key-gate.ts`. */
+
+import { RollcallError } from '@rollcall/core/errors';
+import { mayLoseKey } from '@rollcall/core/internal/uses';
+import { isRunning, type Rotation } from '@rollcall/core/rotation';
+import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
+import type { Db } from '../../database/schema.ts';
+import type { Caches, Using } from '../../hub.ts';
+import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
+import type { RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
+import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
+
+export function withDataGuard(kind: RotationKind<TokenView>): RotationKind<TokenView> {
+  return {
+    ...kind,
+
+    check: async (hub, db, latest, input) => kind.check(hub, db, latest, await guardStart(hub, db, latest, input)),
+
+    async start(hub, tx, latest, input) {
+      const started = await kind.start(hub, tx, latest, await guardStart(hub, tx, latest, input));
+      if (started.rotation.reason === input.reason) return started;
+      return { ...started, details: { ...started.details, because: input.reason } };
+    },
+
+    decideDeadline(hub, view, input) {
+      if (!mayLoseKey(dataNeedOf(hub, view.rotation.secret), { by: 'deadline' }))
+        throw new RollcallError('key_has_no_deadline');
+      return kind.decideDeadline(hub, view, input);
+    },
+  };
+}
+
+/** Returns the terms on which the rotation may start. */
+async function guardStart(
+  hub: Using<'evidence'>,
+  db: Db,
+  latest: Rotation | null,
+  input: StartInput,
+): Promise<StartInput> {
+  const { secret, reason, overwrite, exclude } = input;
+  const need = dataNeedOf(hub, secret);
+  assertMayOverwriteKey(hub, secret, overwrite);
+  if (!mayLoseKey(need, { by: 'deadline' })) return withoutDeadline(latest, input);
+  // After a leak, a rotation overwrites the hosts that are ahead without being told to.
+  if (reason === 'leak' && !mayLoseKey(need, { by: 'overwrite' })) {
+    assertMayOverwriteKey(hub, secret, (await listHostsAhead(hub)).has(secret));
+    await assertMayChange(hub, db, secret, { exclude });
+  }
+  return input;
+}
+
+/**
+ * A deadline would take an encryption key from programs whose data still needs it, and nothing from the intruder. So a
+ * leak starts an ordinary rotation, which advances by itself.
+ */
+function withoutDeadline(latest: Rotation | null, input: StartInput): StartInput {
+  if (input.reason === 'leak' && latest !== null && isRunning(latest)) {
+    const hint = `Data needs both versions until it ends: see \`rollcall rotation status ${input.secret}\`. Then repeat this command, because the new version may have leaked too.`;
+    throw new RollcallError('rotation_running', { hosts: [], hint });
+  }
+  if (input.reason === 'leak') return { ...input, reason: 'planned', deadlineMs: null, auto: input.auto ?? 'all' };
+  if (input.deadlineMs !== null) throw new RollcallError('key_has_no_deadline');
+  return input;
+}
+
+/** After a restore, hosts may have the only copy of the key that the data needs. */
+export function assertMayOverwriteKey(hub: Caches, secret: string, overwrite = false): void {
+  const need = dataNeedOf(hub, secret);
+  if (!overwrite || mayLoseKey(need, { by: 'overwrite' })) return;
+  const hint = `It looks like a key. Take it from the hosts with \`rollcall secret adopt ${secret}\`. If no stored data needs it, run \`rollcall secret declare ${secret} --use sent\` instead. Then repeat the command.`;
+  throw new RollcallError('key_not_overwritten', { secret, ...(need === 'likely' && { hint }) });
+}

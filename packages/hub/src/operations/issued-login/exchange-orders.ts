@@ -1,0 +1,165 @@
+/** The issuers' part of a heartbeat: stores their reports, and sends the orders that they lack. */
+
+import { findNewRefusals } from '@rollcall/core/internal/issuer-refusals';
+import { hasLostLogin, settleEnding } from '@rollcall/core/internal/legs';
+import {
+  dateReport,
+  decideOrder,
+  type IssuerEvidence,
+  type IssuerOrder,
+  issuerId,
+  type KeyedOrder,
+  openReport,
+  orderIdOf,
+  sealOrder,
+} from '@rollcall/core/issuers';
+import type { HeartbeatAnswer, HeartbeatBody } from '@rollcall/protocol';
+import { listRemovedGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import type { Db, Tx } from '../../database/schema.ts';
+import { readSnapshot, transact } from '../../database/transaction.ts';
+import { field, type Part, postpone, type RecordedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
+import { deriveReplyKey, mayReceiveSecrets, readRecipient } from '../../fleet/hosts/sealed-channel.ts';
+import type { HostTrust } from '../../fleet/registry/host-entry.ts';
+import type { Using } from '../../hub.ts';
+import { wouldMisread } from '../../legacy/old-readers.ts';
+import { assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
+import { isHolder } from '../../secrets/assignments/hosts-ahead.ts';
+import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
+import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
+import { catchUp, refresh } from '../../transactions/refresh.ts';
+import { readOrderFacts, receiveValue } from './issued-value.ts';
+import { continueDetour } from './steps/way-back.ts';
+
+type Deps = Using<'evidence' | 'keys'>;
+type Offer = NonNullable<HeartbeatBody['issuers']>[number];
+type Answers = NonNullable<HeartbeatAnswer['issuers']>;
+
+export function exchangeOrders(hub: Deps, { sender: { entry }, body, isFollowed }: RecordedHeartbeat): Part {
+  // No orders until a restore is accepted, because the database may want a state that the other system has left.
+  if (body.issuers === undefined || !isFollowed || hub.trust.problem !== null) return '';
+  const answers = body.issuers.map((offer) =>
+    exchange(hub, entry, offer).catch((error: unknown) =>
+      postpone(hub, 'the hub cannot answer an issuer', entry.id, error),
+    ),
+  );
+  return Promise.all(answers).then((all) => field('issuers', all.flat()));
+}
+
+type DueOrder = KeyedOrder & { readonly fingerprint: string };
+
+/** An order without versions tells the issuer of a deleted secret to forget its values. */
+const LAST_ORDER: IssuerOrder = { versions: [], rotation: null, phase: null, request: null, everyMs: 60_000 };
+
+async function exchange(
+  hub: Deps,
+  entry: HostTrust,
+  { secret, nonce, order, report, canForget }: Offer,
+): Promise<Answers> {
+  const issuer = await findIssuer(hub, hub.db, secret);
+  if (issuer === undefined ? canForget !== true : issuer.host !== entry.id) return [];
+  if (wouldMisread(hub, entry.id, secret)) return [];
+  if (issuer !== undefined && report !== undefined) await recordReport(hub, entry, secret, report);
+  const read = issuer === undefined ? readLastOrder : readOrder;
+  const due = await readSnapshot<DueOrder | undefined>(hub.db, (tx) => read(hub, tx, entry, secret));
+  if (due === undefined) return [];
+  if (orderIdOf(due) === order) return [{ secret }];
+  const recipient = await readRecipient(hub, entry);
+  if (recipient?.fingerprint !== due.fingerprint) return [];
+  const keys = { recipient, hubKey: hub.hubKey, random: hub.random };
+  return [{ secret, order: sealOrder(due, { host: entry.id, secret, nonce }, keys) }];
+}
+
+/** Reads the database instead of the cache, because an order from a replica that lags would undo a newer one. */
+async function readOrder(
+  hub: Deps,
+  db: Db,
+  entry: HostTrust,
+  secret: string,
+): Promise<(DueOrder & { issuer: IssuerRecord }) | undefined> {
+  const issuer = await findIssuer(hub, db, secret);
+  if (issuer?.host !== entry.id || !mayReceiveSecrets(entry)) return undefined;
+  // A restore must not give the versions back to a host that an operator has replaced.
+  if (await isFormerIssuer(hub, db, entry, secret)) return undefined;
+  const order = decideOrder(await readOrderFacts(hub, db, secret, issuer), hub.clock.now());
+  return { ...keyOrder(hub, entry, secret, order), issuer };
+}
+
+/** A missing record alone is no deletion, because a restore can lose it. */
+async function readLastOrder(hub: Deps, db: Db, entry: HostTrust, secret: string): Promise<DueOrder | undefined> {
+  return (await isFormerIssuer(hub, db, entry, secret)) ? keyOrder(hub, entry, secret, LAST_ORDER) : undefined;
+}
+
+async function isFormerIssuer({ vault }: Deps, db: Db, { id }: HostTrust, secret: string): Promise<boolean> {
+  return (await listRemovedGrants(db, vault))?.includes(`issuer ${secret} ${id}`) === true;
+}
+
+function keyOrder(hub: Deps, entry: HostTrust, secret: string, order: IssuerOrder): DueOrder {
+  const replyKey = deriveReplyKey(hub, entry, 'issuer_orders', { secret, order: JSON.stringify(order) });
+  return { order, replyKey, fingerprint: entry.pinFingerprint };
+}
+
+async function recordReport(hub: Deps, entry: HostTrust, secret: string, sealed: string): Promise<void> {
+  const stored = await transact(hub.db, async (tx) => {
+    const due = await readOrder(hub, tx, entry, secret);
+    const report = due && openReport(sealed, due.replyKey);
+    if (due === undefined || report === undefined) return undefined;
+    const evidence = dateReport(due.issuer.evidence, report, due.order, hub.clock.now());
+    await writeIssuer(tx, hub.vault, secret, {
+      ...due.issuer,
+      evidence,
+      endsOn: settleEnding(due.issuer, report, due.order),
+    });
+    const hasIssued = await issueTestedVersion(hub, tx, secret, due.order, report.accepts);
+    const hasMoved = due.issuer.oldPasswords?.detour !== undefined && (await continueDetour(hub, tx, secret));
+    return { hasIssued, hasMoved, issuer: due.issuer, evidence, request: due.order.request, created: report.created };
+  });
+  if (stored === undefined) return;
+  const { issuer, evidence, request, created } = stored;
+  if (stored.hasMoved) await refresh(hub);
+  else if (stored.hasIssued) await catchUp(hub);
+  noteCallers(hub, secret, issuer, evidence);
+  await receiveValue(hub, secret, request, created);
+  if (evidence.refuses.join() !== issuer.evidence?.refuses.join()) hub.samples.wake(secret);
+  const isNews = evidence.phase !== issuer.evidence?.phase || evidence.checked !== issuer.evidence?.checked;
+  if (created === undefined && !isNews) return;
+  hub.samples.wake(secret);
+  hub.nudgeRotation();
+}
+
+/** After a restore, hosts that may be ahead get the new version only when it has passed the issuer's tests. */
+async function issueTestedVersion(
+  hub: Deps,
+  tx: Tx,
+  secret: string,
+  { phase, versions }: IssuerOrder,
+  accepts: readonly number[],
+): Promise<boolean> {
+  const tested = versions.find(({ goal, version }) => goal === 'working' && accepts.includes(version));
+  if (phase !== 'accept' || tested === undefined) return false;
+  const waiting = [...hub.registry.cached()]
+    .filter((entry) => isHolder(entry, secret) && !assignmentOf(entry, secret)?.wanted?.accept.includes(tested.version))
+    .map(({ id }) => id);
+  return waiting.length > 0 && issueAssignments(hub, tx, secret, waiting, { isTested: true });
+}
+
+function noteCallers(hub: Deps, secret: string, issuer: IssuerRecord, { usage, refuses }: IssuerEvidence): void {
+  const { host, evidence: before } = issuer;
+  for (const refusal of findNewRefusals(before?.usage?.refusals, usage?.refusals)) {
+    const { version, address, userAgent, count, isVersionValid } = refusal;
+    if (!hub.secrets.versions(secret).some((one) => one.version === version)) continue;
+    // A late report must not bring back the refusals that the detour has cleared.
+    if (hasLostLogin(issuer, version)) continue;
+    const use = { verifier: issuerId(host), address, userAgent, count, atMs: hub.clock.now(), host: null };
+    hub.refused.note(secret, version, { ...use, ...(isVersionValid && { isVersionValid }) });
+  }
+  const known = new Set(before?.usage?.callers.map(({ serial }) => serial));
+  for (const { serial, version, address, userAgent, atMs, open } of usage?.callers.toReversed() ?? []) {
+    if (known.has(serial) || !hub.secrets.versions(secret).some((one) => one.version === version)) continue;
+    const use = { verifier: issuerId(host), address, userAgent, atMs, host: null };
+    // Late usage data may be from before the version was disabled.
+    const isRefused =
+      open === 0 && usage?.delayMs === 0 && refuses.includes(version) && before?.refuses.includes(version);
+    if (isRefused) hub.refused.note(secret, version, { ...use, count: 1 });
+    else hub.callers.note(secret, { ...use, version });
+  }
+}

@@ -1,0 +1,128 @@
+/** Starts and shows the legs of a rotation or a detour. The rules are in core's `way-back.ts` and `old-password.ts`. */
+import { encodeHex } from '@rollcall/core/bytes';
+import {
+  decideMove,
+  decideWayBack,
+  findDetour,
+  findDetourStep,
+  findDetourVersion,
+  firstLegIdOf,
+  isFirstLeg,
+  isWayBack,
+  restorePassword,
+  wayBackIdOf,
+} from '@rollcall/core/internal/legs';
+import { describeBatch, type Rotation, type TokenVersion } from '@rollcall/core/rotation';
+import type { RotationStatus } from '@rollcall/protocol';
+import { hubActor } from '../../../audit/audit.ts';
+import type { Tx } from '../../../database/schema.ts';
+import { awaitOrUnreadable } from '../../../database/trust-row.ts';
+import type { Basics, Hub, Using } from '../../../hub.ts';
+import type { IssuerRecord } from '../../../secrets/issued-login/issuer-record.ts';
+import { changeOldPasswords, findLogins, readLogins } from '../../../secrets/issued-login/old-passwords.ts';
+import { readCutOff } from '../../../secrets/phases/enter-phase.ts';
+import { scheduledRunRecord } from '../../../secrets/policy/policy.ts';
+import type { AuditDetails, ObservedRotation } from '../../../secrets/rotation/kind.ts';
+import { findRotation, insertRotation } from '../../../secrets/rotation/rotations.ts';
+import { recordRotation } from '../../../secrets/rotation/write.ts';
+import { listVersions } from '../../../secrets/versions/secrets.ts';
+import { findBan, storeEnabled } from '../../manage-secrets/disabled-versions.ts';
+import { askIssuer } from './obtain-value.ts';
+
+type View = ObservedRotation & { readonly issuer?: IssuerRecord | undefined };
+
+/** Call in the transaction that ends a rotation, so that no crash and no other start can come between the legs. */
+export async function startNextLeg(hub: Using<'evidence'>, tx: Tx, { issuer }: View, ended: Rotation): Promise<void> {
+  if (issuer === undefined) return;
+  const { id, secret } = ended;
+  if (findDetour({ issuer, newest: ended, epoch: hub.epoch }) !== undefined) {
+    await continueDetour(hub, tx, secret);
+    return;
+  }
+  if (ended.phase !== 'done' || !isFirstLeg(ended, issuer)) return;
+  const rotation = decideWayBack(ended, highestOf(await listVersions(tx, hub.vault, secret)));
+  await startLeg(hub, tx, rotation, { follows: id });
+  const run = await awaitOrUnreadable(scheduledRunRecord.find(tx, hub.vault, secret));
+  if (run !== 'unreadable' && run?.id === id)
+    await scheduledRunRecord.write(tx, hub.vault, secret, { ...run, id: rotation.id });
+}
+
+/** Takes the step of a detour that is due, and returns whether there was one. Call it last in its transaction. */
+export async function continueDetour(hub: Using<'evidence'>, tx: Tx, secret: string): Promise<boolean> {
+  const [logins, nowMs] = [await findLogins(hub, tx, secret), hub.clock.now()];
+  const [detour, step] = [logins?.issuer.oldPasswords?.detour, logins && findDetourStep(logins, nowMs)];
+  if (logins?.newest === undefined || detour === undefined || step === undefined) return false;
+  const { newest, versions } = logins;
+  const move = (id: string): Rotation => decideMove(id, newest, highestOf(versions), nowMs);
+  const version = versions.find((one) => one.version === detour.version);
+  if (step === 'move') {
+    const id = `r-${encodeHex(hub.random(6))}`;
+    await changeOldPasswords(hub, tx, secret, { detour: { ...detour, after: id, hasMoved: true } });
+    await startLeg(hub, tx, move(id), { enables: detour.version });
+  } else if (step === 'enable' && version !== undefined && findBan(hub, version) === undefined) {
+    const restored = restorePassword(logins, detour, nowMs);
+    await changeOldPasswords(hub, tx, secret, restored);
+    // The refused logins of the job were counted for the version that had its login.
+    for (const other of restored.displaced ?? []) await hub.refused.forget(tx, secret, other);
+    await storeEnabled(hub, tx, version, nowMs + (detour.forMs ?? 0), hubActor, { requestedBy: detour.by });
+  } else {
+    await changeOldPasswords(hub, tx, secret, { detour: undefined });
+    if (step !== 'return') return true;
+    const id = wayBackIdOf(newest.id);
+    await startLeg(hub, tx, move(id), { follows: newest.id });
+    // Nobody is present, so the allowed hours apply as they do to a scheduled run.
+    await scheduledRunRecord.write(tx, hub.vault, secret, { id });
+  }
+  return true;
+}
+
+async function startLeg(hub: Basics, tx: Tx, rotation: Rotation, cause: AuditDetails): Promise<void> {
+  const { secret, reason, excluded, terms } = rotation;
+  await insertRotation(tx, hub.vault, rotation);
+  await askIssuer(hub, tx, { secret, reason, exclude: excluded, deadlineMs: null }, hubActor);
+  const details = { reason, excluded, deadline: null, auto: terms.auto, ...describeBatch(terms.batch) };
+  await recordRotation(hub, tx, rotation, hubActor, 'rotation.started', { ...details, ...cause });
+}
+
+function highestOf(versions: readonly TokenVersion[]): number {
+  return Math.max(...versions.map(({ version }) => version));
+}
+
+/** For `rotation status`. */
+export async function showLeg(
+  hub: Basics & Pick<Hub, 'epoch'>,
+  { rotation, issuer }: View,
+): Promise<Pick<RotationStatus, 'leg'>> {
+  const original = issuer?.evidence?.original;
+  if (issuer === undefined || original === undefined) return {};
+  const { login } = original;
+  const enables = await findEnabledByDetour(hub, issuer, rotation);
+  if (enables !== undefined) return { leg: { number: 1, login, enables } };
+  const find = (id: string) => awaitOrUnreadable(findRotation(hub.db, hub.vault, id));
+  if (isWayBack(rotation)) {
+    const other = firstLegIdOf(rotation.id);
+    const first = await find(other);
+    return { leg: { number: 2, login, other, followsLeak: first !== 'unreadable' && first?.reason === 'leak' } };
+  }
+  if (rotation.phase !== 'done') return isFirstLeg(rotation, issuer) ? { leg: { number: 1, login } } : {};
+  const other = wayBackIdOf(rotation.id);
+  return (await find(other)) === undefined ? {} : { leg: { number: 1, login, other } };
+}
+
+/** The version for which programs are on the second login, or on their way there. */
+async function findEnabledByDetour(
+  hub: Basics & Pick<Hub, 'epoch'>,
+  issuer: IssuerRecord,
+  { id, secret }: Rotation,
+): Promise<number | undefined> {
+  if (issuer.oldPasswords?.detour?.after !== id) return undefined;
+  return findDetourVersion(await readLogins(hub, hub.db, secret, issuer), hub.clock.now());
+}
+
+/** The way back takes the place of the first leg in the status, and must not hide who missed its deadline. */
+export async function readCutOffOfLegs(hub: Basics, rotation: Rotation): Promise<string[]> {
+  const first = isWayBack(rotation)
+    ? await readCutOff(hub, hub.db, { ...rotation, id: firstLegIdOf(rotation.id) })
+    : [];
+  return [...new Set([...first, ...(await readCutOff(hub, hub.db, rotation))])];
+}

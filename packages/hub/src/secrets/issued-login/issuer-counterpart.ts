@@ -1,0 +1,185 @@
+/** Turns the reports of an issuer into the evidence of a rotation. */
+
+import { hasAnsweredCheck } from '@rollcall/core/internal/awaited-value';
+import type { PodNames } from '@rollcall/core/internal/callers';
+import { findWaiting } from '@rollcall/core/internal/legs';
+import type { Answer } from '@rollcall/core/internal/return-hosts';
+import { findIssuerBlockers, isSilent, issuerId } from '@rollcall/core/issuers';
+import { hasMissedHeartbeats, isHostFresh } from '@rollcall/core/liveness';
+import {
+  type Blocker,
+  type Caller,
+  isRunning,
+  type Participant,
+  phases,
+  type Rotation,
+  retiringVersion,
+} from '@rollcall/core/rotation';
+import type { PlanAnswer } from '@rollcall/protocol';
+import type { Caches, Using } from '../../hub.ts';
+import { wouldMisread } from '../../legacy/old-readers.ts';
+import { emptyParticipant } from '../evidence/empty-participant.ts';
+import { timingOf } from '../evidence/timing.ts';
+import type { Counterpart } from '../kinds/counterpart.ts';
+import { hasFields } from '../versions/value-text.ts';
+import { isTooOld } from './check-start.ts';
+import { type IssuerRecord, isIssuerGone, showIssuer } from './issuer-record.ts';
+import { findLogins } from './old-passwords.ts';
+
+export function issuerCounterpart(hub: Using<'evidence'>, secret: string, stored: IssuerRecord): Counterpart {
+  const issuer = withNamedLogins(stored, hub.reports.podNames(secret));
+  return {
+    issuer,
+    delayMs: issuer.evidence?.usage?.delayMs ?? 0,
+    observe: (rotation) => observeIssuer(issuer, rotation),
+    listCallersOf: (version) => callersAtIssuer(issuer, version),
+    listSessions: () =>
+      (issuer.evidence?.usage?.callers ?? [])
+        .filter(({ open }) => open > 0)
+        .map((use) => ({ ...use, host: null, verifier: issuerId(issuer.host) })),
+    answer: (rotation) => answerOfIssuer(hub, issuer, rotation),
+    findBlockers: (rotation, participants, excused) => issuerBlockers(hub, issuer, rotation, participants, excused),
+    // An operator has asked for the move of a detour with `secret enable`.
+    isUrgent: (db) =>
+      issuer.oldPasswords?.detour !== undefined &&
+      findLogins(hub, db, secret).then((logins) => logins !== undefined && findWaiting(logins) !== undefined),
+    plan: (nowMs) => planIssuer(hub, secret, issuer, nowMs),
+  };
+}
+
+/** Do not store the result: the next report of the issuer is compared by address. */
+function withNamedLogins(issuer: IssuerRecord, pods: PodNames): IssuerRecord {
+  if (issuer.evidence?.usage === undefined || pods.stamp === '') return issuer;
+  const { usage } = issuer.evidence;
+  const callers = usage.callers.map((one) => pods.caller({ ...one, verifier: issuerId(issuer.host) }));
+  return { ...issuer, evidence: { ...issuer.evidence, usage: { ...usage, callers } } };
+}
+
+/** The issuer is a service, so its gaps and callers are planned, shown and accepted like those of any other. */
+function observeIssuer(
+  { host, evidence }: IssuerRecord,
+  rotation: Rotation | null,
+): ReturnType<Counterpart['observe']> {
+  const id = issuerId(host);
+  const running = rotation !== null && isRunning(rotation) ? rotation : null;
+  const usage = evidence?.usage;
+  const isCurrent = running !== null && evidence?.rotation === running.id;
+  const callers = isCurrent ? (usage?.callers ?? []).filter(({ version }) => version === retiringVersion(running)) : [];
+  const sources = callers.map(({ address, userAgent, atMs }) => ({ address, userAgent, atMs, route: '', host: null }));
+  // Once the version is disabled, a test proves more than any usage data.
+  const needsUsage = running === null || phases[running.phase].verifierAccepts.length === 2;
+  const counts = { count: 0, uses: 0, lastUseMs: sources[0]?.atMs ?? null, forgottenMs: null };
+  return {
+    participants: [
+      {
+        ...emptyParticipant(id),
+        kind: 'service',
+        // `issuerBlockers` takes the place of the requirements for verifiers.
+        verifies: false,
+        probe: null,
+        gaps: usage?.gaps.filter(({ code }) => needsUsage || code === 'sessions_unseen'),
+        evidence:
+          usage === undefined
+            ? null
+            : { recorder: usage.session, fromMs: usage.sinceMs, untilMs: usage.untilMs, ...counts, sources },
+      },
+    ],
+    callersBehind: callers
+      .filter(({ isLatest, open }) => isLatest && open === 0)
+      .map(({ version, address, userAgent, atMs, pod }: Omit<Caller, 'host' | 'verifier'>) => ({
+        ...(pod !== undefined && { pod }),
+        version,
+        address,
+        userAgent,
+        atMs,
+        host: null,
+        verifier: id,
+      })),
+  };
+}
+
+function callersAtIssuer({ host, evidence }: IssuerRecord, wanted: number): Caller[] {
+  return (evidence?.usage?.callers ?? [])
+    .filter(({ version, isLatest, open }) => version === wanted && (isLatest || open > 0))
+    .map(({ version, address, userAgent, atMs }) => ({
+      version,
+      address,
+      userAgent,
+      atMs,
+      host: null,
+      verifier: issuerId(host),
+    }));
+}
+
+/** An issuer lists the new version as refused only after it has seen the old one work. */
+function answerOfIssuer(hub: Caches, issuer: IssuerRecord, rotation: Rotation): Answer {
+  const [who, { evidence }] = [issuerId(issuer.host), issuer];
+  if (evidence?.rotation !== rotation.id || isSilent(evidence, hub.clock.now()) || isIssuerGone(hub, issuer))
+    return { who, probe: null };
+  return { who, probe: { accepts: [...evidence.accepts, rotation.from], refuses: evidence.refuses } };
+}
+
+function issuerBlockers(
+  hub: Caches,
+  issuer: IssuerRecord,
+  rotation: Rotation,
+  participants: readonly Participant[],
+  excused: ReadonlySet<string>,
+): Blocker[] {
+  const policy = { ...timingOf(hub, rotation.secret), excused };
+  // The last report of an issuer that is gone counts for nothing.
+  const blockers = isIssuerGone(hub, issuer)
+    ? findIssuerBlockers(rotation, { host: issuer.host }, policy, hub.clock.now()).map(
+        (one): Blocker => ({ ...one, code: 'issuer_gone' }),
+      )
+    : findIssuerBlockers(rotation, isOffline(hub, issuer) ? { host: issuer.host } : issuer, policy, hub.clock.now());
+  if (!isRunning(rotation) || !hub.secrets.versions(rotation.secret).some(hasFields)) return blockers;
+  // A host may have joined since the start. Its search for copies would find nothing, and it gets no shaped value.
+  const isOld = (id: string): boolean =>
+    (rotation.phase === 'observe' && isTooOld(hub, id)) ||
+    (['accept', 'switch', 'observe'].includes(rotation.phase) && wouldMisread(hub, id, rotation.secret));
+  const old = participants.filter(({ id }) => isOld(id) && !rotation.excluded.includes(id));
+  return [
+    ...blockers,
+    ...old.map(({ id }): Blocker => ({ who: id, code: 'agent_outdated', sinceMs: rotation.phaseStartedAtMs })),
+  ];
+}
+
+const OBSTACLE = {
+  code: 'issuer_pending',
+  message: 'The issuer could not create the new version.',
+  hint: 'Fix what the issuer reports, and plan again.',
+};
+
+function planIssuer(hub: Caches, secret: string, issuer: IssuerRecord, nowMs: number): ReturnType<Counterpart['plan']> {
+  const blockers = predictIssuerBlockers(hub, issuer, nowMs);
+  const originalLogin = planLegs(issuer, hub.secrets.stateOf(secret).staying);
+  const hasObstacle = issuer.evidence?.obstacle !== undefined && blockers.some(({ code }) => code === 'issuer_problem');
+  return {
+    blockers,
+    ...showIssuer(secret, issuer, nowMs),
+    ...(originalLogin && { originalLogin }),
+    ...(hasObstacle && { refusal: { ...OBSTACLE, hosts: [issuer.host] } }),
+  };
+}
+
+function planLegs(issuer: IssuerRecord, current: number): PlanAnswer['originalLogin'] {
+  const original = issuer.evidence?.original;
+  if (original === undefined) return undefined;
+  const { login: name, returns, away } = original;
+  return { name, returns, legs: returns && !away.includes(current) ? 2 : 1 };
+}
+
+function predictIssuerBlockers(hub: Caches, issuer: IssuerRecord, sinceMs: number): Blocker[] {
+  const [who, place] = [issuerId(issuer.host), issuer.evidence?.problem ?? issuer.evidence?.obstacle];
+  if (isIssuerGone(hub, issuer)) return [{ who, code: 'issuer_gone', sinceMs }];
+  if (isSilent(issuer.evidence, sinceMs) || isOffline(hub, issuer)) return [{ who, code: 'issuer_silent', sinceMs }];
+  if (!hasAnsweredCheck(issuer)) return [{ who, code: 'issuer_report_pending', sinceMs }];
+  return place === undefined ? [] : [{ who, code: 'issuer_problem', place, sinceMs }];
+}
+
+/** A slow step can delay a report for minutes, but not the heartbeats. */
+function isOffline({ registry, clock }: Caches, { host }: IssuerRecord): boolean {
+  const [entry, nowMs] = [registry.get(host), clock.monotonic()];
+  return entry !== undefined && hasMissedHeartbeats(entry, nowMs) && !isHostFresh(entry, nowMs);
+}
