@@ -85,7 +85,6 @@ export { type Blocker, type BlockerCode, isActionable, type Reason } from './mod
 export { coverExclude, type ExcludeNames } from './model/exclude.ts';
 export {
   currentMasterVersion,
-  isWindowOpen,
   liveMasterVersions,
   type MasterVersion,
   previousMasterVersion,
@@ -127,6 +126,7 @@ export {
   type UnreadablePart,
 } from './model/registry.ts';
 export { judgePhase, needsFix, type Verdict } from './model/verdict.ts';
+export { isHalfOver, isWindowOpen } from './model/window.ts';
 export { type Batch, type BatchPolicy, planBatch } from './pacing/batch.ts';
 export { describeBatch, findRestarting, GROWING_BATCH, grownBatch, planGrowth } from './pacing/batch-growth.ts';
 export { skipsRestartQueue } from './pacing/restarts.ts';
@@ -213,7 +213,7 @@ export {
   supersedesTime,
   type TimeChange,
 } from './time/hub-time.ts';
-export { canaryMs, isHalfOver, shortestDeadlineMs } from './time/shortest-deadline.ts';
+export { canaryMs, shortestDeadlineMs } from './time/shortest-deadline.ts';
 export {
   type AssignedHost,
   type AssignmentSets,

@@ -1,6 +1,6 @@
 /**
  * Everything in which one kind of secret differs from another. The engine asks the kind, and never which kind it is.
- * Each kind has a folder here, and `kinds.ts` lists them.
+ * Each kind has a folder here, and `kinds.ts` lists them. The dashboard loads them too, so they import nothing of Node.
  */
 import type { ErrorCode } from '../errors.ts';
 import type { Caller } from '../rotation/evidence/callers.ts';
@@ -27,8 +27,8 @@ export interface SecretKind<Name extends string = string> {
 
   /** Predicts what `requirements` and `ending` would make of a rotation that starts now. */
   plan(facts: PlanFacts): KindPlan;
-  /** Throws if the rotation could not end. `rotation plan` shows the error as its refusal. */
-  assertMayStart?(rotation: Rotation, participants: readonly Participant[], terms: UseTerms): void;
+  /** The error with which the hub refuses to start a rotation that could not end. `rotation plan` shows it too. */
+  whyNotStart?(rotation: Rotation, participants: readonly Participant[], terms: UseTerms): ErrorCode | undefined;
   /** What must be proven before each phase ends. Whatever is missing is a blocker. */
   requirements(rotation: Rotation): Requirements<Participant>;
   /** The phases whose requirements include a search of the hosts for copies. The hub orders searches in them. */

@@ -5,16 +5,12 @@
  */
 
 import { findBlockers } from '../../legacy/secret-kinds.ts';
-import {
-  isWindowOpen,
-  liveMasterVersions,
-  type MasterVersion,
-  previousMasterVersion,
-} from '../model/master-versions.ts';
+import { liveMasterVersions, type MasterVersion, previousMasterVersion } from '../model/master-versions.ts';
 import type { Observations } from '../model/observations.ts';
 import { isRunning, type Phase, type Rotation, type RotationReason } from '../model/phases.ts';
 import { registeredHost } from '../model/registry.fixture.ts';
 import type { RegisteredHost } from '../model/registry.ts';
+import { isWindowOpen } from '../model/window.ts';
 import { planBatch } from '../pacing/batch.ts';
 import { decideAdvance } from '../steps/advance.ts';
 import { type AssignmentSets, assignmentSets, commandVersions, contains } from '../versions/assignment-sets.ts';

@@ -1,5 +1,5 @@
 /** What an attacker with a leaked version can still do, and until when. Tests compare this with the real verifiers. */
-import { isWindowOpen } from '../model/master-versions.ts';
+import { isWindowOpen } from '../model/window.ts';
 
 export type LeakAct =
   // With a version of the master key. The first six are the purposes of the keys that are derived from it.

@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isWindowOpen, type MasterVersion, previousMasterVersion } from '../model/master-versions.ts';
+import { type MasterVersion, previousMasterVersion } from '../model/master-versions.ts';
 import { invitedHost, masterVersions, now, registeredHost } from '../model/registry.fixture.ts';
 import type { RegisteredHost } from '../model/registry.ts';
+import { isWindowOpen } from '../model/window.ts';
 import { retireNow, safeToRetire, strandedByRetiring, sweepRegistry } from './sweep.ts';
 
 const open = masterVersions(now + 1);

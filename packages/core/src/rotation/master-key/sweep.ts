@@ -1,12 +1,8 @@
 /** Counts the hosts of the registry in one pass, and decides whether the previous master key can be retired. */
 
-import {
-  currentMasterVersion,
-  isWindowOpen,
-  type MasterVersion,
-  previousMasterVersion,
-} from '../model/master-versions.ts';
+import { currentMasterVersion, type MasterVersion, previousMasterVersion } from '../model/master-versions.ts';
 import { hasProven, isEvicted, type RegisteredHost } from '../model/registry.ts';
+import { isWindowOpen } from '../model/window.ts';
 
 type Counter =
   | 'notProvenOnCurrent'

@@ -140,6 +140,32 @@ const waitsForTime: ReadonlySet<BlockerCode> = new Set([
   'old_certificates_valid',
 ]);
 
+/** These end without a person, unless they report an error. */
+export const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
+  ...waitsForTime,
+  'bundle_outdated',
+  'certificate_files_outdated',
+  'certificate_outdated',
+  'delivery_unconfirmed',
+  'disable_unconfirmed',
+  'hub_not_probed',
+  'issuer_report_pending',
+  'listener_not_probed',
+  'login_test_pending',
+  'reencryption_running',
+  'release_unconfirmed',
+  'replica_outdated',
+  'report_missing',
+  'restart_waiting',
+  'scan_pending',
+  'service_not_probed',
+  'switch_pending',
+  'token_file_not_reloaded',
+  'token_file_outdated',
+  'usage_unknown',
+  'version_unused',
+]);
+
 export function isActionable({ code }: Reason): boolean {
   return !waitsForTime.has(code);
 }

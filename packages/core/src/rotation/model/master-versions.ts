@@ -1,6 +1,7 @@
 /** The versions of the master key, and which of them the hub accepts now. */
 
 import assert from 'node:assert/strict';
+import { isWindowOpen } from './window.ts';
 
 /** A stored version. Destroyed versions are not included. */
 export interface MasterVersion {
@@ -36,9 +37,4 @@ export function previousMasterVersion<V extends MasterVersion>(masterVersions: r
     if (newest === null || masterVersion.version > newest.version) newest = masterVersion;
   }
   return newest;
-}
-
-/** Whether the deadline is in the future. An unreadable deadline or clock means no. */
-export function isWindowOpen(untilMs: number | null, nowMs: number): boolean {
-  return typeof untilMs === 'number' && Number.isFinite(untilMs) && untilMs > 0 && nowMs < untilMs;
 }

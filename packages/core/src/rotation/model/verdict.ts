@@ -1,5 +1,5 @@
 /** Decides whether a phase is proven safe to end. The hub, the command line and the dashboard all show this result. */
-import type { BlockerCode } from './blocker.ts';
+import { clearsByItself } from './blocker.ts';
 
 /** `waiting` needs only time, and `blocked` needs a fix. `unverified`: Rollcall cannot tell. */
 export type Verdict = 'proven' | 'waiting' | 'blocked' | 'unverified';
@@ -79,36 +79,6 @@ export function needsFix({ code, problem, verdict }: Coded): boolean {
   if (verdict !== undefined) return verdict !== 'waiting';
   return !clearsByItself.has(code) || (problem !== undefined && !inProgress.has(problem));
 }
-
-const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
-  'bundle_outdated',
-  'certificate_files_outdated',
-  'certificate_outdated',
-  'deadline_pending',
-  'delivery_unconfirmed',
-  'disable_unconfirmed',
-  'hub_not_probed',
-  'issuer_report_pending',
-  'listener_not_probed',
-  'login_test_pending',
-  'old_certificates_valid',
-  'pool_hosts_returning',
-  'quiet_window',
-  'reencryption_pending',
-  'reencryption_running',
-  'release_unconfirmed',
-  'replica_outdated',
-  'report_missing',
-  'restart_waiting',
-  'scan_pending',
-  'service_not_probed',
-  'signatures_valid',
-  'switch_pending',
-  'token_file_not_reloaded',
-  'token_file_outdated',
-  'usage_unknown',
-  'version_unused',
-]);
 
 /** States of a token file that the agent is still updating. */
 const inProgress: ReadonlySet<string> = new Set([

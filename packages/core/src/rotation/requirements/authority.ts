@@ -2,12 +2,14 @@
  * Rotates the certificate authority: hosts trust the new root (accept), replace their certificates (switch), the old
  * certificates go out of use (observe), and hosts drop the old root (disable).
  */
+
 import { RollcallError } from '../../errors.ts';
 import { limits } from '../../limits.ts';
 import type { Blocker, Reason } from '../model/blocker.ts';
 import { coverExclude } from '../model/exclude.ts';
 import { isRunning, phases, type Rotation } from '../model/phases.ts';
 import type { RegisteredHost } from '../model/registry.ts';
+import { isHalfOver } from '../model/window.ts';
 import {
   hintAfterLeak,
   oldTokenVerifies,
@@ -16,7 +18,6 @@ import {
   withDeadline,
 } from '../steps/token-start.ts';
 import type { HubTime } from '../time/hub-time.ts';
-import { isHalfOver } from '../time/shortest-deadline.ts';
 import { sortBlockers } from './find-blockers.ts';
 
 /** The name of such a rotation. No secret can have this name. */

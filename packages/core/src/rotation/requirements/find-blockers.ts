@@ -2,9 +2,9 @@
 
 import type { SecretKind } from '../../secret-kinds/kind.ts';
 import type { Blocker } from '../model/blocker.ts';
-import { isWindowOpen } from '../model/master-versions.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
 import { isRunning, type Phase, type Rotation } from '../model/phases.ts';
+import { isWindowOpen } from '../model/window.ts';
 import { oldTokenVerifies } from '../steps/token-start.ts';
 import { checkRequirements, createRequirements } from './check-requirements.ts';
 import { findMissingOfMaster } from './requirements.ts';

@@ -2,10 +2,10 @@
 
 import type { Blocker, Reason } from '../model/blocker.ts';
 import { findObstacle, reasonOf } from '../model/host-reason.ts';
-import { isWindowOpen } from '../model/master-versions.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
 import type { Rotation } from '../model/phases.ts';
 import { hasProven, type RegisteredHost } from '../model/registry.ts';
+import { isWindowOpen } from '../model/window.ts';
 import { checkRequirements, createRequirements, type Requirement, type Requirements } from './check-requirements.ts';
 
 /** Hosts are the callers of the master key. The replicas of the hub are its verifiers: see `findMissingInHub`. */

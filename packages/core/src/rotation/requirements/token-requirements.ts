@@ -19,7 +19,7 @@ import {
   type TokenFileState,
 } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
-import { isHalfOver } from '../time/shortest-deadline.ts';
+import { isHalfOver } from '../model/window.ts';
 import type { Requirement, RequirementFactory } from './check-requirements.ts';
 
 /** Every verifier accepts both versions, and refuses a random value. */

@@ -6,7 +6,8 @@
 import type { Blocker } from '../model/blocker.ts';
 import type { Participant } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
-import { isHalfOver, shortestDeadlineMs } from '../time/shortest-deadline.ts';
+import { isHalfOver } from '../model/window.ts';
+import { shortestDeadlineMs } from '../time/shortest-deadline.ts';
 
 /** Time for callers to reload. A stuck verifier refuses them from the switch on, so it gets all the rest. */
 const SWITCH_MS = 300_000; // 5 min

@@ -1,7 +1,8 @@
 /** What rotations of every kind require of the hub's other replicas. */
+
 import type { Blocker } from '../model/blocker.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
-import { isHalfOver } from '../time/shortest-deadline.ts';
+import { isHalfOver } from '../model/window.ts';
 
 /** A rotation with a nearer deadline lets callers switch without waiting for a silent replica. */
 const NEAR_DEADLINE_MS = 300_000; // 5 min

@@ -1,10 +1,11 @@
 /** Starts the rotation of a shared token, and sets its deadline. */
+
 import { RollcallError } from '../../errors.ts';
 import { coverExclude } from '../model/exclude.ts';
-import { isWindowOpen } from '../model/master-versions.ts';
 import type { Participant } from '../model/participant.ts';
 import { type Auto, isRunning, type Phase, phases, type Rotation, type RotationReason } from '../model/phases.ts';
 import { isEvicted } from '../model/registry.ts';
+import { isWindowOpen } from '../model/window.ts';
 import { assertTimeTrusted, type HubTime } from '../time/hub-time.ts';
 import { assertTimeToSwitch, shortestDeadlineMs } from '../time/shortest-deadline.ts';
 import { assertReal } from './rehearsal.ts';

@@ -5,7 +5,7 @@
 
 import { RollcallError } from '../../errors.ts';
 import { limits } from '../../limits.ts';
-import { isWindowOpen } from '../model/master-versions.ts';
+import { isWindowOpen } from '../model/window.ts';
 
 /** One reading of both clocks of the process. */
 export interface ClockReading {

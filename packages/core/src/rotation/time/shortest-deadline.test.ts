@@ -3,7 +3,8 @@ import { limits } from '../../limits.ts';
 import { detailsOf } from '../../refusal.fixture.ts';
 import { invitedHost, registeredHost } from '../model/registry.fixture.ts';
 import { hostsBehind } from '../model/registry.ts';
-import { assertTimeToSwitch, canaryMs, isHalfOver, shortestDeadlineMs } from './shortest-deadline.ts';
+import { isHalfOver } from '../model/window.ts';
+import { assertTimeToSwitch, canaryMs, shortestDeadlineMs } from './shortest-deadline.ts';
 
 describe('the shortest safe deadline', () => {
   // biome-ignore format: a table

@@ -2,8 +2,6 @@
 
 import { RollcallError } from '../../errors.ts';
 import { limits } from '../../limits.ts';
-import { isWindowOpen } from '../model/master-versions.ts';
-import type { Rotation } from '../model/phases.ts';
 
 /** How many heartbeats a rotation waits for its canary, but at most `limits.canaryMs`. */
 const CANARY_HEARTBEATS = 6;
@@ -22,15 +20,6 @@ export function canaryMs(heartbeatMs: number): number {
 export function shortestDeadlineMs(heartbeatMs: number): number {
   const deliveryMs = DELIVERY_HEARTBEATS * heartbeatMs * (1 + limits.heartbeatJitterShare);
   return Math.ceil((canaryMs(heartbeatMs) + deliveryMs + 2 * limits.rotationStepMs) / 1_000) * 1_000;
-}
-
-/** Whether more than half of the time until the deadline is over, but not all of it. */
-export function isHalfOver(
-  { startedAtMs }: Pick<Rotation, 'startedAtMs'>,
-  untilMs: number | null,
-  nowMs: number,
-): boolean {
-  return untilMs !== null && isWindowOpen(untilMs, nowMs) && nowMs - startedAtMs >= (untilMs - startedAtMs) / 2;
 }
 
 interface NewDeadline {

@@ -2,12 +2,13 @@
  * Disabled versions of a shared token. Verifiers refuse them, but the hub keeps their values for a while, so that an
  * operator can enable one again for a caller that every check has missed.
  */
+
 import { RollcallError } from '../../errors.ts';
 import { limits } from '../../limits.ts';
-import { isWindowOpen } from '../model/master-versions.ts';
 import { retiringVersion } from '../model/participant.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
 import { versionRulesOf } from '../model/version-rules.ts';
+import { isWindowOpen } from '../model/window.ts';
 import { oldTokenVerifies } from '../steps/token-start.ts';
 import type { AssignmentSets } from './assignment-sets.ts';
 

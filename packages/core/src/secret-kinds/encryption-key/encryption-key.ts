@@ -1,8 +1,3 @@
-/**
- * A key that encrypts stored data. The old version ends when each program has re-encrypted its data, and never at a
- * deadline: `uses/key-gate.ts` has that rule.
- */
-import { RollcallError } from '../../errors.ts';
 import { everyHostSearchedFor } from '../../rotation/requirements/token-requirements.ts';
 import { endKey } from '../keys/key-ending.ts';
 import { findKeyItems, findMissingLists } from '../keys/key-items.ts';
@@ -34,10 +29,9 @@ export const encryptionKey: SecretKind<'encryption_key'> = {
     observeMs: 0,
     reencrypts: listReencrypters(facts.participants, []).map(({ host, service }) => `${host}/${service}`),
   }),
-  assertMayStart({ secret, excluded }, participants, { keyList }) {
-    if (keyList === undefined) throw new RollcallError('key_list_missing', { secret });
-    if (listReencrypters(participants, excluded).length === 0)
-      throw new RollcallError('key_commands_missing', { secret });
+  whyNotStart({ excluded }, participants, { keyList }) {
+    if (keyList === undefined) return 'key_list_missing';
+    return listReencrypters(participants, excluded).length === 0 ? 'key_commands_missing' : undefined;
   },
   requirements: () => requirements,
   searchedIn: SEARCHED_IN,

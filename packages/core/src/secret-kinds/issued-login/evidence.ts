@@ -6,7 +6,7 @@ import type { Blocker, Reason } from '../../rotation/model/blocker.ts';
 import type { EvidencePolicy } from '../../rotation/model/observations.ts';
 import { retiringVersion, stayingVersion } from '../../rotation/model/participant.ts';
 import { causeOfReturn, isRunning, type Rotation } from '../../rotation/model/phases.ts';
-import { isHalfOver } from '../../rotation/time/shortest-deadline.ts';
+import { isHalfOver } from '../../rotation/model/window.ts';
 import type { DatedCaller, IssuerEvidence } from './dated-report.ts';
 import { isNamedTest } from './login-test.ts';
 import { type IssuerState, whyNoValue } from './next-version.ts';

@@ -17,7 +17,6 @@ import {
   everyVerifierRefusesRetiring,
   noCallerAtSilentVerifier,
 } from '../../rotation/requirements/token-requirements.ts';
-import { isRehearsal } from '../../rotation/steps/rehearsal.ts';
 import type { SecretKind, Unsupported } from '../kind.ts';
 import { findTokenItems } from './token-items.ts';
 
@@ -63,7 +62,7 @@ export const sentToken: SecretKind<'shared_token'> = {
   defaultFormat: 'rcf',
 
   plan: ({ blockers, quietWindowMs }) => ({ blockers, observeMs: quietWindowMs }),
-  requirements: (rotation) => (isRehearsal(rotation) ? ofRehearsal : ofToken),
+  requirements: ({ reason }) => (reason === 'rehearsal' ? ofRehearsal : ofToken),
   searchedIn: ['observe', 'reverting'],
   findUnverified: findTokenItems,
 
@@ -74,10 +73,10 @@ export const sentToken: SecretKind<'shared_token'> = {
   isAlwaysStrict: false,
 };
 
-const reason = 'a person must create and revoke each version';
+const BY_HAND = 'a person must create and revoke each version';
 const needsPerson: Readonly<Record<'rehearse' | 'schedule', Unsupported>> = {
-  rehearse: { code: 'issuer_not_rehearsed', reason },
-  schedule: { code: 'not_supported', reason },
+  rehearse: { code: 'issuer_not_rehearsed', reason: BY_HAND },
+  schedule: { code: 'not_supported', reason: BY_HAND },
 };
 
 /** A token whose versions an operator gets from its vendor. */

@@ -73,7 +73,8 @@ export async function checkTokenStart(
   const request = { ...input, auto, batch, id, heartbeatMs, deadlineMaxMs: limits.deadlineMaxMs };
   const before = superseded === null && !isRepeated ? latest : null;
   const rotation = decideTokenStart(before, from, highest, request, participants, hub.clock.read());
-  kind.assertMayStart?.(rotation, participants, hub.secrets.declaration(secret));
+  const refusal = kind.whyNotStart?.(rotation, participants, hub.secrets.declaration(secret));
+  if (refusal !== undefined) throw new RollcallError(refusal, { secret });
 
   const hosts = assignableHostsOf(participants);
   const ahead = (await listHostsAhead(hub)).get(secret) ?? [];
