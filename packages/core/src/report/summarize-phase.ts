@@ -12,7 +12,7 @@ import {
 } from '../rotation/model/participant.ts';
 import type { Rotation } from '../rotation/model/phases.ts';
 import { isEvicted } from '../rotation/model/registry.ts';
-import { type IssuerEvidence, issuerId } from '../secret-kinds/issued-login/evidence.ts';
+import { listIssuerTests, type TestingIssuer } from '../secret-kinds/issued-login/last-test.ts';
 import { nameCopy } from '../units/container-places.ts';
 import { fillIn, templatesOf } from '../wording/problems.ts';
 import {
@@ -36,7 +36,7 @@ export interface PhaseView {
   readonly unverified?: readonly Unverified[];
   /** Only shared tokens have these. */
   readonly participants?: readonly Participant[];
-  readonly issuer?: { readonly host: string; readonly evidence?: IssuerEvidence | undefined } | undefined;
+  readonly issuer?: TestingIssuer | undefined;
 }
 
 /** What the hub knows besides its view of the rotation. */
@@ -118,7 +118,9 @@ function describe(item: Unverified, secret: string): string {
 /** One row for each verifier. In a large fleet, one row for the instances of a service that gave the same answer. */
 function listRefusals({ rotation, participants = [], issuer }: PhaseView): RefusalRow[] {
   const answers = [
-    ...(issuer === undefined ? [] : [answerOfIssuer(rotation, issuer)]),
+    ...listIssuerTests(rotation, issuer).map(
+      ({ refusedAtMs, ...test }): Answer => ({ ...test, testedBy: 'agent', at: toTime(refusedAtMs) }),
+    ),
     ...participants.filter((one) => one.verifies || one.hadListener).map((one) => answerOf(rotation, one)),
   ].sort((a, b) => Number(a.result === 'refused') - Number(b.result === 'refused'));
   const nameOf = (who: string) => (answers.length <= MAX_ROWS || who.includes(':') ? who : who.split('/')[1]);
@@ -138,14 +140,6 @@ function answerOf(rotation: Rotation, { id: who, probe, probedBy }: Participant)
   if (probe?.randomRefused && probe.refuses.includes(version) && probe.accepts.includes(stayingVersion(rotation)))
     return { who, testedBy, result: 'refused', at: toTime(probe.refusedAtMs) };
   return { who, testedBy, result: probe?.accepts.includes(version) ? 'accepted' : 'unknown', at: null };
-}
-
-function answerOfIssuer(rotation: Rotation, { host, evidence }: NonNullable<PhaseView['issuer']>): Answer {
-  const version = retiringVersion(rotation);
-  const issuer = { who: issuerId(host), testedBy: 'agent' };
-  return evidence?.rotation === rotation.id && evidence.phase === rotation.phase && evidence.refuses.includes(version)
-    ? { ...issuer, result: 'refused', at: toTime(evidence.refusedAtMs?.[version]) }
-    : { ...issuer, result: 'unknown', at: null };
 }
 
 function summarizeUsage(participants: readonly Participant[], quietWindowMs: number): Usage {

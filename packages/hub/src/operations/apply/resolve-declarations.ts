@@ -1,4 +1,5 @@
 /** Checks the declarations of a fleet file together with the fields that the hub already has. */
+
 import { isRollcallError } from '@rollcall/core/errors';
 import {
   assertDeclaration,
@@ -7,6 +8,7 @@ import {
   pickDeclaration,
 } from '@rollcall/core/internal/declaring';
 import { type DeclaredSecret, type FileProblem, type FleetFile, findNamed } from '@rollcall/core/internal/fleet-file';
+import { chooseKind } from '@rollcall/core/internal/secret-kinds';
 import type { Caches } from '../../hub.ts';
 
 /** Also sets the fields that no longer apply to `none`, so that the plan shows them. */
@@ -54,7 +56,12 @@ function findConflict(
   if (issuer !== undefined && (use !== 'sent' || format !== 'none'))
     return ['issuer', 'requires a secret that is sent, and has no format'];
   const isScheduled = (policy?.every ?? policy?.schedule) !== undefined;
-  if (isScheduled && (use === 'fixed' || (expires !== undefined && issuer === undefined)))
+  const kind = chooseKind({
+    use,
+    issuedBy: issuer === undefined ? undefined : 'issuer',
+    isFromVendor: expires !== undefined,
+  });
+  if (isScheduled && kind.unsupported.schedule !== undefined)
     return ['policy', 'the hub cannot rotate a fixed value or a vendor’s key; remove every and schedule'];
   return undefined;
 }

@@ -24,7 +24,7 @@ import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
-import { listReplicasOf } from '../../secrets/issued-login/check-start.ts';
+import { assertMayExpire, listReplicasOf } from '../../secrets/issued-login/check-start.ts';
 import { findIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { kindOfToken } from '../../secrets/kinds/read-kind.ts';
 import {
@@ -147,10 +147,7 @@ async function verifyDeclaration(
   const source = findKindNamed(kindOfToken(issuer, versions))?.source;
   if (secret === MASTER || (source !== 'hub' && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
     throw new RollcallError('declaration_unsupported', { secret });
-  if (expires !== undefined && (issuer?.evidence?.kind ?? 'manual') !== 'manual') {
-    const hint = `Its issuer creates each version, so rotate it in time instead: \`rollcall secret policy ${secret} --every 30d\`.`;
-    throw new RollcallError('declaration_unsupported', { secret, hint });
-  }
+  if (expires !== undefined) assertMayExpire(secret, issuer);
   assertDeclaration(after);
   for (const version of versions) assertValueFits(after, textOf(version) ?? '');
   const newest = findNewest(versions);

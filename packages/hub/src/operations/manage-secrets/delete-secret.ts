@@ -14,10 +14,10 @@ import { listRegistry } from '../../fleet/hosts/host-rows.ts';
 import { keysInState, listHostKeys } from '../../fleet/pins/host-keys.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { listAssignments } from '../../secrets/assignments/assignments.ts';
-import { findIssuer } from '../../secrets/issued-login/issuer-record.ts';
+import { findStillValid, type StillValid } from '../../secrets/issued-login/show-login.ts';
 import { assertSupported } from '../../secrets/kinds/read-kind.ts';
 import { deleteRotationsOf, findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
-import { deleteSecretRows, listVersions, readSecret } from '../../secrets/versions/secrets.ts';
+import { deleteSecretRows, readSecret } from '../../secrets/versions/secrets.ts';
 import { refresh } from '../../transactions/refresh.ts';
 
 export async function deleteSecret(
@@ -74,21 +74,6 @@ export async function eraseSecret(
     valid && { issuer: valid.issuer, stillValid: valid.versions.map(String) },
   );
   return valid;
-}
-
-interface StillValid {
-  readonly issuer: string;
-  readonly versions: number[];
-}
-
-/** Deleting also undoes an import, so it must not end a login that programs use without Rollcall. */
-async function findStillValid(hub: Basics, tx: Tx, name: string): Promise<StillValid | undefined> {
-  const issuer = await findIssuer(hub, tx, name);
-  if (issuer === undefined) return undefined;
-  const versions = (await listVersions(tx, hub.vault, name))
-    .filter(({ state, version }) => state !== 'destroyed' && !issuer.evidence?.refuses.includes(version))
-    .map(({ version }) => version);
-  return { issuer: issuer.host, versions };
 }
 
 /**

@@ -1,13 +1,12 @@
 /** Adds the list of dependents to the secrets that operators read. */
 
-import { describeDependent } from '@rollcall/core/internal/dependents';
 import { groupDependents } from '@rollcall/core/internal/faults';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import type { SecretRow } from '@rollcall/protocol';
-import type { DependentRow } from '@rollcall/protocol/internal/dependents';
 import type { Using } from '../../hub.ts';
 import { listDependents } from '../../secrets/dependents/list-dependents.ts';
 import { listFaults } from '../../secrets/dependents/list-faults.ts';
+import { withIssuerHealth } from '../../secrets/issued-login/show-login.ts';
 
 export async function withDependents(hub: Using<'evidence'>, secret: SecretRow): Promise<SecretRow> {
   if (!versionRulesOf(secret.name).isShared) return secret;
@@ -27,18 +26,4 @@ export async function withFaults(hub: Using<'evidence'>, secrets: readonly Secre
     }));
     return { ...withIssuerHealth(secret, rows), ...(faults.length > 0 && { faults }) };
   });
-}
-
-/** The issuer's own report does not show that its host is gone, or that an operator has retired it. */
-function withIssuerHealth(secret: SecretRow, dependents: readonly DependentRow[]): SecretRow {
-  const { issuer } = secret;
-  if (issuer === undefined) return secret;
-  const row = dependents.find(({ kind }) => kind === 'issuer');
-  if (row === undefined && issuer.problemCode === 'issuer_silent') {
-    const { problem: _problem, problemCode: _code, ...retired } = issuer;
-    return { ...secret, issuer: retired };
-  }
-  const words = row?.health === 'orphaned' ? describeDependent(row) : undefined;
-  if (words === undefined) return secret;
-  return { ...secret, issuer: { ...issuer, problemCode: 'issuer_silent', problem: `${words.sentence} ${words.fix}` } };
 }

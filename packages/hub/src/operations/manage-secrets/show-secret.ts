@@ -2,7 +2,6 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
-import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/legs';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { mayLoseKey } from '@rollcall/core/internal/uses';
 import { destroyAtMs, isEnabled, isLeaked, isRunning, phases, type Rotation } from '@rollcall/core/rotation';
@@ -19,7 +18,7 @@ import type { AheadHub, GapHub } from '../../secrets/assignments/hosts-ahead.ts'
 import { listParticipants, showParticipant } from '../../secrets/assignments/participants.ts';
 import { toRefusedCallers } from '../../secrets/evidence/show-refused.ts';
 import { findIssuer, showIssuer } from '../../secrets/issued-login/issuer-record.ts';
-import { findLogins } from '../../secrets/issued-login/old-passwords.ts';
+import { showDetour, withEarlierPasswords } from '../../secrets/issued-login/show-login.ts';
 import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
@@ -58,27 +57,6 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   };
 }
 
-/** A version that waits for its login counts as enabled, as does one that waits for the issuer. */
-async function showDetour(hub: SecretHub, db: Db, { name, versions }: SecretRow): Promise<Partial<SecretRow>> {
-  const mayHaveOne =
-    hub.secrets.isIssued(name) && versions.some(({ state }) => state === 'disabled' || state === 'enabled');
-  const [logins, nowMs] = [mayHaveOne ? await findLogins(hub, db, name) : undefined, hub.clock.now()];
-  const [version, login] = [logins && findDetourVersion(logins, nowMs), logins?.issuer.evidence?.original?.login];
-  if (logins === undefined || version === undefined || login === undefined) return {};
-  const waiting = findWaiting(logins);
-  if (waiting === undefined) return { detour: { version, login } };
-  const { after: rotation, forMs } = waiting;
-  const asEnabled = ({ destroyAt: _kept, ...row }: SecretRow['versions'][number]): typeof row => ({
-    ...row,
-    state: 'enabled',
-    verifyUntil: toTime(nowMs + forMs),
-  });
-  return {
-    detour: { version, login, waitsFor: { rotation, forMs } },
-    versions: versions.map((row) => (row.version === version ? asEnabled(row) : row)),
-  };
-}
-
 /** Adds whether `secret enable` can help each caller. */
 export async function judgeRefused(
   hub: Pick<Hub, 'vault' | 'epoch' | 'secrets' | 'trust'>,
@@ -89,14 +67,8 @@ export async function judgeRefused(
   const rotations = callers.length === 0 ? [] : await awaitOrUnreadable(listRotationsOf(db, hub.vault, secret));
   if (rotations === 'unreadable') return callers;
   const hasLeaked = (version: number) => isLeaked(version, rotations) || findRecorded(hub, secret, version)?.isLeaked;
-  const logins = callers.length > 0 && hub.secrets.isIssued(secret) ? await findLogins(hub, db, secret) : undefined;
-  return callers.map((caller) => {
-    if (hasLeaked(caller.version)) return { ...caller, isLeaked: true };
-    const earlierVersion = logins && findEarlierPassword(logins, caller.version);
-    if (logins === undefined || earlierVersion === undefined || hasLeaked(earlierVersion)) return caller;
-    // A refusal shows only the user, so it is no sign that the caller has the later password.
-    return { ...caller, isVersionValid: true, ...(findWaiting(logins) === undefined && { earlierVersion }) };
-  });
+  const judged = callers.map((caller) => (hasLeaked(caller.version) ? { ...caller, isLeaked: true } : caller));
+  return withEarlierPasswords(hub, db, secret, judged, hasLeaked);
 }
 
 async function showVersions({ vault, clock, trust, secrets }: SecretHub, db: Db, name: string): Promise<SecretRow> {

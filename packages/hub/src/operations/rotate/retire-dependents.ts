@@ -10,7 +10,7 @@ import type { Using } from '../../hub.ts';
 import { listDependents } from '../../secrets/dependents/list-dependents.ts';
 import { reportedStores } from '../../secrets/dependents/reported.ts';
 import { changeOrphans } from '../../secrets/evidence/orphan-records.ts';
-import { findIssuer, writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
+import { retireIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { readSecret } from '../../secrets/versions/secrets.ts';
 
 type Deps = Using<'evidence'>;
@@ -30,8 +30,7 @@ export async function retireDependents(
     // An agent may have taken one over meanwhile.
     const chosen = (await choose(hub, tx, secret, found.map(exactName))).filter((one) => keys.has(keyOfOrphan(one)));
     await changeOrphans(tx, hub.vault, secret, (before) => before.filter((one) => !keys.has(keyOfOrphan(one))));
-    const issuer = chosen.some(({ kind }) => kind === 'issuer') ? await findIssuer(hub, tx, secret) : undefined;
-    if (issuer !== undefined) await writeIssuer(tx, hub.vault, secret, { ...issuer, retiredAtMs: hub.clock.now() });
+    if (chosen.some(({ kind }) => kind === 'issuer')) await retireIssuer(hub, tx, secret);
     const dependents = chosen.map(exactName);
     await auditChange(hub, tx, actor, 'secret.dependents_retired', secret, { dependents, because: reason });
     return chosen;

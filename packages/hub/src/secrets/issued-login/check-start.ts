@@ -12,7 +12,7 @@ import { readMembership } from '../assignments/participants.ts';
 import type { StartInput } from '../rotation/kind.ts';
 import { findSecretByDigest, type VersionRecord } from '../versions/secrets.ts';
 import { hasFields, textOf } from '../versions/value-text.ts';
-import { describeGoneIssuer, findIssuer, isIssuerGone } from './issuer-record.ts';
+import { describeGoneIssuer, findIssuer, type IssuerRecord, isIssuerGone } from './issuer-record.ts';
 
 /** Throws `agents_too_old`, `replicas_too_old` or `issuer_unavailable`. An issuer that reports a failure only blocks the rotation. */
 export async function assertIssuerPresent(
@@ -81,4 +81,11 @@ export async function assertNewAgents(
 export function isTooOld({ registry }: Pick<Caches, 'registry'>, host: string): boolean {
   const entry = registry.get(host);
   return entry?.status === 'active' && /^0\.[0-2]\./.test(entry.agentVersion ?? '');
+}
+
+/** Throws `declaration_unsupported` once an issuer has reported that it creates the versions. */
+export function assertMayExpire(secret: string, issuer: IssuerRecord | undefined): void {
+  if ((issuer?.evidence?.kind ?? 'manual') === 'manual') return;
+  const hint = `Its issuer creates each version, so rotate it in time instead: \`rollcall secret policy ${secret} --every 30d\`.`;
+  throw new RollcallError('declaration_unsupported', { secret, hint });
 }

@@ -49,6 +49,11 @@ export function isIssuerGone({ registry }: Pick<Caches, 'registry'>, { host }: I
   return status === undefined ? registry.isLoaded : status === 'evicted' || status === 'suspended';
 }
 
+export async function retireIssuer(hub: Basics, tx: Tx, secret: string): Promise<void> {
+  const issuer = await findIssuer(hub, tx, secret);
+  if (issuer !== undefined) await writeIssuer(tx, hub.vault, secret, { ...issuer, retiredAtMs: hub.clock.now() });
+}
+
 /** A later report ends the retirement. */
 export function isIssuerRetired({ retiredAtMs, evidence }: IssuerRecord): boolean {
   return retiredAtMs !== undefined && retiredAtMs >= (evidence?.atMs ?? 0);

@@ -1,0 +1,84 @@
+/** What an issuer adds to the answers about a secret. Each function leaves a secret without an issuer as it is. */
+import { describeDependent } from '@rollcall/core/internal/dependents';
+import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/legs';
+import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
+import type { DependentRow } from '@rollcall/protocol/internal/dependents';
+import type { Db, Tx } from '../../database/schema.ts';
+import { toTime } from '../../http/to-time.ts';
+import type { Basics, Hub } from '../../hub.ts';
+import { listVersions } from '../versions/secrets.ts';
+import { findIssuer } from './issuer-record.ts';
+import { findLogins } from './old-passwords.ts';
+
+type Deps = Pick<Hub, 'vault' | 'epoch' | 'secrets'>;
+
+/** A version that waits for its login counts as enabled, as does one that waits for the issuer. */
+export async function showDetour(
+  hub: Deps & Pick<Hub, 'clock'>,
+  db: Db,
+  { name, versions }: SecretRow,
+): Promise<Partial<SecretRow>> {
+  const mayHaveOne =
+    hub.secrets.isIssued(name) && versions.some(({ state }) => state === 'disabled' || state === 'enabled');
+  const [logins, nowMs] = [mayHaveOne ? await findLogins(hub, db, name) : undefined, hub.clock.now()];
+  const [version, login] = [logins && findDetourVersion(logins, nowMs), logins?.issuer.evidence?.original?.login];
+  if (logins === undefined || version === undefined || login === undefined) return {};
+  const waiting = findWaiting(logins);
+  if (waiting === undefined) return { detour: { version, login } };
+  const { after: rotation, forMs } = waiting;
+  const asEnabled = ({ destroyAt: _kept, ...row }: SecretRow['versions'][number]): typeof row => ({
+    ...row,
+    state: 'enabled',
+    verifyUntil: toTime(nowMs + forMs),
+  });
+  return {
+    detour: { version, login, waitsFor: { rotation, forMs } },
+    versions: versions.map((row) => (row.version === version ? asEnabled(row) : row)),
+  };
+}
+
+/** Marks the callers that may have an earlier password of their login. A refusal shows only the user, and not the password. */
+export async function withEarlierPasswords(
+  hub: Deps,
+  db: Db,
+  secret: string,
+  callers: RefusedCallerRow[],
+  hasLeaked: (version: number) => boolean | undefined,
+): Promise<RefusedCallerRow[]> {
+  const logins = callers.length > 0 && hub.secrets.isIssued(secret) ? await findLogins(hub, db, secret) : undefined;
+  if (logins === undefined) return callers;
+  return callers.map((caller) => {
+    const earlierVersion = caller.isLeaked ? undefined : findEarlierPassword(logins, caller.version);
+    if (earlierVersion === undefined || hasLeaked(earlierVersion)) return caller;
+    return { ...caller, isVersionValid: true, ...(findWaiting(logins) === undefined && { earlierVersion }) };
+  });
+}
+
+/** The issuer's own report does not show that its host is gone, or that an operator has retired it. */
+export function withIssuerHealth(secret: SecretRow, dependents: readonly DependentRow[]): SecretRow {
+  const { issuer } = secret;
+  if (issuer === undefined) return secret;
+  const row = dependents.find(({ kind }) => kind === 'issuer');
+  if (row === undefined && issuer.problemCode === 'issuer_silent') {
+    const { problem: _problem, problemCode: _code, ...retired } = issuer;
+    return { ...secret, issuer: retired };
+  }
+  const words = row?.health === 'orphaned' ? describeDependent(row) : undefined;
+  if (words === undefined) return secret;
+  return { ...secret, issuer: { ...issuer, problemCode: 'issuer_silent', problem: `${words.sentence} ${words.fix}` } };
+}
+
+export interface StillValid {
+  readonly issuer: string;
+  readonly versions: number[];
+}
+
+/** Deleting also undoes an import, so it must not end a login that programs use without Rollcall. */
+export async function findStillValid(hub: Basics, tx: Tx, name: string): Promise<StillValid | undefined> {
+  const issuer = await findIssuer(hub, tx, name);
+  if (issuer === undefined) return undefined;
+  const versions = (await listVersions(tx, hub.vault, name))
+    .filter(({ state, version }) => state !== 'destroyed' && !issuer.evidence?.refuses.includes(version))
+    .map(({ version }) => version);
+  return { issuer: issuer.host, versions };
+}
