@@ -1,4 +1,3 @@
-import { explainSettlingRule } from '@rollcall/core/internal/settling-rules';
 import { describeUsageGap, nameOf } from '@rollcall/core/wording';
 import type { RotationStatus } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
@@ -18,8 +17,7 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
   // Only for a shared token does the hub know which version each caller sent last.
   const isToken = kindOf(rotation) === 'token';
   const listed = isToken ? callersBehind : oldUses.sources;
-  const waitsForCallers = rotation.phase === 'observe' || rotation.phase === 'reverting';
-  const rules = waitsForCallers ? [...new Set(callersBehind.flatMap(({ rule }) => rule ?? []))] : [];
+  const showsRule = rotation.phase === 'observe' || rotation.phase === 'reverting';
   const gap = describeUsageGap(status);
   const total = <span class="muted">{counted(oldUses.count, 'request')} since the start</span>;
   return (
@@ -36,18 +34,7 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
       {listed.length === 0 ? (
         <Empty title="No known caller" text="A job that runs rarely appears here only after it has run." />
       ) : (
-        <Uses label={`Callers with ${old}`} uses={listed} showsRule={rules.length > 0} />
-      )}
-      {rules.length > 0 && (
-        <details class="card-details">
-          <summary>What these rules mean</summary>
-          <Table
-            label="Rules for callers"
-            rows={rules}
-            keyOf={(rule) => rule}
-            columns={{ Rule: (rule) => <Rule name={rule} />, Meaning: (rule) => explainSettlingRule(rule) }}
-          />
-        </details>
+        <Uses label={`Callers with ${old}`} uses={listed} showsRule={isToken && showsRule} />
       )}
       {isToken && oldUses.sources.length > 0 && (
         <details class="card-details">
@@ -59,21 +46,14 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
   );
 }
 
-function Rule({ name }: { readonly name: string }) {
-  return (
-    <span class="mono">
-      <Untrusted text={name} />
-    </span>
-  );
-}
-
 interface UsesProps {
   readonly label: string;
   readonly uses: readonly Use[];
+  /** Adds the name of the rule by which each caller holds the rotation. `rotation status` and the manual explain it. */
   readonly showsRule?: boolean;
 }
 
-function Uses({ label, uses, showsRule = false }: UsesProps) {
+function Uses({ label, uses, showsRule }: UsesProps) {
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the list.
     <section class="card-scroller" aria-label={label} tabIndex={0}>
@@ -86,7 +66,7 @@ function Uses({ label, uses, showsRule = false }: UsesProps) {
           From: ({ address }) => <Untrusted text={address} />,
           Calls: ({ verifier = 'the hub' }) => <Untrusted text={nameOf(verifier)} />,
           'Last use': ({ at }) => <Age time={at} />,
-          ...(showsRule && { Rule: ({ rule = '' }: Use) => <Rule name={rule} /> }),
+          ...(showsRule && { Rule: ({ rule = '' }: Use) => <Untrusted text={rule} /> }),
         }}
       />
     </section>
