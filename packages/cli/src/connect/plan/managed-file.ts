@@ -247,7 +247,7 @@ function assertRestartable(setup: AgentSetup, path: string, settings: Settings):
 }
 
 /** `undefined` if each copy is decided. */
-export function askForChoice(copies: readonly JudgedCopy[]): string | undefined {
+function askForChoice(copies: readonly JudgedCopy[]): string | undefined {
   const names = new Set(
     copies.flatMap(({ verdict, isComment, name }) => (verdict === 'undecided' && !isComment ? name : [])),
   );
