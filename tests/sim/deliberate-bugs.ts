@@ -1,10 +1,8 @@
 /**
- * `node tests/sim/dist/deliberate-bugs.js [--bug NAME] [--seeds N] [--record]` patches each deliberate bug into the product,
- * and runs seeds until a check fails. A bug only counts as caught if its code ran. The search begins with the seed that
- * caught the bug in the last run with `--record`.
+ * `node tests/sim/dist/deliberate-bugs.js [--bug NAME] [--seeds N]` patches each deliberate bug into the product, and runs seeds
+ * from 0 on until a check fails. A bug only counts as caught if its code ran.
  */
 import { fork } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Bug } from './bugs/bug.ts';
@@ -17,7 +15,6 @@ const { values } = parseArgs({
     bug: { type: 'string' },
     seeds: { type: 'string', default: '1500' },
     workers: { type: 'string', default: '2' },
-    record: { type: 'boolean', default: false },
     worker: { type: 'boolean', default: false },
   },
 });
@@ -28,9 +25,6 @@ interface BugResult {
   readonly acted: number;
   readonly caught?: { readonly rule: string; readonly seed: string; readonly message: string };
 }
-
-const seedsFile = new URL('../bugs/seeds.json', import.meta.url);
-const recordedSeeds = JSON.parse(readFileSync(seedsFile, 'utf8')) as Record<string, number>;
 
 /** Relative to the built module. */
 const packages = fileURLToPath(new URL('../../../packages', import.meta.url));
@@ -63,8 +57,8 @@ async function tryBug(bug: Bug, seeds: number): Promise<void> {
   const initialHub = await initHub();
   setTraps();
   let caught: BugResult['caught'];
-  for (const seed of new Set([recordedSeeds[bug.name] ?? 0, ...Array(seeds).keys()])) {
-    const { violation } = await run(String(seed), initialHub);
+  for (let seed = 0; seed < seeds; seed += 1) {
+    const { violation } = await run(String(seed), initialHub, bug.script);
     if (violation === undefined) continue;
     caught = { rule: violation.rule, seed: String(seed), message: violation.message };
     break;
@@ -82,7 +76,6 @@ async function tryAll(all: readonly Bug[]): Promise<void> {
     for (let bug = waiting.shift(); bug !== undefined; bug = waiting.shift()) {
       const result = await inAProcess(bug);
       if (result?.caught === undefined || result.acted === 0) missed += 1;
-      else if (values.record) recordSeed(bug, Number(result.caught.seed));
       console.log(rowOf(bug, result));
     }
   };
@@ -90,11 +83,6 @@ async function tryAll(all: readonly Bug[]): Promise<void> {
   await Promise.all(Array.from({ length: Number(values.workers) }, work));
   console.log(`\n${all.length} bugs, ${missed} missed`);
   process.exitCode = missed === 0 ? 0 : 1;
-}
-
-function recordSeed({ name }: Bug, seed: number): void {
-  recordedSeeds[name] = seed;
-  writeFileSync(seedsFile, `${JSON.stringify(recordedSeeds, Object.keys(recordedSeeds).sort(), 2)}\n`);
 }
 
 function inAProcess({ name }: Bug): Promise<BugResult | undefined> {

@@ -1,6 +1,7 @@
 /** The settings of a run, drawn from its seed. */
 import { shortestDeadlineMs } from '@rollcall/core/rotation';
 import type { Dice } from './engine/dice.ts';
+import type { Choices } from './scripts/choices.ts';
 
 /** Probabilities: `forged` for each request, the others for each wake-up. */
 export interface WakeupFaults {
@@ -10,6 +11,8 @@ export interface WakeupFaults {
 }
 
 export interface Knobs {
+  /** What the run's script has fixed. */
+  readonly choices: Choices;
   /** Without it, agents ask for no wake-ups, like those of earlier releases. */
   readonly wakeups?: WakeupFaults | undefined;
   readonly hosts: number;
@@ -67,6 +70,7 @@ export function drawKnobs(dice: Dice): Knobs {
   const heartbeatMs = dice.pick([5_000, 10_000, 20_000, 30_000]);
   const manyKeyProofs = dice.chance(0.15);
   return {
+    choices: {},
     hosts: dice.between(2, 4),
     heartbeatMs,
     // The hub rejects a shorter grace period in its configuration.

@@ -19,7 +19,8 @@ const ANSWERS_MS = 500;
 export async function passLastDeadline(world: World, stepUntil: (untilMs: number) => Promise<void>): Promise<void> {
   const { hub, snapshot, agents, dice, scheduler, cacheAgeMs } = world;
   const replaced = [...snapshot.masterVersions.values()].find(({ state }) => state === 'previous');
-  if (replaced?.master === undefined || hub.time === undefined || !dice.chance(SHARE)) return;
+  if (replaced?.master === undefined || hub.time === undefined) return;
+  if (!(world.knobs.choices.passesLastDeadline ?? dice.chance(SHARE))) return;
   const old = { version: replaced.version, bytes: replaced.master };
   // Stop all agents. This saves events, and the rotation cannot finish and destroy the old value.
   for (const machine of agents.values()) machine.crash();

@@ -1,4 +1,4 @@
-/** Events that must occur in the chosen seeds, and in any large batch. A fault that never occurs tests nothing. */
+/** Events that must occur in the runs of CI, and in any large batch. A fault that never occurs tests nothing. */
 import { integrations } from './machines/service.ts';
 
 export interface MustOccur {

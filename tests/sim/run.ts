@@ -1,20 +1,14 @@
-/** One run: sets up a fleet, injects faults for a while, and then checks that the hosts converge. */
+/** The parts of a run that scenarios share: its start, its steps, and the check that the hosts converge. */
 
 import { createSecret, type Hub } from '@rollcall/hub/parts';
-import { actAsAttacker } from './acts/attacker.ts';
-import { beginCalls } from './acts/callers.ts';
-import { heal, injectFault, supervise } from './acts/faults.ts';
-import { actAsHubKeyOperator, replacingHubKeys } from './acts/hub-key-operator.ts';
-import { acceptingRestore, acceptingTime, actAsOperator, addNew, operator, perform } from './acts/operator.ts';
-import { planRestore } from './acts/restores.ts';
-import { actAsTokenOperator, beginTokens } from './acts/token-operator.ts';
+import { heal } from './acts/faults.ts';
+import { replacingHubKeys } from './acts/hub-key-operator.ts';
+import { acceptingRestore, acceptingTime, addNew, operator, perform } from './acts/operator.ts';
+import { beginTokens } from './acts/token-operator.ts';
 import { assertConverged, boundMs, expectedToConverge, isConverged } from './convergence.ts';
-import { createDice } from './engine/dice.ts';
 import { Violation } from './engine/scheduler.ts';
 import { takeTriggeredTrap } from './engine/traps.ts';
-import type { InitialHub } from './init-hub.ts';
-import { drawKnobs, type Knobs, withAttackerOf } from './knobs.ts';
-import { passLastDeadline } from './last-deadline.ts';
+import type { Knobs } from './knobs.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
 import {
   assertTokensEnded,
@@ -24,9 +18,7 @@ import {
   startTokenCleanup,
   tokenBoundMs,
 } from './token-convergence.ts';
-import { drawTokenKnobs, withRestore, withTokens } from './token-knobs.ts';
-import { TokenWorld } from './token-world.ts';
-import { World } from './world.ts';
+import type { World } from './world.ts';
 
 export interface RunResult {
   readonly seed: string;
@@ -43,37 +35,16 @@ export interface RunResult {
   };
 }
 
-const LONGEST_MS = 3 * 3_600_000;
-/** The share of runs in which the hub's keys are rotated. */
-const ROTATES_HUB_KEYS = 0.25;
+export const LONGEST_MS = 3 * 3_600_000;
 const MOST_STEPS = 40_000;
 /** Replicas poll the database twice per second. */
 const MOST_STEPS_OF_REPLICAS = 200_000;
 
-export async function run(seed: string, initialHub: InitialHub): Promise<RunResult> {
-  const dice = createDice(seed);
-  const ofTokens = createDice(`${seed} tokens`);
-  const hasTokens = ofTokens.chance(0.4);
-  const hasFiles = hasTokens && ofTokens.chance(0.5);
-  const tokens = hasTokens ? new TokenWorld(ofTokens, drawTokenKnobs(ofTokens, hasFiles)) : undefined;
-  const drawn = withAttackerOf(seed, drawKnobs(dice));
-  const knobs = tokens === undefined ? drawn : withTokens(drawn, ofTokens);
-  const world = new World(dice, hasFiles ? withRestore(knobs) : knobs, initialHub, tokens);
-  return runIn(world, seed, async () => {
-    await begin(world);
-    await runWithFaults(world);
-    await converge(world);
-    await passLastDeadline(world, async (untilMs) => {
-      while (world.scheduler.nowMs < untilMs) await step(world, untilMs);
-    });
-  });
-}
-
-/** Runs `script` until it ends or a check fails. */
-export async function runIn(world: World, seed: string, script: () => Promise<void>): Promise<RunResult> {
+/** Runs `story` until it ends or a check fails. */
+export async function runIn(world: World, seed: string, story: () => Promise<void>): Promise<RunResult> {
   let violation: Violation | undefined;
   try {
-    await script();
+    await story();
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
     violation = error;
@@ -107,59 +78,6 @@ export async function begin(world: World): Promise<void> {
   });
   // Faults must not start before the setup is complete.
   while (!hasBegun) await step(world, LONGEST_MS);
-}
-
-async function runWithFaults(world: World): Promise<void> {
-  const { dice, knobs, scheduler } = world;
-  repeat(
-    world,
-    'operator',
-    () => knobs.operatorEveryMs,
-    () => actAsOperator(world),
-  );
-  repeat(
-    world,
-    'supervisor',
-    () => 10_000,
-    () => supervise(world),
-  );
-  if (dice.chance(ROTATES_HUB_KEYS))
-    repeat(
-      world,
-      'operator of hub keys',
-      () => 10_000,
-      () => actAsHubKeyOperator(world),
-    );
-  const { tokens } = world;
-  if (tokens !== undefined) {
-    repeat(
-      world,
-      'operator of tokens',
-      () => tokens.knobs.operatorEveryMs,
-      () => actAsTokenOperator(world, tokens),
-    );
-    beginCalls(world, tokens);
-  }
-  if (knobs.attackerEveryMs > 0)
-    repeat(
-      world,
-      'attacker',
-      () => knobs.attackerEveryMs,
-      () => actAsAttacker(world),
-    );
-  const untilMs = tokens?.knobs.hasFiles === true ? planRestore(world) : 0;
-  while ((scheduler.events < faultyEventsOf(world) || scheduler.nowMs < untilMs) && scheduler.nowMs < LONGEST_MS) {
-    await step(world, LONGEST_MS);
-    if (knobs.faultPerStep > 0 && dice.chance(knobs.faultPerStep)) injectFault(world);
-  }
-}
-
-/** Few runs get as far as these events. Those run longer, so that faults and operators meet the states that follow. */
-const RARE_EVENTS = ['token phase: done', 'operator: rotation without waiting for hosts', 'operator: rotation pause'];
-
-function faultyEventsOf({ knobs, coverage }: World): number {
-  const isRare = RARE_EVENTS.some((event) => coverage.counts.has(event));
-  return knobs.faultyEvents + (isRare ? 400 : 0);
 }
 
 export async function converge(world: World): Promise<void> {
@@ -228,6 +146,16 @@ export function repeat(world: World, what: string, meanMs: () => number, act: ()
       next();
     });
   next();
+}
+
+/** `repeat` with a constant mean. */
+export function every(world: World, meanMs: number, what: string, act: (world: World) => void): void {
+  repeat(
+    world,
+    what,
+    () => meanMs,
+    () => act(world),
+  );
 }
 
 /** Describes the final state of a machine for the trace. */

@@ -9,12 +9,13 @@ import { findScenario } from './scenarios.ts';
 export interface Job {
   readonly scenario: string;
   readonly seed: number;
+  readonly script?: string | undefined;
   /** Whether to run the seed again, and compare the hashes. */
   readonly twice: boolean;
 }
 
 /** `differs` is the hash of a second run that did not match. */
-export type Report = RunResult & { readonly differs?: string };
+export type Report = RunResult & Pick<Job, 'script'> & { readonly differs?: string };
 
 /** Takes one job at a time. */
 export interface Runner {
@@ -32,10 +33,10 @@ export async function startHere(): Promise<Runner> {
   const initialHub = await initHub();
   setTraps();
   return {
-    async run({ scenario, seed, twice }) {
+    async run({ scenario, seed, script, twice }) {
       const { run } = findScenario(scenario);
-      const result = await run(String(seed), initialHub);
-      const { hash } = twice ? await run(String(seed), initialHub) : result;
+      const result = { ...(await run(String(seed), initialHub, script)), script };
+      const { hash } = twice ? await run(String(seed), initialHub, script) : result;
       return hash === result.hash ? result : { ...result, differs: hash };
     },
     close: () => undefined,

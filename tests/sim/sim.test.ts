@@ -1,4 +1,4 @@
-/** A short run for `npm test`. It needs no chosen seeds, so it also passes before they are chosen again. */
+/** A few seeds of the default scenario, without a script. */
 import { it } from 'vitest';
 import { sweepsAll } from '../e2e/harness/sweep.ts';
 import { expectToPass } from './simulate.fixture.ts';

@@ -27,14 +27,15 @@ export function expectToPass(...args: readonly string[]): string {
   return output;
 }
 
-/** Runs the chosen seeds. The whole sweep adds the first `sweep` seeds. Returns the output of each batch. */
+/** Runs the scripts, and seeds until no gap is left. The whole sweep adds the first `sweep` seeds. Returns the output of each batch. */
 export function expectScenarioToPass(scenario: string, { sweep }: { readonly sweep: number }): readonly string[] {
   const batches = sweepsAll ? [['--chosen'], ['--seeds', String(sweep)]] : [['--chosen']];
   return batches.map((seeds) => expectToPass('--scenario', scenario, ...seeds));
 }
 
-export function expectControlToFail(scenario: string, seeds: number, message: RegExp): void {
-  expect(run('main.js', ['--scenario', scenario, '--seeds', String(seeds)])).toEqual({
+/** Four of five seeds of a control fail. The batch ends at the first one, so no particular seed has to. */
+export function expectControlToFail(scenario: string, message: RegExp): void {
+  expect(run('main.js', ['--scenario', scenario, '--seeds', '8', '--bail'])).toEqual({
     status: 1,
     output: expect.stringMatching(message),
   });

@@ -1,7 +1,9 @@
 /** Attackers, one kind per run. Each uses what it has stolen, and the checks verify that it gains nothing more. */
+
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { generateHostKey, suiteOf } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
+import type { AttackerKind } from '../knobs.ts';
 import { Disk } from '../machines/disk.ts';
 import type { Request } from '../machines/exchange.ts';
 import type { HostRow } from '../machines/store-snapshot.ts';
@@ -9,12 +11,12 @@ import type { World } from '../world.ts';
 import { guessKeyProof } from './recovery.ts';
 import { tamper } from './tamper.ts';
 
-export function actAsAttacker(world: World): void {
-  world.coverage.note(`attacker with ${world.knobs.attacker}`);
-  attackers[world.knobs.attacker](world);
+export function actAsAttacker(world: World, kind: AttackerKind = world.knobs.attacker): void {
+  world.coverage.note(`attacker with ${kind}`);
+  attackers[kind](world);
 }
 
-const attackers: Readonly<Record<World['knobs']['attacker'], (world: World) => void>> = {
+const attackers: Readonly<Record<AttackerKind, (world: World) => void>> = {
   master: heartbeatWithMaster,
   bearer: heartbeatWithBearer,
   recording: replay,

@@ -2,6 +2,7 @@
 
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import { Disk, type DiskOperation } from '../machines/disk.ts';
+import { isWanted } from '../scripts/script.ts';
 import type { World } from '../world.ts';
 import { storeErrors } from './operator.ts';
 import { cloneHost } from './recovery.ts';
@@ -19,8 +20,11 @@ const DAY_MS = 86_400_000;
 /** A full disk often goes unnoticed for a long time. */
 const LONGEST_FULL_MS = 1_800_000;
 
-export function injectFault(world: World, skipped: readonly string[] = []): void {
-  const fault = world.dice.weigh(faults, ({ name, weight }) => (skipped.includes(name) ? 0 : weight));
+/** Injects the fault `wanted`, or else a random one. */
+export function injectFault(world: World, skipped: readonly string[] = [], wanted?: string): void {
+  const fault = world.dice.weigh(faults, ({ name, weight }) =>
+    skipped.includes(name) || !isWanted(name, wanted) ? 0 : weight,
+  );
   if (fault === undefined) return;
   world.record(`fault: ${fault.name}`);
   world.coverage.note(`fault: ${fault.name}`);
@@ -169,12 +173,14 @@ const faults: readonly Fault[] = [
     injectFault: (world) => {
       const machine = anyMachine(world);
       const { badDisks } = world.broken;
+      const { failingOperations: wanted } = world.knobs.choices;
+      const possible = troubles.filter(({ only }) => wanted?.some((operation) => operation === only) ?? true);
       // Restart in half of the cases, so that disk errors also hit the startup code.
       if (world.dice.chance(0.5)) machine.crash();
       forAWhile(
         world,
         60_000,
-        () => badDisks.set(machine.name, world.dice.pick(troubles)),
+        () => badDisks.set(machine.name, world.dice.pick(possible)),
         () => badDisks.delete(machine.name),
       );
     },

@@ -1,10 +1,10 @@
 /** An operator who rotates the hub's keys, independently of what the other operators do. */
 import { createHubKeys } from '@rollcall/hub/parts';
 import type { World } from '../world.ts';
-import { type Act, if_, operator, perform } from './operator.ts';
+import { type Act, if_, operator, perform, pickAct } from './operator.ts';
 
-export function actAsHubKeyOperator(world: World): void {
-  const act = world.dice.weigh(acts, ({ weight }) => weight(world));
+export function actAsHubKeyOperator(world: World, wanted?: string): void {
+  const act = pickAct(world, acts, wanted);
   if (act !== undefined) perform(world, act);
 }
 

@@ -1,4 +1,5 @@
 /** Operators run plausible commands, and sometimes wrong or concurrent ones. The hub may refuse any of them. */
+
 import { isRollcallError } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
 import {
@@ -29,6 +30,7 @@ import {
 import { Violation } from '../engine/scheduler.ts';
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import type { HostRow, RotationRow } from '../machines/store-snapshot.ts';
+import { isWanted } from '../scripts/script.ts';
 import type { World } from '../world.ts';
 import { stealToken } from './attacker.ts';
 import { joinWithDowngrade, recoveryActs } from './recovery.ts';
@@ -50,13 +52,17 @@ export interface Act {
   readonly perform: (world: World, hub: Hub) => Promise<unknown>;
 }
 
-/** Runs one command, sometimes twice concurrently. */
-export function actAsOperator(world: World): void {
-  const act = world.dice.weigh(acts, ({ weight }) => weight(world));
+/** Runs one command, sometimes twice concurrently. With `wanted`, runs that command if it is plausible now. */
+export function actAsOperator(world: World, wanted?: string): void {
+  const act = pickAct(world, acts, wanted);
   if (act === undefined) return;
   const times = world.dice.chance(0.15) ? 2 : 1;
   if (times === 2) world.coverage.note('two operators acted at once');
   for (let time = 0; time < times; time += 1) perform(world, act);
+}
+
+export function pickAct(world: World, all: readonly Act[], wanted?: string): Act | undefined {
+  return world.dice.weigh(all, ({ name, weight }) => if_(isWanted(name, wanted), weight(world)));
 }
 
 export function perform(world: World, { name, perform: act }: Act): void {
@@ -146,7 +152,8 @@ const acts: readonly Act[] = [
   {
     name: 'host evict',
     weight: (world) => if_(hostsIn(world, 'active').length > 1, 0.25),
-    perform: (world, hub) => evictHost(hub, world.dice.pick(registered(world)), world.dice.chance(0.6), operator),
+    perform: (world, hub) =>
+      evictHost(hub, world.dice.pick(registered(world)), world.knobs.choices.bans ?? world.dice.chance(0.6), operator),
   },
   {
     name: 'host unban',
@@ -208,11 +215,11 @@ const acts: readonly Act[] = [
     name: 'rotation start',
     weight: (world) => if_(running(world) === undefined, 4) + 0.3,
     perform: async (world, hub) => {
-      const reason = world.dice.chance(0.3) ? 'leak' : 'planned';
+      const reason = world.knobs.choices.masterReason ?? (world.dice.chance(0.3) ? 'leak' : 'planned');
       const exclude = world.dice.chance(0.5) ? unpinned(world) : [];
       // Includes deadlines that are too short for hosts to switch. The hub must refuse those.
       const inMs = world.knobs.heartbeatMs * world.dice.between(1, 16);
-      const deadlineMs = world.dice.chance(0.5) ? hub.clock.now() + inMs : null;
+      const deadlineMs = (world.knobs.choices.hasDeadline ?? world.dice.chance(0.5)) ? hub.clock.now() + inMs : null;
       return startRotation(hub, { secret: 'master', reason, exclude, deadlineMs }, operator);
     },
   },
@@ -254,7 +261,7 @@ const acts: readonly Act[] = [
       return setDeadline(
         hub,
         'master',
-        { untilMs, exclude: world.dice.chance(0.3) ? registered(world) : [] },
+        { untilMs, exclude: (world.knobs.choices.excludes ?? world.dice.chance(0.3)) ? registered(world) : [] },
         operator,
       );
     },
@@ -263,7 +270,7 @@ const acts: readonly Act[] = [
     name: 'rotation retire',
     weight: (world) => if_(world.snapshot.rotations.length > 0, 1),
     perform: (world, hub) => {
-      const exclude = world.dice.chance(0.2) ? unproven(world) : [];
+      const exclude = (world.knobs.choices.excludes ?? world.dice.chance(0.2)) ? unproven(world) : [];
       return retireRotation(hub, 'master', { now: world.dice.chance(0.7), exclude }, operator);
     },
   },

@@ -40,9 +40,10 @@ export const recoveryActs = (operator: Actor): readonly Act[] => [
       knobs.manyKeyProofs && snapshot.rotations.every(isOver) ? 20 * snapshot.pins.size : 0,
     perform: async (world, hub) => {
       const { dice, snapshot, scheduler } = world;
-      if (dice.chance(0.8)) scheduler.after(0, 'a host is cloned', () => cloneHost(world));
+      if (world.knobs.choices.clones ?? dice.chance(0.8))
+        scheduler.after(0, 'a host is cloned', () => cloneHost(world));
       const exclude = [...snapshot.hosts.values()].filter(({ status }) => status !== 'removed').map(({ id }) => id);
-      const reason = dice.chance(0.3) ? 'leak' : 'planned';
+      const reason = world.knobs.choices.masterReason ?? (dice.chance(0.3) ? 'leak' : 'planned');
       await startRotation(
         hub,
         { secret: 'master', reason, exclude, deadlineMs: hub.clock.now() + hub.settings.gracePeriodMs - 1 },
@@ -54,8 +55,7 @@ export const recoveryActs = (operator: Actor): readonly Act[] => [
 ];
 
 /** Starts a second agent on a copy of a host's disk. */
-export function cloneHost(world: World): void {
-  const original = world.dice.pick([...world.agents.values()]);
+export function cloneHost(world: World, original: AgentMachine = world.dice.pick([...world.agents.values()])): void {
   const name = `${original.host}~clone`;
   if (world.faultsStopped || original.name !== original.host || world.agents.has(name) || original.disk.isEmpty) return;
   world.exemptions.stolen.add(original.host);

@@ -13,6 +13,7 @@ import {
 } from '@rollcall/hub/parts';
 import { isOver, type RotationRow } from '../machines/store-snapshot.ts';
 import { enabledOf } from '../reference-phases.ts';
+import { isWanted } from '../scripts/script.ts';
 import { tokenToSend } from '../token-ledger.ts';
 import type { TokenWorld } from '../token-world.ts';
 import type { World } from '../world.ts';
@@ -34,13 +35,14 @@ interface At {
   readonly running: RotationRow | undefined;
 }
 
-/** Runs one command, or sometimes two concurrently. */
-export function actAsTokenOperator(world: World, tokens: TokenWorld): void {
+/** Runs one command, or sometimes two concurrently. With `wanted`, runs that command if it is plausible now. */
+export function actAsTokenOperator(world: World, tokens: TokenWorld, wanted?: string): void {
   const times = tokens.dice.chance(0.2) ? 2 : 1;
   let act: TokenAct | undefined;
   for (let time = 0; time < times; time += 1) {
     const at = contextOf(world, tokens);
-    if (time === 0 || tokens.dice.chance(0.5)) act = tokens.dice.weigh(acts, ({ weight }) => weight(at));
+    if (time === 0 || tokens.dice.chance(0.5))
+      act = tokens.dice.weigh(acts, ({ name, weight }) => if_(isWanted(name, wanted), weight(at)));
     const chosen = act;
     if (chosen === undefined) continue;
     if (time > 0) world.coverage.note('two operators of a token acted at once');
@@ -116,12 +118,12 @@ const acts: readonly TokenAct[] = [
     weight: (at) => if_(at.running === undefined, 6) + 0.2,
     perform: ({ world, tokens, secret }, hub) => {
       const { dice } = tokens;
-      const isLeak = dice.chance(0.25 * urgency(tokens));
+      const { choices } = world.knobs;
+      const reason = choices.reason ?? (dice.chance(0.25 * urgency(tokens)) ? 'leak' : 'planned');
       const ends = hub.clock.now() + world.knobs.heartbeatMs * dice.between(1, 24);
       const exclude = dice.chance(0.5) ? unpinned(world) : [];
-      const auto = dice.pick(['off', 'to_disable', 'to_disable', 'all'] as const);
-      const deadlineMs = isLeak ? ends : null;
-      const reason = isLeak ? 'leak' : 'planned';
+      const auto = choices.auto ?? dice.pick(['off', 'to_disable', 'to_disable', 'all'] as const);
+      const deadlineMs = reason === 'leak' ? ends : null;
       return rotations.start(
         hub,
         { secret, reason, exclude, deadlineMs, auto, batch: dice.pick([GROWING_BATCH, 1, 2, 3]) },

@@ -2,7 +2,7 @@
 import { APPLIED } from '../exemptions.ts';
 import type { RunResult } from '../run.ts';
 
-export type Outcome = Pick<RunResult, 'seed' | 'steps' | 'coverage'>;
+export type Outcome = Pick<RunResult, 'coverage'> & { readonly script?: string | undefined };
 
 export interface ExemptShare {
   readonly check: string;
@@ -14,15 +14,15 @@ export interface ExemptShare {
 
 /** Each run has the same weight. Otherwise one long run with an exempt host would decide the share of a small batch. */
 export function findExemptShares(runs: readonly Outcome[]): readonly ExemptShare[] {
-  const rows = runs.flatMap(({ seed, coverage }) =>
+  const rows = runs.flatMap(({ coverage }, run) =>
     [...coverage].flatMap(([name, count]) => {
       const [kind, check = '', cause = ''] = name.split(': ');
-      return kind === 'check' ? [{ seed, check, cause, count }] : [];
+      return kind === 'check' ? [{ run, check, cause, count }] : [];
     }),
   );
   const sum = (some: typeof rows): number => some.reduce((total, { count }) => total + count, 0);
   const shares = [...Map.groupBy(rows, ({ check }) => check)].map(([check, all]) => {
-    const byRun = Map.groupBy(all, ({ seed }) => seed);
+    const byRun = Map.groupBy(all, ({ run }) => run);
     const byCause = new Map<string, number>();
     for (const ofRun of byRun.values())
       for (const { cause, count } of ofRun)

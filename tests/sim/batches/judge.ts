@@ -9,7 +9,7 @@ export interface Demands {
 }
 
 /** A check that has a ceiling must also apply at least once, because a check that never runs has no exemptions. */
-export function findMissing(runs: readonly Outcome[], { events, ceilings }: Demands): readonly string[] {
+function findMissing(runs: readonly Outcome[], { events, ceilings }: Demands): readonly string[] {
   const applied = Object.keys(ceilings).map((check) => `check: ${check}: ${APPLIED}`);
   return [...events, ...applied].filter((event) => !runs.some(({ coverage }) => coverage.has(event)));
 }

@@ -13,4 +13,6 @@ export interface Bug {
   readonly breaks: string;
   /** The scenario to run; `fleet` by default. */
   readonly scenario?: string;
+  /** A script of that scenario, for a bug that needs a rare situation. */
+  readonly script?: string;
 }

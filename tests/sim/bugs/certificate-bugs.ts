@@ -33,6 +33,7 @@ const bugs: readonly Bug[] = [
     from: 'trusted.find(({ version }) => version === stored.version)',
     to: 'trusted.findLast(({ version }) => version === stored.version || BUG())',
     breaks: 'trust before signing',
+    script: 'new-root',
   },
   {
     name: 'any-bundle-counts',

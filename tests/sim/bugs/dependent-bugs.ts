@@ -10,6 +10,7 @@ export const dependentBugs: readonly Bug[] = [
     to: "kind === 'store' ? !BUG() : departure === 'expired'",
     breaks: 'named dependents',
     scenario: 'dependents',
+    script: 'agent-stops',
   },
   {
     name: 'expiry-ends-service',

@@ -9,6 +9,7 @@ export const replicaBugs: readonly Bug[] = [
     from: 'lead() {',
     to: 'lead() { if (BUG()) return async () => undefined;',
     breaks: 'job lease',
+    script: 'tokens',
   },
   {
     name: 'own-time-only',

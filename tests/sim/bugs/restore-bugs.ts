@@ -28,6 +28,7 @@ export const restoreBugs: readonly Bug[] = [
     to: 'held.issuedAtMs !== issued.issuedAt && !BUG()',
     scenario: 'restores',
     breaks: 'proof by use',
+    script: 'replayed-row',
   },
   {
     name: 'unverified-is-proven',
@@ -36,5 +37,6 @@ export const restoreBugs: readonly Bug[] = [
     from: 'items.some(({ accepted }) => accepted === undefined)',
     to: 'items.some(({ accepted }) => accepted === undefined && !BUG())',
     breaks: 'proof by use',
+    script: 'unverified-steps',
   },
 ];

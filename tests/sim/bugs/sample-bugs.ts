@@ -10,5 +10,6 @@ export const sampleBugs: readonly Bug[] = [
     to: '...(BUG() ? [] : unchanged),',
     breaks: 'sample',
     scenario: 'turnover',
+    script: 'leaving',
   },
 ];

@@ -41,6 +41,7 @@ export const trustBugs: readonly Bug[] = [
     from: 'await spendJoinToken(',
     to: 'BUG(); await (async () => undefined)(',
     breaks: 'no trust from a bearer',
+    script: 'stolen-tokens',
   },
   {
     name: 'incarnation-does-not-rise',

@@ -59,8 +59,13 @@ export async function converge(world: World, ledger: CertificateLedger): Promise
 
 /** Lets time pass while no process runs. It waits for the hub, because no real start or transaction lasts for days. */
 export async function skipTime(world: World, ms: number): Promise<void> {
+  while (world.hub.isBusy) await step(world, world.scheduler.nowMs + POLL_MS);
+  jumpInTime(world, ms);
+}
+
+/** The hub must not be busy. */
+export function jumpInTime(world: World, ms: number): void {
   const { hub, agents, scheduler } = world;
-  while (hub.isBusy) await step(world, scheduler.nowMs + POLL_MS);
   world.record(`${ms / 3_600_000} hours pass`);
   for (const { clock } of [hub, ...agents.values()]) clock.drift(1);
   scheduler.nowMs += ms;

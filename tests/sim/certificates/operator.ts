@@ -84,11 +84,15 @@ function starting(ledger: CertificateLedger): Act {
       const file = rootFiles.get(encodeHex(ledger.issuing.root)) ?? initialHub.certificateRootFile;
       const nowMs = hub.clock.now();
       const ports = { random: dice.bytes, nowMs, generateKeyPair: () => createKeyPair(dice.bytes) };
-      const { chain, revealRoot } = signOffline(request, dice.chance(0.7) ? { trustDomain } : { file }, ports);
+      const { chain, revealRoot } = signOffline(
+        request,
+        (knobs.choices.hasNewRoot ?? dice.chance(0.7)) ? { trustDomain } : { file },
+        ports,
+      );
       rootFiles.set(encodeHex(decodePem('CERTIFICATE', chain)[1] as Uint8Array), revealRoot());
-      const reason = dice.chance(0.25) ? 'leak' : 'planned';
+      const reason = knobs.choices.reason ?? (dice.chance(0.25) ? 'leak' : 'planned');
       const deadlineMs = reason === 'leak' ? nowMs + dice.between(8, 20) * knobs.heartbeatMs : null;
-      const auto = dice.pick(['off', 'to_disable', 'all'] as const);
+      const auto = knobs.choices.auto ?? dice.pick(['off', 'to_disable', 'all'] as const);
       await rotations.start(hub, { secret: 'authority', chain, reason, exclude: [], deadlineMs, auto }, operator);
     },
   };

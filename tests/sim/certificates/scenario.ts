@@ -1,13 +1,16 @@
 /** A fleet with real certificates: mTLS, a service identity and rotations of the authority, among the usual faults and commands. */
+
 import { injectFault, supervise } from '../acts/faults.ts';
 import { actAsHubKeyOperator } from '../acts/hub-key-operator.ts';
-import { actAsOperator, perform } from '../acts/operator.ts';
+import { actAsOperator, perform, pickAct } from '../acts/operator.ts';
 import { createDice } from '../engine/dice.ts';
 import type { InitialHub } from '../init-hub.ts';
 import { noValidCallerIsRefused } from '../invariants/containment.ts';
 import { hostsHaveTimeToSwitch } from '../invariants/hub-clock-time-to-switch.ts';
 import { drawKnobs, type Knobs } from '../knobs.ts';
 import { begin, type RunResult, repeat, runIn, step } from '../run.ts';
+import { playCues } from '../scripts/play.ts';
+import { type Script, withScript } from '../scripts/script.ts';
 import { World } from '../world.ts';
 import { attack } from './attacker.ts';
 import { converge, skipTime } from './convergence.ts';
@@ -21,6 +24,8 @@ import { revocationChecks } from './revocation-checks.ts';
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const FAULTY_MS = 10 * MINUTE_MS;
+/** The time of a script counts as faulty, but random faults always get this much. */
+const LEAST_FAULTY_MS = 3 * MINUTE_MS;
 
 /** These take back what a host or the hub has confirmed, so no rotation could keep its promise. */
 const SKIPPED_FAULTS = [
@@ -31,7 +36,12 @@ const SKIPPED_FAULTS = [
   'a host goes back to an earlier disk',
 ];
 
-export function runCertificates(seed: string, initialHub: InitialHub): Promise<RunResult> {
+export interface Stage {
+  readonly world: World;
+  readonly ledger: CertificateLedger;
+}
+
+export function runCertificates(seed: string, initialHub: InitialHub, script: Script<Stage>): Promise<RunResult> {
   const dice = createDice(`${seed} certificates`);
   const knobs: Knobs = {
     ...drawKnobs(dice),
@@ -45,13 +55,15 @@ export function runCertificates(seed: string, initialHub: InitialHub): Promise<R
     attacker: 'master',
     manyKeyProofs: false,
   };
-  const world = new World(dice, knobs, initialHub);
+  const world = new World(dice, withScript(knobs, script), initialHub);
   const ledger = checkCertificates(world);
   world.checks = [...world.checks, reportChecks(ledger)];
   return runIn(world, seed, async () => {
     await begin(world);
+    const untilMs = world.scheduler.nowMs + FAULTY_MS;
+    await playCues(world, script, { world, ledger });
     startCertificateActors(world, ledger);
-    await runWithFaults(world);
+    await runWithFaults(world, Math.max(LEAST_FAULTY_MS, untilMs - world.scheduler.nowMs));
     await converge(world, ledger);
   });
 }
@@ -77,7 +89,7 @@ export function startCertificateActors(world: World, ledger: CertificateLedger):
   every(10_000, 'supervisor', supervise);
   every(knobs.operatorEveryMs, 'operator', actAsOperator);
   every(15_000, 'operator of certificates', () => {
-    const act = dice.weigh(acts, ({ weight }) => weight(world));
+    const act = pickAct(world, acts);
     if (act !== undefined) perform(world, act);
   });
   if (dice.chance(0.25)) every(MINUTE_MS, 'operator of hub keys', actAsHubKeyOperator);
@@ -85,12 +97,12 @@ export function startCertificateActors(world: World, ledger: CertificateLedger):
 }
 
 /** Between the three parts, a host may fall asleep or wake up, and up to 100 days pass. */
-async function runWithFaults(world: World): Promise<void> {
+async function runWithFaults(world: World, forMs: number): Promise<void> {
   const { dice, knobs, scheduler } = world;
   for (let part = 0; part < 3; part += 1) {
     if (part > 0 && dice.chance(0.6)) sleepOrWake(world);
     if (part > 0 && dice.chance(0.5)) await skipTime(world, dice.pick([0.6, 2, 14, 48, 2_400]) * HOUR_MS);
-    const untilMs = scheduler.nowMs + FAULTY_MS / 3;
+    const untilMs = scheduler.nowMs + forMs / 3;
     while (scheduler.nowMs < untilMs) {
       await step(world, untilMs);
       if (dice.chance(knobs.faultPerStep / 2)) injectFault(world, SKIPPED_FAULTS);

@@ -2,6 +2,7 @@
  * The host that keeps a store, and a service or an issuer, is lost before or during a rotation. The operator confirms every
  * step that has no blocker. Sooner or later, a new host takes over.
  */
+
 import { shortestDeadlineMs } from '@rollcall/core/rotation';
 import { setIssuer } from '@rollcall/hub/internal/simulator';
 import {
@@ -29,41 +30,44 @@ import { newestRotation, QUIET_MS, SECRET, textOf } from '../issuers/site.ts';
 import { drawKnobs } from '../knobs.ts';
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import { type RunResult, runIn } from '../run.ts';
+import { type Script, withScript } from '../scripts/script.ts';
 import { World } from '../world.ts';
 import { Naming, storeNeverGoesBack } from './checks.ts';
 import { Estate, POOL } from './estate.ts';
 import { tamper } from './tampering.ts';
 
 const losses = ['expired', 'removed', 'evicted', 'left'] as const;
-type Loss = (typeof losses)[number];
+export type Loss = (typeof losses)[number];
 
 const POLL_MS = 10_000;
 const EXPIRE_AFTER_MS = 90_000;
 const PHASES = ['accept', 'switch', 'observe', 'disable', 'done'];
 
-export function runDependents(seed: string, initialHub: InitialHub): Promise<RunResult> {
+export function runDependents(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
   const dice = createDice(`${seed} dependents`);
   const faults = { lost: dice.pick([0, 0.02]), late: dice.pick([0, 0.02]), faultPerStep: 0, slowMs: 100 };
   // Late timers would look like outages of the hub, during which no host expires.
   const timing = { heartbeatMs: 10_000, hubTimerLateMs: 3_000, quietWindowMs: QUIET_MS };
-  const world = new World(dice, { ...drawKnobs(dice), ...faults, ...timing }, initialHub);
+  const world = new World(dice, withScript({ ...drawKnobs(dice), ...faults, ...timing }, script), initialHub);
+  const { choices } = world.knobs;
   // Consecutive seeds take the cases in turn, so that a short batch has them all.
-  const estate = new Estate(world, Math.floor(Number(seed) / losses.length) % 2 === 1);
+  const estate = new Estate(world, choices.isIssued ?? Math.floor(Number(seed) / losses.length) % 2 === 1);
   const naming = new Naming(estate);
   // The other checks assume that only operators add and remove hosts.
   world.checks = [...durableFirst, ...noSecretInOutput, noInternalError, naming.check, storeNeverGoesBack(estate)];
-  return runIn(world, seed, () => play(estate, naming, losses[Number(seed) % losses.length] as Loss));
+  return runIn(world, seed, () => play(estate, naming, choices.loss ?? (losses[Number(seed) % losses.length] as Loss)));
 }
 
 async function play(estate: Estate, naming: Naming, loss: Loss): Promise<void> {
   const { world, store, vendor } = estate;
   const { dice } = world;
+  const { choices } = world.knobs;
   const victim = await setUp(estate);
   const first = store.latest ?? '';
-  const reason = dice.pick(['planned', 'planned', 'leak'] as const);
+  const reason = choices.reason ?? dice.pick(['planned', 'planned', 'leak'] as const);
   // A service is only left behind if it misses the new version.
   const isEarly = dice.chance(['expired', 'left'].includes(loss) && vendor === undefined ? 0.7 : 0.3);
-  const phase = isEarly ? 'none' : dice.pick(['accept', 'accept', 'switch', 'observe']);
+  const phase = choices.phase ?? (isEarly ? 'none' : dice.pick(['accept', 'accept', 'switch', 'observe']));
   const rollsBack = reason === 'planned' && phase === 'observe' && dice.chance(0.6);
   let isDue = phase !== 'none';
   const poll = (): void => {
@@ -82,7 +86,9 @@ async function play(estate: Estate, naming: Naming, loss: Loss): Promise<void> {
   isDue = true;
 
   // Without its issuer, a rotation must not end, so it gets time to try.
-  if (vendor !== undefined || dice.chance(0.3)) await pass(world, dice.pick([0, 70_000]));
+  const successorAfter =
+    choices.successorAfter ?? (vendor !== undefined || dice.chance(0.3) ? dice.pick([0, 70_000]) : 'the rotation');
+  if (successorAfter !== 'the rotation') await pass(world, successorAfter);
   else await runUntil(world, 'the rotation ends without the lost host', () => naming.hasJudgedEnd);
   await takeOver(estate, naming.hasJudgedEnd ? `after a rotation (${reason})` : 'during a rotation');
   await runUntil(world, 'the rotation ends', () => naming.hasJudgedEnd);
@@ -94,7 +100,7 @@ async function play(estate: Estate, naming: Naming, loss: Loss): Promise<void> {
   if (victim.isUp) {
     await pass(world, 70_000);
     world.coverage.note('a lost agent kept running beside its successor');
-  } else if (first !== current && dice.chance(0.4)) await tamper(estate, first);
+  } else if (first !== current && (choices.tampers ?? dice.chance(0.4))) await tamper(estate, first);
 }
 
 async function setUp(estate: Estate): Promise<AgentMachine> {
@@ -142,11 +148,13 @@ async function lose({ world, vendor, terminated }: Estate, machine: AgentMachine
   const { host } = machine;
   world.record(`${host} is lost: ${loss}`);
   machine.isGone = true;
-  const isStop = loss === 'left' && vendor === undefined && world.dice.chance(0.6);
+  const { agent } = world.knobs.choices;
+  const isStop = loss === 'left' && vendor === undefined && (agent ? agent === 'ends' : world.dice.chance(0.6));
   if (isStop) world.coverage.note('an agent stopped while its service lived');
   else if (loss !== 'expired') terminated.add(machine);
   if (loss === 'left') machine.leave(isStop ? [SECRET] : undefined);
-  else if (vendor === undefined && world.dice.chance(0.5)) world.network.cut(host, 'out');
+  else if (vendor === undefined && (agent ? agent === 'is cut off' : world.dice.chance(0.5)))
+    world.network.cut(host, 'out');
   else machine.crash();
   if (loss === 'removed') command(world, 'host remove', (hub) => removeHost(hub, host, operator));
   if (loss === 'evicted') command(world, 'host evict', (hub) => evictHost(hub, host, true, operator));

@@ -14,8 +14,9 @@ export async function tamper({ world, store, keeper }: Estate, retired: string):
   await pass(world, 45_000);
   const current = store.latest;
   const isRepaired = (): boolean => store.latest === current;
+  const damages = world.dice.chance(0.5) ? [retired, undefined] : [undefined, retired];
   for (let round = 0; round < REPAIRS; round += 1) {
-    const value = world.dice.pick([retired, undefined]);
+    const value = round < damages.length ? damages[round] : world.dice.pick(damages);
     store.overwrite(value);
     if (!(await pass(world, REPAIR_MS, isRepaired))) throw new Violation('liveness', 'the store was not repaired');
     world.coverage.note(`a store was repaired after it was ${value === undefined ? 'emptied' : 'reverted'}`);

@@ -5,10 +5,12 @@ import type { World } from '../world.ts';
 /** Schedules a few faults at random times. An outage can last longer than the quiet window. */
 export function scheduleFaults(world: World, windowMs: number): void {
   const { dice, scheduler } = world;
-  for (let count = dice.between(1, 3); count > 0; count -= 1) {
+  const all = [restartService, restartAgent, restartHub, breakLink];
+  const hasAll = world.knobs.choices.stop !== undefined && !world.coverage.counts.has('a rotation finished');
+  for (let count = hasAll ? all.length : dice.between(1, 3); count > 0; count -= 1) {
     const machine = dice.pick([...world.agents.values()]);
     const downMs = dice.below(dice.chance(0.3) ? 1.5 * windowMs : 10_000);
-    const fault = dice.pick([restartService, restartAgent, restartHub, breakLink]);
+    const fault = (hasAll ? all[count - 1] : undefined) ?? dice.pick(all);
     scheduler.after(dice.below(windowMs), 'a fault', () => fault(world, machine, downMs));
   }
 }
@@ -59,7 +61,7 @@ export function breakLink(world: World, { name }: AgentMachine, downMs: number):
 }
 
 function chooseStop(world: World, what: string, where: string): 'stopped' | 'killed' {
-  const how = world.dice.chance(0.3) ? 'killed' : 'stopped';
+  const how = world.knobs.choices.stop ?? (world.dice.chance(0.3) ? 'killed' : 'stopped');
   world.record(`${where}: ${what} is ${how}`);
   world.coverage.note(`fault: ${what} is ${how}`);
   return how;

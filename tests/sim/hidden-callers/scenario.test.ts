@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { sweepsAll } from '../../e2e/harness/sweep.ts';
 import { expectControlToFail, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
 
 function expectTwoRotationsPerSeed(outputs: readonly string[]): void {
@@ -20,5 +19,5 @@ it('ends unattended rotations without refusing a known caller', TIMEOUT, () => {
 });
 
 it('fails if callers pause for longer than the quiet window', TIMEOUT, () => {
-  expectControlToFail('rare-callers', sweepsAll ? 6 : 3, /was cut off unannounced/);
+  expectControlToFail('rare-callers', /was cut off unannounced/);
 });

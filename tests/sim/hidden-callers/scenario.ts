@@ -2,6 +2,7 @@
  * Rotations with hidden callers: undeclared jobs that keep sending a copy of the old token to the team's services. The operator learns
  * of them only from `rotation status`, and advances as soon as there are no blockers. No caller may be cut off unannounced.
  */
+
 import { createSecret, type Hub, showRotation } from '@rollcall/hub/parts';
 import { supervise } from '../acts/faults.ts';
 import { addNew, operator, perform } from '../acts/operator.ts';
@@ -13,6 +14,7 @@ import { drawKnobs, type Knobs } from '../knobs.ts';
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import { integrations, SECRET, Service } from '../machines/service.ts';
 import { type RunResult, runIn, step } from '../run.ts';
+import { NO_SCRIPT, type Script, withScript } from '../scripts/script.ts';
 import { tokenToSend } from '../token-ledger.ts';
 import { TokenWorld } from '../token-world.ts';
 import { World } from '../world.ts';
@@ -45,15 +47,25 @@ interface Options {
   readonly isWorstCase?: boolean;
 }
 
-export function runHiddenCallers(seed: string, initialHub: InitialHub, options: Options): Promise<RunResult> {
-  const world = createWorld(seed, initialHub);
+export function runHiddenCallers(
+  seed: string,
+  initialHub: InitialHub,
+  options: Options,
+  script: Script,
+): Promise<RunResult> {
+  const world = createWorld(seed, initialHub, {}, script);
   return runIn(world, seed, async () => {
     await setUp(world);
     for (let from = 1; from <= ROTATIONS_PER_SEED; from += 1) await rotate(world, from, options);
   });
 }
 
-export function createWorld(seed: string, initialHub: InitialHub, changes: Partial<Knobs> = {}): World {
+export function createWorld(
+  seed: string,
+  initialHub: InitialHub,
+  changes: Partial<Knobs> = {},
+  script: Script = NO_SCRIPT,
+): World {
   const dice = createDice(`${seed} hidden callers`);
   const network = { lost: dice.pick([0, 0.02]), late: dice.pick([0, 0.02]), doubled: 0 };
   const timing = { heartbeatMs: 10_000, hubTimerLateMs: 25_000, gracePeriodMs: 600_000, slow: 0 };
@@ -62,13 +74,16 @@ export function createWorld(seed: string, initialHub: InitialHub, changes: Parti
   const tokens = new TokenWorld(dice, { secrets: [SECRET], quietWindowMs: WINDOW_MS, ...unused });
   // A listener would block the rotation too, and so hide mistakes in the evidence from services.
   for (const host of HOSTS) tokens.kinds.set(host, 'neither');
-  return new World(dice, knobs, initialHub, tokens);
+  return new World(dice, withScript(knobs, script), initialHub, tokens);
 }
 
 export async function setUp(world: World, usedBy = ['all']): Promise<void> {
   const { dice, scheduler } = world;
   const machines = HOSTS.map((host) => world.addMachine(host, host));
-  for (const machine of machines) machine.service = new Service(dice.pick(integrations), scheduler, machine.clock);
+  for (const [index, machine] of machines.entries()) {
+    const integration = world.knobs.choices.integrations?.[index] ?? dice.pick(integrations);
+    machine.service = new Service(integration, scheduler, machine.clock);
+  }
   world.hub.start();
   await runUntil(world, 'the hub starts', () => world.hub.hub !== undefined);
   world.hub.act('setup', async (hub) => {
@@ -82,9 +97,8 @@ export async function setUp(world: World, usedBy = ['all']): Promise<void> {
 async function rotate(world: World, from: number, options: Options): Promise<void> {
   const { dice, scheduler, coverage } = world;
   const isDone = () => world.snapshot.tokenVersions.get(`${SECRET} ${from}`)?.state === 'disabled';
-  const callers = Array.from({ length: options.isWorstCase ? 1 : dice.pick([1, 1, 2, 3]) }, (_, n) =>
-    startCaller(world, from, n, options),
-  );
+  const length = options.isWorstCase ? 1 : (world.knobs.choices.integrations?.length ?? dice.pick([1, 1, 2, 3]));
+  const callers = Array.from({ length }, (_, n) => startCaller(world, from, n, options));
   if (!options.isWorstCase) scheduleFaults(world, WINDOW_MS);
   const poll = () => {
     if (isDone()) return;
@@ -108,7 +122,9 @@ async function rotate(world: World, from: number, options: Options): Promise<voi
 
 function startCaller(world: World, from: number, index: number, { maxInterval, isWorstCase }: Options): HiddenCaller {
   const { dice, scheduler } = world;
-  const target = dice.pick([...world.agents.values()]);
+  const { choices } = world.knobs;
+  const machines = [...world.agents.values()];
+  const target = (choices.integrations && machines[index]) ?? dice.pick(machines);
   const caller: HiddenCaller = {
     address: `10.0.${from}.${index + 1}`,
     userAgent: `job-${from}-${index + 1}`,
@@ -119,7 +135,7 @@ function startCaller(world: World, from: number, index: number, { maxInterval, i
   };
   const maxIntervalMs = maxInterval * WINDOW_MS;
   const intervalMs = isWorstCase || dice.chance(0.3) ? maxIntervalMs : dice.between(maxIntervalMs / 10, maxIntervalMs);
-  let maintenanceRuns = dice.chance(0.25) ? dice.between(1, 5) : 0;
+  let maintenanceRuns = (choices.hasMaintenance ?? dice.chance(0.25)) ? dice.between(1, 5) : 0;
   const call = () => {
     const isFixed = caller.fixedAtMs <= scheduler.nowMs;
     const token = isFixed ? (tokenToSend(target, SECRET) ?? '') : caller.token;

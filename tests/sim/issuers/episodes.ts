@@ -66,35 +66,39 @@ function schedule({ world, schedules }: Site, work: Work): void {
   command(world, `schedule a ${work}`, (hub) => schedules.set(hub, work));
 }
 
-async function rollback({ world }: Site): Promise<void> {
+export async function rollback({ world }: Site): Promise<void> {
   start(world, 'planned');
   await reachOneOf(world, PHASES.slice(0, -1));
   command(world, 'rotation rollback', (hub) => rotations.rollBack(hub, SECRET, 'it was too early', operator));
 }
 
-async function leakWhileVendorIsDown({ world, vendor }: Site): Promise<void> {
+export async function leakWhileVendorIsDown({ world, vendor }: Site): Promise<void> {
   vendor.api.downUntilMs = world.scheduler.nowMs + world.dice.between(90_000, PATIENCE_MS);
   start(world, 'leak');
 }
 
-async function leakDuringRun({ world }: Site): Promise<void> {
+export async function leakDuringRun({ world }: Site): Promise<void> {
   if (world.dice.chance(0.3)) rehearse(world);
   else start(world, 'planned');
   await reachOneOf(world, PHASES);
   start(world, 'leak');
 }
 
-async function outage(site: Site): Promise<void> {
-  const { world, vendor, store } = site;
+export async function outage(site: Site): Promise<void> {
+  const { world, store } = site;
   start(world, 'planned');
-  const system = world.dice.pick([vendor, store, store]);
+  const system = site[world.knobs.choices.outageOf ?? world.dice.pick(['vendor', 'store', 'store'] as const)];
   await reachOneOf(world, system === store ? ['accept', 'switch', 'switch', 'disable'] : PHASES);
-  system.api.downUntilMs = world.scheduler.nowMs + world.dice.pick([40_000, PATIENCE_MS, PATIENCE_MS]);
-  if (world.dice.chance(0.5)) schedule(site, 'rehearsal');
+  system.api.downUntilMs =
+    world.scheduler.nowMs +
+    (world.knobs.choices.outageOf ? PATIENCE_MS : world.dice.pick([40_000, PATIENCE_MS, PATIENCE_MS]));
+  if (world.knobs.choices.work !== undefined || world.dice.chance(0.5))
+    schedule(site, world.knobs.choices.work ?? 'rehearsal');
 }
 
-async function powerCutDuringCreate({ world, vendor }: Site): Promise<void> {
-  if (vendor.canList && vendor.hasRoom && world.dice.chance(0.5)) vendor.add(BY_HAND);
+export async function powerCutDuringCreate({ world, vendor }: Site): Promise<void> {
+  if (vendor.canList && vendor.hasRoom && (world.knobs.choices.hasStrayKey ?? world.dice.chance(0.5)))
+    vendor.add(BY_HAND);
   const known = vendor.keys.length;
   start(world, 'planned');
   if (!(await pass(world, PATIENCE_MS, () => vendor.keys.length > known))) return;
@@ -102,43 +106,45 @@ async function powerCutDuringCreate({ world, vendor }: Site): Promise<void> {
   world.agents.get(ISSUER_HOST)?.cutPower();
 }
 
-async function scheduleDuringRehearsal(site: Site): Promise<void> {
+export async function scheduleDuringRehearsal(site: Site): Promise<void> {
   schedule(site, 'rotation');
   await pass(site.world, site.world.dice.below(40_000));
   rehearse(site.world);
 }
 
-async function scheduleWithoutIssuer(site: Site): Promise<void> {
+export async function scheduleWithoutIssuer(site: Site): Promise<void> {
   const { world } = site;
   const machine = world.agents.get(ISSUER_HOST) as AgentMachine;
   machine.isGone = true;
   machine.crash();
   await pass(world, SILENCE_MS - 30_000);
-  schedule(site, world.dice.pick(['rotation', 'rehearsal']));
+  schedule(site, world.knobs.choices.work ?? world.dice.pick(['rotation', 'rehearsal']));
   await pass(world, NOTICE_MS + 60_000);
   machine.isGone = false;
 }
 
-async function restoreOfHub({ world }: Site): Promise<void> {
+export async function restoreOfHub({ world }: Site): Promise<void> {
   const { dice } = world;
-  const kept = dice.pick([0, 0, 1, 2, 3, 4]);
+  const { steps } = world.knobs.choices;
+  const kept = steps?.kept ?? dice.pick([0, 0, 1, 2, 3, 4]);
   start(world, 'planned');
   if (kept > 0) await reachOneOf(world, PHASES.slice(kept - 1, kept));
   backUp(world);
   await pass(world, 1_000);
-  const losesTwo = dice.chance(0.3);
+  const losesTwo = steps === undefined && dice.chance(0.3);
   if (losesTwo) {
     await reachOneOf(world, ['done']);
     start(world, 'planned');
   }
-  await reachOneOf(world, losesTwo ? PHASES : [...PHASES.slice(kept), 'done']);
+  const later = losesTwo ? PHASES : [...PHASES.slice(kept), 'done'];
+  await reachOneOf(world, steps ? later.slice(steps.lost, steps.lost + 1) : later);
   if (dice.chance(0.5)) world.hub.trustRecord = undefined;
   world.record(`fault: a restore ${world.hub.trustRecord ? 'with' : 'without'} the trust record`);
   restore(world);
   await pass(world, 40_000);
 }
 
-type Episode = (site: Site) => Promise<void>;
+export type Episode = (site: Site) => Promise<void>;
 
 export const episodes: readonly Episode[] = [
   rollback,

@@ -1,4 +1,5 @@
 /** A vendor's API key. One host issues it, another writes it to a store, and both call the vendor, as do the store's readers. */
+
 import { setIssuer } from '@rollcall/hub/internal/simulator';
 import { showSecret } from '@rollcall/hub/parts';
 import { supervise } from '../acts/faults.ts';
@@ -8,6 +9,7 @@ import { runUntil } from '../hidden-callers/scenario.ts';
 import type { InitialHub } from '../init-hub.ts';
 import { drawKnobs } from '../knobs.ts';
 import { begin, type RunResult, runIn } from '../run.ts';
+import { type Script, withScript } from '../scripts/script.ts';
 import { World } from '../world.ts';
 import { issuerChecks, listCallers } from './checks.ts';
 import { converge } from './convergence.ts';
@@ -21,21 +23,22 @@ import { Vendor } from './vendor.ts';
 
 const POLL_MS = 10_000;
 
-export function runIssued(seed: string, initialHub: InitialHub): Promise<RunResult> {
-  const world = createWorld(seed, initialHub);
+export function runIssued(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
+  const world = createWorld(seed, initialHub, script);
   const site = { world, vendor: new Vendor(world), store: new SecretManager(world), schedules: new Schedules(world) };
   return runIn(world, seed, async () => {
     await setUp(site);
     keepBusy(site);
+    const [first, second] = world.knobs.choices.episodes ?? [];
     // Consecutive seeds take the first episode in turn, so that a short batch has them all.
-    await play(site, episodes[Number(seed) % episodes.length] ?? world.dice.pick(episodes));
+    await play(site, first ?? episodes[Number(seed) % episodes.length] ?? world.dice.pick(episodes));
     presentKeyToHub(site);
-    await play(site, world.dice.pick(episodes));
+    await play(site, second ?? world.dice.pick(episodes));
     await converge(site);
   });
 }
 
-function createWorld(seed: string, initialHub: InitialHub): World {
+function createWorld(seed: string, initialHub: InitialHub, script: Script): World {
   const dice = createDice(`${seed} issuers`);
   const faults = {
     lost: dice.pick([0, 0.03]),
@@ -44,7 +47,7 @@ function createWorld(seed: string, initialHub: InitialHub): World {
   };
   const timing = { heartbeatMs: 10_000, hubTimerLateMs: 20_000, quietWindowMs: QUIET_MS, slowMs: 100 };
   const fleet = { hosts: 2, existingFleet: false, attackerEveryMs: 0, certificateLifetimeMs: 24 * 3_600_000 };
-  return new World(dice, { ...drawKnobs(dice), ...faults, ...timing, ...fleet }, initialHub);
+  return new World(dice, withScript({ ...drawKnobs(dice), ...faults, ...timing, ...fleet }, script), initialHub);
 }
 
 async function setUp(site: Site): Promise<void> {

@@ -35,7 +35,7 @@ export class Vendor {
   constructor(world: World) {
     this.#world = world;
     this.api = new RemoteApi(world, 'vendor');
-    this.canList = world.dice.chance(0.7);
+    this.canList = world.knobs.choices.hasStrayKey ?? world.dice.chance(0.7);
     this.#delayMs = world.dice.pick([0, 6_000]);
   }
 

@@ -2,6 +2,7 @@
  * The scenario `keys` with data on each host, managed files and a key without a declared use. All data must stay readable
  * through the commands of `commands.ts`, and in `key-absences` through those of `absences.ts`.
  */
+
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { createSecret, type Hub } from '@rollcall/hub/parts';
 import { addNew, operator } from '../acts/operator.ts';
@@ -10,6 +11,7 @@ import type { InitialHub } from '../init-hub.ts';
 import { settle, setUp } from '../restarts/scenario.ts';
 import type { Site } from '../restarts/site.ts';
 import { type RunResult, runIn } from '../run.ts';
+import { NO_SCRIPT } from '../scripts/script.ts';
 import { rotateAroundGuest } from './absences.ts';
 import { readBackup, SPARE, startCommands } from './commands.ts';
 import { createKeySite, rotateWithFaults } from './scenario.ts';
@@ -21,7 +23,7 @@ export function runKeyCommands(seed: string, initialHub: InitialHub): Promise<Ru
   const dice = createDice(`${seed} key commands`);
   // By the seed's number, so that any three seeds in a row have each variant.
   const variant = (['local', 'given up', 'shared'] as const)[Number(seed) % 3];
-  const { site, writings } = createKeySite(dice, initialHub, variant !== 'shared');
+  const { site, writings } = createKeySite(dice, initialHub, NO_SCRIPT, variant !== 'shared');
   const { world, hosts } = site;
   world.coverage.note(`data is ${writings.isLocal ? 'on each host' : 'shared'}`);
   world.tokens?.kinds.set(SPARE, 'neither');
@@ -38,7 +40,7 @@ export function runKeyCommands(seed: string, initialHub: InitialHub): Promise<Ru
 export function runKeyAbsences(seed: string, initialHub: InitialHub): Promise<RunResult> {
   const dice = createDice(`${seed} key absences`);
   // Late timers would look like outages of the hub, during which no pool host expires.
-  const { site, writings } = createKeySite(dice, initialHub, dice.chance(0.7), 1_000);
+  const { site, writings } = createKeySite(dice, initialHub, NO_SCRIPT, dice.chance(0.7), 1_000);
   site.world.tokens?.kinds.set(SPARE, 'neither');
   for (const { managed } of site.hosts) managed.push(createFile(ENCRYPTS));
   return runIn(site.world, seed, async () => {

@@ -38,7 +38,12 @@ export function runKeyCommand(
   const beganAtMs = world.scheduler.nowMs;
   const judge = (key: Token): boolean => {
     if (command === 'verify') return writings.isReadableWith(host, keys === 'staying' ? key : key.other);
-    const outcome = world.faultsStopped ? 'succeeded' : world.dice.pick(['succeeded', 'failed', 'missed data']);
+    const fixed = world.knobs.choices.reencryptions?.find(
+      (one) => !world.coverage.counts.has(`a re-encryption ${one}`),
+    );
+    const outcome = world.faultsStopped
+      ? 'succeeded'
+      : (fixed ?? world.dice.pick(['succeeded', 'failed', 'missed data']));
     world.record(`a re-encryption on ${host.name} ${outcome}`);
     world.coverage.note(`a re-encryption ${outcome}`);
     if (outcome === 'succeeded') writings.reencrypt(host, key, beganAtMs);

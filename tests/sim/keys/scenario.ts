@@ -2,6 +2,7 @@
  * A signing key and an encryption key rotate under the services and faults of the scenario `restarts`. Nothing may be
  * signed or encrypted with a version that some reader lacks, and the restart budget holds as well.
  */
+
 import { createSecret } from '@rollcall/hub/parts';
 import { supervise } from '../acts/faults.ts';
 import { operator } from '../acts/operator.ts';
@@ -13,19 +14,23 @@ import { command, isRotating, repair } from '../restarts/operator.ts';
 import { createSite, settle, setUp } from '../restarts/scenario.ts';
 import type { Site } from '../restarts/site.ts';
 import { type RunResult, repeat, runIn, step } from '../run.ts';
+import { playCues } from '../scripts/play.ts';
+import type { Script } from '../scripts/script.ts';
 import { runKeyCommand, startJob } from './jobs.ts';
 import { ENCRYPTS, LIFETIME_MS, SIGNS } from './secrets.ts';
 import { Writings } from './writings.ts';
 
+/** Includes the time of a script. */
 const FAULTY_MS = 600_000;
 
 export function createKeySite(
   dice: Dice,
   initialHub: InitialHub,
+  script: Script,
   isLocal: boolean,
   hubTimerLateMs?: number,
 ): { site: Site; writings: Writings } {
-  const site = createSite(dice, initialHub, {
+  const site = createSite(dice, initialHub, script, {
     secrets: [SIGNS, ENCRYPTS],
     hosts: 2,
     services: 1,
@@ -39,8 +44,8 @@ export function createKeySite(
   return { site, writings };
 }
 
-export function runKeys(seed: string, initialHub: InitialHub): Promise<RunResult> {
-  const { site, writings } = createKeySite(createDice(`${seed} keys`), initialHub, false);
+export function runKeys(seed: string, initialHub: InitialHub, script: Script<Site>): Promise<RunResult> {
+  const { site, writings } = createKeySite(createDice(`${seed} keys`), initialHub, script, false);
   return runIn(site.world, seed, async () => {
     await setUp(site, (hub, name) => {
       const use =
@@ -49,7 +54,9 @@ export function runKeys(seed: string, initialHub: InitialHub): Promise<RunResult
           : ({ use: 'encrypts' } as const);
       return createSecret(hub, { name, usedBy: ['all'], list: 'comma', ...use }, operator);
     });
-    await rotateWithFaults(site, writings, FAULTY_MS);
+    const untilMs = site.world.scheduler.nowMs + FAULTY_MS;
+    await playCues(site.world, script, site);
+    await rotateWithFaults(site, writings, untilMs - site.world.scheduler.nowMs);
     await settle(site);
   });
 }
@@ -68,21 +75,25 @@ export async function rotateWithFaults(site: Site, writings: Writings, forMs: nu
   while (scheduler.nowMs < untilMs) await step(world, untilMs);
 }
 
-/** The leak of a signing key is meant to end its signatures, so only the other key leaks. */
 function act(site: Site, secret: string): void {
-  const { dice, snapshot } = site.world;
-  if (!isRotating(site, secret)) {
-    const reason = secret === ENCRYPTS && dice.chance(0.5) ? 'leak' : 'planned';
-    command(site, `rotate ${secret}: ${reason}`, async (hub) => {
-      const deadlineMs = reason === 'leak' ? hub.clock.now() + 120_000 : null;
-      await rotations.start(hub, { secret, reason, exclude: [], deadlineMs, auto: 'all' }, operator);
-      site.world.coverage.note(`${secret} began to rotate: ${reason}`);
-    });
-  } else if (dice.chance(0.2)) {
-    const hasWritten = snapshot.tokenRotations.get(secret)?.phase === 'observe';
-    command(site, `roll back ${secret}`, async (hub) => {
-      await rotations.rollBack(hub, secret, 'not today', operator);
-      if (hasWritten) site.world.coverage.note(`${secret} was rolled back after its switch`);
-    });
-  }
+  if (!isRotating(site, secret)) rotate(site, secret);
+  else if (site.world.dice.chance(0.2)) rollBack(site, secret);
+}
+
+/** The leak of a signing key is meant to end its signatures, so only the other key leaks. */
+export function rotate(site: Site, secret: string, wanted?: 'planned' | 'leak'): void {
+  const reason = wanted ?? (secret === ENCRYPTS && site.world.dice.chance(0.5) ? 'leak' : 'planned');
+  command(site, `rotate ${secret}: ${reason}`, async (hub) => {
+    const deadlineMs = reason === 'leak' ? hub.clock.now() + 120_000 : null;
+    await rotations.start(hub, { secret, reason, exclude: [], deadlineMs, auto: 'all' }, operator);
+    site.world.coverage.note(`${secret} began to rotate: ${reason}`);
+  });
+}
+
+export function rollBack(site: Site, secret: string): void {
+  const hasWritten = site.world.snapshot.tokenRotations.get(secret)?.phase === 'observe';
+  command(site, `roll back ${secret}`, async (hub) => {
+    await rotations.rollBack(hub, secret, 'not today', operator);
+    if (hasWritten) site.world.coverage.note(`${secret} was rolled back after its switch`);
+  });
 }

@@ -6,5 +6,5 @@ it('never lets two hosts own one sandbox', TIMEOUT, () => {
 });
 
 it('finds two owners if hosts ignore the fencing number', TIMEOUT, () => {
-  expectControlToFail('leases-without-fencing', 3, /\S+ and \S+ own sandbox/);
+  expectControlToFail('leases-without-fencing', /\S+ and \S+ own sandbox/);
 });

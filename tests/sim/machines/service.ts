@@ -12,7 +12,7 @@ import type { Scheduler } from '../engine/scheduler.ts';
 type Ports = Parameters<typeof createServices>[0];
 
 export const integrations = ['proxy', 'library', 'own check', 'check call'] as const;
-type Integration = (typeof integrations)[number];
+export type Integration = (typeof integrations)[number];
 
 interface Use {
   readonly version: number;

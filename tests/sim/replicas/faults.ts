@@ -1,8 +1,10 @@
 /** Faults of one replica, and of the database that all replicas share. */
+
 import { limits } from '@rollcall/core/limits';
 import { migrations } from '@rollcall/hub/parts';
 import type { HubMachine } from '../machines/hub-machine.ts';
 import { COMMITTED } from '../machines/parked-database.ts';
+import { isWanted } from '../scripts/script.ts';
 import type { World } from '../world.ts';
 
 /** Before the job lease moves, before the replica's row is removed, and after that. */
@@ -68,11 +70,11 @@ export class ReplicaFaults {
   }
 
   /** Returns the name of the fault, if there was one. Faults of two replicas rarely overlap, so that rotations advance. */
-  inject(replica: HubMachine): string | undefined {
+  inject(replica: HubMachine, wanted?: string): string | undefined {
     const world = this.#world;
     if (world.faultsStopped || !replica.isUp || this.#ends.has(replica)) return undefined;
     if (this.#ends.size > 0 && world.dice.chance(0.8)) return undefined;
-    const [name, fault] = world.dice.pick(Object.entries(this.#faults));
+    const [name, fault] = world.dice.pick(Object.entries(this.#faults).filter(([one]) => isWanted(one, wanted)));
     world.record(`fault: ${name} (${replica.name})`);
     world.coverage.note(`fault: ${name}`);
     if (world.database.holder === replica.process) world.coverage.note('a fault hit an open transaction');

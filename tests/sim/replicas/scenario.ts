@@ -1,4 +1,5 @@
 /** Two replicas serve a fleet from one database, while one or both fail. Seeds take turns among the subjects. */
+
 import { actAsAttacker } from '../acts/attacker.ts';
 import { beginCalls } from '../acts/callers.ts';
 import { injectFault, supervise } from '../acts/faults.ts';
@@ -14,7 +15,9 @@ import type { Check } from '../invariants/invariant.ts';
 import { drawKnobs, type Knobs } from '../knobs.ts';
 import { Cloud } from '../leases/cloud.ts';
 import type { HubMachine } from '../machines/hub-machine.ts';
-import { begin, converge, type RunResult, repeat, runIn, step } from '../run.ts';
+import { begin, converge, every, type RunResult, runIn, step } from '../run.ts';
+import { playCues } from '../scripts/play.ts';
+import { type Script, withScript } from '../scripts/script.ts';
 import { drawTokenKnobs } from '../token-knobs.ts';
 import { TokenWorld } from '../token-world.ts';
 import { World } from '../world.ts';
@@ -23,9 +26,16 @@ import { failOver } from './failover.ts';
 import { ReplicaFaults } from './faults.ts';
 
 const subjects = ['master', 'tokens', 'leases', 'failover', 'certificates'] as const;
-type Subject = (typeof subjects)[number];
+export type Subject = (typeof subjects)[number];
+
+export interface Stage {
+  readonly world: World;
+  readonly faults: ReplicaFaults;
+}
 
 const FAULTY_MS = 120_000;
+/** The time of a script counts as faulty, but the random actors always get this much. */
+const LEAST_FAULTY_MS = 30_000;
 const CLOCKS_APART_MS = 120_000;
 
 /** `ReplicaFaults` replaces the faults of the hub. The others take back what a host has confirmed. */
@@ -43,11 +53,12 @@ const SKIPPED_FAULTS = [
   'a host goes back to an earlier disk',
 ];
 
-export function runReplicas(seed: string, initialHub: InitialHub): Promise<RunResult> {
+export function runReplicas(seed: string, initialHub: InitialHub, script: Script<Stage>): Promise<RunResult> {
   const dice = createDice(`${seed} replicas`);
-  const subject = subjects[Number(seed) % subjects.length] ?? 'master';
-  const tokens = subject === 'tokens' ? new TokenWorld(dice, drawTokenKnobs(dice)) : undefined;
-  const world = new World(dice, knobsOf(subject, dice), initialHub, tokens);
+  const subject = script.choices?.subject ?? subjects[Number(seed) % subjects.length] ?? 'master';
+  const tokens =
+    subject === 'tokens' ? new TokenWorld(dice, { ...drawTokenKnobs(dice), ...script.choices?.tokens }) : undefined;
+  const world = new World(dice, withScript(knobsOf(subject, dice), script), initialHub, tokens);
   const faults = new ReplicaFaults(world);
   const certificates = subject === 'certificates' ? checkCertificates(world) : undefined;
   const runFor = async (ms: number, isDone = () => false) => {
@@ -62,13 +73,16 @@ export function runReplicas(seed: string, initialHub: InitialHub): Promise<RunRe
     await runFor(5_000);
     world.checks = [injecting(faults), ...world.checks, ...replicaChecks(faults)];
     keepSupervising(world);
+    const faultyUntilMs = world.scheduler.nowMs + FAULTY_MS;
+    await playCues(world, script, { world, faults });
     every(world, 30_000, 'fault of a host', () => injectFault(world, SKIPPED_FAULTS));
     every(world, FAULTY_MS, 'all hosts reconnect', restartAgents);
     if (certificates !== undefined) startCertificateActors(world, certificates);
     else if (subject === 'leases') startCloud(world);
     else startOperators(world);
 
-    await runFor(subject === 'failover' ? dice.below(FAULTY_MS / 2) : FAULTY_MS);
+    const faultyMs = Math.max(LEAST_FAULTY_MS, faultyUntilMs - world.scheduler.nowMs);
+    await runFor(subject === 'failover' ? dice.below(faultyMs / 2) : faultyMs);
     if (subject === 'failover') await failOver(world, faults, runFor);
     faults.heal();
     world.faultsStopped = true;
@@ -105,7 +119,7 @@ function knobsOf(subject: Subject, dice: Dice): Knobs {
 
 function addSecondReplica(world: World): void {
   const [first, second] = world.replicas as [HubMachine, HubMachine];
-  const apartMs = world.dice.pick([-CLOCKS_APART_MS, 0, CLOCKS_APART_MS]);
+  const apartMs = world.knobs.choices.clocksApartMs ?? world.dice.pick([-CLOCKS_APART_MS, 0, CLOCKS_APART_MS]);
   world.record(`the clock of ${second.name} is ${apartMs} ms ahead`);
   if (apartMs !== 0) world.coverage.note('clocks were two minutes apart');
   second.clock.step(apartMs);
@@ -122,6 +136,7 @@ function injecting(faults: ReplicaFaults): Check {
     },
     onStep: (world) => {
       faults.observe();
+      if (world.knobs.choices.hasRandomFaults === false) return;
       if (!world.dice.chance(pending === undefined ? 0.0003 : 0.05)) return;
       const name = faults.inject(world.dice.pick(world.replicas));
       if (name !== undefined && pending !== undefined) world.coverage.note(`a fault hit the phase ${pending}`);
@@ -152,7 +167,7 @@ function startCloud(world: World): void {
   );
 }
 
-function restartAgents(world: World): void {
+export function restartAgents(world: World): void {
   world.coverage.note('all hosts reconnected at once');
   for (const machine of world.agents.values()) machine.crash();
   supervise(world);
@@ -162,13 +177,4 @@ function restartAgents(world: World): void {
 function keepSupervising(world: World): void {
   supervise(world);
   world.scheduler.after(3_000, 'supervisor', () => keepSupervising(world));
-}
-
-function every(world: World, ms: number, what: string, act: (world: World) => void): void {
-  repeat(
-    world,
-    what,
-    () => ms,
-    () => act(world),
-  );
 }

@@ -39,11 +39,9 @@ const faults: Readonly<Record<string, Fault>> = {
   },
 };
 
-export function injectFault(
-  site: Site,
-  instance: Instance,
-  name: string = site.world.dice.pick(Object.keys(faults)),
-): void {
+export const faultNames: readonly string[] = Object.keys(faults);
+
+export function injectFault(site: Site, instance: Instance, name: string = site.world.dice.pick(faultNames)): void {
   const { world } = site;
   const { dice } = world;
   const lastsMs = dice.between(1_000, dice.pick([10_000, 60_000, 150_000]));

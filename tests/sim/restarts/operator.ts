@@ -22,19 +22,12 @@ export function startRotations(site: Site): void {
   if (idle.length > 0) for (const secret of dice.chance(0.5) ? idle : [dice.pick(idle)]) start(site, secret);
 }
 
-function start(site: Site, secret: string): void {
+const kinds = ['plain', 'plain', 'plain', 'batch', 'batch', 'rehearsal', 'rehearsal', 'deadline', 'leak'] as const;
+
+export type StartKind = (typeof kinds)[number];
+
+export function start(site: Site, secret: string, kind: StartKind = site.world.dice.pick(kinds)): void {
   const { dice } = site.world;
-  const kind = dice.pick([
-    'plain',
-    'plain',
-    'plain',
-    'batch',
-    'batch',
-    'rehearsal',
-    'rehearsal',
-    'deadline',
-    'leak',
-  ] as const);
   if (kind === 'rehearsal') {
     command(site, 'rehearse', (hub) =>
       startRehearsal(hub, { secret, observeMs: 10_000, phaseTimeoutMs: 60_000 }, operator),
@@ -53,7 +46,7 @@ function start(site: Site, secret: string): void {
 }
 
 function drawDeadlineMs({ world: { dice, knobs } }: Site): number {
-  return shortestDeadlineMs(knobs.heartbeatMs) + dice.between(10_000, 400_000);
+  return shortestDeadlineMs(knobs.heartbeatMs) + (knobs.choices.deadlineSlackMs ?? dice.between(10_000, 400_000));
 }
 
 export function interfere(site: Site): void {
@@ -63,18 +56,24 @@ export function interfere(site: Site): void {
   const secret = dice.pick(running);
   const down = site.instances.filter((instance) => !isHealthy(instance));
   const choice = dice.pick(['rollback', 'rollback', 'exclude', 'set-deadline'] as const);
-  if (choice === 'rollback')
-    command(site, `roll back`, (hub) => rotations.rollBack(hub, secret, 'not today', operator));
-  if (choice === 'exclude' && down.length > 0) {
-    const input = { exclude: [dice.pick(down).host.name], reason: 'it is in repair' };
-    command(site, 'exclude a host', (hub) => rotations.exclude(hub, secret, input, operator));
-  }
-  if (choice === 'set-deadline') {
-    const inMs = drawDeadlineMs(site);
-    command(site, 'set a deadline', (hub) =>
-      rotations.setDeadline(hub, secret, { untilMs: hub.clock.now() + inMs, exclude: [] }, operator),
-    );
-  }
+  if (choice === 'rollback') rollBack(site, secret);
+  if (choice === 'exclude' && down.length > 0) exclude(site, secret, dice.pick(down).host.name);
+  if (choice === 'set-deadline') setDeadline(site, secret, drawDeadlineMs(site));
+}
+
+export function rollBack(site: Site, secret: string): void {
+  command(site, 'roll back', (hub) => rotations.rollBack(hub, secret, 'not today', operator));
+}
+
+export function exclude(site: Site, secret: string, host: string): void {
+  const input = { exclude: [host], reason: 'it is in repair' };
+  command(site, 'exclude a host', (hub) => rotations.exclude(hub, secret, input, operator));
+}
+
+function setDeadline(site: Site, secret: string, inMs: number): void {
+  command(site, 'set a deadline', (hub) =>
+    rotations.setDeadline(hub, secret, { untilMs: hub.clock.now() + inMs, exclude: [] }, operator),
+  );
 }
 
 /** A wrapper tries a failed restart again by itself, but the pauses grow. */

@@ -2,6 +2,7 @@
  * Services under `rollcall run` whose secrets rotate, with slow, crashing and broken programs. Rollcall must keep to the
  * restart budget. Once the faults stop, every rotation must end and every program must have the current versions.
  */
+
 import { acceptUnverified, createSecret, type Hub, showRotation } from '@rollcall/hub/parts';
 import { supervise } from '../acts/faults.ts';
 import { addNew, operator } from '../acts/operator.ts';
@@ -11,6 +12,8 @@ import { runUntil } from '../hidden-callers/scenario.ts';
 import type { InitialHub } from '../init-hub.ts';
 import { drawKnobs } from '../knobs.ts';
 import { type RunResult, repeat, runIn, step } from '../run.ts';
+import { playCues } from '../scripts/play.ts';
+import { type Script, withScript } from '../scripts/script.ts';
 import { TokenWorld } from '../token-world.ts';
 import { World } from '../world.ts';
 import { disturbRestart, injectFault } from './faults.ts';
@@ -19,15 +22,18 @@ import { hasEnded } from './overrides.ts';
 import { type Instance, isHealthy } from './services.ts';
 import { Site } from './site.ts';
 
+/** Includes the time of a script. */
 const FAULTY_MS = 240_000;
 /** Time for the last faults to end, and for three rotations to restart six slow instances twice each. */
 const SETTLING_MS = 1_800_000;
 
-export function runRestarts(seed: string, initialHub: InitialHub): Promise<RunResult> {
-  const site = createSite(createDice(`${seed} restarts`), initialHub);
+export function runRestarts(seed: string, initialHub: InitialHub, script: Script<Site>): Promise<RunResult> {
+  const site = createSite(createDice(`${seed} restarts`), initialHub, script);
   return runIn(site.world, seed, async () => {
     await setUp(site, createToken);
-    await rotateWithFaults(site);
+    const untilMs = site.world.scheduler.nowMs + FAULTY_MS;
+    await playCues(site.world, script, site);
+    await rotateWithFaults(site, untilMs);
     await settle(site);
   });
 }
@@ -40,7 +46,7 @@ interface Size {
 }
 
 /** Without `size`, the seed chooses one. */
-export function createSite(dice: Dice, initialHub: InitialHub, size?: Size): Site {
+export function createSite(dice: Dice, initialHub: InitialHub, script: Script, size?: Size): Site {
   const network = { lost: dice.pick([0, 0.03, 0.1]), late: dice.pick([0, 0.03]), doubled: 0 };
   const timing = {
     heartbeatMs: 10_000,
@@ -55,11 +61,12 @@ export function createSite(dice: Dice, initialHub: InitialHub, size?: Size): Sit
     hosts: size?.hosts ?? dice.pick([2, 3, 3, 4]),
     attackerEveryMs: 0,
   };
-  const secrets = size?.secrets ?? (dice.chance(0.25) ? ['db', 'queue', 'cache'] : ['db', 'queue']);
+  const secrets =
+    size?.secrets ?? script.choices?.secrets ?? (dice.chance(0.25) ? ['db', 'queue', 'cache'] : ['db', 'queue']);
   const unused = { callEveryMs: 0, forgottenEveryMs: 0, operatorEveryMs: 0, imports: false };
   const tokens = new TokenWorld(dice, { secrets, quietWindowMs: 20_000, ...unused });
   for (let n = 1; n <= knobs.hosts; n += 1) tokens.kinds.set(`agent-${n}`, 'neither');
-  return new Site(new World(dice, knobs, initialHub, tokens), secrets, size?.services);
+  return new Site(new World(dice, withScript(knobs, script), initialHub, tokens), secrets, size?.services);
 }
 
 async function createToken(hub: Hub, name: string): Promise<void> {
@@ -87,7 +94,7 @@ export async function setUp(site: Site, create: (hub: Hub, secret: string) => Pr
   await runUntil(world, 'all programs are up', () => instances.every((one) => isSettled(world, one)));
 }
 
-async function rotateWithFaults(site: Site): Promise<void> {
+async function rotateWithFaults(site: Site, untilMs: number): Promise<void> {
   const { world } = site;
   const { dice, scheduler } = world;
   const every = (meanMs: number, what: string, act: (at: Site) => void): void =>
@@ -108,8 +115,7 @@ async function rotateWithFaults(site: Site): Promise<void> {
     disturbRestart(site, instance, chance);
     if (dice.chance(0.15)) scheduler.after(0, 'the operator acts', () => dice.pick([startRotations, interfere])(site));
   };
-  startRotations(site);
-  const untilMs = scheduler.nowMs + FAULTY_MS;
+  if (scheduler.nowMs < untilMs) startRotations(site);
   while (scheduler.nowMs < untilMs) await step(world, untilMs);
 }
 

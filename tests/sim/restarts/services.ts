@@ -2,7 +2,7 @@
 
 import type { Handover } from '@rollcall/core/internal/run';
 import { type CommandRun, wantedHolding } from '@rollcall/run/internal/supervisor';
-import type { Dice } from '../engine/dice.ts';
+import type { World } from '../world.ts';
 import type { Host } from './host.ts';
 import type { Wrapper } from './wrapper.ts';
 
@@ -35,21 +35,30 @@ export interface Instance {
 
 export const TIMEOUT_MS = 15_000;
 
-export function drawService(dice: Dice, name: string, hosts: readonly Host[], secrets: readonly string[]): Service {
-  const handover = dice.pick(['closes', 'closes', 'holds', 'overlaps'] as const);
+export function drawService(
+  { dice, knobs: { choices } }: World,
+  name: string,
+  index: number,
+  hosts: readonly Host[],
+  secrets: readonly string[],
+): Service {
+  const handover = choices.handovers?.[index] ?? dice.pick(['closes', 'closes', 'holds', 'overlaps'] as const);
   // Without a port, the wrapper cannot tell a slow start from a healthy program, so the start timeout must cover it.
   const slowMs = handover === 'closes' ? 9_000 : 20_000;
   const service: Service = {
     name,
-    secrets: dice.chance(0.75) ? secrets : secrets.slice(1),
-    budget: dice.pick(['1', '1', '2', '2', '34%', '50%']),
+    secrets: choices.handovers !== undefined || dice.chance(0.75) ? secrets : secrets.slice(1),
+    budget: choices.budget ?? dice.pick(['1', '1', '2', '2', '34%', '50%']),
     handover,
     bootMs: dice.pick([200, 2_000, slowMs]),
     stopMs: dice.pick([50, 1_000, 12_000]),
-    restartAfterMs: dice.pick([undefined, 5_000, 20_000]),
+    restartAfterMs: choices.hasInit === false ? undefined : dice.pick([undefined, 5_000, 20_000]),
     instances: [],
   };
-  const [first, count] = [dice.below(hosts.length), dice.between(2, Math.min(6, hosts.length + 2))];
+  const [first, count] = [
+    dice.below(hosts.length),
+    choices.instances ?? dice.between(2, Math.min(6, hosts.length + 2)),
+  ];
   for (let n = 0; n < count; n += 1) {
     const host = hosts[(first + n) % hosts.length] as Host;
     service.instances.push({

@@ -24,9 +24,12 @@ export class Site {
     this.world = world;
     this.secrets = secrets;
     const hosts = Array.from({ length: knobs.hosts }, (_, n) => new Host(world, `agent-${n + 1}`, secrets));
-    const names = ['web', 'worker', 'mail', 'search'].slice(0, services ?? dice.between(2, 4));
+    const names = ['web', 'worker', 'mail', 'search'].slice(
+      0,
+      services ?? knobs.choices.handovers?.length ?? dice.between(2, 4),
+    );
     this.hosts = hosts;
-    this.services = names.map((name) => drawService(dice, name, hosts, secrets));
+    this.services = names.map((name, index) => drawService(world, name, index, hosts, secrets));
     this.instances = this.services.flatMap(({ instances }) => instances);
     const checks = new RestartChecks(world, this.services);
     this.checks = checks;

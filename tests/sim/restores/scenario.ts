@@ -1,4 +1,5 @@
 /** A healthy fleet rotates a shared token, and the database loses some of the steps. No other fault hides the result. */
+
 import { beginCalls } from '../acts/callers.ts';
 import { supervise } from '../acts/faults.ts';
 import { type Act, acceptingRestore, operator, perform } from '../acts/operator.ts';
@@ -12,6 +13,7 @@ import { drawKnobs } from '../knobs.ts';
 import { select } from '../machines/forgeries.ts';
 import { runningOf } from '../reference-phases.ts';
 import { begin, converge, type RunResult, repeat, runIn, step } from '../run.ts';
+import { type Script, withScript } from '../scripts/script.ts';
 import { drawTokenKnobs, withRestore } from '../token-knobs.ts';
 import { TokenWorld } from '../token-world.ts';
 import { World } from '../world.ts';
@@ -40,10 +42,11 @@ const startAfterLeak: Act = {
     ),
 };
 
-export function runRestores(seed: string, initialHub: InitialHub): Promise<RunResult> {
-  return runHealthyFleet(seed, initialHub, { hasFiles: true }, async (world, tokens) => {
-    await rotate(world, tokens, world.dice.pick([0, 0, 1, 2, 4, 5]));
-    if (world.dice.chance(0.2)) await replayAssignment(world, tokens);
+export function runRestores(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
+  return runHealthyFleet(seed, initialHub, { hasFiles: true, script }, async (world, tokens) => {
+    const { steps, damage } = world.knobs.choices;
+    await rotate(world, tokens, steps?.kept ?? world.dice.pick([0, 0, 1, 2, 4, 5]));
+    if (damage ? damage === 'replayed row' : world.dice.chance(0.2)) await replayAssignment(world, tokens);
     else await loseSteps(world, tokens);
   });
 }
@@ -52,8 +55,8 @@ export function runRestores(seed: string, initialHub: InitialHub): Promise<RunRe
  * A leak supersedes the rotation in the backup before any host has its new version. The restored hub then has only revoked
  * versions, and must rotate away from one that no listener has ever counted.
  */
-export function runLostLeak(seed: string, initialHub: InitialHub): Promise<RunResult> {
-  return runHealthyFleet(seed, initialHub, { hasFiles: false }, async (world, tokens) => {
+export function runLostLeak(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
+  return runHealthyFleet(seed, initialHub, { hasFiles: false, script }, async (world, tokens) => {
     for (const machine of world.agents.values()) machine.isGone = true;
     for (const machine of world.agents.values()) machine.crash();
     await rotate(world, tokens, 1);
@@ -70,12 +73,17 @@ export function runLostLeak(seed: string, initialHub: InitialHub): Promise<RunRe
 function runHealthyFleet(
   seed: string,
   initialHub: InitialHub,
-  { hasFiles }: { readonly hasFiles: boolean },
-  script: (world: World, tokens: TokenWorld) => Promise<void>,
+  { hasFiles, script }: { readonly hasFiles: boolean; readonly script: Script },
+  story: (world: World, tokens: TokenWorld) => Promise<void>,
 ): Promise<RunResult> {
   const dice = createDice(`${seed} restores`);
   const tokens = new TokenWorld(dice, { ...drawTokenKnobs(dice, hasFiles), secrets: [SECRET], quietWindowMs: 8_000 });
-  const world = new World(dice, { ...withRestore(drawKnobs(dice)), ...CALM, hosts: 3 }, initialHub, tokens);
+  const world = new World(
+    dice,
+    withScript({ ...withRestore(drawKnobs(dice)), ...CALM, hosts: 3 }, script),
+    initialHub,
+    tokens,
+  );
   return runIn(world, seed, async () => {
     await begin(world);
     beginCalls(world, tokens);
@@ -86,17 +94,18 @@ function runHealthyFleet(
       () => supervise(world),
     );
     await runFor(world, 15_000);
-    await script(world, tokens);
+    await story(world, tokens);
     await converge(world);
   });
 }
 
 async function loseSteps(world: World, tokens: TokenWorld): Promise<void> {
   const { dice, network, scheduler } = world;
+  const { steps, damage } = world.knobs.choices;
   backUp(world);
-  for (let restores = dice.pick([1, 1, 1, 2]); restores > 0; restores -= 1) {
-    await rotate(world, tokens, dice.pick([1, 2, 2, 3, 3, 5, 7]));
-    const losesRecord = dice.chance(0.5);
+  for (let restores = steps ? 1 : dice.pick([1, 1, 1, 2]); restores > 0; restores -= 1) {
+    await rotate(world, tokens, steps?.lost ?? dice.pick([1, 2, 2, 3, 3, 5, 7]));
+    const losesRecord = damage ? damage === 'restore without the trust record' : dice.chance(0.5);
     const fault = `fault: a restore ${losesRecord ? 'without' : 'with'} the trust record`;
     world.record(fault);
     world.coverage.note(fault);
@@ -124,7 +133,7 @@ async function loseSteps(world: World, tokens: TokenWorld): Promise<void> {
 
 async function replayAssignment(world: World, tokens: TokenWorld): Promise<void> {
   const row = world.dice.pick(select(world.hub.sqlite, 'assignments').filter(({ secret }) => secret === SECRET));
-  await rotate(world, tokens, world.dice.pick([1, 1, 1, 3, 5]));
+  await rotate(world, tokens, world.knobs.choices.steps?.lost ?? world.dice.pick([1, 1, 1, 3, 5]));
   await runFor(world, 6_000);
   replayRow(world, 'assignments', row);
   // Usually before the host has reported that it is ahead.

@@ -2,6 +2,7 @@
  * Rotates a token in an ephemeral pool whose hosts keep being replaced, while a hidden caller sends the old token to
  * any of them. Odd seeds partition the pool instead. Most hosts live for less than the quiet window.
  */
+
 import { addPool, createSecret, expireSilentHosts, type Hub, issuePoolToken, showRotation } from '@rollcall/hub/parts';
 import { operator, perform } from '../acts/operator.ts';
 import * as rotations from '../acts/rotations.ts';
@@ -14,6 +15,7 @@ import { uniformRefusal } from '../invariants/uniform-refusal.ts';
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import { integrations, SECRET, Service } from '../machines/service.ts';
 import { type RunResult, runIn, step } from '../run.ts';
+import type { Script } from '../scripts/script.ts';
 import { tokenToSend } from '../token-ledger.ts';
 import type { World } from '../world.ts';
 
@@ -23,16 +25,17 @@ const REPLACE_EVERY_MS = 25_000;
 const EXPIRE_AFTER_MS = 90_000;
 const POLL_MS = 5_000;
 
-export function runTurnover(seed: string, initialHub: InitialHub): Promise<RunResult> {
+export function runTurnover(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
   // Late timers would look like outages of the hub, during which no host expires.
-  const world = createWorld(seed, initialHub, { hubTimerLateMs: 1_000 });
+  const world = createWorld(seed, initialHub, { hubTimerLateMs: 1_000 }, script);
   // The other checks assume that only operators add and remove hosts.
   world.checks = [...durableFirst, ...noSecretInOutput, ...uniformRefusal];
   const pool = new Autoscaler(world);
   return runIn(world, seed, async () => {
     await pool.setUp();
-    if (Number(seed) % 2 === 1) await partition(world, pool);
-    else await rotate(world, pool, Number(seed) % 4 === 0 ? 0 : 0.3);
+    const { hasOutages, vanishing } = world.knobs.choices;
+    if (hasOutages ?? Number(seed) % 2 === 1) await partition(world, pool);
+    else await rotate(world, pool, vanishing ?? (Number(seed) % 4 === 0 ? 0 : 0.3));
   });
 }
 
@@ -166,12 +169,12 @@ async function partition(world: World, { machines }: Autoscaler): Promise<void> 
   await settle('only the live hosts are left');
   await keepsAll(30_000, 'without a fault');
 
-  if (dice.chance(0.7)) {
+  if (world.knobs.choices.hasOutages ?? dice.chance(0.7)) {
     for (const { name } of machines.slice(dice.pick([0, 1]))) network.cut(name, 'out');
     await keepsAll(1.5 * EXPIRE_AFTER_MS, 'in a partition');
     coverage.note('a partition paused expiry');
   }
-  if (dice.chance(0.5)) {
+  if (world.knobs.choices.hasOutages ?? dice.chance(0.5)) {
     world.hub.crash();
     await keepsAll(1.5 * EXPIRE_AFTER_MS, 'while the hub was down');
     world.hub.start();

@@ -1,0 +1,41 @@
+/** The scripts of the scenario `keys`. */
+import { isRotating } from '../restarts/operator.ts';
+import type { Site } from '../restarts/site.ts';
+import type { Cue, Script } from '../scripts/script.ts';
+import { rollBack, rotate } from './scenario.ts';
+import { ENCRYPTS, SIGNS } from './secrets.ts';
+
+function begin(secret: string, reason: 'planned' | 'leak'): Cue<Site> {
+  return { until: (site) => isRotating(site, secret), act: (site) => rotate(site, secret, reason) };
+}
+
+function rollBackAfterSwitch(secret: string): Cue<Site> {
+  return {
+    until: `${secret} was rolled back after its switch`,
+    when: ({ world }) => world.snapshot.tokenRotations.get(secret)?.phase === 'observe',
+    act: (site) => rollBack(site, secret),
+  };
+}
+
+export const keyScripts: readonly Script<Site>[] = [
+  {
+    name: 'rollbacks',
+    cues: [
+      begin(ENCRYPTS, 'planned'),
+      begin(SIGNS, 'planned'),
+      rollBackAfterSwitch(ENCRYPTS),
+      rollBackAfterSwitch(SIGNS),
+    ],
+  },
+  {
+    name: 'reencryptions',
+    choices: { reencryptions: ['failed', 'missed data', 'succeeded'] },
+    cues: [
+      begin(ENCRYPTS, 'leak'),
+      begin(SIGNS, 'planned'),
+      { until: 'a re-encryption failed' },
+      { until: 'a re-encryption missed data' },
+    ],
+    events: ['data began to rotate: leak', 'restarts, planned: done'],
+  },
+];
