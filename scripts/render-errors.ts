@@ -15,6 +15,7 @@ export const errorSources: readonly string[] = [
   'trust',
   'rotation',
   'hub',
+  'operators',
   'issuers',
   'setup',
   'pools',

@@ -11,6 +11,7 @@ import { jwtRows } from './jwt.ts';
 import { kmsRows } from './kms.ts';
 import { kubernetesRows } from './kubernetes.ts';
 import { managedFileRows } from './managed-files.ts';
+import { operatorRows } from './operators.ts';
 import { poolRows } from './pools.ts';
 import { requestRows } from './requests.ts';
 import { rotationRows } from './rotation.ts';
@@ -28,6 +29,7 @@ type Rows = typeof requestRows &
   typeof trustRows &
   typeof rotationRows &
   typeof hubRows &
+  typeof operatorRows &
   typeof issuerRows &
   typeof setupRows &
   typeof poolRows &
@@ -52,6 +54,7 @@ export const rows: Rows = {
   ...trustRows,
   ...rotationRows,
   ...hubRows,
+  ...operatorRows,
   ...issuerRows,
   ...setupRows,
   ...poolRows,
