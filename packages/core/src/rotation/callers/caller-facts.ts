@@ -13,7 +13,7 @@ export interface CallerFacts {
   readonly isUnattended: boolean;
   /** It has sent the old version during this rotation, and not only before. */
   readonly wasSeenInRotation: boolean;
-  /** It has sent the old version after all hosts had switched. */
+  /** It has sent the old version after all hosts had switched, allowing for the delay of reports: see `lateAfterMs`. */
   readonly wasLate: boolean;
   /** It cannot call again: its pool host has left, it ran only once in Kubernetes, or a pod with the new version has followed its own. */
   readonly hasEnded: boolean;
@@ -27,9 +27,9 @@ export interface CallerFacts {
   readonly isReplaced: boolean;
   /** Another caller of its workload began just as its last run with the old version ended. */
   readonly hasSuccessor: boolean;
-  /** It has called for longer than a quiet window without pausing for one. Restarts under new addresses count as one caller. */
+  /** It has called for longer than a quiet window without pausing for one, as a daily job does by default. Restarts under new addresses count as one caller. */
   readonly isSteady: boolean;
-  /** It has paused for longer than a quiet window, as a job does. */
+  /** It has paused for longer than a quiet window, as a weekly job does. */
   readonly hasPaused: boolean;
   /** Its calls show how often the program that made the late calls runs. */
   readonly isRhythmKnown: boolean;

@@ -1,6 +1,9 @@
 /**
  * When a caller of the old version is settled, and so stops holding a rotation. The first row that applies decides.
  * `caller-facts.ts` defines each fact. The status and docs/concepts/callers.md print these names and sentences.
+ *
+ * A caller that is not settled becomes an unverified item (`secret-kinds/sent-token/token-items.ts`). That stops the hub
+ * from advancing, but not an operator. The quiet window after its last call is a separate blocker, which stops both.
  */
 
 import type { CallerFacts } from './caller-facts.ts';
@@ -113,7 +116,7 @@ export const settlingRules: readonly SettlingRule[] = [
     applies: (caller) => caller.isReplaced && !caller.isSteady && caller.wasSeenInRotation,
     // A pod that lived for an hour looks the same.
     wait: untilOverdueAnd(OVER_A_WEEK_MS),
-    // After a late call, the status has already told a person to fix it.
+    // A late call was a blocker that named the caller, so the hub does not ask about it a second time.
     patience: {
       text: 'once it is overdue, unless it was late',
       ms: (caller) => (caller.wasLate ? Infinity : caller.overdueMs),
