@@ -17,7 +17,7 @@ export const keyBugs: readonly Bug[] = [
   {
     name: 'lifetime-from-the-phase',
     description: 'the lifetime counts from the start of a rollback, when programs still sign with the new key',
-    file: 'core/dist/secret-kinds/signing-key/signing-key.js',
+    file: 'core/dist/secret-kinds/signing-key/rules.js',
     from: '(progress?.sinceMs ?? nowMs)',
     to: '(BUG() && rotation.phaseStartedAtMs)',
     ...inKeys,

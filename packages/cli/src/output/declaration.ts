@@ -2,13 +2,13 @@
 
 import { adviseDeclaring, describeDeclaration, type Use } from '@rollcall/core/internal/declaring';
 import type { Fix } from '@rollcall/core/internal/fixes';
-import { chooseKind } from '@rollcall/core/internal/secret-kinds';
+import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import type { SecretRow } from '@rollcall/protocol';
 import { formatAfterImport } from './after-import.ts';
 import { formatFields, type View, wrap } from './page.ts';
 
 export function meaningOf(use: Use): string {
-  return chooseKind({ use }).words.meaning;
+  return chooseProfile({ use }).words.meaning;
 }
 
 export function formatDeclared(secret: SecretRow, view: View): string[] {
@@ -40,7 +40,7 @@ function formatNextSteps(secret: SecretRow): string[] {
       'To replace it, get a new key from its vendor, and run:',
       `  rollcall rotation start ${name} --value-file FILE --expires DATE`,
     ];
-  if (!chooseKind(secret).takes.includes('list')) return [];
+  if (!chooseProfile(secret).takes.includes('list')) return [];
   return [
     ...(list === undefined
       ? [

@@ -1,8 +1,8 @@
 /** Formats a rotation's progress, blockers and next step. */
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
+import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
-import { chooseKind } from '@rollcall/core/internal/secret-kinds';
 import { AUTHORITY, isRehearsal, type Phase, phases } from '@rollcall/core/rotation';
 import {
   countOf,
@@ -67,11 +67,13 @@ export function formatRotation(
     ['phase', formatPhase(rotation)],
     ['started', `${formatInstant(rotation.startedAt, view.nowMs)}, reason: ${rotation.reason}`],
     ...(isAdvancing(rotation.phase) ? [['progress', formatProgress(status)] as const] : []),
-    ...(isVerbose && chooseKind(status).isSent && assumedSenders.length > 0 ? [['not probed', assumed] as const] : []),
+    ...(isVerbose && chooseProfile(status).isSent && assumedSenders.length > 0
+      ? [['not probed', assumed] as const]
+      : []),
     ...formatIssuer(status.issuer, view),
     windowField(status, view),
     // The hub drops usage counts when a rotation ends, so showing zero would be misleading.
-    ...(isEnded(rotation.phase) || !chooseKind(status).isSent ? [] : formatOldUses(status, view)),
+    ...(isEnded(rotation.phase) || !chooseProfile(status).isSent ? [] : formatOldUses(status, view)),
     ...(asleep.length === 0 ? [] : [['asleep', `${formatNames(asleep)} (will update on return)`] as const]),
     ...formatExceptions(status, view),
     ...(status.policy?.owner === undefined ? [] : [['owner', status.policy.owner] as const]),
@@ -209,7 +211,7 @@ function formatProgress(status: RotationStatus): string {
   const probed = unverified.some(({ code }) => code === 'no_service')
     ? 'no service is probed'
     : `${who} ${accepts} both`;
-  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to)${chooseKind(status).isSent ? `; ${probed}` : ''}`;
+  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to)${chooseProfile(status).isSent ? `; ${probed}` : ''}`;
 }
 
 function formatPause(because: NonNullable<RotationRow['pausedBecause']>): string {
@@ -251,7 +253,7 @@ export function formatBrief(status: RotationStatus): string {
   const { verdict, unverified } = judgePhase(status);
   const canEnd = verdict === 'proven' || (verdict === 'unverified' && unverified.length === 0);
   // A key has no probes to count.
-  const counts = isAdvancing(phase) && !(phase === 'accept' && !chooseKind(status).isSent) ? `, ${summary}` : '';
+  const counts = isAdvancing(phase) && !(phase === 'accept' && !chooseProfile(status).isSent) ? `, ${summary}` : '';
   const running = isEnded(phase) ? '' : `${counts}, ${canEnd ? 'can end' : verdict}`;
   const paused = rotation.pausedBecause === null ? '' : ', paused';
   const names = cutOff.length === 0 ? '' : `: ${cutOff.join(', ')}`;
@@ -274,7 +276,7 @@ function formatPhase(rotation: RotationRow): string {
 /** What ends the old version if there is no deadline. */
 function describeEnd({ rotation, use }: RotationStatus): string {
   if (rotation.secret === AUTHORITY) return 'is trusted until the disable phase';
-  return `is accepted until ${chooseKind({ use }).words.acceptedUntil}`;
+  return `is accepted until ${chooseProfile({ use }).words.acceptedUntil}`;
 }
 
 function formatWindow(status: RotationStatus, view: View): string {

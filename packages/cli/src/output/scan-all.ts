@@ -1,7 +1,7 @@
 /** Formats a scan of all secrets by program, with one command for each host. */
 
 import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
-import { findKindNamed, type SecretKind } from '@rollcall/core/internal/secret-kinds';
+import { findProfileNamed, type KindProfile } from '@rollcall/core/internal/kind-profiles';
 import { countOf, printable } from '@rollcall/core/wording';
 import type { PlanAnswer, ScanAnswer } from '@rollcall/protocol';
 import { type Findings, type FoundProgram, groupFindings } from '../connect/find/group-findings.ts';
@@ -29,7 +29,7 @@ export function groupByHost(answers: readonly ScanAnswer[]): HostFindings[] {
 }
 
 /** These sources need no person for the next value. */
-const AUTOMATIC: ReadonlySet<SecretKind['source'] | undefined> = new Set(['hub', 'issuer']);
+const AUTOMATIC: ReadonlySet<KindProfile['source'] | undefined> = new Set(['hub', 'issuer']);
 const ISSUER_UNREADY: ReadonlySet<string> = new Set(['issuer_gone', 'issuer_silent', 'issuer_problem']);
 
 /** Connecting programs clears other blockers, but none of these. A rotation would harm a key that is not declared. */
@@ -45,7 +45,7 @@ export function listFixes(
 ): Record<'connect' | 'unread' | 'scan' | 'start' | 'plan', Fix[]> {
   const idle = plans.filter(
     ({ kind = 'shared_token', refusal }) =>
-      AUTOMATIC.has(findKindNamed(kind)?.source) && refusal?.code !== 'rotation_running',
+      AUTOMATIC.has(findProfileNamed(kind)?.source) && refusal?.code !== 'rotation_running',
   );
   const ready = idle.filter(canStart).map(({ secret }) => secret);
   const secrets = new Set([

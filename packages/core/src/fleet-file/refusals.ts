@@ -1,7 +1,7 @@
 /** Why the changes of a fleet file cannot be made. */
 
 import { ALL_HOSTS, poolNamedBy } from '../keys/participant.ts';
-import { chooseKind } from '../secret-kinds/kinds.ts';
+import { chooseProfile } from '../secret-kinds/profiles.ts';
 import { type DataNeed, mayLoseKey } from '../uses/key-gate.ts';
 import { type Change, describeHiddenRemoval, foreseeHolders, type HubSetup } from './difference.ts';
 import { idOf, listEntries, pathOf, referencesOf, sectionOf } from './entries.ts';
@@ -73,10 +73,10 @@ function findDataLoss({ kind, action, name, key }: Change, { wanted, dataNeedOf 
   if (kind === 'secret' && action === 'remove' && !mayLoseKey(dataNeedOf(name), { by: 'prune' }))
     return `is never pruned, because stored data may need it; add it to the file, or run \`rollcall secret delete ${name}\``;
   const next = findNamed(wanted.secrets, name) ?? {};
-  if (kind !== 'declaration' || key !== 'use' || dataNeedOf(name) !== 'declared' || chooseKind(next).keepsVersions)
+  if (kind !== 'declaration' || key !== 'use' || dataNeedOf(name) !== 'declared' || chooseProfile(next).keepsVersions)
     return undefined;
   // The hub refuses a key that signs without these. A fleet file may come from others, so only plain words enter a command.
-  const needed = chooseKind(next).takes.includes('lifetime') ? (['lifetime', 'format'] as const) : [];
+  const needed = chooseProfile(next).takes.includes('lifetime') ? (['lifetime', 'format'] as const) : [];
   const flags = needed.map((flag) => (/^[\w:+.-]+$/.test(next[flag] ?? '') ? ` --${flag} ${next[flag]}` : ''));
   return `stored data may need this secret; if it does not, first run \`rollcall secret declare ${name} --use ${next.use}${flags.join('')}\``;
 }

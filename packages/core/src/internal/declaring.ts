@@ -1,5 +1,6 @@
 export * from '../secret-kinds/change-declaration.ts';
 export * from '../secret-kinds/next-value.ts';
+export { uses } from '../secret-kinds/profiles.ts';
 export * from '../uses/declaration.ts';
 export { generateLike } from '../uses/infer-format.ts';
 export { parseKeyList } from '../uses/key-list.ts';

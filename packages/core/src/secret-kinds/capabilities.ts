@@ -1,7 +1,7 @@
 /** What each kind of credential supports: the kinds of secrets, and the hub's own credentials. */
 import { RollcallError } from '../errors.ts';
-import type { Capability, SecretKind, Unsupported } from './kind.ts';
-import { findKindNamed, type SecretKindName, secretKindNames } from './kinds.ts';
+import type { Capability, KindProfile, Unsupported } from './profile.ts';
+import { findProfileNamed, type SecretKindName, secretKindNames } from './profiles.ts';
 
 const ownKinds = ['master_key', 'authority', 'auth_method'] as const;
 type OwnKind = (typeof ownKinds)[number];
@@ -21,7 +21,7 @@ export const capabilities: readonly Capability[] = [
   'delete',
 ];
 
-const unsupportedOfOwn: Readonly<Record<OwnKind, SecretKind['unsupported']>> = {
+const unsupportedOfOwn: Readonly<Record<OwnKind, KindProfile['unsupported']>> = {
   master_key: {
     rehearse: { code: 'no_rehearsal', reason: 'hosts never return to an older master key' },
     roll_back: { code: 'no_rollback', reason: 'hosts never return to an older master key' },
@@ -40,7 +40,7 @@ const unsupportedOfOwn: Readonly<Record<OwnKind, SecretKind['unsupported']>> = {
 
 /** Returns `undefined` if the kind has the capability. */
 export function whyUnsupported(kind: CredentialKind, capability: Capability): Unsupported | undefined {
-  return (findKindNamed(kind)?.unsupported ?? unsupportedOfOwn[kind as OwnKind])[capability];
+  return (findProfileNamed(kind)?.unsupported ?? unsupportedOfOwn[kind as OwnKind])[capability];
 }
 
 export function assertCapable(kind: CredentialKind, capability: Capability, secret?: string): void {

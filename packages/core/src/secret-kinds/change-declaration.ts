@@ -6,9 +6,9 @@ import { isDuration, parseTime } from '../time.ts';
 import { type Declaration, pickDeclaration } from '../uses/declaration.ts';
 import { isListOfKeys } from '../uses/infer-format.ts';
 import { parseKeyList } from '../uses/key-list.ts';
-import type { SecretKind } from './kind.ts';
-import { chooseKind } from './kinds.ts';
 import { chooseFormat } from './next-value.ts';
+import type { KindProfile } from './profile.ts';
+import { chooseProfile } from './profiles.ts';
 
 const LIFETIME_MAX_MS = 3_650 * 86_400_000;
 
@@ -109,8 +109,8 @@ function hasSeparator({ list = '' }: Declaration, text: string): boolean {
   return parseKeyList(list)?.format === 'comma' && text.includes(',');
 }
 
-function takes(declared: Declaration, field: SecretKind['takes'][number]): boolean {
-  return chooseKind(declared).takes.includes(field);
+function takes(declared: Declaration, field: KindProfile['takes'][number]): boolean {
+  return chooseProfile(declared).takes.includes(field);
 }
 
 function invalid(field: keyof Declaration, reason: string, hint: string): RollcallError {

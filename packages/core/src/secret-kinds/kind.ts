@@ -1,7 +1,8 @@
 /**
  * Everything in which one kind of secret differs from another. The engine asks the kind, and never which kind it is.
- * Each kind has a folder here, and `kinds.ts` lists them. The dashboard loads them too, so they import nothing of Node.
+ * Each kind has a folder here with its profile, which `profiles.ts` lists, and its rules, which `kinds.ts` lists.
  */
+
 import type { ErrorCode } from '../errors.ts';
 import type { Caller } from '../rotation/evidence/callers.ts';
 import type { Claim, Item, TokenEvidence, Unverified } from '../rotation/evidence/unverified-item.ts';
@@ -10,21 +11,12 @@ import type { Participant } from '../rotation/model/participant.ts';
 import type { Phase, Rotation } from '../rotation/model/phases.ts';
 import type { Requirements } from '../rotation/requirements/check-requirements.ts';
 import type { UseTerms } from '../uses/declaration.ts';
+import type { KindProfile } from './profile.ts';
 
-export interface SecretKind<Name extends string = string> {
-  /** The `kind` in JSON output. */
-  readonly name: Name;
-  readonly words: Words;
-  /** The fields that its declaration may have, besides `use` and `format`. A `lifetime` is then required. */
-  readonly takes: readonly ('lifetime' | 'list' | 'expires')[];
-  /** The operations that the hub refuses. A kind lacks one only for a reason in its nature. */
-  readonly unsupported: Partial<Record<Capability, Unsupported>>;
+export type SecretKind = KindProfile & KindRules;
 
-  /** Who creates the next version. */
-  readonly source: 'hub' | 'operator' | 'issuer' | 'nobody';
-  /** Without a declared format, the hub generates its own tokens (`rcf`), or values like the present one (`keep`). */
-  readonly defaultFormat: 'rcf' | 'keep';
-
+/** How a rotation of the kind proceeds. */
+export interface KindRules {
   /** Predicts what `requirements` and `ending` would make of a rotation that starts now. */
   plan(facts: PlanFacts): KindPlan;
   /** The error with which the hub refuses to start a rotation that could not end. `rotation plan` shows it too. */
@@ -37,46 +29,6 @@ export interface SecretKind<Name extends string = string> {
   findUnverified(claim: Claim, rotation: Pick<Rotation, 'secret' | 'excluded'>, evidence: TokenEvidence): Item[];
   /** A last wait before the retiring version ends. Without it, `requirements` alone decide. */
   readonly ending?: Ending;
-
-  /** Programs send it in requests, so it has callers and a quiet window. */
-  readonly isSent: boolean;
-  /** A system outside the fleet checks it. So neither hub nor listeners accept it, and that system may keep its hash. */
-  readonly isCheckedElsewhere: boolean;
-  /** Stored data may need any version, so only an operator's command destroys one. */
-  readonly keepsVersions: boolean;
-  /** Data that a program has written can be read only with the same version, even if that version has leaked. */
-  readonly locksData: boolean;
-  /** Unverified items stop its rotations, even on a hub with `unverified: warn`. */
-  readonly isAlwaysStrict: boolean;
-}
-
-interface Words {
-  /** In lists of secrets, such as "signing key". */
-  readonly label: string;
-  /** Explains its use, where an operator chooses one. */
-  readonly meaning: string;
-  /** Follows its use in `secret show`. */
-  readonly note?: string;
-  /** Completes "the old version is accepted until". */
-  readonly acceptedUntil: string;
-  /** What a rotation waits for after the switch. `span` is `KindPlan.observeMs` in words. */
-  wait(span: string): string;
-}
-
-export type Capability =
-  | 'plan'
-  | 'rotate'
-  | 'rehearse'
-  | 'schedule'
-  | 'roll_back'
-  | 'leak'
-  | 'restore'
-  | 'host_loss'
-  | 'delete';
-
-export interface Unsupported {
-  readonly code: ErrorCode;
-  readonly reason: string;
 }
 
 export interface PlanFacts {

@@ -1,16 +1,15 @@
-/** What the engine relies on in every kind. A new kind is tested here once `kinds.ts` lists it. */
+/** What the engine relies on in every kind. A new kind is tested here once `profiles.ts` lists it. */
 import { describe, expect, it } from 'vitest';
 import { participant, tokenRotation } from '../rotation/model/participant.fixture.ts';
 import { isEndingPhase, isRunning, type Phase, phases } from '../rotation/model/phases.ts';
 import { findBlockersOf } from '../rotation/requirements/find-blockers.ts';
-import { uses } from '../uses/declaration.ts';
-import { chooseKind, findKindNamed, secretKindNames } from './kinds.ts';
+import { chooseKind, secretKinds } from './kinds.ts';
+import { uses } from './profiles.ts';
 
 const running = (Object.keys(phases) as Phase[]).filter((phase) => isRunning({ phase }));
 const policy = { quietWindowMs: 1_000, reportedWithinMs: 1_000 };
 
-describe.for(secretKindNames)('%s', (name) => {
-  const kind = findKindNamed(name) ?? expect.unreachable();
+describe.for(secretKinds)('$name', (kind) => {
   const codesIn = (phase: Phase) => {
     const participants = [participant('web-1', { scan: null })];
     const observations = { hosts: [], participants, replicas: [], verifyUntilMs: null };
@@ -37,8 +36,7 @@ describe.for(secretKindNames)('%s', (name) => {
 });
 
 it('gives each use a kind and a name of its own', () => {
-  expect(new Set(uses.map((use) => chooseKind({ use }))).size).toBe(uses.length);
-  expect(new Set(secretKindNames).size).toBe(secretKindNames.length);
+  expect(new Set(uses.map((use) => chooseKind({ use }).name)).size).toBe(uses.length);
 });
 
 it.for([

@@ -6,7 +6,7 @@ import type { Random } from '../ports.ts';
 import type { Declaration } from '../uses/declaration.ts';
 import { type Format, generateValue, hasFormat, isGuessable, parseFormat } from '../uses/format.ts';
 import { generateLike, inferFormat, isListOfKeys } from '../uses/infer-format.ts';
-import { chooseKind } from './kinds.ts';
+import { chooseProfile } from './profiles.ts';
 
 export function isOwnToken(value: string): boolean {
   return value.startsWith('rcf_');
@@ -17,7 +17,7 @@ export function canKeepFormat(value: string): boolean {
 }
 
 function formatOf(declared: Declaration): string {
-  return declared.format ?? chooseKind(declared).defaultFormat;
+  return declared.format ?? chooseProfile(declared).defaultFormat;
 }
 
 /** `present` is absent for a new secret. Throws `format_invalid` or `format_guessable`. */

@@ -1,8 +1,8 @@
 /** What an operator has said about a secret: what it is for, and what its values look like. */
+import type { Use } from '../secret-kinds/profiles.ts';
 import type { KeyList } from './key-list.ts';
 
-export const uses = ['sent', 'signs', 'encrypts', 'fixed'] as const;
-export type Use = (typeof uses)[number];
+export type { Use };
 
 /** Texts stay as typed, so that an export equals its source. */
 export interface Declaration {

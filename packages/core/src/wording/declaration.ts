@@ -1,12 +1,12 @@
 /** Words for what is declared about a secret. */
 
-import { chooseKind } from '../secret-kinds/kinds.ts';
+import { chooseProfile } from '../secret-kinds/profiles.ts';
 import type { Declaration } from '../uses/declaration.ts';
 import type { LikelyUse } from '../uses/likely-key.ts';
 import { citeCommand } from './fix.ts';
 
 export function describeDeclaration(declared: Declaration): [label: string, text: string][] {
-  const { takes, words } = chooseKind(declared);
+  const { takes, words } = chooseProfile(declared);
   const { use, lifetime, list = takes.includes('list') ? 'none' : undefined, format, expires } = declared;
   const fields = {
     use: use && (words.note === undefined ? use : `${use} (${words.note})`),

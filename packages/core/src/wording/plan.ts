@@ -2,8 +2,8 @@
 
 import { runRows } from '../error-rows/run.ts';
 import type { WrapperNotes } from '../run/port-claims.ts';
-import { chooseKind, findKindNamed } from '../secret-kinds/kinds.ts';
 import type { FormatRisk } from '../secret-kinds/next-value.ts';
+import { chooseProfile, findProfileNamed } from '../secret-kinds/profiles.ts';
 import { judgePlan } from '../summary/summary.ts';
 import { formatSpan } from './age.ts';
 import { formatCommand, formatFix } from './fix.ts';
@@ -64,7 +64,7 @@ export function isOfAgents({ secret, kind }: Plan): boolean {
 
 /** Whether programs have the secret without sending it to each other. */
 export function isOnlyHeld({ kind }: Plan): boolean {
-  return findKindNamed(kind)?.isSent === false;
+  return findProfileNamed(kind)?.isSent === false;
 }
 
 /** A text without a label continues the one before it. The texts contain names that hosts and callers chose. */
@@ -162,7 +162,7 @@ function describeLogin({ originalLogin }: Plan): string {
 }
 
 function needsValue(kind: Plan['kind']): boolean {
-  return findKindNamed(kind)?.source === 'operator';
+  return findProfileNamed(kind)?.source === 'operator';
 }
 
 export function startOf({ kind, secret, hasExpiry }: Plan): string {
@@ -186,7 +186,7 @@ function describeDuration({
   kind,
   duration: { batch, largestBatch = batch, switchMs, observeMs, quietMs },
 }: Plan): string {
-  const { source, words } = findKindNamed(kind) ?? chooseKind({});
+  const { source, words } = findProfileNamed(kind) ?? chooseProfile({});
   if (source === 'nobody') return '';
   const pace =
     largestBatch > batch ? `batches grow to ${countOf(largestBatch, 'host')}` : `${countOf(batch, 'host')} at a time`;

@@ -1,7 +1,7 @@
 /** The words for the summary of a secret. */
 
 import { durationMsOf } from '../duration.ts';
-import { findKindNamed } from '../secret-kinds/kinds.ts';
+import { findProfileNamed } from '../secret-kinds/profiles.ts';
 import type { Readiness, Summary } from '../summary/summary.ts';
 import { formatAge, formatSpan, spellCode, spellOut } from './age.ts';
 import { databases } from './issuer.ts';
@@ -42,7 +42,7 @@ function describeKind({ kind, issuer }: Summary): string {
   if (kind === null) return 'unknown';
   return databases.has(issuer)
     ? `${databases.get(issuer)} login`
-    : (findKindNamed(kind)?.words.label ?? kind.replace('master_key', 'master key'));
+    : (findProfileNamed(kind)?.words.label ?? kind.replace('master_key', 'master key'));
 }
 
 function describeAge({ age }: Summary, nowMs: number): string {

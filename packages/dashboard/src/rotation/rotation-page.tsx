@@ -1,6 +1,6 @@
 import { citeCommand } from '@rollcall/core/internal/fixes';
+import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import { describeLeg } from '@rollcall/core/internal/leg-wording';
-import { chooseKind } from '@rollcall/core/internal/secret-kinds';
 import type { RotationStatus } from '@rollcall/protocol';
 import { useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
@@ -130,7 +130,7 @@ function Evidence({ status }: { readonly status: RotationStatus }) {
       {/* The hub does not count uses of certificates. */}
       {kindOf(rotation) !== 'authority' && (
         <div class="halves">
-          {chooseKind(status).isSent && <OldVersionUsers status={status} />}
+          {chooseProfile(status).isSent && <OldVersionUsers status={status} />}
           <WithCharts>{({ OldVersionChart }) => <OldVersionChart status={status} />}</WithCharts>
         </div>
       )}

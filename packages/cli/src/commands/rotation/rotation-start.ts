@@ -1,7 +1,7 @@
 /** `rollcall rotation start`, and what it shares with `rollcall disable`. */
 
 import { adviseDeclaring, adviseExpiry, adviseFormat } from '@rollcall/core/internal/declaring';
-import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
+import { versionRulesOf } from '@rollcall/core/internal/kind-profiles';
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
 import { judgePhase } from '@rollcall/core/wording';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';

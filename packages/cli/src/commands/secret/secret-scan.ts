@@ -1,7 +1,7 @@
 /** `rollcall secret scan` and `dismiss`: copies of a shared token that must be replaced before a version is disabled. */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
+import { versionRulesOf } from '@rollcall/core/internal/kind-profiles';
 import { parseHostId, parseSecretName } from '@rollcall/core/keys';
 import { type PlanAnswer, routes, type ScanAnswer } from '@rollcall/protocol';
 import { searchHosts } from '../../hub/search-hosts.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sentToken } from '../../secret-kinds/sent-token/sent-token.ts';
+import { chooseKind } from '../../secret-kinds/kinds.ts';
 import { nothingSkipped, participant, tokenRotation } from '../model/participant.fixture.ts';
 import type { Rotation } from '../model/phases.ts';
 import { everyReaderKnown } from '../requirements/token-requirements.ts';
@@ -21,6 +21,6 @@ it.each<[string, Partial<Rotation>, number, boolean]>([
   const scan = { ...nothingSkipped, askedAtMs: NOW_MS - minutes * MINUTE_MS, copies: [], more: 0, unconnected };
   const host = participant('a', { seesUnits: true, scan });
   expect(everyReaderKnown(rotation).findMissing(host)).toEqual(counts ? null : { code: 'scan_pending' });
-  const items = findReaderItems(rotation, { participants: [host] }, sentToken.searchedIn);
+  const items = findReaderItems(rotation, { participants: [host] }, chooseKind({}).searchedIn);
   expect(items.some(({ code }) => code === 'reader_unconnected')).toBe(counts);
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { callersNotSwitched } from '../../legacy/callers.ts';
 import { findUnverified, predictUnverified } from '../../legacy/secret-kinds.ts';
 import { refusalOf } from '../../refusal.fixture.ts';
-import { sentToken } from '../../secret-kinds/sent-token/sent-token.ts';
+import { chooseKind } from '../../secret-kinds/kinds.ts';
 import { caller, nothingSkipped, participant, replica, service, tokenRotation } from '../model/participant.fixture.ts';
 import type { Participant, TokenFileState } from '../model/participant.ts';
 import type { Phase } from '../model/phases.ts';
@@ -214,7 +214,11 @@ it('a caller that last sent the old version stops a rotation whose other items o
 
 it('predicts that `auto: all` waits for a self-reported probe, also where items only warn', () => {
   const stop = (auto: 'all' | 'to_disable', given: TokenEvidence, excluded: string[] = []) =>
-    predictStop(sentToken, tokenRotation('accept', { excluded, terms: { auto, batch: 1, deadlineMs: null } }), given);
+    predictStop(
+      chooseKind({}),
+      tokenRotation('accept', { excluded, terms: { auto, batch: 1, deadlineMs: null } }),
+      given,
+    );
   const lenient = evidence(healthy, { warnsBecause: 'setting' });
   const waits = { phase: 'observe', items: [], isSelfReported: true };
   expect(stop('all', evidence(healthy))).toEqual(waits);

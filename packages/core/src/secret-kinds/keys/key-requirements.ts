@@ -11,7 +11,7 @@ import {
   everyVerifierAcceptsBoth,
 } from '../../rotation/requirements/token-requirements.ts';
 import type { PlanFacts } from '../kind.ts';
-import { ofToken } from '../sent-token/sent-token.ts';
+import { ofToken } from '../sent-token/rules.ts';
 import { concernsKey } from './key-items.ts';
 
 export const SEARCHED_IN: readonly Phase[] = ['accept', 'observe', 'reverting'];

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Participant } from '../../rotation/model/participant.ts';
 import { findRoles } from '../../rotation/requirements/plan.ts';
-import { signingKey } from './signing-key.ts';
+import { signingRules } from './rules.ts';
 
 const fleetWith = (...services: string[]) =>
   [
@@ -22,7 +22,7 @@ it.for([
 ] as const)('takes a file of %j for checked only if a front checks for each of them', ([services, unchecked]) => {
   const fleet = fleetWith(...services);
   const evidence = { participants: fleet, callersBehind: [], hasLostCallers: false, acceptances: [] };
-  const items = signingKey.findUnverified('accepted', { secret: 'key', excluded: [] }, evidence);
+  const items = signingRules.findUnverified('accepted', { secret: 'key', excluded: [] }, evidence);
   expect(items.filter(({ code }) => code === 'list_missing').map(({ who }) => who)).toEqual(unchecked);
   expect(findRoles(fleet).assumedSenders).toEqual(unchecked);
 });

@@ -8,7 +8,7 @@ import {
   pickDeclaration,
 } from '@rollcall/core/internal/declaring';
 import { type DeclaredSecret, type FileProblem, type FleetFile, findNamed } from '@rollcall/core/internal/fleet-file';
-import { chooseKind } from '@rollcall/core/internal/secret-kinds';
+import { chooseProfile } from '@rollcall/core/internal/secret-kinds';
 import type { Caches } from '../../hub.ts';
 
 /** Also sets the fields that no longer apply to `none`, so that the plan shows them. */
@@ -56,7 +56,7 @@ function findConflict(
   if (issuer !== undefined && (use !== 'sent' || format !== 'none'))
     return ['issuer', 'requires a secret that is sent, and has no format'];
   const isScheduled = (policy?.every ?? policy?.schedule) !== undefined;
-  const kind = chooseKind({
+  const kind = chooseProfile({
     use,
     issuedBy: issuer === undefined ? undefined : 'issuer',
     isFromVendor: expires !== undefined,

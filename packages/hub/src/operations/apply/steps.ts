@@ -19,7 +19,7 @@ import {
   sectionOf,
 } from '@rollcall/core/internal/fleet-file';
 import { normalizePolicy } from '@rollcall/core/internal/policy';
-import { chooseKind } from '@rollcall/core/internal/secret-kinds';
+import { chooseProfile } from '@rollcall/core/internal/secret-kinds';
 import { parseServiceIdentity } from '@rollcall/core/keys';
 import { parseDuration } from '@rollcall/core/time';
 import { type PoolSettings, type Route, routes } from '@rollcall/protocol';
@@ -203,7 +203,7 @@ function declarationOf({ wanted }: Plan, name: string): Declaration {
 /** Such a declaration must follow the removal of a schedule. Any other must precede a new schedule. */
 function excludesSchedule({ name }: Change, plan: Plan): boolean {
   const { use, expires = 'none' } = declarationOf(plan, name);
-  return chooseKind({ use, isFromVendor: expires !== 'none' }).unsupported.schedule !== undefined;
+  return chooseProfile({ use, isFromVendor: expires !== 'none' }).unsupported.schedule !== undefined;
 }
 
 /** It lets a team choose the first value and read later ones, so it needs the role of an import. */

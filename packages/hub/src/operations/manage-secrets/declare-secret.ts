@@ -14,7 +14,7 @@ import {
   mergeDeclaration,
   pickDeclaration,
 } from '@rollcall/core/internal/declaring';
-import { chooseKind, findKindNamed } from '@rollcall/core/internal/secret-kinds';
+import { chooseProfile, findProfileNamed } from '@rollcall/core/internal/secret-kinds';
 import type { CreateSecretBody, SecretRow } from '@rollcall/protocol';
 import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
 import { type Actor, auditChange } from '../../audit/audit.ts';
@@ -79,8 +79,8 @@ export async function storeDeclaration(
     await assertAtRest(hub, tx, secret);
   const concernsHosts = isDamaged || changesUse || changesList;
   if (concernsHosts) await assertHostsKnown(hub, tx, secret);
-  const keptVersions = isDamaged || chooseKind(before).keepsVersions;
-  if (keptVersions && !chooseKind(after).keepsVersions) assertConfirmed(secret, versions, body);
+  const keptVersions = isDamaged || chooseProfile(before).keepsVersions;
+  if (keptVersions && !chooseProfile(after).keepsVersions) assertConfirmed(secret, versions, body);
 
   await writeDeclaration(tx, hub.vault, secret, record);
   await auditChange(hub, tx, actor, 'secret.declaration_changed', secret, { ...after });
@@ -144,7 +144,7 @@ async function verifyDeclaration(
   const { expires, ...fields } = after;
   const issuer = await findIssuer(hub, db, secret);
   // The kind that the secret has whatever is declared.
-  const source = findKindNamed(kindOfToken(issuer, versions))?.source;
+  const source = findProfileNamed(kindOfToken(issuer, versions))?.source;
   if (secret === MASTER || (source !== 'hub' && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
     throw new RollcallError('declaration_unsupported', { secret });
   if (expires !== undefined) assertMayExpire(secret, issuer);

@@ -2,7 +2,7 @@
 
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
 import { canKeepFormat, findFormatChange, findFormatRisk, findLikelyUse } from '@rollcall/core/internal/declaring';
-import { findKindNamed } from '@rollcall/core/internal/secret-kinds';
+import { findProfileNamed } from '@rollcall/core/internal/secret-kinds';
 import type { PlanAnswer, SecretRow } from '@rollcall/protocol';
 import { findMeta } from '../../database/meta.ts';
 import type { Db } from '../../database/schema.ts';
@@ -54,7 +54,7 @@ export function showFormatChange(
   kind: CredentialKind,
 ): Pick<PlanAnswer, 'formatChange'> {
   const current = secrets.versions(secret).find(({ state }) => state === 'current');
-  const value = current && findKindNamed(kind)?.source === 'hub' ? textOf(current) : undefined;
+  const value = current && findProfileNamed(kind)?.source === 'hub' ? textOf(current) : undefined;
   if (value === undefined) return {};
   const to = findFormatChange(secrets.declaration(secret), value);
   return to === undefined ? {} : { formatChange: { to, canKeep: canKeepFormat(value) } };

@@ -4,7 +4,7 @@ import { isRollcallError } from '@rollcall/core/errors';
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
 import { whyUnsupported } from '@rollcall/core/internal/capabilities';
 import { withoutAccepted } from '@rollcall/core/internal/risks';
-import { findKindNamed, versionRulesOf } from '@rollcall/core/internal/secret-kinds';
+import { findProfileNamed, versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { findCopy, isOnlySelfReported, predictStop, predictUnverifiedOf } from '@rollcall/core/internal/unverified';
 import {
   type Acceptance,
@@ -57,7 +57,7 @@ export async function planRotation(hub: Deps, secret: string, batch: number = GR
     ...showFormatChange(hub, secret, plan.kind),
     ...showFormatRisk(hub, secret),
     ...(hub.secrets.declaration(secret).expiries && { hasExpiry: true }),
-    ...(findKindNamed(plan.kind)?.source === 'issuer' &&
+    ...(findProfileNamed(plan.kind)?.source === 'issuer' &&
       disabled.length > 0 && { destroys: disabled.map((one) => one.version) }),
   };
 }

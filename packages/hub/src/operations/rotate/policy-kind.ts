@@ -1,3 +1,4 @@
+/** Applies the policy of a secret to the steps that the hub takes by itself. */
 import { findHoldMs, type RunPolicy, underPolicy } from '@rollcall/core/internal/policy';
 import { type Batch, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import type { RotationStatus } from '@rollcall/protocol';

@@ -4,7 +4,7 @@ import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { parseGivenSuccessor } from '@rollcall/core/internal/credentials';
 import { assertValueFits, chooseFormat, generateNext, isOwnToken } from '@rollcall/core/internal/declaring';
-import { findKindNamed } from '@rollcall/core/internal/secret-kinds';
+import { findProfileNamed } from '@rollcall/core/internal/secret-kinds';
 import type { Tx } from '../../database/schema.ts';
 import type { Caches } from '../../hub.ts';
 import { verifyNextValue } from '../issued-login/check-start.ts';
@@ -22,7 +22,7 @@ export async function chooseNextValue(
   given: string | undefined,
 ): Promise<Uint8Array | undefined> {
   const { secret } = current;
-  const source = findKindNamed(await readCredentialKind(hub, tx, secret))?.source;
+  const source = findProfileNamed(await readCredentialKind(hub, tx, secret))?.source;
   if (source === 'issuer') {
     if (given !== undefined) throw new RollcallError('issuer_value_refused');
     return undefined;

@@ -2,7 +2,7 @@
 
 import { isDisabling } from '@rollcall/core/auth-methods';
 import { assertCapable, type Capability, type CredentialKind } from '@rollcall/core/internal/capabilities';
-import { chooseKind } from '@rollcall/core/internal/secret-kinds';
+import { chooseProfile } from '@rollcall/core/internal/secret-kinds';
 import { AUTHORITY } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Basics, Using } from '../../hub.ts';
@@ -30,7 +30,7 @@ export function kindOfToken(
   { use, expiries }: StoredDeclaration = {},
 ): CredentialKind {
   const issuedBy = issuer && (issuer.evidence?.kind === 'manual' ? 'operator' : 'issuer');
-  return chooseKind({ use, issuedBy, isFromVendor: expiries !== undefined || versions.some(hasFields) }).name;
+  return chooseProfile({ use, issuedBy, isFromVendor: expiries !== undefined || versions.some(hasFields) }).name;
 }
 
 /** Throws `store_unreadable`. */

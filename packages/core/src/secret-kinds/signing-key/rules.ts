@@ -1,4 +1,4 @@
-/** A key that signs sessions or messages. The old version ends one lifetime after the last process has signed with it. */
+/** The old version of a signing key ends one lifetime after the last process has signed with it. */
 import { listWrapped } from '../../rotation/evidence/wrapped-services.ts';
 import type { Blocker } from '../../rotation/model/blocker.ts';
 import type { HostScan, Participant } from '../../rotation/model/participant.ts';
@@ -7,27 +7,12 @@ import { everyHostSearchedFor } from '../../rotation/requirements/token-requirem
 import { endKey, ofRetiring } from '../keys/key-ending.ts';
 import { findKeyItems, findMissingLists } from '../keys/key-items.ts';
 import { predictKeyBlockers, requireOfKey, SEARCHED_IN, withoutLists } from '../keys/key-requirements.ts';
-import type { EndingFacts, EndingProgress, EndingView, SecretKind } from '../kind.ts';
+import type { EndingFacts, EndingProgress, EndingView, KindRules } from '../kind.ts';
 import { everyWrapperQuiet, listCovered, listSigners } from './wrapped-key.ts';
 
 const requirements = requireOfKey(everyHostSearchedFor(selectCopies), everyWrapperQuiet);
 
-export const signingKey: SecretKind<'signing_key'> = {
-  name: 'signing_key',
-  words: {
-    label: 'signing key',
-    meaning: 'it signs sessions, cookies or messages',
-    acceptedUntil: 'its signatures have expired',
-    wait: (span) => `the signatures’ lifetime of ${span}`,
-  },
-  takes: ['lifetime', 'list'],
-  unsupported: {
-    rehearse: { code: 'not_supported', reason: 'signatures of the trial key would outlast the rehearsal' },
-  },
-
-  source: 'hub',
-  defaultFormat: 'keep',
-
+export const signingRules: KindRules = {
   plan(facts) {
     const { participants, terms, quietWindowMs } = facts;
     const plan = { blockers: predictKeyBlockers(facts), observeMs: terms.lifetimeMs ?? 0 };
@@ -49,12 +34,6 @@ export const signingKey: SecretKind<'signing_key'> = {
     advance: (_view, progress) => progress,
     findBlockers: awaitExpiry,
   }),
-
-  isSent: false,
-  isCheckedElsewhere: false,
-  keepsVersions: false,
-  locksData: false,
-  isAlwaysStrict: true,
 };
 
 /** In accept, processes do not count on a host where a program has no list: it rightly has only the old version until the switch. */

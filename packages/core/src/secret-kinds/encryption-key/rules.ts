@@ -1,29 +1,17 @@
+/**
+ * The old version of an encryption key ends when each program has re-encrypted its data, and never at a deadline:
+ * `uses/key-gate.ts` has that rule.
+ */
 import { everyHostSearchedFor } from '../../rotation/requirements/token-requirements.ts';
 import { endKey } from '../keys/key-ending.ts';
 import { findKeyItems, findMissingLists } from '../keys/key-items.ts';
 import { predictKeyBlockers, requireOfKey, SEARCHED_IN, withoutLists } from '../keys/key-requirements.ts';
-import type { SecretKind } from '../kind.ts';
+import type { KindRules } from '../kind.ts';
 import { awaitReencryption, findUncoveredData, listReencrypters, nextTurn } from './reencrypt-in-turns.ts';
 
 const requirements = requireOfKey(everyHostSearchedFor(withoutLists));
 
-export const encryptionKey: SecretKind<'encryption_key'> = {
-  name: 'encryption_key',
-  words: {
-    label: 'encryption key',
-    meaning: 'it encrypts stored data',
-    note: 'old versions stay until you destroy them',
-    acceptedUntil: 'its data is re-encrypted',
-    wait: () => 'the time to re-encrypt the data',
-  },
-  takes: ['list'],
-  unsupported: {
-    rehearse: { code: 'not_supported', reason: 'data under the trial key would outlast the rehearsal' },
-  },
-
-  source: 'hub',
-  defaultFormat: 'keep',
-
+export const encryptionRules: KindRules = {
   plan: (facts) => ({
     blockers: predictKeyBlockers(facts),
     observeMs: 0,
@@ -42,10 +30,4 @@ export const encryptionKey: SecretKind<'encryption_key'> = {
     }),
   // Any copy counts. A job may have used one in a file, and that only costs another `--verify`.
   ending: endKey({ mayHaveWritten: () => true, advance: nextTurn, findBlockers: awaitReencryption }),
-
-  isSent: false,
-  isCheckedElsewhere: false,
-  keepsVersions: true,
-  locksData: true,
-  isAlwaysStrict: true,
 };

@@ -1,10 +1,10 @@
 /** A value that Rollcall delivers to programs, and never rotates. */
-import type { SecretKind, Unsupported } from '../kind.ts';
-import { sentToken } from '../sent-token/sent-token.ts';
+import type { KindProfile, Unsupported } from '../profile.ts';
+import { sentToken } from '../sent-token/profile.ts';
 
 const neverChanges: Unsupported = { code: 'secret_fixed', reason: 'its use is declared as fixed' };
 
-export const fixedValue: SecretKind<'fixed'> = {
+export const fixedValue: KindProfile<'fixed'> = {
   ...sentToken,
   name: 'fixed',
   words: { ...sentToken.words, label: 'fixed value', meaning: 'it must never change', note: 'never rotated' },
