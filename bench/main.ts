@@ -1,12 +1,13 @@
 /**
  * `npm run bench -- [--json] [--once] [--all | NAME…]` runs the headline benchmarks, all, or the named ones. Exits with
- * 1 if a result misses its bound.
+ * 1 if a result fails its guard, or a benchmark does not finish.
  */
 import { availableParallelism, cpus } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { benchmarks, headline } from './catalog.ts';
-import { isMissed, judge, type NamedResult, type Run } from './runner/judge.ts';
+import { fails, withVerdict } from './runner/guard.ts';
+import { judge, type NamedResult, type Run } from './runner/judge.ts';
 import { findVersions } from './runner/peers.ts';
 import { lineOf, setupOf, verdictOf } from './runner/print.ts';
 
@@ -32,7 +33,7 @@ const progress = values.json ? process.stderr : process.stdout;
 const results: NamedResult[] = [];
 for (const benchmark of chosen) {
   const measured = await judge(benchmark, { peers, repeats }, console.error);
-  results.push(...measured.map((result) => ({ ...result, benchmark: benchmark.name })));
+  results.push(...measured.map((result) => withVerdict({ ...result, benchmark: benchmark.name })));
   for (const result of measured) progress.write(`${lineOf(result)}\n`);
 }
 
@@ -40,4 +41,4 @@ const machine = `${cpus()[0]?.model ?? 'unknown processor'}, ${availableParallel
 const run: Run = { results, machine, peers, repeats };
 progress.write(`\n${setupOf(run)}\n${verdictOf(results)}\n`);
 if (values.json) process.stdout.write(`${JSON.stringify(run)}\n`);
-process.exitCode = results.some(isMissed) ? 1 : 0;
+process.exitCode = results.some(fails) ? 1 : 0;

@@ -3,14 +3,14 @@
  * The result is the median round.
  */
 
-/** One result and its bound. */
+/** One result and its target. */
 export interface BenchResult {
   readonly id: string;
   readonly value: number;
   readonly unit: string;
   readonly atLeast?: number;
   readonly atMost?: number;
-  /** `true` where there is no bound, and `false` where nothing was measured. */
+  /** Whether the target is met: `true` where there is no target, and `false` where nothing was measured. */
   readonly holds: boolean;
   /** Why this machine cannot measure it. */
   readonly skipped?: string;
@@ -54,7 +54,7 @@ export function atMost(id: string, value: number, unit: string, bound: number): 
   return { id, value, unit, atMost: bound, holds: value <= bound };
 }
 
-/** A result without a bound, because it depends on the machine. */
+/** A result without a target, because it depends on the machine. */
 export function figure(id: string, value: number, unit: string): BenchResult {
   return { id, value, unit, holds: true };
 }

@@ -1,5 +1,6 @@
-/** Replaces the parts of a page between `<!-- generated: NAME -->` and `<!-- end -->`. */
-import { isMissed, type NamedResult, type Run } from '../runner/judge.ts';
+/** Replaces the parts of pages between `<!-- generated: NAME -->` and `<!-- end -->`. */
+import { fails, guardOf, missesTarget } from '../runner/guard.ts';
+import type { NamedResult, Run } from '../runner/judge.ts';
 import { boundOf, format, setupOf } from '../runner/print.ts';
 import { HOW_TO_RUN } from './read-run.ts';
 
@@ -8,57 +9,58 @@ export type Row = readonly [measure: string, result: string, baseline: string];
 /** The rows of each benchmark. */
 export type Table = Readonly<Record<string, readonly Row[]>>;
 
-export const PLOT_FILE = 'images/growth.svg';
 const PLACEHOLDER = /\{([\w.-]+)( unit)?\}/g;
 
-export function renderPage(page: string, tables: Readonly<Record<string, Table>>, run: Run): string {
+export function renderPages(pages: readonly string[], tables: Readonly<Record<string, Table>>, run: Run): string[] {
   const needed = new Set(Object.values(tables).flatMap((table) => Object.keys(table)));
   const absent = [...needed].filter((name) => !run.results.some(({ benchmark }) => benchmark === name));
   if (absent.length > 0) throw new Error(`The run lacks ${absent.join(' ')}. ${HOW_TO_RUN}`);
-  let text = replacePart(page, 'run', describeRun(run, JSON.stringify(tables)));
-  for (const [name, table] of Object.entries(tables)) text = replacePart(text, name, renderTable(table, run));
-  return text;
+  let texts = replacePart(pages, 'run', `The figures are ${kindOf(run)} from one run: ${setupOf(run)}.`);
+  texts = replacePart(texts, 'verdict', describeVerdict(run, JSON.stringify(tables)));
+  for (const [name, table] of Object.entries(tables)) texts = replacePart(texts, name, renderTable(table, run));
+  return texts;
 }
 
 /** Replaces one table, which then names its own machine. */
-export function renderSeparately(page: string, name: string, table: Table, run: Run): string {
+export function renderSeparately(pages: readonly string[], name: string, table: Table, run: Run): string[] {
   const source = `These figures are ${kindOf(run)} from a separate run: ${setupOf(run)}.`;
-  return replacePart(page, name, `${source}\n\n${renderTable(table, run)}`);
+  return replacePart(pages, name, `${source}\n\n${renderTable(table, run)}`);
 }
 
 function kindOf({ repeats }: Run): string {
   return repeats === 1 ? 'single measurements' : `medians of ${repeats}`;
 }
 
-function replacePart(page: string, name: string, content: string): string {
+function replacePart(pages: readonly string[], name: string, content: string): string[] {
   const [start, end] = [`<!-- generated: ${name} -->`, '<!-- end -->'];
   const part = new RegExp(`${start}(?:(?!<!--).)*${end}`, 's');
-  if (!part.test(page)) throw new Error(`Add ${start} and ${end} to the page.`);
-  return page.replace(part, () => `${start}\n\n${content}\n\n${end}`);
+  if (pages.filter((page) => part.test(page)).length !== 1)
+    throw new Error(`Add ${start} and ${end} to exactly one page.`);
+  return pages.map((page) => page.replace(part, () => `${start}\n\n${content}\n\n${end}`));
 }
 
-/** Lists the misses that none of the `cells` shows. */
-function describeRun(run: Run, cells: string): string {
+/** Counts failures and missed targets, and lists those that none of the `cells` shows. */
+function describeVerdict({ results }: Run, cells: string): string {
   const shown = new Set([...cells.matchAll(PLACEHOLDER)].map(([, id]) => id));
-  const misses = run.results.filter(({ holds }) => !holds);
-  const others = misses
-    .filter(({ id }) => !shown.has(id))
+  const others = results
+    .filter((result) => !shown.has(result.id) && (!result.holds || fails(result)))
     .map((result) => {
-      const problem =
-        whyUnmeasured(result) ?? `**missed** with ${format(result.value)} ${result.unit} (${boundOf(result)})`;
-      return `- \`${result.id}\`: ${problem}`;
+      const bounds = Object.entries({ target: markTarget(result), guard: markGuard(result) })
+        .flatMap(([name, text]) => (text === undefined ? [] : [`${name} ${text}`]))
+        .join('; ');
+      return `- \`${result.id}\`: ${whyUnmeasured(result) ?? `${format(result.value)} ${result.unit} (${bounds})`}`;
     });
+  const [failed, missed] = [results.filter(fails).length, results.filter(missesTarget).length];
+  const guards = failed === 0 ? 'No guard fails.' : `The run **fails ${failed}** of its guards.`;
   return [
-    `The figures are ${kindOf(run)} from one run: ${setupOf(run)}.`,
-    misses.length === 0 ? 'Every bound holds.' : `The run **misses ${misses.length}** of its bounds.`,
-    ...(others.length === 0 ? [] : ['The tables mark the misses, except:', others.join('\n')]),
-    `![The hub's processor time for a rotation, by the size of the fleet](${PLOT_FILE})`,
+    missed === 0 ? guards : `${guards} The run **misses ${missed}** of its targets.`,
+    ...(others.length === 0 ? [] : ['The tables do not show these results:', others.join('\n')]),
   ].join('\n\n');
 }
 
 function renderTable(table: Table, run: Run): string {
   const rows = Object.entries(table).flatMap(([name, own]) => own.map((row) => renderRow(name, row, run)));
-  return ['| Measure | Result | Baseline | Bound | NAME |', '|---|---|---|---|---|', ...rows].join('\n');
+  return ['| Measure | Result | Baseline | Target | Guard | NAME |', '|---|---|---|---|---|---|', ...rows].join('\n');
 }
 
 function renderRow(benchmark: string, [measure, ...cells]: Row, { results }: Run): string {
@@ -74,11 +76,19 @@ function renderRow(benchmark: string, [measure, ...cells]: Row, { results }: Run
   };
   const filled = cells.map((cell) => cell.replaceAll(PLACEHOLDER, fill));
   const unmeasured = used.map(whyUnmeasured).find((why) => why !== undefined);
-  const bounds = used
-    .filter((result) => boundOf(result) !== undefined)
-    .map((result) => (isMissed(result) ? `**missed:** ${boundOf(result)}` : boundOf(result)));
-  const shown = unmeasured === undefined ? [...filled, bounds.join('; ')] : [unmeasured, '', ''];
+  const bounds = [markTarget, markGuard].map((mark) => used.flatMap((result) => mark(result) ?? []).join('; '));
+  const shown = unmeasured === undefined ? [...filled, ...bounds] : [unmeasured, '', '', ''];
   return `| ${[measure, ...shown, `\`${benchmark}\``].join(' | ')} |`;
+}
+
+function markTarget(result: NamedResult): string | undefined {
+  const target = boundOf(result);
+  return target && `${missesTarget(result) ? '**missed:**' : 'met:'} ${target}`;
+}
+
+function markGuard(result: NamedResult): string | undefined {
+  const guard = boundOf(guardOf(result));
+  return guard && (fails(result) ? `**fails:** ${guard}` : guard);
 }
 
 function whyUnmeasured({ skipped, value }: NamedResult): string | undefined {

@@ -1,6 +1,10 @@
-/** What docs/performance.md shows. */
+/** What the pages show. */
 import type { Growth } from './plot.ts';
 import type { Row, Table } from './render.ts';
+
+/** Each table is on one of these pages. */
+export const PAGES: readonly string[] = ['docs/performance.md', 'bench/results.md'];
+export const PLOT_FILE = 'docs/images/growth.svg';
 
 export const growth: Growth = {
   title: 'Switching a shared token: milliseconds of hub processor time per host',
@@ -82,6 +86,25 @@ const hub: Table = {
       'one secret',
     ],
   ],
+  heartbeat: [
+    ['Rate of full heartbeats', '{heartbeat.of_bare} times', 'a bare `node:https` server that parses the same body'],
+  ],
+  replicas: [
+    ratio('Heartbeats per processor second on two replicas and PostgreSQL', 'replicas.of_sqlite', 'one hub on SQLite'),
+  ],
+  map: [
+    [
+      'The map of 10,000 hosts, until Chromium has painted it',
+      '{map.load_10000} ms ({map.load_growth} times)',
+      '100 hosts: {map.load_100} ms',
+    ],
+  ],
+  audit: [
+    ['Memory to verify a million audit records', '{audit.verify_memory} MB', 'the export: {audit.export_size} MB'],
+  ],
+};
+
+const sizing: Table = {
   mtls: [
     [
       'Heartbeats over mTLS',
@@ -95,7 +118,6 @@ const hub: Table = {
     ],
   ],
   heartbeat: [
-    ['Rate of full heartbeats', '{heartbeat.of_bare} times', 'a bare `node:https` server that parses the same body'],
     ["Heap per connected host, without OpenSSL's buffers", '{heartbeat.heap_per_host} bytes more', 'an empty hub'],
   ],
   scale: [
@@ -115,25 +137,12 @@ const hub: Table = {
       '{scale.loaded} s until it answers operators',
     ],
   ],
-  replicas: [
-    ratio('Heartbeats per processor second on two replicas and PostgreSQL', 'replicas.of_sqlite', 'one hub on SQLite'),
-  ],
   rotation: [
     [
       'Processor time to rotate a shared token',
       '{rotation.token_cpu_per_host} ms per host',
       'the master key: {rotation.cpu_per_host} ms',
     ],
-  ],
-  map: [
-    [
-      'The map of 10,000 hosts, until Chromium has painted it',
-      '{map.load_10000} ms ({map.load_growth} times)',
-      '100 hosts: {map.load_100} ms',
-    ],
-  ],
-  audit: [
-    ['Memory to verify a million audit records', '{audit.verify_memory} MB', 'the export: {audit.export_size} MB'],
   ],
 };
 
@@ -155,9 +164,6 @@ const systems: Table = {
     `{idle.${of}_cpu} and {idle.${of}_memory} times`,
     'no wake-ups',
   ]),
-  proxies: ['nginx', 'HAProxy'].map((name) =>
-    ratio(`Rate of ${name} when it checks the token`, `proxies.${name.toLowerCase()}`, 'a plain access log'),
-  ),
   'jwt-join': [ratio('Rate of joins by JWT, without TLS', 'jwt-join.of_token', 'joins by token')],
   turnover: [
     [
@@ -191,6 +197,9 @@ const systems: Table = {
 const libraries: Table = {
   libraries: ['TypeScript', 'Go', 'Python'].map((name) =>
     ratio(`Rate of a minimal service with the ${name} library`, `libraries.${name.toLowerCase()}_of_open`, 'no check'),
+  ),
+  proxies: ['nginx', 'HAProxy'].map((name) =>
+    ratio(`Rate of ${name} when it checks the token`, `proxies.${name.toLowerCase()}`, 'a plain access log'),
   ),
 };
 
@@ -294,6 +303,7 @@ export const tables: Readonly<Record<string, Table>> = {
   agent,
   rotations,
   hub,
+  sizing,
   systems,
   libraries,
   daemon,

@@ -39,7 +39,3 @@ export async function judge(
     return [{ id: name, value: Number.NaN, unit: 'FAILS: it did not finish', holds: false }];
   }
 }
-
-export function isMissed(result: BenchResult): boolean {
-  return !result.holds && result.skipped === undefined;
-}

@@ -1,22 +1,29 @@
 /** Results as text. */
 import type { BenchResult } from '../measure.ts';
-import { isMissed, type Run } from './judge.ts';
+import { type Bound, fails, guardOf, missesTarget } from './guard.ts';
+import type { Run } from './judge.ts';
 
 export function lineOf(result: BenchResult): string {
   const id = result.id.padEnd(42);
   if (result.skipped !== undefined) return `${id} ${'skipped'.padStart(10)}  ${result.skipped}`;
-  const bound = boundOf(result);
-  const verdict = bound === undefined ? '' : `${result.holds ? 'holds' : 'FAILS'}: ${bound}`;
-  return `${id} ${format(result.value).padStart(10)}  ${result.unit}  ${verdict}`.trimEnd();
+  const [guard, target] = [boundOf(guardOf(result)), boundOf(result)];
+  const verdicts = [
+    ...(guard === undefined ? [] : [`guard ${fails(result) ? 'FAILS' : 'holds'}: ${guard}`]),
+    ...(target === undefined ? [] : [`target ${missesTarget(result) ? 'missed' : 'met'}: ${target}`]),
+  ];
+  return `${id} ${format(result.value).padStart(10)}  ${result.unit}  ${verdicts.join('; ')}`.trimEnd();
 }
 
 export function verdictOf(results: readonly BenchResult[]): string {
-  const missed = results.filter(isMissed).map(({ id }) => id);
-  const skipped = results.filter((result) => result.skipped !== undefined).map(({ id }) => id);
-  const lines = Object.entries({ Missed: missed, Skipped: skipped })
-    .filter(([, ids]) => ids.length > 0)
-    .map(([label, ids]) => `${label}: ${ids.join(', ')}`);
-  return lines.length === 0 ? 'Every bound holds.' : lines.join('\n');
+  const list = (label: string, matches: (result: BenchResult) => boolean): string[] => {
+    const ids = results.filter(matches).map(({ id }) => id);
+    return ids.length === 0 ? [] : [`${label}: ${ids.join(', ')}`];
+  };
+  return [
+    ...list('Missed targets', missesTarget),
+    ...list('Skipped', ({ skipped }) => skipped !== undefined),
+    list('Failed', fails)[0] ?? 'No guard fails.',
+  ].join('\n');
 }
 
 export function setupOf({ machine, peers }: Run): string {
@@ -27,7 +34,7 @@ export function format(value: number): string {
   return value >= 100 || Number.isInteger(value) ? Math.round(value).toLocaleString('en') : value.toPrecision(3);
 }
 
-export function boundOf({ atLeast, atMost }: BenchResult): string | undefined {
+export function boundOf({ atLeast, atMost }: Bound = {}): string | undefined {
   if (atLeast !== undefined) return `at least ${atLeast}`;
   return atMost === undefined ? undefined : `at most ${atMost}`;
 }
