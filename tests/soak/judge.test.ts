@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { faults } from './faults.ts';
-import { judge } from './judge.ts';
+import { type Check, judge } from './judge.ts';
 import type { Result } from './run.ts';
 
 const call = { type: 'rotation.needs_operator', text: 'db-1 is silent', data: { owner: 'team-data' } };
@@ -40,4 +40,15 @@ it.each<Partial<Result>>([
   { growth: [{ name: 'hub', megabytes: [100, 100], files: [10, 13] }] },
 ])('fails a run with %j', (change) => {
   expect([countMisses(good), countMisses({ ...good, ...change })]).toEqual([0, 1]);
+});
+
+it.each([
+  { rotations: 52, faults: [], guard: 57.6 },
+  { rotations: 52, faults, guard: 64.9 },
+  { rotations: 3, faults: [], guard: 30 },
+])('guards $rotations rotations at $guard minutes, and shows the target', ({ guard, ...plan }) => {
+  const duration = (minutes: number): Check | undefined => judge(plan, { ...good, minutes })[0];
+  expect(duration(30)).toEqual([true, `30.0 minutes; guard: at most ${guard}; target met: at most 30`]);
+  expect(duration(guard)?.[0]).toBe(true);
+  expect(duration(guard + 0.1)).toEqual([false, expect.stringContaining('target missed: at most 30')]);
 });

@@ -38,7 +38,7 @@ const reports = await Promise.all(
 );
 for (const { name, logs, checks } of reports) {
   print(`\n${name}, with seed ${seed} and logs in ${logs}`);
-  for (const [isMet, text] of checks) print(`  ${isMet ? 'ok  ' : 'MISS'}  ${text}`);
+  for (const [isMet, text] of checks) print(`  ${isMet ? 'ok  ' : 'FAIL'}  ${text}`);
 }
 // After a failure, an event may still be waiting.
 process.exit(reports.every(({ checks }) => checks.every(([isMet]) => isMet)) ? 0 : 1);
