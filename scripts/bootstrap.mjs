@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 /**
- * Installs and builds whatever is out of date: `node scripts/bootstrap.mjs [--no-build] [ROOT]`. Runs before `npm start`
- * and `npm test`, so it depends on nothing but Node and npm. Concurrent runs wait for a lock.
+ * Installs and builds whatever is out of date: `node scripts/bootstrap.mjs [--no-build | --bundle] [ROOT]`. Runs before
+ * `npm start` and `npm test`, so it depends on nothing but Node and npm. Concurrent runs wait for a lock. `--bundle` builds
+ * only the command and the dashboard, and compiles no package.
  *
  * The install brings the Node that Rollcall runs on. npm puts it first on the PATH of its scripts, so the system's Node
  * only has to run this file.
@@ -14,13 +15,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 const skipsBuild = process.argv[2] === '--no-build';
-const root = resolve(process.argv[skipsBuild ? 3 : 2] ?? join(dirname(fileURLToPath(import.meta.url)), '..'));
+const onlyBundles = process.argv[2] === '--bundle';
+const root = resolve(
+  process.argv[skipsBuild || onlyBundles ? 3 : 2] ?? join(dirname(fileURLToPath(import.meta.url)), '..'),
+);
 const state = join(root, '.bootstrap');
 const lock = join(state, 'lock');
 
 /** Inside node_modules, so that deleting that directory triggers a new install. */
 const installStamp = join(root, 'node_modules', '.rollcall-installed');
 const buildStamp = join(state, 'built');
+/** Ends the stamp of a build that has only bundled. Both kinds write the bundle, so they share one stamp. */
+const BUNDLED = ' bundled';
 
 const TOUCH_MS = 1_000;
 /** A lock with a dead pid is stale only after this long, because its owner may run in another container. */
@@ -70,7 +76,9 @@ function isInstalled() {
 }
 
 function isBuilt() {
-  return readText(buildStamp) === sourcesKey() && builtProjects().every((project) => exists(join(project, 'dist')));
+  const [stamp, key] = [readText(buildStamp), sourcesKey()];
+  if (onlyBundles) return [key, key + BUNDLED].includes(stamp) && exists(join(root, 'packages/cli/dist/bundle'));
+  return stamp === key && builtProjects().every((project) => exists(join(project, 'dist')));
 }
 
 async function install() {
@@ -87,8 +95,8 @@ async function build() {
   say('building …');
   // Hash before the build, so that edits during the build trigger another one.
   const key = sourcesKey();
-  await runNpm(['run', '--silent', 'build'], 'build.log');
-  writeFileSync(buildStamp, key);
+  await runNpm(['run', '--silent', onlyBundles ? 'bundle' : 'build'], 'build.log');
+  writeFileSync(buildStamp, onlyBundles ? key + BUNDLED : key);
 }
 
 /**

@@ -23,13 +23,14 @@ sleep "\${NPM_SLEEPS:-0.05}"
 case "$1" in
   ci) rm -rf node_modules; mkdir -p node_modules/.bin
       if [ -n "$NPM_NODE" ]; then printf '#!/bin/sh\\n%s\\n' "$NPM_NODE" > node_modules/.bin/node; chmod 755 node_modules/.bin/node; fi ;;
-  run) mkdir -p packages/a/dist ;;
+  run) mkdir -p packages/cli/dist/bundle; if [ "$3" = build ]; then mkdir -p packages/a/dist; fi ;;
 esac
 echo "$1 ended" >> "$NPM_LOG"
 `;
 
 const CI = 'ci --include=dev --ignore-scripts --no-audit --no-fund';
 const BUILD = 'run --silent build';
+const BUNDLE = 'run --silent bundle';
 
 let folder = '';
 let log = '';
@@ -78,6 +79,31 @@ describe('bootstrap', () => {
     change();
     await run();
     expect(calls()).toEqual([CI, BUILD, ...again]);
+  });
+
+  it('bundles once with --bundle, which a build replaces, but which replaces no build', async () => {
+    for (const flags of [['--bundle'], ['--bundle'], [], ['--bundle'], []])
+      expect(await run({}, flags)).toMatchObject({ code: 0 });
+    expect(calls()).toEqual([CI, BUNDLE, BUILD]);
+  });
+
+  it('builds again after it has bundled other sources', async () => {
+    await run();
+    write('packages/a/src/a.ts', 'export const a = 1;');
+    await run({}, ['--bundle']);
+    await run();
+    write('packages/a/src/a.ts', 'export {};');
+    await run({}, ['--bundle']);
+    write('packages/a/src/a.ts', 'export const a = 1;');
+    await run();
+    expect(calls()).toEqual([CI, BUILD, BUNDLE, BUILD, BUNDLE, BUILD]);
+  });
+
+  it('bundles again when the bundle is gone', async () => {
+    await run({}, ['--bundle']);
+    rmSync(join(folder, 'packages/cli/dist'), { recursive: true });
+    await run({}, ['--bundle']);
+    expect(calls()).toEqual([CI, BUNDLE, BUNDLE]);
   });
 
   it('does the work once when several run at once, and none ends before it is done', async () => {
@@ -184,9 +210,9 @@ describe('bootstrap', () => {
   });
 });
 
-function start(environment: Readonly<Record<string, string>>): ChildProcess {
+function start(environment: Readonly<Record<string, string>>, flags: readonly string[] = []): ChildProcess {
   const path = `${join(folder, 'bin')}:${process.env['PATH']}`;
-  const child = spawn(process.execPath, [join(root, 'scripts/bootstrap.mjs'), folder], {
+  const child = spawn(process.execPath, [join(root, 'scripts/bootstrap.mjs'), ...flags, folder], {
     env: { ...process.env, PATH: path, NPM_LOG: log, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
@@ -196,8 +222,9 @@ function start(environment: Readonly<Record<string, string>>): ChildProcess {
 
 async function run(
   environment: Readonly<Record<string, string>> = {},
+  flags: readonly string[] = [],
 ): Promise<{ code: number | null; output: string }> {
-  const child = start(environment);
+  const child = start(environment, flags);
   let output = '';
   for (const stream of [child.stdout, child.stderr])
     stream?.on('data', (chunk: Buffer) => (output += chunk.toString()));
