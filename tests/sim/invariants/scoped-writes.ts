@@ -37,8 +37,10 @@ function textOf(
   replacer?: typeof omitProofs,
 ): string {
   const { mac: _mac, ...row } = { mac: undefined, ...hosts.get(host) };
+  // The snapshot has the original of a forged row, but at the place of the forged fingerprint.
   const keys = hostKeys
     .filter((key) => key.host === host)
+    .sort((a, b) => (a.fingerprint < b.fingerprint ? -1 : 1))
     .map((key) => [key.fingerprint, key.state, key.first_use_until, key.proofs]);
   const own = [...tokens.values()].filter((token) => token.host === host);
   return JSON.stringify([row, keys, assignments.get(host), own], replacer);
