@@ -1,7 +1,7 @@
 /**
  * `npm run sim -- [--scenario NAME] [--script NAME] [--seeds N] [--first S] [--workers W] [--counts]`, or `--seed S` for a single
- * run. `--bail` ends a batch at its first failure. `--chosen` runs what CI runs.
- * One run in ten is repeated, and must give the same hash.
+ * run. `--bail` ends a batch at its first failure. `--chosen` runs what CI runs. One run in ten is repeated, and must give
+ * the same hash.
  */
 
 import { parseArgs } from 'node:util';

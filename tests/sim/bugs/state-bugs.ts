@@ -17,6 +17,7 @@ export const stateBugs: readonly Bug[] = [
     from: 'return host.provenVersion !== null && host.provenVersion >= version;',
     to: "return (host.provenVersion !== null && host.provenVersion >= version) || (host.pin === 'usable' && BUG());",
     breaks: 'whole registry',
+    script: 'master-rotation',
   },
   {
     name: 'window-never-closes',

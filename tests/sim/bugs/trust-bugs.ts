@@ -33,6 +33,7 @@ export const trustBugs: readonly Bug[] = [
     from: "['admitted', 'pinned', 'other', '*', addPending],",
     to: "['admitted', 'pinned', 'other', '*', (_held, published) => { BUG(); return pinKey({ fingerprint: published, trustSource: 'first-use', raisesIncarnation: false }, null); }],",
     breaks: 'no trust from a bearer',
+    script: 'attackers',
   },
   {
     name: 'token-not-spent',

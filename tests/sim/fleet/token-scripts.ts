@@ -129,7 +129,7 @@ export const tokenScripts: readonly Script<World>[] = [
       { act: backUp, until: ({ backup }) => backup !== undefined },
       start,
       settled,
-      cutOff('agent-1'),
+      ...['agent-1', 'agent-2', 'agent-3'].map(cutOff),
       { act: restore },
       command('hub accept-restore'),
       tokenCommand('token rotation start', refused('hosts_unreported')),

@@ -73,7 +73,8 @@ export async function rollback({ world }: Site): Promise<void> {
 }
 
 export async function leakWhileVendorIsDown({ world, vendor }: Site): Promise<void> {
-  vendor.api.downUntilMs = world.scheduler.nowMs + world.dice.between(90_000, PATIENCE_MS);
+  const forMs = world.knobs.choices.outageOf ? PATIENCE_MS : world.dice.between(90_000, PATIENCE_MS);
+  vendor.api.downUntilMs = world.scheduler.nowMs + forMs;
   start(world, 'leak');
 }
 

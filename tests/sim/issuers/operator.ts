@@ -18,7 +18,9 @@ export function command(world: World, name: string, act: (hub: Hub) => Promise<u
 
 export function start(world: World, reason: 'planned' | 'leak'): void {
   command(world, `rotation start (${reason})`, (hub) => {
-    const withinMs = shortestDeadlineMs(world.knobs.heartbeatMs) * world.dice.pick([1.1, 1.1, 2.5]);
+    const { heartbeatMs, choices } = world.knobs;
+    const shortestMs = shortestDeadlineMs(heartbeatMs);
+    const withinMs = shortestMs + (choices.deadlineSlackMs ?? shortestMs * world.dice.pick([0.1, 0.1, 1.5]));
     const deadlineMs = reason === 'leak' ? hub.clock.now() + Math.ceil(withinMs) : null;
     return rotations.start(hub, { secret: SECRET, reason, exclude: [], deadlineMs }, operator);
   });

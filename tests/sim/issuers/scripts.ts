@@ -16,7 +16,7 @@ const NO_RANDOM_FAULTS = { faultPerStep: 0 } as const;
 export const issuerScripts: readonly Script[] = [
   {
     name: 'rollback-and-leak',
-    choices: { episodes: [rollback, leakWhileVendorIsDown] },
+    choices: { episodes: [rollback, leakWhileVendorIsDown], outageOf: 'vendor', deadlineSlackMs: 5_000 },
     events: [
       'issued, planned: rolled_back',
       'issued, leak: done',

@@ -17,6 +17,8 @@ export interface Choices {
   readonly tokens?: Partial<TokenKnobs>;
   /** How many steps of rotations precede the backup, and how many a restore loses. */
   readonly steps?: { readonly kept: number; readonly lost: number };
+  /** How much later a deadline is than the hub requires. */
+  readonly deadlineSlackMs?: number;
   // fleet
   readonly masterReason?: 'planned' | 'leak';
   /** Whether an eviction bans the host. */
@@ -76,8 +78,6 @@ export interface Choices {
   readonly secrets?: readonly string[];
   /** Whether an init system starts a failed wrapper again. */
   readonly hasInit?: false;
-  /** How much later a deadline is than the hub requires. */
-  readonly deadlineSlackMs?: number;
   readonly budget?: string;
   /** Of each service. */
   readonly instances?: number;
