@@ -89,6 +89,8 @@ export function createService(
   const proof = createReportingProof(() => clock.monotonic());
   let held: ReadonlyMap<string, Assignment> = new Map();
   let tokens = createServiceTokens(undefined);
+  /** A report can arrive after the host has lost a version that it names, most often for the agent's own last probe. */
+  const everHeld = new Set<number>();
   let sockets: ServiceSockets | undefined;
   let openAgainAtMs = Number.NEGATIVE_INFINITY;
   let socketError: ErrorCode | undefined;
@@ -145,8 +147,8 @@ export function createService(
       let unknown: number | undefined;
       for (const { version, source, userAgent, count, ...times } of report.uses) {
         const token = tokens.byVersion.get(version);
-        if (token === undefined) unknown = version;
-        else
+        if (!everHeld.has(version)) unknown = version;
+        if (token !== undefined)
           note(
             token,
             { address: source, userAgent, route: '', declaredHost: null },
@@ -287,6 +289,7 @@ export function createService(
       if (assignment === held.get(secret)) return;
       held = new Map(assignment === undefined ? [] : [[secret, assignment]]);
       tokens = createServiceTokens(assignment);
+      for (const version of tokens.byVersion.keys()) everHeld.add(version);
       marks = createProbeMarks(nonce, assignment);
       counters.hold([...tokens.byVersion.values()]);
       probes.hold(held);

@@ -314,6 +314,16 @@ it('a full disk loses no counts, and usage is reported as missing meanwhile', as
   expect(countsOf(await heartbeat())).toEqual(['1: 2', '2: 0']);
 });
 
+it('takes a late report of a version that the host has lost meanwhile', async () => {
+  start();
+  await clock.advance(SERVICE_RELOAD_MS);
+  services.hold(holding([tokenRevision(3, [2], 2)]));
+  const report = (version: number) => () =>
+    requests.reportUsage(utf8(JSON.stringify({ uses: [{ version, source: 'a', userAgent: 'b', count: 1 }] })));
+  expect(report(1)).not.toThrow();
+  expect(report(3)).toThrow(expect.objectContaining({ code: 'usage_version_unknown' }));
+});
+
 it('counts the known versions in a report with an unknown one, because libraries do not send it again', async () => {
   start();
   await clock.advance(SERVICE_RELOAD_MS);
