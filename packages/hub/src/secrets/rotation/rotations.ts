@@ -37,7 +37,8 @@ export const findRotation: KeyedReader<Rotation | undefined> = keyedReader(
       .selectAll()
       .where((e) => e.or([e('id', 'in', keys), e('secret', 'in', keys)]))
       // By version and not by time, because the clock may have been set back since an earlier rotation.
-      .orderBy('to_version', 'desc'),
+      .orderBy('to_version', 'desc')
+      .$if(keys.length === 1, (query) => query.limit(sql.lit(1))),
   ),
   (row, key) => row.id === key || row.secret === key,
   ([row], vault) => row && decode(vault, row),

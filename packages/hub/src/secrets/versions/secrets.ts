@@ -7,6 +7,7 @@ import type { TokenVersion } from '@rollcall/core/rotation';
 import { upsertRows } from '../../database/batches.ts';
 import { compileOnce } from '../../database/compile-once.ts';
 import { findMeta } from '../../database/meta.ts';
+import { openOnce } from '../../database/open-once.ts';
 import { type KeyedReader, keyedReader } from '../../database/read-ahead.ts';
 import { deleteRecordsOfSecret } from '../../database/records.ts';
 import type { Db, SecretsTable, SecretVersionsTable, Tx } from '../../database/schema.ts';
@@ -84,8 +85,11 @@ export const listVersions: KeyedReader<VersionRecord[]> = keyedReader(
     db.selectFrom('secret_versions').selectAll().where('secret', 'in', secrets).orderBy('version'),
   ),
   (row, secret) => row.secret === secret,
-  (rows, vault) => rows.map((row) => openVersion(vault, row)),
+  (rows, vault) => rows.map((row) => openKnownVersion(vault, row)),
 );
+
+/** Each step of a rotation reads all versions of its secret. */
+const openKnownVersion = openOnce(({ secret, version }: SecretVersionsTable) => `${secret}/${version}`, openVersion);
 
 function openVersion(vault: Vault, stored: SecretVersionsTable): VersionRecord {
   const row = openRow<SecretVersionsTable>(vault, 'secret_versions', stored);
