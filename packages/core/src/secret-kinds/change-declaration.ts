@@ -8,7 +8,7 @@ import { isListOfKeys } from '../uses/infer-format.ts';
 import { parseKeyList } from '../uses/key-list.ts';
 import { chooseFormat } from './next-value.ts';
 import type { KindProfile } from './profile.ts';
-import { chooseProfile } from './profiles.ts';
+import { chooseProfile, nameUsesTaking } from './profiles.ts';
 
 const LIFETIME_MAX_MS = 3_650 * 86_400_000;
 
@@ -40,13 +40,13 @@ export function assertDeclaration(declared: Declaration): void {
 
 function assertLifetime(declared: Declaration): void {
   const [{ lifetime }, needsOne] = [declared, takes(declared, 'lifetime')];
-  const hint = 'Set the lifetime to how long a session or signature stays valid, such as `--lifetime 14d`.';
+  const hint =
+    'Set the lifetime to how long a session or anything else made with the secret stays valid, such as `--lifetime 14d`.';
   if (lifetime === undefined) {
-    if (needsOne) throw invalid('use', 'a key that signs needs a lifetime', hint);
+    if (needsOne) throw invalid('use', `a ${chooseProfile(declared).words.label} needs a lifetime`, hint);
     return;
   }
-  if (!needsOne)
-    throw invalid('lifetime', 'only a key that signs has a lifetime', 'Remove the lifetime, or set the use to signs.');
+  if (!needsOne) throw notTaken('lifetime');
   const ms = durationMsOf(lifetime) ?? 0;
   if (ms <= 0 || ms > LIFETIME_MAX_MS)
     throw invalid('lifetime', 'the lifetime must be a duration above 0, and at most 3650d', hint);
@@ -54,8 +54,7 @@ function assertLifetime(declared: Declaration): void {
 
 function assertList(declared: Declaration): void {
   if (declared.list === undefined) return;
-  if (!takes(declared, 'list'))
-    throw invalid('list', 'only a key has a list', 'Remove the list, or set the use to signs or encrypts.');
+  if (!takes(declared, 'list')) throw notTaken('list');
   if (parseKeyList(declared.list) === undefined)
     throw invalid(
       'list',
@@ -111,6 +110,11 @@ function hasSeparator({ list = '' }: Declaration, text: string): boolean {
 
 function takes(declared: Declaration, field: KindProfile['takes'][number]): boolean {
   return chooseProfile(declared).takes.includes(field);
+}
+
+function notTaken(field: 'lifetime' | 'list'): RollcallError {
+  const uses = nameUsesTaking(field);
+  return invalid(field, `only the use ${uses} has a ${field}`, `Remove the ${field}, or set the use to ${uses}.`);
 }
 
 function invalid(field: keyof Declaration, reason: string, hint: string): RollcallError {

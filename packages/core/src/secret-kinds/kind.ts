@@ -47,6 +47,7 @@ export interface KindPlan {
   readonly blockers: readonly Blocker[];
   /** How long the observe phase lasts. */
   readonly observeMs: number;
+  /** A quiet window that follows the last old signature. */
   readonly quietMs?: number;
   readonly assumedSigners?: string[];
   readonly reencrypts?: string[];
@@ -54,17 +55,21 @@ export interface KindPlan {
 
 /**
  * Applies in observe and reverting. The hub stores what `next` returns, and forgets it when the phase starts again. Both
- * functions get the stored progress, so a restart of the hub neither shortens nor repeats the wait.
+ * functions get the stored progress, so a restart of the hub neither shortens nor repeats the wait. The view has the
+ * kind's own blockers. Those of replicas, pools and the trust record come later, and hold the phase in any case.
  */
 export interface Ending {
-  /** Returns `progress` itself if nothing changes. */
+  /**
+   * Returns `progress` itself if nothing changes, and `undefined` to start over. Start over only for a blocker that voids
+   * the wait: `scan_pending` and late reports recur in every healthy rotation, so a long wait would never end.
+   */
   next(view: EndingView, progress: EndingProgress | undefined, facts: EndingFacts): EndingProgress | undefined;
   /** Returns what holds the phase, which replaces those fields of `view`. */
   judge(view: EndingView, progress: EndingProgress | undefined, facts: EndingFacts): Holding;
 }
 
 export interface EndingProgress {
-  /** Since when no process has written with the retiring version. */
+  /** When the wait began. For a key, no process has written with the retiring version since. */
   readonly sinceMs: number;
   /** The program that may re-encrypt now. */
   readonly turn?: { readonly host: string; readonly program: string };

@@ -45,3 +45,8 @@ export function chooseProfile({ use = 'sent', issuedBy, isFromVendor }: KindFact
 export function findProfileNamed(name: string | null | undefined): Profile | undefined {
   return profiles.find((profile) => profile.name === name);
 }
+
+/** Such as "signs or encrypts". */
+export function nameUsesTaking(field: Profile['takes'][number]): string {
+  return uses.filter((use) => byUse[use].takes.includes(field)).join(' or ');
+}

@@ -8,9 +8,9 @@ export type { Use };
 export interface Declaration {
   /** Without it, the secret rotates as one that is sent. */
   readonly use?: Use;
-  /** Required with `signs`: how long a signature must stay valid. */
+  /** How long a session or signature must stay valid. The kind's `takes` says which of these fields it has. */
   readonly lifetime?: string;
-  /** With `signs` or `encrypts`: see `parseKeyList`. */
+  /** See `parseKeyList`. */
   readonly list?: string;
   /** `keep`, `rcf`, or see `parseFormat`. */
   readonly format?: string;

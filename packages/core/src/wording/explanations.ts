@@ -1,5 +1,7 @@
 /** What blocks a rotation or keeps a fleet from being ready: one sentence and the fix for each code. */
+
 import type { HostProblemCode } from '../rotation/index.ts';
+import type { TimedCode } from '../rotation/model/blocker.ts';
 import {
   type Advice,
   AGENT_PROBE,
@@ -325,3 +327,12 @@ export const explanations: Explanations = Object.fromEntries(
     [sentence, spellOut(...remedy)] as const,
   ]),
 ) as Explanations;
+
+/** Completes "Waiting for". A program that waits for its turn to re-encrypt is named instead. */
+export const periods: Readonly<Record<Exclude<TimedCode, 'reencryption_pending'>, string>> = {
+  quiet_window: 'late uses of the old credential',
+  pool_hosts_returning: 'hosts that joined after the backup',
+  signatures_valid: 'signatures to expire',
+  deadline_pending: 'the deadline',
+  old_certificates_valid: 'old certificates',
+};

@@ -2,6 +2,7 @@
 
 import { judgePhase } from '../rotation/model/verdict.ts';
 import { formatInstant } from './age.ts';
+import { periods } from './explanations.ts';
 import { citeCommand } from './fix.ts';
 import { countOf } from './phrases.ts';
 import { printable } from './printable.ts';
@@ -30,14 +31,6 @@ export function describeVerdict(status: {
   return unverified.length > 0 ? 'is unverified' : `can end, with ${countOf(accepted.length, kind)}`;
 }
 
-const periods: Readonly<Record<string, string>> = {
-  quiet_window: 'late uses of the old credential',
-  pool_hosts_returning: 'hosts that joined after the backup',
-  signatures_valid: 'signatures to expire',
-  deadline_pending: 'the deadline',
-  old_certificates_valid: 'old certificates',
-};
-
 const steps: Readonly<Record<string, string>> = {
   switch_pending: 'switch',
   version_unused: 'switch',
@@ -53,6 +46,10 @@ const steps: Readonly<Record<string, string>> = {
   service_not_probed: 'be tested',
 };
 
+function periodOf(code: string): string | undefined {
+  return (periods as Readonly<Record<string, string>>)[code];
+}
+
 function stepOfPods(problem: string | undefined, place = ''): string | undefined {
   if (problem === 'jobs_running') return `see jobs end (${printable(place)})`;
   return problem === 'rollout_unfinished' || problem === 'pods_updating'
@@ -66,10 +63,10 @@ export function describeWaiting(waiting: readonly Row[], nowMs: number): string 
   const groups = Map.groupBy(waiting, ({ code, problem, place }) =>
     job !== undefined && problem === job.problem
       ? `end a program (${printable(job.place ?? '')}; a daemon needs \`rollcall run --restart\`)`
-      : (stepOfPods(problem, place) ?? periods[code] ?? steps[code] ?? 'report'),
+      : (stepOfPods(problem, place) ?? periodOf(code) ?? steps[code] ?? 'report'),
   );
   const parts = [...groups].map(([what, rows]) => {
-    if (Object.values(periods).includes(what)) {
+    if (rows.some(({ code }) => periodOf(code) === what)) {
       const end = rows.reduce((latest, { until = '' }) => (until > latest ? until : latest), '');
       return end === '' ? what : `${what}, until ${formatInstant(end, nowMs)}`;
     }

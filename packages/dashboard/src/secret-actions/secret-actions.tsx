@@ -1,3 +1,4 @@
+import { findProfileNamed } from '@rollcall/core/internal/kind-profiles';
 import { sessionMayManage } from '@rollcall/core/internal/session-changes';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { useRef, useState } from 'preact/hooks';
@@ -13,8 +14,6 @@ import { ErrorNotice } from '../ui/notice.tsx';
 import { useNewestRotation } from './current-rotation.tsx';
 import { rehearse, start } from './start-actions.tsx';
 
-const NOT_REHEARSED: ReadonlySet<unknown> = new Set(['signing_key', 'encryption_key', 'issued_by_hand']);
-
 /** The buttons in the head of a secret's page. */
 export function SecretActions({ name, kind }: { readonly name: string; readonly kind?: string | null | undefined }) {
   const { session } = useServices();
@@ -24,7 +23,7 @@ export function SecretActions({ name, kind }: { readonly name: string; readonly 
   if (!mayAct(session) || !sessionMayManage(name)) return <PlanButton name={name} label="Plan" actionOf={start} />;
   return (
     <>
-      {!NOT_REHEARSED.has(kind) && <PlanButton name={name} label="Rehearse" actionOf={rehearse} />}
+      {!findProfileNamed(kind)?.unsupported.rehearse && <PlanButton name={name} label="Rehearse" actionOf={rehearse} />}
       <PlanButton name={name} label="Plan and start" actionOf={start} isPrimary />
     </>
   );

@@ -1,6 +1,8 @@
 /** `rollcall secret declare`, and the options that it shares with `create` and `import`. */
+
 import { isRollcallError } from '@rollcall/core/errors';
 import { type Declaration, pickDeclaration, uses } from '@rollcall/core/internal/declaring';
+import { nameUsesTaking } from '@rollcall/core/internal/kind-profiles';
 import { parseSecretName } from '@rollcall/core/keys';
 import { routes, type SecretRow } from '@rollcall/protocol';
 import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
@@ -11,7 +13,10 @@ import { type Context, defineVerb, type Verb, type VerbOptions, yesOption } from
 
 export const useOptions: readonly VerbOptions[] = [
   { flags: '--use <use>', description: 'what programs do with the secret', choices: [...uses] },
-  { flags: '--lifetime <duration>', description: 'with --use signs: how long a signature stays valid' },
+  {
+    flags: '--lifetime <duration>',
+    description: `with --use ${nameUsesTaking('lifetime')}: how long a session stays valid`,
+  },
   { flags: '--list <list>', description: 'how programs get a second key: [VARIABLE=]comma, space or json' },
   { flags: '--format <format>', description: 'format of new values, such as keep, hex:32, base64:32 or uuid' },
 ];

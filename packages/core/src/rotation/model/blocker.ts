@@ -131,14 +131,15 @@ export type BlockerCode =
   | 'token_unassigned';
 
 /** Every healthy rotation has some of these for days. They end when enough time has passed. */
-const waitsForTime: ReadonlySet<BlockerCode> = new Set([
+const waitsForTime = [
   'quiet_window',
   'signatures_valid',
   'reencryption_pending',
   'deadline_pending',
   'pool_hosts_returning',
   'old_certificates_valid',
-]);
+] as const;
+export type TimedCode = (typeof waitsForTime)[number];
 
 /** These end without a person, unless they report an error. */
 export const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
@@ -167,7 +168,7 @@ export const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
 ]);
 
 export function isActionable({ code }: Reason): boolean {
-  return !waitsForTime.has(code);
+  return !(waitsForTime as readonly string[]).includes(code);
 }
 
 export function nameFile({
