@@ -11,6 +11,7 @@ import { benchLogin } from './failed-requests/login.ts';
 import { benchFleet } from './fleet/main.ts';
 import { benchFlood } from './flood.ts';
 import { benchHeartbeat } from './heartbeat.ts';
+import { benchHistory } from './history.ts';
 import { benchIdle } from './idle.ts';
 import { benchIdleSecrets } from './idle-secrets.ts';
 import { benchInventory } from './inventory.ts';
@@ -76,6 +77,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   'switch-release': { run: fromSource('switch', 'releases'), needs: ['Linux'] },
   'switch-growth': { run: fromSource('switch-growth', 'releases'), needs: ['Linux'] },
   'list-release': { run: fromSource('list', 'releases'), needs: ['Linux'] },
+  history: { run: benchHistory },
   observe: { run: benchObserve },
   'many-secrets': { run: benchManySecrets },
   fleet: { run: benchFleet },

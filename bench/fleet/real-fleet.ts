@@ -22,7 +22,10 @@ export interface RealFleet {
 
 export async function startFleet(
   { dir, write, start, atEnd }: Workspace,
-  { program = [process.execPath, command], ...settings }: { program?: readonly string[]; heartbeatMs?: number } = {},
+  {
+    program = [process.execPath, command],
+    ...settings
+  }: { program?: readonly string[]; heartbeatMs?: number; quietWindowMs?: number } = {},
 ): Promise<RealFleet> {
   const flags = [`--dir=${dir}/hub`, `--listen=127.0.0.1:${await freePort()}`];
   execFileSync(process.execPath, [command, 'hub', 'init', ...flags], { stdio: 'pipe' });

@@ -66,6 +66,16 @@ const rotations: Table = {
   ],
 };
 
+const history: Table = {
+  history: [
+    [
+      'Hub processor time for each of the rotations 101 to 120 of one token',
+      '{history.last} ms ({history.last_of_first} times)',
+      'the first 20: {history.first} ms',
+    ],
+  ],
+};
+
 const hub: Table = {
   'switch-growth': [
     ratio('Processor time per host to switch 100,000 hosts', 'switch-growth.largest_over_smallest', '1,000 hosts'),
@@ -302,6 +312,7 @@ export const tables: Readonly<Record<string, Table>> = {
   everyday,
   agent,
   rotations,
+  history,
   hub,
   sizing,
   systems,
