@@ -11,6 +11,8 @@ export function kindOfSecret(
   secret: string,
 ): SecretKind {
   const { use, expiries } = secrets.declaration?.(secret) ?? {};
-  const issuedBy = secrets.isIssued?.(secret) ? 'issuer' : undefined;
-  return chooseKind({ use, issuedBy, isFromVendor: expiries !== undefined });
+  if (!secrets.isIssued?.(secret)) return chooseKind({ use, isFromVendor: expiries !== undefined });
+  if ((use ?? 'sent') === 'sent') return chooseKind({ issuedBy: 'issuer' });
+  // Only a damaged or forged row gives another use an issuer. Either row may be the wrong one, so both protections apply.
+  return { ...chooseKind({ use }), isCheckedElsewhere: true };
 }
