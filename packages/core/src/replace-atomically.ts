@@ -44,7 +44,7 @@ export async function replaceAtomically<File extends WritableFile>(
   try {
     await fill(await createAnew(files, temporary, mode), content, how);
     if (how.beforeRename !== undefined && (await how.beforeRename(temporary)) === false) {
-      await files.remove(temporary);
+      await files.remove(temporary).catch(() => undefined);
       return false;
     }
     await files.rename(temporary, path);

@@ -37,7 +37,7 @@ import { planPlaces } from './plan/plan-places.ts';
 import { type PlainPlan, planPlain } from './plan/plan-plain.ts';
 import { planWrapper, type WrapperPlan } from './plan/wrapper/plan-wrapper.ts';
 import { type Proven, provePlain } from './prove/prove-plain.ts';
-import { findExposed, proveWrapper, readBaseline } from './prove/prove-wrapper.ts';
+import { type Baseline, findExposed, proveWrapper, readBaseline } from './prove/prove-wrapper.ts';
 import { tryReload } from './prove/try-reload.ts';
 import { detachFile, releaseUnneeded, replacePlain } from './undo/release.ts';
 import { releaseFormerFront } from './undo/remove-front.ts';
@@ -73,12 +73,14 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   const survey = await planPlaces(context, setup, found);
   const lines = await planListLines(context, survey);
   const way = await chooseWay(context, setup, { ...survey, lines }, request.ifWrapped);
+  // A unit that is connected already has its old key only until its turn in a rotation.
+  const lateKeys = survey.from === undefined ? await findLateKeys(context, survey) : [];
   if (way.kind === 'wrapper')
-    return { ...(await planWrapper(context, setup, survey, way.reason, request.runFlags)), request, setup };
+    return { ...(await planWrapper(context, setup, survey, way.reason, request.runFlags)), lateKeys, request, setup };
   const paths = survey.files.map(({ path }) => path);
   const edited = await listChangedSinceStart(context, unit, paths);
   const plain = planPlain(setup, survey, { edited, lines, front: way.front });
-  return { ...(await withoutRunningFront(plain)), request, setup };
+  return { ...(await withoutRunningFront(plain)), lateKeys, request, setup };
 }
 
 /** Plans the same request for the host as it is now. It refuses a wrapper that the first plan did not have. */
@@ -91,8 +93,6 @@ export async function planAgain(context: Context, { kind, request, setup }: Plan
 
 /** Connects a unit or a Compose service. A restart waits for its turn among the hosts of the service. */
 export async function connectUnit(context: Context, plan: Plan<UnitPlan>): Promise<Connected> {
-  // A unit that is connected already has its old key only until its turn in a rotation.
-  const lateKeys = plan.from === undefined && plan.kind !== 'compose' ? await findLateKeys(context, plan) : [];
   const addsLines = linesOf(plan).length > 0;
   // The wait for a turn can be long, and someone may stop or edit the unit meanwhile. An added line is a new place.
   const changeAsItIsNow = async (): Promise<Connected> =>
@@ -105,7 +105,7 @@ export async function connectUnit(context: Context, plan: Plan<UnitPlan>): Promi
       ? changeAsItIsNow()
       : changeUnit(context, plan));
   const warnings: string[] = [];
-  for (const key of lateKeys) warnings.push((await moveOldData(context, plan, key)) ?? '');
+  for (const key of plan.lateKeys ?? []) warnings.push((await moveOldData(context, plan, key)) ?? '');
   return { ...connected, warnings: warnings.filter(Boolean) };
 }
 
@@ -122,11 +122,13 @@ async function changeUnit(context: Context, plan: Plan<UnitPlan>, undoLines?: ()
   }
 
   const added: AddedFiles = new Map();
+  const changeAndProve =
+    plan.kind === 'wrapper'
+      ? changeAndProveWrapper.bind(undefined, context, plan, added, await readBaseline(context, plan))
+      : changeAndProvePlain.bind(undefined, context, plan, added, undoLines);
   let proven: Proven;
   try {
-    proven = await (plan.kind === 'wrapper'
-      ? changeAndProveWrapper(context, plan, added)
-      : changeAndProvePlain(context, plan, added, undoLines));
+    proven = await changeAndProve();
   } catch (error) {
     await undoChange(context, setup, plan, added);
     throw error;
@@ -157,9 +159,13 @@ async function changeAndProvePlain(
   return proven;
 }
 
-async function changeAndProveWrapper(context: Context, plan: Plan<WrapperPlan>, added: AddedFiles): Promise<Proven> {
+async function changeAndProveWrapper(
+  context: Context,
+  plan: Plan<WrapperPlan>,
+  added: AddedFiles,
+  baseline: Baseline,
+): Promise<Proven> {
   const { setup, from, files } = plan;
-  const baseline = await readBaseline(context, plan);
   await grantSecrets(context, setup, plan);
   await manageFiles(context, setup, files, added);
   await assertOwnVariables(context, setup, plan);

@@ -5,6 +5,7 @@ import { needsRestart } from '@rollcall/core/internal/units';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { VerbOptions } from '../../verb.ts';
 import type { Options } from '../find/find-unit.ts';
+import type { LateKey } from '../find/late-keys.ts';
 import type { Target } from '../find/target.ts';
 import type { ListLine } from './list-lines.ts';
 import { type ComposePlan, findDataRisk } from './plan-compose.ts';
@@ -25,7 +26,12 @@ export interface Request {
 export type UnitPlan = PlainPlan | ComposePlan | WrapperPlan;
 
 /** A plan holds for the settings that the agent had when it was made. */
-export type Plan<Kind = UnitPlan | FilesPlan> = Kind & { readonly request: Request; readonly setup: AgentSetup };
+export type Plan<Kind = UnitPlan | FilesPlan> = Kind & {
+  readonly request: Request;
+  readonly setup: AgentSetup;
+  /** Found before the command asks, because the unit's files may change meanwhile. */
+  readonly lateKeys?: readonly LateKey[];
+};
 
 export function changesAnything(plan: UnitPlan | FilesPlan): boolean {
   if (plan.files.some(({ dropIns }) => dropIns.length > 0) || plan.from?.text !== plan.to?.text) return true;
