@@ -1,7 +1,14 @@
 /** Formats what a rotation would depend on. */
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
-import { describeOutcome, describePlan, isOfAgents, isOnlyHeld, startOf } from '@rollcall/core/internal/plan-wording';
+import {
+  describeOutcome,
+  describePlan,
+  isFleetToken,
+  isOfAgents,
+  isOnlyHeld,
+  startOf,
+} from '@rollcall/core/internal/plan-wording';
 import { serviceId } from '@rollcall/core/rotation';
 import { describeWaiting, judgePhase } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
@@ -18,7 +25,7 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
     refusal?.code === 'rotation_running' ? blocked : blocked.map((row) => ({ ...row, start: startOf(plan) }));
   // `--hold` reads no token.
   const seesCallers =
-    plan.kind !== 'shared_token' || plan.services.length > 0 || !plan.restarts?.some(({ front }) => front === 'hold');
+    !isFleetToken(plan) || plan.services.length > 0 || !plan.restarts?.some(({ front }) => front === 'hold');
   return [
     view.style.bold(`${describeOutcome(plan)} Nothing was changed.`),
     ...formatFields([...describePlan(plan, formatNames), ...formatIssuerNotes(plan, view)], view),

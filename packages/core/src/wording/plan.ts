@@ -67,6 +67,12 @@ export function isOnlyHeld({ kind }: Plan): boolean {
   return findProfileNamed(kind)?.isSent === false;
 }
 
+/** Whether programs send the secret to the fleet's own services. */
+export function isFleetToken({ kind }: Plan): boolean {
+  const profile = findProfileNamed(kind);
+  return profile?.isSent === true && profile.source === 'hub';
+}
+
 /** A text without a label continues the one before it. The texts contain names that hosts and callers chose. */
 export function describePlan(
   plan: Plan,
@@ -100,7 +106,7 @@ export function describePlan(
     ...(isOnlyHeld(plan) ? holders : roles),
     ['re-encrypts', plan.reencrypts?.length ? `only the data of ${list(plan.reencrypts)}` : ''],
     ...labeled('restarts', restarts.flatMap(describeRestart)),
-    ...labeled('refused', plan.kind === 'shared_token' ? describeRefusals(restarts, plan.duration.switchMs) : []),
+    ...labeled('refused', isFleetToken(plan) ? describeRefusals(restarts, plan.duration.switchMs) : []),
     ...describeWrappers(plan, list),
     ['login', describeLogin(plan)],
     ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],

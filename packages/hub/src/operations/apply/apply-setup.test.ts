@@ -305,7 +305,7 @@ it('never undeclares or prunes an encryption key', async () => {
   expect(await prune(await exported())).toEqual([]);
   await expectRefusal(() => prune({ secrets: fleet.secrets }), 'never pruned');
   await expectRefusal(() => apply(withKey({ use: 'sent' })), 'secret declare key');
-  await expectRefusal(() => apply(withKey({ lifetime: '1d' })), 'only a key that signs');
+  await expectRefusal(() => apply(withKey({ lifetime: '1d' })), 'only the use signs has a lifetime');
 });
 
 it('removes a schedule and makes the value fixed in one run', async () => {
