@@ -57,6 +57,7 @@ export interface KindPlan {
  * Applies in observe and reverting. The hub stores what `next` returns, and forgets it when the phase starts again. Both
  * functions get the stored progress, so a restart of the hub neither shortens nor repeats the wait. The view has the
  * kind's own blockers. Those of replicas, pools and the trust record come later, and hold the phase in any case.
+ * A deadline ends the phase whatever `judge` returns, so no blocker should name a later time.
  */
 export interface Ending {
   /**
