@@ -66,7 +66,7 @@ export interface Ending {
    */
   next(view: EndingView, progress: EndingProgress | undefined, facts: EndingFacts): EndingProgress | undefined;
   /** Returns what holds the phase, which replaces those fields of `view`. */
-  judge(view: EndingView, progress: EndingProgress | undefined, facts: EndingFacts): Holding;
+  judge(view: EndingView, progress: EndingProgress | undefined, facts: EndingFacts): Unfinished;
 }
 
 export interface EndingProgress {
@@ -85,14 +85,15 @@ export interface EndingFacts {
   readonly nowMs: number;
 }
 
-export interface Holding {
+/** What keeps a phase from ending. */
+export interface Unfinished {
   readonly blockers: readonly Blocker[];
   readonly unverified: readonly Unverified[];
   readonly callersBehind: readonly Caller[];
 }
 
 /** A rotation as `requirements` and `findUnverified` have judged it. */
-export interface EndingView extends Holding {
+export interface EndingView extends Unfinished {
   readonly rotation: Rotation;
   readonly participants: readonly Participant[];
 }

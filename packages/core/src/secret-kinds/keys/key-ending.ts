@@ -5,7 +5,7 @@
 import type { Blocker } from '../../rotation/model/blocker.ts';
 import { retiringVersion } from '../../rotation/model/participant.ts';
 import type { Rotation } from '../../rotation/model/phases.ts';
-import type { Ending, EndingFacts, EndingProgress, EndingView, Holding } from '../kind.ts';
+import type { Ending, EndingFacts, EndingProgress, EndingView, Unfinished } from '../kind.ts';
 
 interface KeyEndingRules {
   /** Whether the wait starts again after this `copy_found`, because something may have written with the copy. */
@@ -43,7 +43,7 @@ export function ofRetiring(rotation: Rotation): Pick<Blocker, 'who' | 'sinceMs' 
 }
 
 /** Until `expiryMs`, a caller may only carry an old signature, as a browser does. Its use still restarts the quiet window. */
-function excuseEarlyUses({ blockers, unverified, callersBehind }: Holding, expiryMs: number): Holding {
+function excuseEarlyUses({ blockers, unverified, callersBehind }: Unfinished, expiryMs: number): Unfinished {
   const isLate = ({ atMs = Infinity }: Pick<Blocker, 'atMs'>): boolean => atMs > expiryMs;
   return {
     blockers: blockers.map((blocker) => {

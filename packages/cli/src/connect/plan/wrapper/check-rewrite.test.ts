@@ -1,11 +1,11 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: systemd writes variables like this
+
 import { type Command, formatCommand, parseCommands } from '@rollcall/core/internal/units';
 import { encodeCredential } from '@rollcall/core/issuers';
 import { expect, it } from 'vitest';
 import { checkRewrite } from './check-rewrite.ts';
 import { findValues } from './secret-values.ts';
 import { rewriteCommand } from './wrap-command.ts';
-
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: systemd writes variables like this
 
 const TOKEN = 'token+of+the+whole+fleet';
 const held = [

@@ -1,8 +1,8 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: systemd writes variables like this
+
 import { type Command, formatCommand, parseCommands } from '@rollcall/core/internal/units';
 import { expect, it } from 'vitest';
 import { type Rewrite, rewriteCommand } from './wrap-command.ts';
-
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: systemd writes variables like this
 
 const move = { from: { port: 8080 }, to: { host: '127.0.0.1', port: '18080' }, isOptional: false };
 
