@@ -73,8 +73,8 @@ function findRecheck(
   if (managedFiles > (last.managedFiles ?? 0)) return last.id + 1;
   for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
-    if (rotation === undefined || !needsSearch(hub, rotation)) continue;
-    if (!policyOf(hub, secret).unattended && managedFiles === 0) continue;
+    if (rotation === undefined || (!policyOf(hub, secret).unattended && managedFiles === 0)) continue;
+    if (!needsSearch(hub, rotation)) continue;
     const hasCopy = [...last.copies, ...(last.suspects ?? [])].some(
       (copy) => copy.secret === secret && copy.version === hub.secrets.retiring(secret),
     );
