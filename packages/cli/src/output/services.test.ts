@@ -100,7 +100,7 @@ describe('the status of a rotation with services', () => {
     const rules = ['idle', 'maybe_weekly_job', 'idle', 'of_a_newer_hub'];
     const status = { ...observing, callersBehind: rules.map((rule, n) => ({ ...nightly, address: `::${n}`, rule })) };
     const section = [
-      'Callers that are not settled, by rule (docs/concepts/callers.md):',
+      'Programs that hold the rotation, by rule (docs/concepts/callers.md):',
       '  idle: nightly-report/1 at ::0, nightly-report/1 at ::2',
       '    It has not called during this rotation, which is unattended. It holds the',
       '    rotation until it is overdue.',
