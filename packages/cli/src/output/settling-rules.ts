@@ -15,5 +15,7 @@ export function formatSettlingRules({ rotation, callersBehind }: RotationStatus,
       ...(explanation === undefined ? [] : indented(explanation, view, 4)),
     ];
   });
-  return entries.length === 0 ? [] : ['Programs that hold the rotation, by rule (docs/concepts/callers.md):', ...entries];
+  return entries.length === 0
+    ? []
+    : ['Programs that hold the rotation, by rule (docs/concepts/callers.md):', ...entries];
 }
