@@ -67,7 +67,7 @@ join: /etc/rollcall/join-token
 # Files with a shared token or a certificate for other programs on this host. The agent keeps them current. Reloaded on SIGHUP.
 #token_files:
 #  - name: web  # Name shown in the agent status.
-#    path: /etc/rollcall/token-files/web  # The agent makes this a symbolic link to a directory with the token in several formats: docs/guides/token-files.md.
+#    path: /etc/rollcall/token-files/web  # The agent makes this a symbolic link to a directory with the token in several formats: docs/reference/token-files.md.
 #    # in_place: true  # Set by `rollcall service connect`: path is a file of your own, in which the agent replaces only the secret: docs/reference/managed-files.md.
 #    # store: vault://secret/ci/fleet-token  # Instead of path: command, aws-sm://NAME_OR_ARN, gcp-sm://projects/PROJECT/secrets/NAME, kubernetes://NAMESPACE/NAME or vault://MOUNT/PATH. See docs/guides/secret-stores.md.
 #    # content: {API_TOKEN: send}  # With store: the file of a token directory that becomes the whole value, or a file for each key.
@@ -95,7 +95,7 @@ join: /etc/rollcall/join-token
 #    # restart_timeout: 5m  # The agent aborts a restart that takes longer; by default reload_timeout if that is set, or else 5m.
 #    # drain_timeout: 10m  # The agent aborts a drain that takes longer; by default reload_timeout if that is set, or else 10m.
 #    variable: NODE_TOKEN  # Name of the variable in the file env; NODE_TOKEN by default.
-#    # template: /etc/web/tokens.conf.tmpl  # Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/guides/token-files.md.
+#    # template: /etc/web/tokens.conf.tmpl  # Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/reference/token-files.md.
 #    # send_only: true  # For a program that sends the token and never checks it. The agent writes only the token to send, and reloads or restarts the program only when that token changes.
 #    # run: environment  # Set by `rollcall run`: proxy with --listen, and otherwise environment. The agent then tracks the processes that have each version.
 #    probe_url: http://127.0.0.1:8080/nodes  # For a program that verifies the token: a URL without side effects. The agent probes it to learn which tokens the program accepts. With identity: where the program serves that certificate.

@@ -10,7 +10,10 @@ export interface Item {
   readonly items?: readonly Item[];
 }
 
-/** Each heading is a group, with the first link of each list item or table row. A README brings its directory along. */
+/**
+ * Each heading is a group, with the first link of each list item or table row. A subheading is a group inside that one.
+ * A README brings its directory along.
+ */
 export function readNavigation(root: string): readonly Item[] {
   const read = (path: string) => readFileSync(join(root, path), 'utf8');
   const sections = read('docs/README.md').split(/^## /m).slice(1);
@@ -26,11 +29,13 @@ export function readNavigation(root: string): readonly Item[] {
     return { ...item, collapsed: true, items };
   };
 
-  return sections.map((section, index) => ({
-    text: section.slice(0, section.indexOf('\n')),
-    collapsed: index > 0,
-    items: readLinks(section).map(toItem),
-  }));
+  const toGroup = (section: string, collapsed: boolean): Item => {
+    const [own = '', ...inner] = section.split(/^### /m);
+    const items = [...readLinks(own).map(toItem), ...inner.map((each) => toGroup(each, true))];
+    return { text: own.slice(0, own.indexOf('\n')), collapsed, items };
+  };
+
+  return sections.map((section, index) => toGroup(section, index > 0));
 }
 
 interface Link {

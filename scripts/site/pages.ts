@@ -2,7 +2,7 @@
 import { existsSync, globSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, posix } from 'node:path';
 
-const HOME = 'docs/overview.md';
+const HOME = 'docs/tutorial.md';
 const CODE_OR_LINK = /^ *(`{3,})[\s\S]*?^ *\1$|`[^`]*`|\]\((?![a-z]+:|#)([^)#\s]+)/gm;
 /** Browsers display these by themselves. */
 const RAW = /\.json$/;

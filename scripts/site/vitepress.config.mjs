@@ -25,7 +25,7 @@ export default {
   themeConfig: {
     sidebar: JSON.parse(read('sidebar.json')),
     nav: [
-      { text: 'Quick start', link: '/quickstart' },
+      { text: 'Tutorial', link: '/' },
       { text: 'Commands', link: '/reference/commands' },
       { text: 'All pages', link: '/README' },
     ],

@@ -1,5 +1,5 @@
 /**
- * Follows README.md and docs/quickstart.md with an existing fleet under constant traffic: a Python control plane and Perl
+ * Follows README.md and docs/tutorial.md with an existing fleet under constant traffic: a Python control plane and Perl
  * daemons that know one token, and a forgotten cron job. All share this machine, without systemd.
  * package/debian.main.test.ts runs the commands unchanged.
  */
@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { version } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
 import { root } from './harness/child.ts';
-import { readFirstSteps } from './harness/first-steps.ts';
+import { importAsToken, readFirstSteps } from './harness/first-steps.ts';
 import { freePort } from './harness/fleet.ts';
 import { openShell, type Shell } from './harness/shell.ts';
 import { findTerms, INTERNAL_TERMS } from './harness/terms.ts';
@@ -33,7 +33,8 @@ it('installs this version, and starts the demo with the command that CI runs', (
 it('rotates the token of daemons in Python and Perl, and finds the forgotten job', { timeout: 400_000 }, async () => {
   shell = openShell({ ROLLCALL_QUIET_WINDOW: '8s' });
   const { dir } = shell;
-  const guide = /^## Rotate your.*?(?=^## )/ms.exec(readFileSync(join(root, 'README.md'), 'utf8'))?.[0] ?? '';
+  const readme = readFileSync(join(root, 'README.md'), 'utf8');
+  const guide = /^## Rotate your.*?(?=^## )/ms.exec(readme)?.[0] ?? '';
   const read = [guide];
   const run: Shell['run'] = async (script, exit) => {
     const output = await shell.run(script, exit);
@@ -53,12 +54,12 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   writeFileSync(cronFile, `NODE_TOKEN=${OLD_TOKEN} ./nightly-report\n`);
 
   await run(step('hub init').replace('7443', String(await freePort())));
-  await run(step('secret import'));
   await run(step('host join-token'));
   for (const machine of machines)
     await run(
       `ROLLCALL_SCAN_PATHS=${dir}/${machine}.home/cron.d ${step('agent join')} --host ${machine} --state ${machine}`,
     );
+  await run(importAsToken(step('secret import')));
   expect(await run(step('rotation plan'))).toContain('rollcall secret scan');
   const found = await run(step('secret scan'), 3);
   for (const place of ['python3', 'perl', 'nightly-report']) expect(found).toContain(place);
@@ -66,7 +67,7 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   for (const { outer } of ports.values()) expect(plan).toContain(String(outer));
   await Promise.all(machines.map(wrapDaemon));
   await run(`${step('service check')} --state control`);
-  await run(`${step('run --secret fleet-token --grant').replace('www-data', '$(id -u)')} --state web-2`);
+  await run(`${step('run --secret node-token --grant').replace('www-data', '$(id -u)')} --state web-2`);
   const traffic = startTraffic();
 
   await run(step('rotation start'));
@@ -77,24 +78,37 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   for (const job of [/cron\.d\/nightly-report/, /nightly-report\/1\s+at\s+127\.0\.0\.23/])
     await expect.poll(() => run(`sh ${cronFile}`).then(watched), { timeout: 120_000, interval: 1_000 }).toMatch(job);
   expect([...shell.printed, watched()].filter((output) => /verifier|blocker/i.test(output))).toEqual([]);
-  await run(step('rotation status'));
+  const [typed, ...shown] = /^```text\n\$ (.*?)^```/ms.exec(readme)?.[1]?.split('\n') ?? [];
+  expect(typed).toBe(step('rotation status'));
+  const findUnprinted = async (): Promise<string[]> => {
+    const status = await run(`sh ${cronFile}; ${typed}`);
+    const printed = flatten(status.replaceAll(`${dir}/web-3.home`, '/etc'));
+    return shown
+      .join('\n')
+      .split('…')
+      .map(flatten)
+      .filter((part) => !printed.includes(part));
+  };
+  await expect.poll(findUnprinted, { timeout: 60_000, interval: 1_000 }).toEqual([]);
   await run(step('rotation advance'), 3);
 
   await run(`${step('service connect /').replace('/etc', `${dir}/web-3.home`)} --state web-3 --yes`);
   await expect.poll(() => readFileSync(cronFile, 'utf8'), { timeout: 60_000 }).not.toContain(OLD_TOKEN);
   expect(await run(`sh ${cronFile}`)).toBe('');
-  expect(await run(`ROLLCALL_STATE=web-3 ${step('run --secret fleet-token -- ')}`)).toBe('');
-  await run(step('secret scan'));
+  expect(await run(`ROLLCALL_STATE=web-3 ${step('run --secret node-token -- ')}`)).toBe('');
+  await run(step('secret scan node-token'));
   const patiently = { ...whileUnproven, withinMs: 60_000, everyMs: 3_000 };
   expect(await waitUntil('the phase ends', () => run(step('rotation advance')), patiently)).toContain('disable');
-  await expect.poll(watched, { timeout: 60_000 }).toContain('fleet-token 1 → 2: done');
+  await expect.poll(watched, { timeout: 60_000 }).toContain('node-token 1 → 2: done');
   for (const { outer, inner } of ports.values())
     expect([await call(outer, OLD_TOKEN), await call(inner, OLD_TOKEN)]).toEqual([401, 401]);
   const { accepted, refusals } = await traffic.stop();
   expect(refusals).toEqual([]);
   expect(accepted).toBeGreaterThan(100);
-  // That one needs systemd.
-  expect(unused()).toEqual([step('service connect node-daemon')]);
+  // The tests in `package` run those under systemd.
+  expect(unused()).toEqual(
+    ['service connect', 'service connect node-daemon', 'rotation start node-token --auto all'].map(step),
+  );
   // Its prose asks for two more actions: to connect the rest, and to scan again.
   expect((guide.match(/^rollcall /gm)?.length ?? Number.NaN) + 2).toBeLessThanOrEqual(12);
   const terms = findTerms([...read, watched()].join('\n'));
@@ -102,11 +116,24 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   expect(terms.length, terms.join(', ')).toBeLessThanOrEqual(12);
 
   const looks = ['host list', 'host show web-1', 'secret list', 'agent status --state web-1'];
-  for (const look of [...looks, 'status --state web-1', 'secret show fleet-token', 'rotation list'])
+  for (const look of [...looks, 'status --state web-1', 'secret show node-token', 'rotation list'])
     await run(`rollcall ${look}`);
   expect([...shell.printed, watched()].filter((output) => INTERNAL_TERMS.test(output))).toEqual([]);
   for (const look of looks) expect(await run(`rollcall ${look} --verbose`)).toMatch(INTERNAL_TERMS);
 });
+
+/** Removes the line breaks and ages, which differ between runs. */
+function flatten(text: string): string {
+  return text
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/\d+ s ago/g, 'AGE')
+    .trim();
+}
+
+/** The README's output names the daemon on `control`. The others keep their default names. */
+function serviceOn(machine: string): string {
+  return machine === 'control' ? 'node-daemon' : `port-${ports.get(machine)?.outer}`;
+}
 
 /** The machine as it is before Rollcall. */
 async function startMachine(machine: string): Promise<void> {
@@ -127,10 +154,10 @@ async function startMachine(machine: string): Promise<void> {
 async function wrapDaemon(machine: string): Promise<void> {
   const { outer, inner } = ports.get(machine) ?? {};
   await shell.stop(`${machine}.home/daemon.pid`);
-  const command = step('run --secret fleet-token --listen').replaceAll(/:8080|8081/g, (port) =>
+  const command = step('run --secret node-token --listen').replaceAll(/:8080|8081/g, (port) =>
     port === '8081' ? String(inner) : `127.0.0.1:${outer} --state ${shell.dir}/${machine}`,
   );
-  await startDaemon(machine, command);
+  await startDaemon(machine, machine === 'control' ? command.replace(' -- ', ' --name node-daemon -- ') : command);
 }
 
 async function startDaemon(machine: string, command: string): Promise<void> {
@@ -152,7 +179,7 @@ function startTraffic() {
   const loop = async () => {
     while (!isStopping) {
       for (const [machine, { outer }] of ports) {
-        const token = readFileSync(join(shell.dir, `${machine}.d/tokens/port-${outer}/send`), 'utf8');
+        const token = readFileSync(join(shell.dir, `${machine}.d/tokens/${serviceOn(machine)}/send`), 'utf8');
         const status = await call(outer, token, '/relay', `${machine}-user/1`).catch(String);
         if (status === 200) accepted += 1;
         else refusals.push(`${machine}: ${status}`);

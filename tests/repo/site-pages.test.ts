@@ -22,6 +22,13 @@ it('detects a page that the navigation lacks', () => {
   expect(findUnlisted(dir)).toEqual(['docs/b.md']);
 });
 
+it('nests a subheading in its group', () => {
+  const dir = createRepository({ 'docs/README.md': '## One\n\n- [A](a.md)\n\n### Two\n\n- [B](b.md)' });
+  expect(readNavigation(dir)).toMatchObject([
+    { text: 'One', items: [{ link: '/a.md' }, { text: 'Two', collapsed: true, items: [{ link: '/b.md' }] }] },
+  ]);
+});
+
 it('every entry of the navigation is part of the site', () => {
   const pages = collectPages(root);
   expect(linksOf(readNavigation(root)).filter((link) => !pages.has(link) && !pages.has(`public/${link}`))).toEqual([]);

@@ -1,4 +1,4 @@
-/** PgBouncer in front of a deployment of PostgreSQL, with the settings of docs/reference/postgresql-usage.md. */
+/** PgBouncer in front of a deployment of PostgreSQL, with the settings of docs/reference/postgresql.md. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ export interface PoolerOptions {
 }
 
 export async function startPooler(server: PostgresServer, password: string, options: PoolerOptions) {
-  const manual = readFileSync(join(root, 'docs/reference/postgresql-usage.md'), 'utf8');
+  const manual = readFileSync(join(root, 'docs/reference/postgresql.md'), 'utf8');
   const lookup = /```sql\n(.*?)```/s.exec(manual)?.[1] ?? '';
   const script = options.ignoresExpiry ? lookup.replace(/ AND \(valuntil.*\)'/, `'`) : lookup;
   const made = await server.psql(`create role pooler login password '${password}';\n\\c shop\n${script}`);

@@ -12,6 +12,7 @@ import { withoutRecipes } from '../../field/harness/recipe.ts';
 import { members } from '../../field/members.ts';
 import { root } from '../harness/child.ts';
 import { readBlocks } from '../harness/documents.ts';
+import { RUN_SECTION } from '../harness/first-steps.ts';
 import { freePort } from '../harness/fleet.ts';
 import { succeed } from '../harness/operations.ts';
 import { replaceWorkers } from '../harness/replace-workers.ts';
@@ -24,7 +25,7 @@ const OLD = 'the-old-shared-token-0123456789abcdef';
 const INNER = 'the-token-of-the-daemon';
 const PAGES = [
   'docs/reference/proxies.md',
-  'docs/guides/token-files.md',
+  'docs/guides/special-cases.md',
   'docs/guides/recipes.md',
   'docs/reference/services.md',
   'docs/guides/leave-rollcall.md',
@@ -84,6 +85,8 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
       // As "Without root or systemd" describes.
       text = PAGES.map((page) => withoutRecipes(readFileSync(join(root, page), 'utf8'), ofFieldSuite))
         .join('\n')
+        // quickstart.main.test.ts runs that section.
+        .replace(RUN_SECTION, '')
         .replace('listen 8080', 'listen 127.0.0.1:8080')
         .replaceAll(/\b808\d\b/g, (port) => String(ports.get(port)))
         .replaceAll('--proxy nginx', '$& --reload-pid-file nginx.pid')

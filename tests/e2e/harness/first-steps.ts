@@ -1,12 +1,18 @@
-/** The commands of the README and the quick start, which tests pick by their first words. */
+/** The commands of the README, the tutorial and the section on `rollcall run`, which tests pick by their first words. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './child.ts';
 import { readBlocks } from './documents.ts';
 
+const read = (page: string): string => readFileSync(join(root, page), 'utf8');
+
+/** The part of docs/guides/special-cases.md that these tests run. */
+export const RUN_SECTION: RegExp = /^## `rollcall run`$.*?(?=^## )/ms;
+
 export function readFirstSteps(): { readonly step: (start: string) => string; readonly unused: () => string[] } {
-  const commands = ['README.md', 'docs/quickstart.md']
-    .flatMap((page) => readBlocks(readFileSync(join(root, page), 'utf8')))
+  const onRun = RUN_SECTION.exec(read('docs/guides/special-cases.md'))?.[0] ?? '';
+  const commands = [read('README.md'), read('docs/tutorial.md'), onRun]
+    .flatMap(readBlocks)
     .flatMap(({ steps }) => steps.map(({ command }) => command));
   const used = new Set<string>();
   return {
@@ -16,6 +22,18 @@ export function readFirstSteps(): { readonly step: (start: string) => string; re
       used.add(found);
       return found;
     },
-    unused: () => commands.filter((command) => command.startsWith('rollcall') && !used.has(command)),
+    unused: () => [...new Set(commands)].filter((command) => command.startsWith('rollcall') && !used.has(command)),
   };
+}
+
+/** Returns a script that runs the import on a terminal, and says that our own servers check the one secret. */
+export function importAsToken(command: string): string {
+  const answer = (question: string, text: string): string =>
+    `until grep -qs '${question}' imported; do sleep 1; done; echo ${text};`;
+  return `{ ${answer('Choose', '1')} ${answer('y/N', 'y')} } | NO_COLOR=1 timeout 100 script -qefc '${command}' imported`;
+}
+
+/** Returns a script that runs the command on a terminal, and answers each question with no. */
+export function declining(command: string): string {
+  return `while echo n 2> /dev/null; do sleep 1; done | NO_COLOR=1 timeout 100 script -qefc '${command}' /dev/null`;
 }

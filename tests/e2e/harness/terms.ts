@@ -12,6 +12,10 @@ export function findTerms(text: string): string[] {
   const terms = [...glossary.matchAll(/^\| ([a-z][^|]*) \||\*([^*]+)\*/gm)]
     .flatMap(([, entry, italic]) => (entry ?? italic ?? '').split(', '))
     .map((term) => term.replace(/s$/, ''));
-  const words = text.replaceAll(/\S*\/\S*/g, '').replaceAll(/\s+/g, ' ');
+  // "Stored data" has nothing to do with the glossary's store.
+  const words = text
+    .replaceAll(/\S*\/\S*/g, '')
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll('stored data', 'data');
   return [...new Set(terms)].filter((term) => new RegExp(`\\b${term}(?:s|e?d)?\\b`, 'i').test(words));
 }

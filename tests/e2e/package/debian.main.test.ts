@@ -1,5 +1,5 @@
 /**
- * Follows README.md and docs/quickstart.md on four clean Debian machines, with the package and its sandboxed units.
+ * Follows README.md and docs/tutorial.md on four clean Debian machines, with the package and its sandboxed units.
  * `control` checks the token in nginx, and the other machines call it. The tests run in order, on the same machines.
  */
 import { linkSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { version } from '@rollcall/protocol';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { root } from '../harness/child.ts';
 import { readBlocks } from '../harness/documents.ts';
-import { readFirstSteps } from '../harness/first-steps.ts';
+import { declining, importAsToken, readFirstSteps } from '../harness/first-steps.ts';
 import { sweepsAll } from '../harness/sweep.ts';
 import { type WaitOptions, waitUntil, whileUnproven } from '../harness/wait-until.ts';
 import { bootMachine, bootRoot, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
@@ -18,10 +18,10 @@ import { linkReleaseFiles } from './release-files.ts';
 const OLD_TOKEN = 'the-token-that-the-fleet-has-had-for-years';
 const CURRENT_TOKEN = '$(cat /etc/rollcall/tokens/*/send)';
 const CHECK_CALL = '--unix-socket /run/rollcall/verifiers/api.sock http://agent/v1/check';
-const ROTATION_CALL = '--unix-socket /run/rollcall/operator.sock http://hub/v1/rotations/fleet-token';
-const ADD_JOBS = 'rollcall service add jobs --secret fleet-token --send-only --group www-data';
+const ROTATION_CALL = '--unix-socket /run/rollcall/operator.sock http://hub/v1/rotations/node-token';
+const ADD_JOBS = 'rollcall service add jobs --secret node-token --send-only --group www-data';
 const ADD_API =
-  'rollcall service add api --secret fleet-token --proxy nginx --url http://127.0.0.1:8080/nodes --inner-token-file ./node.env --inner-token-variable NODE_TOKEN --group www-data';
+  'rollcall service add api --secret node-token --proxy nginx --url http://127.0.0.1:8080/nodes --inner-token-file ./node.env --inner-token-variable NODE_TOKEN --group www-data';
 const DAEMON = 'http://127.0.0.1:8090/nodes';
 const UNIT = 'http://127.0.0.1:8092/nodes';
 const MANAGED = '/etc/node.env /etc/cron.d/nightly-report /root/.env';
@@ -91,7 +91,7 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     await expect(control.run('systemctl start rollcall-hub')).rejects.toThrow('Assertion failed');
     control.write('/root/node.env', `NODE_TOKEN=${OLD_TOKEN}\n`);
     await control.run(`${step('hub init')}; systemctl is-enabled rollcall-hub; test -S /run/rollcall/operator.sock`);
-    await control.run(`${step('secret import')}; rm node.env /var/lib/rollcall.offline-root-key*`);
+    await control.run(`${importAsToken(step('secret import'))}; rm node.env /var/lib/rollcall.offline-root-key*`);
     expect(await control.run('stat -Lc %U /run/rollcall/operator.sock /etc/rollcall/kek')).toBe('rollcall\nroot');
     await control.run('rollcall doctor --dir /var/lib/rollcall --kek-file /etc/rollcall/kek');
   });
@@ -127,10 +127,10 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     web3.write('/opt/nightly-report', `#!/bin/sh\n${request('$NODE_TOKEN', DAEMON)}\n`);
     await web3.run('chmod a+rx /opt/*');
     const job = (user: string): Promise<string> =>
-      web3.run(`cd /opt; runuser -u ${user} -- env -i PATH=/usr/bin:/bin ${step('run --secret fleet-token -- ')} 2>&1`);
+      web3.run(`cd /opt; runuser -u ${user} -- env -i PATH=/usr/bin:/bin ${step('run --secret node-token -- ')} 2>&1`);
     await expect(job('www-data')).rejects.toThrow('run_not_granted');
-    const grant = step('run --secret fleet-token --grant');
-    const daemon = step('run --secret fleet-token --listen').replace('8080', '8090');
+    const grant = step('run --secret node-token --grant');
+    const daemon = step('run --secret node-token --listen').replace('8080', '8090');
     await web3.run(`${grant}; ${grant} --listen :8090`);
     await web3.run(
       `systemd-run --uid=www-data -p ProtectSystem=strict -p KillMode=mixed --working-directory=/opt ${daemon}`,
@@ -158,7 +158,7 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
   it('runs a job in restart_unit that lacks Type=oneshot', async () => {
     const job = 'sleep 1; cat /etc/rollcall/tokens/sync/send | sha256sum >> /srv/runs';
     web2.write('/etc/systemd/system/sync.service', `[Service]\nExecStart=sh -c "${job}"\n`);
-    await web2.run('rollcall service add sync --secret fleet-token --send-only --restart-unit sync');
+    await web2.run('rollcall service add sync --secret node-token --send-only --restart-unit sync');
     await eventually(web2, 'test -s /srv/runs');
   });
 
@@ -186,11 +186,11 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
       systemd-run --unit=forgotten --uid=alice --setenv=NODE_TOKEN=${OLD_TOKEN} sleep infinity`);
 
     expect(await control.run(step('rotation plan'))).toContain('api');
-    await control.run(step('rotation start'));
+    await control.run(declining(step('rotation start node-token --auto all')));
     await untilRotation('reader_unconnected');
     expect(await control.run(step('rotation status'))).toMatch(/: accept.*forgotten\.service/s);
     await web3.run('systemctl stop forgotten');
-    await expect(control.run('rollcall secret scan fleet-token')).rejects.toThrow('/home/alice/quarterly-audit');
+    await expect(control.run(step('secret scan node-token'))).rejects.toThrow('/home/alice/quarterly-audit');
     await control.run(`${step('rotation watch')} --until switch`);
     await untilRotation('quarterly-audit');
     await web3.run('rm /home/alice/quarterly-audit');
@@ -208,7 +208,8 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     await web1.run('rollcall service remove node-daemon');
     expect(await control.run(request(CURRENT_TOKEN, UNIT))).toBe('200');
     expect(await web2.run('uniq -c /srv/runs')).toMatch(/^1 .*\n +1 .*$/);
-    expect(unused()).toEqual([]);
+    // whole-host.main.test.ts runs the first, and quickstart.main.test.ts the second.
+    expect(unused()).toEqual(['service connect', 'rotation start'].map(step));
     // The remaining tests wait for few heartbeats.
     await control.run("sed -i 's/^heartbeat: 1s/heartbeat: 5s/' /etc/rollcall/hub.yaml; systemctl reload rollcall-hub");
   });
@@ -219,14 +220,14 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
 
   it('takes a shutdown for no crash, whether systemd stops the agent or the program first', async () => {
     const shown = `curl -s --unix-socket /run/rollcall/operator.sock http://hub/v1/hosts/web-3`;
-    const daemon = '--secret fleet-token --restart --start-timeout 1s';
+    const daemon = '--secret node-token --restart --start-timeout 1s';
     for (const order of ['Before', 'After']) {
       const name = order.toLowerCase();
       await web3.run(
         `systemd-run -u ${name} -p ${order}=rollcall-agent.service rollcall run ${daemon} --name ${name} -- sleep 900`,
       );
     }
-    await eventually(control, "rollcall rotation plan fleet-token | grep -cE '(before|after): 1 instance' | grep 2");
+    await eventually(control, "rollcall rotation plan node-token | grep -cE '(before|after): 1 instance' | grep 2");
     await web3.shutDown();
     web3 = await bootRoot(join(dir, 'web-3'), control);
     machines.splice(-1, 1, web3);

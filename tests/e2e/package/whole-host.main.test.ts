@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { readFirstSteps } from '../harness/first-steps.ts';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines } from './machines.ts';
 import { linkReleaseFiles } from './release-files.ts';
@@ -24,7 +25,7 @@ const FILES = {
   '/etc/systemd/system/site.service': unitOf('site - 8001'),
   '/srv/reader.py': readFileSync(join(import.meta.dirname, 'reader.py')),
 };
-const CONNECT = 'rollcall service connect --start-timeout 3s';
+const CONNECT = `${readFirstSteps().step('service connect')} --start-timeout 3s`;
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
 it.skipIf(!canBootMachines)('connects all programs of a host with one command', { timeout: 900_000 }, async (test) => {

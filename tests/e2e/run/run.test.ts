@@ -1,4 +1,4 @@
-/** `rollcall run` with unchanged programs on two hosts. The tests share one fleet, and cover docs/guides/run-a-program.md. */
+/** `rollcall run` with unchanged programs on two hosts. The tests share one fleet, and cover docs/guides/special-cases.md. */
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';

@@ -117,15 +117,15 @@ export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   ],
   logins_unlogged: [
     'The issuer cannot see short connections: {place}.',
-    'Turn on `log_connections`, and point the issuer’s `log` at the server log, or set `log_query` or `log_command`. Restart its agent after changing these: see docs/reference/postgresql-usage.md.',
+    'Turn on `log_connections`, and point the issuer’s `log` at the server log, or set `log_query` or `log_command`. Restart its agent after changing these: see docs/reference/postgresql.md.',
   ],
   standby_unseen: [
     'The server replicates, and the issuer lacks usage data{fromPlace}.',
-    'Add each replica to the issuer’s `replicas`, or an unused one to `ignore_replicas`, and restart its agent. For PostgreSQL, also give it their logs: see docs/reference/postgresql-usage.md.',
+    'Add each replica to the issuer’s `replicas`, or an unused one to `ignore_replicas`, and restart its agent. For PostgreSQL, also give it their logs: see docs/reference/postgresql.md.',
   ],
   pooler_unseen: [
     'The issuer cannot see the clients of {place}, so an idle one may still have the old login.',
-    'Add PgBouncer’s admin console to the issuer’s `pgbouncer`, and restart its agent. Without the console, `RECONNECT` closes its idle connections. With another pooler, check its clients before you advance: see docs/reference/postgresql-usage.md.',
+    'Add PgBouncer’s admin console to the issuer’s `pgbouncer`, and restart its agent. Without the console, `RECONNECT` closes its idle connections. With another pooler, check its clients before you advance: see docs/reference/postgresql.md.',
   ],
   sessions_unseen: [
     'Sessions with the leaked login may go on at {place}, where the issuer cannot make sure that they end.',

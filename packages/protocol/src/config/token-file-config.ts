@@ -112,7 +112,7 @@ const itemTable = {
     key: 'path',
     kind: tokenFilePath,
     about:
-      'The agent makes this a symbolic link to a directory with the token in several formats: docs/guides/token-files.md.',
+      'The agent makes this a symbolic link to a directory with the token in several formats: docs/reference/token-files.md.',
     example: '/etc/rollcall/token-files/web',
     isRequiredWithout: 'store',
   },
@@ -174,7 +174,7 @@ const itemTable = {
     key: 'template',
     kind: template,
     about:
-      'Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/guides/token-files.md.',
+      'Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/reference/token-files.md.',
     example: '/etc/web/tokens.conf.tmpl',
     isAlternative: true,
   },
