@@ -18,6 +18,7 @@ export interface RotatedSecret {
 }
 
 export interface Results {
+  readonly isShort: boolean;
   readonly rows: readonly Row[];
   readonly secrets: readonly RotatedSecret[];
 }

@@ -28,7 +28,7 @@ try {
   say(String(error));
   report({ measure: 'The run', result: 'ended early', bound: 'complete', isMet: false });
 }
-saveResults(name, { rows, secrets });
+saveResults(name, { isShort: size === 'short', rows, secrets });
 
 const width = (column: 'measure' | 'result'): number => Math.max(...rows.map((row) => row[column].length));
 say(`finished, with the journals in ${logs}\n`);

@@ -16,14 +16,15 @@ const evidence: RotatedSecret['evidence'] = {
   notProven: [],
 };
 const secret: RotatedSecret = { name: 'api', use: 'sent', rotations: 3, evidence };
-const results: Results = { rows: [row, row], secrets: [secret] };
+const results: Results = { isShort: false, rows: [row, row], secrets: [secret] };
 const withGap = (code: string): Partial<Results> => ({
   secrets: [{ ...secret, evidence: { ...evidence, notProven: [{ code, text: '' }] } }],
 });
 
 it.each<[string, Partial<Results>]>([
-  ['| [A shop](#a-shop) | 3 | 2 of 1,200 | quiet and refused |', {}],
+  ['| [A shop](#a-shop) | whole | 3 | 2 of 1,200 | quiet and refused |', {}],
   ['| 1 of 600; **missed:** Calls |', { rows: [{ ...row, isMet: false }] }],
+  ['| short | 3 |', { isShort: true }],
   ['| none sent |', { rows: [] }],
   ['| **did not finish** |', { secrets: [] }],
   ['| quiet |', withGap('refusal_unseen')],

@@ -8,7 +8,7 @@ export interface Program {
 }
 
 const PART = /(?<=<!-- generated: programs -->).*?(?=<!-- end -->)/s;
-const HEAD = ['| Program | Rotations | Failed requests | Proof |', '|---|---|---|---|'];
+const HEAD = ['| Program | Run | Rotations | Failed requests | Proof |', '|---|---|---|---|---|'];
 /** The secrets of a row with more are only counted. */
 const MOST_NAMED = 5;
 
@@ -18,17 +18,18 @@ export function updateTable(page: string, programs: readonly Program[]): string 
   const rows = programs.map(({ heading, results }) => {
     const start = `| [${heading}](#${heading.toLowerCase().replaceAll(' ', '-')}) |`;
     if (results !== undefined) return `${start} ${cellsOf(results).join(' | ')} |`;
-    return before.find((line) => line.startsWith(start)) ?? `${start} not measured | | |`;
+    return before.find((line) => line.startsWith(start)) ?? `${start} not measured | | | |`;
   });
   return page.replace(PART, () => `\n\n${[...HEAD, ...rows].join('\n')}\n\n`);
 }
 
-function cellsOf({ rows, secrets }: Results): string[] {
-  if (secrets.length === 0) return ['**did not finish**', '', ''];
+function cellsOf({ isShort, rows, secrets }: Results): string[] {
+  if (secrets.length === 0) return ['**did not finish**', '', '', ''];
   const requests = rows.flatMap((row) => row.requests ?? []);
   const failures = `${total(requests.map(({ failed }) => failed))} of ${total(requests.map(({ sent }) => sent))}`;
   const misses = rows.filter(({ isMet }) => isMet === false).map(({ measure }) => `**missed:** ${measure}`);
   return [
+    isShort ? 'short' : 'whole',
     total(secrets.map(({ rotations }) => rotations)),
     [requests.length === 0 ? 'none sent' : failures, ...misses].join('; '),
     describeProofs(secrets).join('; '),
