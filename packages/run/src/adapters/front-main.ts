@@ -1,7 +1,6 @@
 /** The entry point of a front's own unit. It installs the diversion as root, and gives that up before it takes a connection. */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
 import { errorTable, RollcallError } from '@rollcall/core/errors';
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import { unmapped } from '@rollcall/protocol/internal/tcp-sockets';
@@ -19,6 +18,7 @@ import { WatchedPort } from './divert/watch-ports.ts';
 import type { Front } from './front/front.ts';
 import { notifySystemd } from './process/datagrams.ts';
 import { describeError, warn, warnAbout } from './system/log.ts';
+import { tuneForForwarding } from './system/v8-flags.ts';
 
 type Follow = (order: Order) => FrontState;
 
@@ -26,8 +26,7 @@ const END_LOOK_MS = 50;
 
 async function main(): Promise<void> {
   const plan = JSON.parse(readFileSync(process.argv.at(-1) ?? '', 'utf8')) as FrontPlan;
-  // Optimizing undici's parser would cost about 30 MB.
-  setFlagsFromString('--liftoff-only');
+  tuneForForwarding();
   const cause = await tryDiversion();
   if (cause !== undefined) throw new RollcallError('front_unsupported', { cause });
   const createFront = await loadFront(plan);

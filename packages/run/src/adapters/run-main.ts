@@ -1,7 +1,6 @@
 /** The entry point of the wrapper, which `launch.ts` starts for a daemon. */
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
-import { setFlagsFromString } from 'node:v8';
 import { errorTable } from '@rollcall/core/errors';
 import type { PortPlan, RunPlan } from '../plan.ts';
 import type { WrapperError } from '../supervisor/state.ts';
@@ -14,6 +13,7 @@ import { StopWitness } from './process/stop-witness.ts';
 import { SystemdUnit } from './process/systemd-unit.ts';
 import { onSignalNumbers, unblockSignals } from './system/libc.ts';
 import { describeError, warn, warnAbout } from './system/log.ts';
+import { tuneForForwarding } from './system/v8-flags.ts';
 import { Wrapper } from './wrapper.ts';
 
 /** Signals that cannot be caught, that are about the wrapper itself, or that it must not survive. */
@@ -35,8 +35,7 @@ function listForwarded(): NodeJS.Signals[] {
 async function main(): Promise<void> {
   const plan = JSON.parse(process.env[PLAN_VARIABLE] ?? '') as RunPlan;
   delete process.env[PLAN_VARIABLE];
-  // Optimizing undici's parser would cost about 30 MB.
-  setFlagsFromString('--liftoff-only');
+  tuneForForwarding();
   adoptOrphans();
   passOnFiles();
   const template =

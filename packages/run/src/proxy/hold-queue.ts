@@ -1,6 +1,7 @@
 /** Holds requests or connections while the program restarts, and lets them pass in order afterward. */
 import type { Clock } from '@rollcall/core/ports';
 import type { PortPlan } from '../plan.ts';
+import { InFlight } from './in-flight.ts';
 import { Pace } from './pace.ts';
 
 export interface Waiter {
@@ -15,7 +16,7 @@ const LOOK_MS = 10;
 
 /** Starts closed. */
 export class HoldQueue<Request extends Waiter> {
-  readonly running: Set<Request> = new Set();
+  readonly running: InFlight<Request> = new InFlight();
   /** With the time at which each is turned away. */
   readonly #held = new Map<Request, number>();
   /** The held requests that may pass, and only wait for their turn. While the gate is open, that is all of them. */

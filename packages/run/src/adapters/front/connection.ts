@@ -1,5 +1,6 @@
 /** A caller's connection, and the one that it has to the program. */
 import type { Address } from '../../plan.ts';
+import { InFlight } from '../../proxy/in-flight.ts';
 import { Uplink } from './http/uplink.ts';
 
 interface Process {
@@ -8,7 +9,7 @@ interface Process {
 
 export class Connection {
   readonly address: string;
-  readonly calls: Set<{ end(): void }> = new Set();
+  readonly calls: InFlight<{ end(): void }> = new InFlight();
   /** Each frees a body that the proxy has read. */
   readonly readings: Set<() => void> = new Set();
   /** Set after a hold, which would otherwise leave more idle connections than the program allows. */

@@ -3,6 +3,7 @@
  * answers any data with a reset. Every response begins with the same bytes, so these are sent ahead to tell the two apart.
  */
 import type { Socket } from 'node:net';
+import { InFlight } from '../../../proxy/in-flight.ts';
 
 export interface Answering {
   /** The next bytes on the connection will be the head of a response. */
@@ -20,7 +21,7 @@ const CHECKS_TO_SECOND_BYTE = 4;
 export class HalfClose {
   readonly #socket: Socket;
   /** Pipelined requests are answered in this order. */
-  readonly #unanswered = new Set<Answering>();
+  readonly #unanswered = new InFlight<Answering>();
   /** How many bytes of the next head the caller already has. */
   #ahead = 0;
 

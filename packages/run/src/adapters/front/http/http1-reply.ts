@@ -8,6 +8,7 @@ import { attempt } from '../../files/usable-files.ts';
 import { unstalled } from './filter-stream.ts';
 
 const FIRST_CHUNK_MS = 200;
+const JOINED_BYTES = 2_048;
 
 export class Reply {
   isStream = false;
@@ -76,7 +77,9 @@ export class Reply {
 
   #finish(last: Buffer | undefined): void {
     this.#beginBody(last?.length);
-    this.#response.end(last);
+    // Node joins text with the head, which is faster than writing two pieces.
+    if (last !== undefined && last.length <= JOINED_BYTES) this.#response.end(last.toString('latin1'), 'latin1');
+    else this.#response.end(last);
   }
 
   #beginBody(length: number | undefined): void {
