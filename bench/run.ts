@@ -3,6 +3,7 @@
  * backend and the load share another core, so rates are per second of the proxy's processor time. gRPC follows in
  * the same way, with processes of its own.
  */
+import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RotationStatus } from '@rollcall/protocol';
@@ -11,6 +12,7 @@ import { freePort } from './free-port.ts';
 import type { GrpcLoadAnswers } from './grpc/load.ts';
 import { startProcess, usableCores } from './heartbeat/process.ts';
 import { atLeast, atMost, type BenchResult, figure, median } from './measure.ts';
+import type { OtherLoadAnswers } from './run/other-load.ts';
 import {
   backendAt,
   configureNginx,
@@ -33,7 +35,7 @@ const names = ['run', 'caddy', 'nginx'] as const;
 type Proxies = Readonly<Record<(typeof names)[number], Listener>>;
 
 export async function benchRun(): Promise<BenchResult[]> {
-  return [...(await inWorkspace(benchHttp1)), ...(await inWorkspace(benchGrpc))];
+  return [...(await inWorkspace(benchHttp1)), ...(await inWorkspace(benchOthers)), ...(await inWorkspace(benchGrpc))];
 }
 
 async function benchHttp1(workspace: Workspace): Promise<BenchResult[]> {
@@ -46,6 +48,30 @@ async function benchHttp1(workspace: Workspace): Promise<BenchResult[]> {
   const results = [...(await compare(workspace, proxies, token)), ...(await rotate(fleet, proxies.run.port))];
   await sleep(REST_MS);
   return [...results, idle, atMost('run.idle_private_after_load', privateMb(proxies.run.pid), 'MB', 60)];
+}
+
+/** A connection for each request, and downloads of a megabyte. */
+async function benchOthers(workspace: Workspace): Promise<BenchResult[]> {
+  const token = (await startHost(workspace)).read('web', 'send');
+  workspace.write('large', randomBytes(500_000).toString('hex'));
+  const proxies = await startProxies(workspace);
+  for (const name of names) await waitFor(`${name} serves`, () => isServed(proxies[name].port, token), 100);
+  const load = startProcess<OtherLoadAnswers>('../run/other-load.js', [], usableCores()[1]);
+  workspace.atEnd(() => load.end());
+  const measure = async (kind: keyof OtherLoadAnswers, path: string, warmUp: number, unit: string) => {
+    const request = `GET ${path} HTTP/1.1\r\nHost: bench\r\nX-Node-Token: ${token}\r\nUser-Agent: bench/1\r\n\r\n`;
+    const ask = (name: string, ms: number): Promise<{ count: number }> =>
+      load.ask(kind, { port: proxies[name as keyof Proxies].port, request, ms });
+    const rounds = await measureRates(proxies, ask, warmUp);
+    return [
+      ...names.map((name) => figure(`run.${kind}_of_${name}`, median(rounds.map((rates) => rates[name])), unit)),
+      figure(`run.${kind}_ratio`, median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy'),
+    ];
+  };
+  return [
+    ...(await measure('connections', '/', 20_000, 'connections/s on one core')),
+    ...(await measure('downloads', '/large', 1_000, 'MB/s on one core')),
+  ];
 }
 
 async function benchGrpc(workspace: Workspace): Promise<BenchResult[]> {
@@ -103,7 +129,7 @@ async function compare(workspace: Workspace, proxies: Proxies, token: string): P
     ...names.map((name) =>
       figure(`run.rate_of_${name}`, median(rounds.map((rates) => rates[name])), 'requests/s on one core'),
     ),
-    atLeast('run.of_caddy', median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy', 1),
+    atLeast('run.of_caddy', median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy', 1.3),
   ];
 }
 

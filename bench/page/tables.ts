@@ -223,6 +223,16 @@ const daemon: Table = {
       '{run.idle_private_after_load} MB',
       'after the start: {run.idle_private} MB',
     ],
+    [
+      'Requests on new connections',
+      '{run.connections_of_run} per processor second ({run.connections_ratio} times Caddy)',
+      'Caddy: {run.connections_of_caddy}, nginx: {run.connections_of_nginx}',
+    ],
+    [
+      'Downloads of 1 MB',
+      '{run.downloads_of_run} MB per processor second ({run.downloads_ratio} times Caddy)',
+      'Caddy: {run.downloads_of_caddy}, nginx: {run.downloads_of_nginx}',
+    ],
     ['Unary calls of gRPC', '{run.grpc_rate_of_run} per processor second', 'Caddy: {run.grpc_rate_of_caddy}'],
     ratio('That rate, as the median of 40 paired rounds', 'run.grpc_of_caddy', 'Caddy'),
   ],

@@ -52,7 +52,7 @@ export function configureNginx({ write }: Workspace, name: string, http: string)
 /** The command of an nginx that, like a daemon, takes one token from its environment when it starts. */
 export function backendAt(workspace: Workspace, port: number): string[] {
   const { dir } = workspace;
-  const site = `server { listen 127.0.0.1:${port}; if ($http_x_node_token != "TOKEN") { return 401; } return 200 ok; }`;
+  const site = `server { listen 127.0.0.1:${port}; if ($http_x_node_token != "TOKEN") { return 401; } location / { return 200 ok; } location = /large { root ${dir}; } }`;
   const template = configureNginx(workspace, 'backend', site);
   const script = `sed "s/TOKEN/$NODE_TOKEN/" ${template} > ${dir}/live.conf; exec nginx -p ${dir} -e errors -c live.conf`;
   return ['sh', '-c', script];

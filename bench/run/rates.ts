@@ -13,10 +13,11 @@ const WARM_UP_REQUESTS = 60_000;
 export async function measureRates<Name extends string>(
   proxies: Readonly<Record<Name, Listener>>,
   load: (name: string, ms: number) => Promise<{ count: number }>,
+  warmUpRequests: number = WARM_UP_REQUESTS,
 ): Promise<Record<Name, number>[]> {
   const all = Object.keys(proxies) as Name[];
   // In turns, so that no proxy is measured right after a long rest.
-  for (let sent = 0; sent < WARM_UP_REQUESTS; ) {
+  for (let sent = 0; sent < warmUpRequests; ) {
     for (const name of all) if (name !== 'run') await load(name, ROUND_MS / 5);
     sent += (await load('run', ROUND_MS)).count;
   }
