@@ -164,7 +164,7 @@ function formatExceptions(status: RotationStatus, view: View): Field[] {
 export function formatReturnWarning({ rotation }: Pick<RotationStatus, 'rotation'>, { style, width }: View): string[] {
   if (rotation.excluded.length === 0 || rotation.secret === 'master' || isDisabling(rotation)) return [];
   const warning =
-    'When an excluded host returns, its token files are out of date until its agent reaches the hub, and requests can fail. Start its programs after `rollcall agent wait`: see docs/reference/token-files.md.';
+    'When an excluded host returns, its token files are out of date until its agent reaches the hub, and requests can fail. Start its programs after `rollcall agent wait`: see docs/guides/special-cases.md.';
   return ['', ...wrap(warning, width).map(style.warn)];
 }
 
