@@ -44,7 +44,7 @@ export interface Site extends Pick<SitePlan, 'say' | 'report'> {
   readonly eventually: (host: Host, script: string) => Promise<void>;
 }
 
-/** The quick start advises the first two for a test fleet. */
+/** The tutorial advises the first two for a test fleet. */
 const HUB_SETTINGS = `heartbeat: 1s
 quiet_window: 4s
 webhook_url_file: /etc/rollcall/webhook-url
