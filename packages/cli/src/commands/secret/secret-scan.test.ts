@@ -105,6 +105,17 @@ describe('rollcall secret scan', () => {
     expect([exit, stdout]).toEqual([0, expect.stringMatching(/\(bcrypt hash\).*service connect \/etc\/cron/s)]);
   });
 
+  it('ends with the findings on a terminal, and adds their code for a script', async () => {
+    const found = answer([{ copies: [cron] }]);
+    const answers = { scanHosts: found, showScan: found };
+    const [person, script] = [
+      await transcript(['secret', 'scan', 'fleet'], { answers, terminal: [] }),
+      await scan(found),
+    ];
+    expect([person.exit, person.stderr.includes('copies_found')]).toEqual([3, false]);
+    expect([script.exit, script.stderr.includes('copies_found')]).toEqual([3, true]);
+  });
+
   it('never offers to dismiss a running process', async () => {
     expect((await scan(answer([{ copies: [job, cron] }]))).stdout).toContain(`dismiss fleet web-1:${cron.place} `);
     expect((await scan(answer([{ copies: [job] }]))).stdout).toContain('dismiss fleet HOST:PID ');

@@ -71,7 +71,7 @@ async function scanHosts(context: Context, name: string, { verbose: isVerbose = 
   return {
     json: { ...answer, fixes: listScanFixes(answer), isComplete },
     text: [...formatScan(answer, context.view), ...formatCoverage(answer, context.view, { isVerbose, hasCopies })],
-    ...judgeScan(hasCopies, isComplete),
+    ...judgeScan(context, hasCopies, isComplete),
   };
 }
 
@@ -89,8 +89,7 @@ async function scanAll(context: Context): Promise<Result> {
   return {
     json: { secrets: answers, hosts, fixes: [...connect, ...again, ...start, ...plan], isComplete },
     text: formatScanOfAll(hosts, answers, plans, context.view),
-    // A person has just read the findings with their next steps.
-    ...(hasCopies && isDialog(context) ? { exit: 3 } : judgeScan(hasCopies, isComplete)),
+    ...judgeScan(context, hasCopies, isComplete),
   };
 }
 
@@ -112,7 +111,9 @@ function hasOpenCopies(answer: ScanAnswer): boolean {
   return answer.hosts.some(({ copies, more }) => more > 0 || copies.some((copy) => isOpen(copy, answer)));
 }
 
-function judgeScan(hasCopies: boolean, isComplete: boolean): Pick<Result, 'exit' | 'failure'> {
+function judgeScan(context: Context, hasCopies: boolean, isComplete: boolean): Pick<Result, 'exit' | 'failure'> {
+  // A person has just read the findings with their next steps.
+  if (hasCopies && isDialog(context)) return { exit: 3 };
   if (hasCopies) return { exit: 3, failure: new RollcallError('copies_found') };
   return isComplete ? {} : { exit: 3, failure: new RollcallError('scan_incomplete') };
 }
