@@ -1,4 +1,5 @@
 /** The fleet of the quick start on this machine: a control plane, three hosts, and two forgotten jobs. */
+import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +7,7 @@ import { freePort } from './free-port.ts';
 import type { Terminal } from './terminal.ts';
 
 const machines = ['control', 'web-1', 'web-2', 'web-3'];
-const NIGHTLY_EVERY_MS = 500;
+const NIGHTLY_EVERY_MS = 1_000;
 const OK = 'answer 200\n';
 
 export interface Fleet {
@@ -14,10 +15,12 @@ export interface Fleet {
   readonly hubAddress: string;
   startHub(): Promise<void>;
   startAgents(): Promise<void>;
-  /** Starts each machine's daemon with `rollcall run`, and takes the token out of its environment file. */
-  startDaemons(): Promise<void>;
-  /** Takes the token out of the quarterly job, and runs the nightly one with `rollcall run`. */
-  repairJobs(): Promise<void>;
+  /** Starts each machine's daemon with `rollcall run`, and the nightly job, which runs each second here. */
+  startPrograms(): Promise<void>;
+  /** Runs a command as if it were typed on that machine. */
+  typeOn(machine: string, words: readonly string[]): Promise<void>;
+  /** Runs the nightly job once more, and returns whether the control plane has accepted it. */
+  runNightlyJob(): Promise<boolean>;
   /** Sends the token to every service and returns the HTTP statuses. */
   ask(token: string, userAgent: string): Promise<readonly number[]>;
   /** Counts the requests that the services sent with their current token. */
@@ -32,8 +35,10 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
   for (const machine of machines) ports.set(machine, await freePort());
   const urls = [...ports.values()].map((port) => `http://127.0.0.1:${port}`);
 
-  const quarterlyJob = join(dir, 'web-3/etc/quarterly-audit.sh');
-  let nightly: NodeJS.Timeout | undefined;
+  const [nightlyFile, quarterlyFile] = [join(dir, 'web-3/etc/nightly.env'), join(dir, 'web-3/etc/quarterly.sh')];
+  const nightlyJob = [`--env-file=${nightlyFile}`, join(import.meta.dirname, 'nightly-report.mjs'), `${urls[0]}/nodes`];
+  const runNightlyJob = (): Promise<boolean> =>
+    new Promise((resolve) => execFile(process.execPath, nightlyJob, { env: {} }, (error) => resolve(error === null)));
   const ask = async (url: string, token: string, userAgent: string): Promise<number> => {
     const response = await fetch(`${url}/nodes`, { headers: { 'X-Node-Token': token, 'User-Agent': userAgent } });
     await response.text();
@@ -48,29 +53,35 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
     const accepted = answers.filter((line) => line === OK).length;
     return { accepted, refused: answers.length - accepted };
   };
-  const runOn = (machine: string): string[] => ['run', '--secret', 'fleet-token', '--config', `${machine}.yaml`];
+  const runOn = (machine: string): string[] => ['run', '--secret', 'fleet-token', '--config', `${machine}/state.yaml`];
 
   return {
     oldToken,
     hubAddress,
     countRequests,
+    runNightlyJob,
+    typeOn: (machine, words) => terminal.typeQuietly(words, { ROLLCALL_STATE: join(dir, machine, 'state') }),
     ask: (token, userAgent) => Promise.all(urls.map((url) => ask(url, token, userAgent))),
 
     async startHub() {
       // Shorter than the defaults, so that the example ends within a minute.
       const start = ['hub', 'start', '--dir', 'hub', '--heartbeat', '300ms', '--quiet-window', '4s'];
-      terminal.say(`$ rollcall ${start.join(' ')} &`);
+      terminal.show(`$ rollcall ${start.join(' ')} &`);
       terminal.startRollcall('hub', ...start, '--metrics', '127.0.0.1:0', '--dashboard', '127.0.0.1:0');
       await terminal.untilHubAnswers();
     },
 
     async startAgents() {
-      terminal.say('$ rollcall agent start --config agent.yaml --join join-token &  # each machine');
+      terminal.show('$ rollcall agent start --config agent.yaml --join join-token &  # each machine');
       for (const machine of machines) {
         mkdirSync(join(dir, machine, 'etc'), { recursive: true });
-        writeFileSync(join(dir, machine, 'etc/node.env'), `NODE_ENV=production\nNODE_TOKEN=${oldToken}\n`);
+        writeFileSync(join(dir, machine, 'etc/node.env'), 'NODE_ENV=production\n');
+        if (machine === 'web-3') {
+          writeFileSync(nightlyFile, `NODE_TOKEN=${oldToken}\n`);
+          writeFileSync(quarterlyFile, `curl -H "X-Node-Token: ${oldToken}" https://control/nodes\n`);
+        }
         writeFileSync(
-          join(dir, `${machine}.yaml`),
+          join(dir, machine, 'state.yaml'),
           `host: ${machine}\nstate: ${dir}/${machine}/state\nscan_paths: [${dir}/${machine}/etc]\n`,
         );
         terminal.startRollcall(
@@ -78,12 +89,11 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
           'agent',
           'start',
           '--config',
-          `${machine}.yaml`,
+          `${machine}/state.yaml`,
           '--join',
           'join-token',
         );
       }
-      writeFileSync(quarterlyJob, `curl -H "X-Node-Token: ${oldToken}" https://control/nodes\n`);
       for (const machine of machines) {
         const hasToken = async (): Promise<boolean> =>
           (await terminal.run('agent', 'status', '--state', `${machine}/state`)).stdout.includes('fleet-token');
@@ -91,10 +101,10 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
       }
     },
 
-    async startDaemons() {
-      terminal.say(
+    async startPrograms() {
+      terminal.show(
         '$ rollcall run --secret fleet-token --name api --listen :PORT --to :INNER_PORT \\',
-        '    -- node daemon.mjs &  # each machine',
+        '    -- node daemon.mjs &  # each machine; with systemd: service connect',
       );
       for (const [machine, port] of ports) {
         const inner = String(await freePort());
@@ -102,7 +112,6 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
         const flags = ['--name', 'api', '--listen', `127.0.0.1:${port}`, '--to', `:${inner}`];
         const daemon = [process.execPath, join(import.meta.dirname, 'daemon.mjs'), machine, inner, ...peers];
         terminal.startRollcall(`daemon-${machine}`, ...runOn(machine), ...flags, '--', ...daemon);
-        writeFileSync(join(dir, machine, 'etc/node.env'), 'NODE_ENV=production\n');
       }
       for (const url of urls)
         await terminal.until(`${url} answers`, async () => (await ask(url, '', 'check/1').catch(() => 0)) === 401);
@@ -110,17 +119,7 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
         machines.every((machine) => readAnswers(machine).slice(-6).join('') === OK.repeat(6)),
       );
       early = machines.map((machine) => readAnswers(machine).length);
-      const report = (): void => void ask(urls[0] ?? '', oldToken, 'nightly-report/1').catch(() => undefined);
-      nightly = setInterval(report, NIGHTLY_EVERY_MS).unref();
-    },
-
-    async repairJobs() {
-      clearInterval(nightly);
-      writeFileSync(quarterlyJob, 'curl -H "X-Node-Token: $NODE_TOKEN" https://control/nodes\n');
-      terminal.say('$ rollcall run --secret fleet-token -- node nightly-report.mjs');
-      const job = [process.execPath, join(import.meta.dirname, 'nightly-report.mjs'), `${urls[0]}/nodes`];
-      const { exit, text } = await terminal.run(...runOn('web-3'), '--', ...job);
-      if (exit !== 0) throw new Error(`the nightly job failed: ${text}`);
+      setInterval(() => void runNightlyJob(), NIGHTLY_EVERY_MS).unref();
     },
   };
 }

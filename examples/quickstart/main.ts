@@ -1,5 +1,5 @@
 /**
- * What `npm start` runs: docs/quickstart.md, with a small fleet of real programs on this machine. It rotates the fleet's
+ * What `npm start` runs: the steps of the README, with a small fleet of real programs on this machine. It rotates the fleet's
  * token while the programs call each other, and finds two forgotten copies of the old token.
  *
  *     npm start -- --once       exit after the rotation
@@ -17,12 +17,15 @@ const { values: options } = parseArgs({ options: { once: { type: 'boolean' }, ve
 const dir = realpathSync(mkdtempSync(join(tmpdir(), 'rollcall-')));
 const terminal = new Terminal(dir);
 const fleet = await createFleet(dir, terminal);
-const { say, type, until } = terminal;
+const { say, type, typeQuietly, until } = terminal;
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => terminal.interrupt());
 
 try {
-  await rotateToken();
+  await setUp();
+  await switchHosts();
+  await connectJobs();
+  await disableOldToken();
   if (options.verbose === true) await attack();
   if (options.once !== true) await stayUp();
   await terminal.stop();
@@ -37,73 +40,55 @@ try {
   }
 }
 
-async function rotateToken(): Promise<void> {
-  say(
-    'A control plane and three hosts call each other all the time. They all use',
-    'the token in node.env. Rollcall replaces it without interrupting them.',
-  );
-  await type('hub', 'init', '--dir', 'hub', '--listen', fleet.hubAddress);
+async function setUp(): Promise<void> {
+  say('A control plane and three hosts call each other with the token in node.env.');
+  await typeQuietly(['hub', 'init', '--dir', 'hub', '--listen', fleet.hubAddress]);
   await fleet.startHub();
-  await type(
-    'secret',
-    'import',
-    'fleet-token',
-    '--env-file',
-    'node.env',
-    '--variable',
-    'NODE_TOKEN',
-    '--format',
-    'keep',
-  );
-  await type('host', 'join-token', '--hosts', 'control,web-[1-3]', '>', 'join-token');
+  await typeQuietly('secret import fleet-token --env-file node.env --variable NODE_TOKEN'.split(' '));
+  await typeQuietly('host join-token --hosts control,web-[1-3] --token-out join-token'.split(' '));
   await fleet.startAgents();
-  say('The scan shows where the token is:');
-  await type('secret', 'scan', 'fleet-token');
-  say(
-    'These daemons check the token, so on a real host you would now run',
-    '`rollcall service connect`, which finds that out and puts a front before',
-    'each. The demo has no systemd, so it starts them through `rollcall run`.',
-    'The code of the daemons stays the same.',
-  );
-  await fleet.startDaemons();
-
+  await fleet.startPrograms();
   await until('all services report their callers', async () => {
     return (await terminal.run('rotation', 'plan', 'fleet-token')).stdout.includes('can start');
   });
+}
 
-  await type('rotation', 'start', 'fleet-token', '--auto');
-  await until('all programs send the new token', async () => (await terminal.phase('fleet-token')) === 'observe');
-  say('Every host now sends the new token. But two copies of the old one', 'are left, in two forgotten jobs:');
-  await until('the hub finds both copies', async () => {
+async function switchHosts(): Promise<void> {
+  say('The daemons restart in turns. Each must stay up before the next one follows.');
+  await typeQuietly(['rotation', 'start', 'fleet-token', '--auto']);
+  await terminal.follow(['rotation', 'watch', 'fleet-token'], /observe/);
+}
+
+async function connectJobs(): Promise<void> {
+  await until('the hub finds both jobs', async () => {
     const blockers = JSON.stringify((await terminal.ask<RotationStatus>('rotations/fleet-token')).blockers);
-    if (blockers.includes('caller_not_switched')) return false;
-    const { stdout } = await terminal.run('rotation', 'status', 'fleet-token');
-    return (
-      stdout.includes('nightly-report') && stdout.includes('quarterly-audit') && !stdout.includes('caller_not_switched')
-    );
+    return /nightly-report/.test(blockers) && /quarterly/.test(blockers) && !blockers.includes('caller_not_switched');
   });
+  say('Two forgotten jobs still have the old token, so the rotation waits.');
   await type('rotation', 'status', 'fleet-token');
+  const { stdout } = await type('secret', 'scan', 'fleet-token');
+  const printed = [...stdout.matchAll(/^ +rollcall (service connect .*)$/gm)];
+  if (printed.length === 0) throw new Error('the scan has printed no command');
+  say('On web-3, we run those commands. The old token must then be unused for 4 s.');
+  for (const [, command = ''] of printed) await fleet.typeOn('web-3', command.split(' '));
+  await typeQuietly(['secret', 'scan', 'fleet-token']);
+}
 
-  say(
-    'Both jobs now get the token from `rollcall run` too. The old token',
-    'must be unused for the quiet window, which is 4 s here and 50 h by default:',
-  );
-  await fleet.repairJobs();
-  await type('secret', 'scan', 'fleet-token');
+async function disableOldToken(): Promise<void> {
+  const advance = ['rotation', 'advance', 'fleet-token', '--from', 'observe'];
   await until('nothing blocks the rotation', async () => {
-    if (await terminal.isBlocked('fleet-token')) return false;
-    const { exit } = await terminal.run('rotation', 'advance', 'fleet-token', '--from', 'observe');
-    return exit === 0;
+    return !(await terminal.isBlocked('fleet-token')) && (await terminal.run(...advance)).exit === 0;
   });
-  say('$ rollcall rotation advance fleet-token --from observe');
+  terminal.show(`$ rollcall ${advance.join(' ')}`);
   await until('the old token is disabled', async () => (await terminal.phase('fleet-token')) === 'done');
   const answers = await fleet.ask(fleet.oldToken, 'check/1');
   if (answers.some((status) => status !== 401)) throw new Error(`the old token got ${answers.join(', ')}`);
+  if (!(await fleet.runNightlyJob())) throw new Error('the nightly job was refused');
 
   const { accepted, refused } = fleet.countRequests();
   if (refused > 0) throw new Error(`${refused} valid requests were refused`);
   say(
-    'Done. All services refuse the old token.',
+    'Done. All services refuse the old token, and the nightly job has the new one.',
     `The fleet has sent ${accepted} valid requests, and none of them was refused.`,
     'To do this with your own token, follow README.md.',
   );

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createWriteStream, mkdirSync, writeFileSync } from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { text as readText } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RotationStatus } from '@rollcall/protocol';
@@ -19,7 +20,7 @@ const rollcall = ['--', join(import.meta.dirname, '../../packages/cli/bin/rollca
 export const compileCache: string = join(import.meta.dirname, '../../.bootstrap/compile-cache');
 const TIMEOUT_MS = 90_000;
 const ATTEMPTS = 3;
-const POLL_INTERVAL_MS = 700;
+const POLL_INTERVAL_MS = 250;
 
 export class Terminal {
   readonly interrupted: Promise<void>;
@@ -54,25 +55,50 @@ export class Terminal {
     process.stdout.write(`\n${lines.join('\n')}\n`);
   };
 
-  /** Prints lines without a leading blank line. */
+  /** Prints lines without a leading blank line, and with paths relative to the demo's directory. */
   show = (...lines: readonly string[]): void => {
-    process.stdout.write(`${lines.join('\n')}\n`);
+    process.stdout.write(`${lines.join('\n').replaceAll(`${this.#dir}/`, '')}\n`);
   };
 
   /** Shows a command and what it prints. `>` and a file name at the end redirect the output, as in a shell. */
   type = async (...words: readonly string[]): Promise<CommandResult> => {
-    this.say(`$ rollcall ${words.map((word) => (/[[ ]/.test(word) ? `'${word}'` : word)).join(' ')}`);
+    this.say(promptOf(words));
     const [args, file] = words.at(-2) === '>' ? [words.slice(0, -2), words.at(-1)] : [words, undefined];
     const ran = await this.run(...args);
     if (file !== undefined) writeFileSync(join(this.#dir, file), ran.stdout, { mode: 0o600 });
-    else this.show(ran.text.trimEnd().replaceAll(`${this.#dir}/`, ''));
+    // With findings, only a script gets an error code after them. A terminal does not show it.
+    else this.show((ran.exit === 3 ? ran.stdout || ran.text : ran.text).trimEnd());
     if (ran.exit !== 0 && ran.exit !== 3) throw new Error(`the command exited with ${ran.exit}: ${ran.text}`);
     return ran;
   };
 
+  /** Shows a command that must succeed, but not what it prints. `env` selects the machine of an agent. */
+  typeQuietly = async (words: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<void> => {
+    this.show(promptOf(words));
+    const { exit, text } = await this.#run(words, env);
+    if (exit !== 0) throw new Error(`the command exited with ${exit}: ${text}`);
+  };
+
+  /** Shows a command and its lines as they appear, and stops it after the first one that matches. */
+  follow = async (words: readonly string[], last: RegExp): Promise<void> => {
+    this.show(promptOf(words));
+    const child = this.#spawn([...rollcall, ...words]);
+    this.#running.push(child);
+    let hasMatched = false;
+    const showLine = (line: string): void => {
+      if (!hasMatched) this.show(line);
+      hasMatched ||= last.test(line);
+    };
+    for (const input of [child.stdout, child.stderr]) if (input) createInterface({ input }).on('line', showLine);
+    await this.until(`the command prints ${last}`, async () => hasMatched);
+    child.kill();
+  };
+
   /** Runs a command without showing it. */
-  run = (...args: readonly string[]): Promise<CommandResult> => {
-    const child = this.#spawn([...rollcall, ...args]);
+  run = (...args: readonly string[]): Promise<CommandResult> => this.#run(args, {});
+
+  #run(args: readonly string[], env: NodeJS.ProcessEnv): Promise<CommandResult> {
+    const child = this.#spawn([...rollcall, ...args], env);
     let [text, stdout] = ['', ''];
     child.stdout?.on('data', (chunk: Buffer) => {
       stdout += chunk;
@@ -82,7 +108,7 @@ export class Terminal {
       text += chunk;
     });
     return new Promise((resolve) => child.once('close', (exit) => resolve({ exit, stdout, text })));
-  };
+  }
 
   /** Reads from the hub's API. Polling with commands would start a process each time. */
   ask = async <T>(path: string): Promise<T> => {
@@ -143,11 +169,15 @@ export class Terminal {
     await Promise.all(ended);
   }
 
-  #spawn(args: readonly string[]): ChildProcess {
+  #spawn(args: readonly string[], env: NodeJS.ProcessEnv = {}): ChildProcess {
     return spawn(process.execPath, args, {
       cwd: this.#dir,
-      env: this.#env,
+      env: { ...this.#env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
   }
+}
+
+function promptOf(words: readonly string[]): string {
+  return `$ rollcall ${words.map((word) => (/[[ ]/.test(word) ? `'${word}'` : word)).join(' ')}`;
 }

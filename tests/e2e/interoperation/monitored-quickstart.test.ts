@@ -68,6 +68,16 @@ describe.skipIf(program === '')('the quick start, as Prometheus sees it', () => 
     expect(rotation).not.toMatch(INTERNAL_TERMS);
   });
 
+  it('shows each host switch, runs what the scan prints, and fits on two screens of 40 lines', () => {
+    const [rotation = ''] = demoOutput.split('This link opens the dashboard');
+    for (const count of [1, 2, 3, 4]) expect(rotation).toContain(`${count} of 4 switched`);
+    const printed = rotation.match(/(?<=^ +)rollcall service connect .*/gm) ?? [];
+    expect(printed).toHaveLength(2);
+    for (const command of printed) expect(rotation).toContain(`$ ${command}\n`);
+    expect(rotation).not.toContain('copies_found');
+    expect(rotation.trim().split('\n').length).toBeLessThanOrEqual(80);
+  });
+
   it('raises one alert, because the quick start tries the disabled token at the end', async () => {
     expect(await summariesOf('RollcallRefusedCallers')).toEqual([
       'Callers are refused, because they send a disabled version of fleet-token.',
