@@ -77,6 +77,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   'switch-release': { run: fromSource('switch', 'releases'), needs: ['Linux'] },
   'switch-growth': { run: fromSource('switch-growth', 'releases'), needs: ['Linux'] },
   'list-release': { run: fromSource('list', 'releases'), needs: ['Linux'] },
+  'first-start': { run: fromSource('first-start', 'releases') },
   history: { run: benchHistory },
   observe: { run: benchObserve },
   'many-secrets': { run: benchManySecrets },

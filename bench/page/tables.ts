@@ -33,6 +33,16 @@ const everyday: Table = {
   ],
 };
 
+const demo: Table = {
+  'first-start': [
+    [
+      'Duration of `npm start -- --once` in a fresh clone',
+      '{first-start.now} s ({first-start.of_before} times)',
+      '0.5.0: {first-start.before} s',
+    ],
+  ],
+};
+
 const agent: Table = {
   'idle-secrets': [
     ratio('Processor time of an idle agent with 200 token files', 'idle_secrets.files_of_few', '20 token files'),
@@ -320,6 +330,7 @@ const django: Table = {
 
 export const tables: Readonly<Record<string, Table>> = {
   everyday,
+  demo,
   agent,
   rotations,
   history,

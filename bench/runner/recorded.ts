@@ -23,6 +23,8 @@ export const recorded: Readonly<Record<string, Recorded>> = {
   'audit.verify_memory': lower(152, USUAL),
   'cluster_scan.growth': lower(5.01, USUAL),
   'cluster_scan.memory_growth': lower(1.06, USUAL),
+  // Its baseline is 0.5.0 itself.
+  'first-start.of_before': lower(1, USUAL),
   'fleet.eviction': lower(0.212, WIDE),
   'fleet.rotation': lower(0.79, USUAL),
   'heartbeat-release.body_of_before': higher(1.84, USUAL),
