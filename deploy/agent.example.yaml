@@ -131,6 +131,7 @@ join: /etc/rollcall/join-token
 #    # reencrypt: ./manage reencrypt  # For a key that encrypts: rewrites all data with the new version.
 #    # verify: ./manage read-all  # Fails unless the key that it gets decrypts all data.
 #    # front: rollcall-front-web.service  # The unit of the front that `service connect` has set up with --listen or --hold.
+#    # on_demand: true  # The agent starts that front for each restart; `service connect` sets this with --on-demand.
 
 # Database logins and API keys that this agent creates, tests and disables for the fleet. Reloaded on SIGHUP.
 #issuers:

@@ -25,6 +25,8 @@ export interface Look extends RestartLook {
   readonly hasTurn: boolean;
   /** It has a front, which does not answer. */
   readonly lacksFront?: boolean;
+  /** Its front runs on demand, and still has time to start and to prove its diversion. */
+  readonly awaitsFront?: boolean;
   /** The failures of the units that share a file with this one. */
   readonly peers: readonly Pick<Failure, 'isReturning'>[];
 }

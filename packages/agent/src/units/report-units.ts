@@ -119,12 +119,15 @@ function unloaded(state: TokenFileState, reason: Pick<TokenFileState, 'problem' 
 function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   const { config, memory, facts, reencryption } = reader;
   const [{ failure, restartMs }, obstacle] = [memory, obstacleOf(reader)];
+  const holds = config.front !== undefined && !memory.needsClosedPort && !isComposeUnit(config.unit);
   return {
     id: programIdOf(config),
     service: config.name ?? file.name,
     state: stateOf(reader),
     isBehind: failure !== undefined || isBehind(memory, file) || (facts?.hasContainers === true && facts.isQueued),
-    handover: config.front === undefined || memory.needsClosedPort || isComposeUnit(config.unit) ? 'closes' : 'holds',
+    // For `holds`, a hub promises that no request is lost, and may restart the last healthy instance.
+    handover: holds && !config.onDemand ? 'holds' : 'closes',
+    ...(holds && config.onDemand && { holdsOnDemand: true }),
     budget: config.maxUnavailable ?? DEFAULT_BUDGET,
     ...(restartMs !== undefined && { restartMs }),
     ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),

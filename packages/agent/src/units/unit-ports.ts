@@ -68,6 +68,8 @@ export interface Systemd {
   request(verb: Exclude<Request, 'renew'>, unit: string): Promise<void>;
   /** `front` is its unit. Resolves to `undefined` if it does not answer. */
   orderFront(front: string, order: Order): Promise<FrontState | undefined>;
+  /** Does not wait for the start, and leaves a running front alone. */
+  startFront(front: string): Promise<void>;
   modifiedAtMs(path: string): Promise<number | undefined>;
   /** Resolves to its exit status, or to `undefined` if it could not start or was killed. */
   runBeside(command: KeyCommand, signal: AbortSignal): Promise<number | undefined>;

@@ -57,7 +57,10 @@ export function isHeld({ needsClosedPort, failure }: UnitMemory): boolean {
   return !needsClosedPort && !failure?.closesPort;
 }
 
-/** A front that does not answer has nothing to wait for. */
-export function isDrained(memory: UnitMemory, { front, facts }: RestartLook): boolean {
-  return front === undefined || !isHeld(memory) || front.drained === facts.invocation;
+/** A front that does not answer has nothing to wait for, unless it has yet to start. */
+export function isDrained(
+  memory: UnitMemory,
+  { front, facts, awaitsFront }: RestartLook & { readonly awaitsFront?: boolean },
+): boolean {
+  return !isHeld(memory) || (front === undefined ? !awaitsFront : front.drained === facts.invocation);
 }

@@ -5,6 +5,7 @@ import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import type { FrontState } from '@rollcall/run/internal/fronts';
 import { type KeptRecord, keepRecord } from '../token-files/keep-record.ts';
 import type { RecordPorts } from '../token-files/token-file-record.ts';
+import { type Call, callFront, seeCalledFront } from './call-front.ts';
 import { followUnit, type Look, RETRY_MS } from './follow-unit.ts';
 import { KeyCommands } from './key-commands.ts';
 import { hasProcess, type UnitFacts, type UnitFile } from './unit-facts.ts';
@@ -44,6 +45,7 @@ export class WatchedUnit {
   readonly #ports: UnitPorts;
   readonly #record: KeptRecord<Stored>;
   #isResumed = false;
+  #call: Call | undefined;
   #last: { readonly input: string; readonly atMs: number } | undefined;
 
   constructor(ports: UnitPorts, config: UnitConfig) {
@@ -62,7 +64,7 @@ export class WatchedUnit {
   /** `know` adds the values to a file, or returns `undefined` if that has changed since `given`. */
   async look(given: Given, know: (file: UnitFile) => KnownFile | undefined): Promise<void> {
     const [{ clock, systemd, supervisorOf }, { config }] = [this.#ports, this];
-    const { front: frontUnit, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = config;
+    const { front: frontUnit, onDemand = false, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = config;
     await this.#resume();
     const supervisor = await supervisorOf(config.unit);
     const glances = [await supervisor.glance(config), frontUnit && (await systemd.glance(frontUnit))];
@@ -87,16 +89,19 @@ export class WatchedUnit {
       ? restart !== undefined && facts.hasCrashed
       : !facts.isJob && ((restart ?? run ?? failure) !== undefined || isCrashed === undefined);
     const order = async (): Promise<FrontState | undefined> =>
-      frontUnit === undefined
+      frontUnit === undefined || (onDemand && this.#call === undefined)
         ? undefined
         : systemd.orderFront(frontUnit, orderOf(this.memory, given.files, facts, this.isDraining));
-    const front = await order();
+    const answer = await order();
     // The front of a container ends with it, and starts again.
-    this.lacksFront = frontUnit !== undefined && front === undefined && !(facts.hasContainers && restart);
+    const isReplaced = facts.hasContainers === true && restart !== undefined;
+    const seen = onDemand
+      ? seeCalledFront(this.#call, answer)
+      : { front: answer, lacksFront: frontUnit !== undefined && answer === undefined && !isReplaced };
+    this.lacksFront = seen.lacksFront;
     const step = followUnit(this.memory, {
       ...given,
-      front,
-      lacksFront: this.lacksFront,
+      ...seen,
       files: await Promise.all(given.files.map((file) => this.#withAge(file))),
       facts,
       activity: needsActivity ? await sight.readActivity() : undefined,
@@ -109,8 +114,21 @@ export class WatchedUnit {
     this.isDraining = step.isDraining === true;
     // Recorded first, so that the next start of the agent still proves this restart.
     await this.#record.update({ boot: systemd.bootId(), memory: step.memory });
-    if (front !== undefined) await order();
+    await this.#callFront(config, given.files, seen.front !== undefined);
+    if (answer !== undefined) await order();
     if (step.request !== undefined) await sight.request(step.request);
+  }
+
+  async #callFront({ front, onDemand }: UnitConfig, files: readonly UnitFile[], isProven: boolean): Promise<void> {
+    if (!onDemand || front === undefined) {
+      this.#call = undefined;
+      return;
+    }
+    const [{ clock, systemd }, { memory, isDraining }] = [this.#ports, this];
+    const { call, act } = callFront(this.#call, { memory, files, isDraining, isProven, nowMs: clock.monotonic() });
+    this.#call = call;
+    if (act === 'start') await systemd.startFront(front);
+    if (act === 'leave') await systemd.orderFront(front, { step: 'leave', invocation: '', versions: {} });
   }
 
   async #resume(): Promise<void> {

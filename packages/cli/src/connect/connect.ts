@@ -28,6 +28,7 @@ import { readProperties } from './find/unit-properties.ts';
 import { chooseWay } from './plan/choose-way.ts';
 import { guardPlainKeys } from './plan/guard-keys.ts';
 import { assertNotRotating } from './plan/guard-removal.ts';
+import { assertOnDemand } from './plan/judge-on-demand.ts';
 import { planListLines } from './plan/list-lines.ts';
 import { changesAnything, linesOf, optionsOf, type Plan, type Request, restartOf, type UnitPlan } from './plan/plan.ts';
 import { type ComposePlan, planCompose } from './plan/plan-compose.ts';
@@ -62,6 +63,7 @@ export async function planConnection(context: Context, setup: AgentSetup, reques
 
 async function planUnit(context: Context, setup: AgentSetup, id: string, request: Request): Promise<Plan<UnitPlan>> {
   const wanted = { paths: request.target.paths, options: optionsOf(request) };
+  assertOnDemand(wanted.options);
   if (isComposeUnit(id)) {
     const service = await findService(context, setup, { id, ...wanted });
     return { ...(await withoutRunningFront(await planCompose(context, setup, service))), request, setup };

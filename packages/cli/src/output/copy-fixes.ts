@@ -155,6 +155,9 @@ function stepOfContainer(uses: Uses): Step {
   };
 }
 
+const BEHIND_BALANCER =
+  'If a load balancer can try another instance, leave the process where it is, and replace --hold and --to with --restart.';
+
 /** `ports` are those in use on the host. This adds the one that it proposes. */
 function stepOfProcess(secret: Secret, uses: Uses, ports: Set<number>): Step {
   const [{ reader }] = uses;
@@ -165,6 +168,7 @@ function stepOfProcess(secret: Secret, uses: Uses, ports: Set<number>): Step {
       ? ['In its arguments, replace the token with {rollcall:VARIABLE}.']
       : []),
     ...(flag === '--listen' ? ['If it does not check the token, replace --listen with --hold.'] : []),
+    ...(flag === '--hold' ? [BEHIND_BALANCER] : []),
   ].join(' ');
   const args = [
     ...['--secret', secret.secret, ...listOpened(uses).flatMap((file) => ['--file', file])],

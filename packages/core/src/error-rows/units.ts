@@ -21,6 +21,7 @@ export const unitRows = {
   front_unsupported: [500, 1, 'The kernel does not let the front divert a port.', 'It needs Linux 5.9, cgroup v2 and /sys/fs/bpf. On a host without those, run `rollcall service remove UNIT`, and connect the unit again.'],
   front_failed: [409, 1, 'The front did not work with this server, so the unit is as before.', 'Read `journalctl -u "rollcall-front-*"`, correct the flags, and repeat the command.'],
   front_stopped: [409, 3, 'The front of a unit does not answer, so a restart would lose requests.', 'Read its journal, and start it with `systemctl start`.'],
+  on_demand_unsupported: [409, 2, 'The front of this unit cannot run only around its restarts.', 'Repeat the command without --on-demand.'],
   front_lost_port: [500, 1, 'New connections to the port no longer reach the front, which now installs its diversion again.', 'If this repeats, look for a NAT rule or another BPF program that takes this port.', 'retry'],
   // --- Compose services
   compose_unknown: [404, 2, 'Docker has no container of this Compose service.', 'Start it with `docker compose up -d`. Write its name as compose:PROJECT/SERVICE; `docker compose ls` lists the projects.'],

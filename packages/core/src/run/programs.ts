@@ -57,6 +57,7 @@ export interface Program {
   readonly state: ProgramState;
   readonly isBehind: boolean;
   readonly handover: Handover;
+  readonly holdsOnDemand?: boolean | undefined;
   readonly budget: string;
   readonly restartMs?: number | undefined;
   readonly stopMs?: number | undefined;

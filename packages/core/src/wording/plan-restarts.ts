@@ -10,6 +10,7 @@ export interface PlannedRestart {
   readonly atOnce: number;
   readonly times: number;
   readonly handover: string;
+  readonly holdsOnDemand?: boolean;
   readonly restartMs?: number;
   readonly stopMs?: number;
   readonly unhonored?: { readonly unit: string; readonly settings: readonly string[] };
@@ -17,27 +18,43 @@ export interface PlannedRestart {
 }
 
 export function describeRestart(restart: PlannedRestart): string[] {
-  const { service, instances, atOnce, times, handover, restartMs, stopMs, unhonored, front } = restart;
+  const {
+    service,
+    instances,
+    atOnce,
+    times,
+    handover,
+    holdsOnDemand = false,
+    restartMs,
+    stopMs,
+    unhonored,
+    front,
+  } = restart;
   const pace = instances === 1 ? '' : `, ${Math.min(atOnce, instances)} at a time`;
   const often = times === 1 ? '' : `, ${times} times each`;
   const took = restartMs === undefined ? 'not timed yet' : `last took ${formatSpan(Math.max(restartMs, 1_000))}`;
   const effect =
     handover === 'overlaps'
       ? 'The new process starts first'
-      : handover === 'holds'
+      : handover === 'holds' || holdsOnDemand
         ? `${front === 'hold' ? 'New connections' : 'Requests'} wait meanwhile`
-        : 'If it serves requests, those are lost meanwhile';
+        : `If it serves requests, those are lost meanwhile${instances > atOnce ? ', unless a load balancer tries another instance' : ''}`;
   return [
     `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`,
-    ...(front === undefined ? [] : describeEndings(front)),
+    ...(front === undefined ? [] : describeEndings(front, holdsOnDemand)),
     ...(stopMs === undefined ? [] : [describeStop(stopMs)]),
     ...(unhonored === undefined ? [] : [describeUnhonored(unhonored.unit, unhonored.settings)]),
   ];
 }
 
-function describeEndings(front: string): string[] {
+function describeEndings(front: string, isOnDemand: boolean): string[] {
   const memory = 'it loses what it keeps only in memory';
   if (front !== 'hold') return [`Its open streams end, and ${memory}`];
+  if (isOnDemand)
+    return [
+      'With --on-demand, a request on a connection that stays open can be lost, also with plain HTTP/1',
+      `Its open connections end, and ${memory}. Those that open meanwhile end again when its front does`,
+    ];
   return [
     'A plain HTTP/1 request is lost only if it outlasts --drain-timeout, or waits beyond --hold-timeout or --hold-limit',
     'With TLS, HTTP/2, WebSockets or any other protocol, a busy connection can lose a request',

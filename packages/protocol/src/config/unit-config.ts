@@ -2,7 +2,7 @@
 
 import { isComposeUnit, parseComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
-import { absolutePath, type ConfigKind, duration } from './config-kinds.ts';
+import { absolutePath, type ConfigKind, duration, trueOrFalse } from './config-kinds.ts';
 import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
 import { reloadTable } from './reload-config.ts';
 import { nameKind } from './token-file-config.ts';
@@ -25,6 +25,8 @@ export interface UnitConfig {
   readonly verify?: string;
   /** The unit of its front. */
   readonly front?: string;
+  /** That front runs only around a restart. */
+  readonly onDemand?: boolean;
 }
 
 const MAX_FILES = 64;
@@ -119,6 +121,13 @@ const itemTable = {
     kind: service,
     about: 'The unit of the front that `service connect` has set up with --listen or --hold.',
     example: 'rollcall-front-web.service',
+    isAlternative: true,
+  },
+  onDemand: {
+    key: 'on_demand',
+    kind: trueOrFalse,
+    about: 'The agent starts that front for each restart; `service connect` sets this with --on-demand.',
+    example: 'true',
     isAlternative: true,
   },
 } as const;

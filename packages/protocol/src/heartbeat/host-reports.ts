@@ -125,6 +125,8 @@ export const programReport = Type.Object({
   isBehind: Type.Boolean(),
   /** What a restart means for callers: `closes`, `holds` or `overlaps`. */
   handover: word(),
+  /** With `closes`: new connections wait meanwhile, but one that was already open can lose a request. */
+  holdsOnDemand: Type.Optional(Type.Boolean()),
   budget: budget(),
   /** How long its last restart took, or before that its start. */
   restartMs: Type.Optional(count()),

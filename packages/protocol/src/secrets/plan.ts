@@ -68,6 +68,8 @@ export const planAnswer = Type.Object({
         times: count(1),
         /** `closes`: requests are lost. `holds`: they wait. `overlaps`: the new process starts first. */
         handover: word(),
+        /** With `closes`: new connections wait at each instance, but one that was already open can lose a request. */
+        holdsOnDemand: Type.Optional(Type.Boolean()),
         /** `listen` or `hold`: the flag with which `rollcall run` keeps its port. */
         front: Type.Optional(word()),
         /** The longest of the instances' last restarts or starts. */

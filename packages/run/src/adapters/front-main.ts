@@ -41,9 +41,10 @@ async function main(): Promise<void> {
   };
   const isInContainer = isComposeUnit(plan.unit);
   const run = isInContainer ? await awaitContainer(plan.unit, getReady) : runOfUnit(plan.unit);
-  const pins = pinsOf(plan.front);
-  // Only when it is connected does a server run before its first front.
-  const isTrial = !existsSync(pins) && run.isEarlier;
+  // Without pins, the kernel ends the diversion with this process, however that ends.
+  const pins = plan.isOnDemand ? undefined : pinsOf(plan.front);
+  // Only when it is connected does a server run before its first lasting front.
+  const isTrial = (pins === undefined || !existsSync(pins)) && run.isEarlier;
   const opened = plan.ports.map((own) => ({ own, ...openListener(), watched: new WatchedPort(own, plan.routes) }));
   const standing = {
     server: isInContainer ? 'gone' : 'expected',
@@ -92,11 +93,12 @@ async function main(): Promise<void> {
   process.on('uncaughtException', warnAbout);
   // From the removal of the package, which cannot write an order.
   process.on('SIGUSR2', () => beside.follow({ step: 'leave', invocation: '', versions: {}, isFromCommand: true }));
-  process.once('SIGTERM', () => void beside.stop().finally(() => process.exit(0)));
+  const end = (): Promise<void> => beside.stop().finally(() => process.exit(0));
+  process.once('SIGTERM', () => void end());
   await front.listen();
   if (isInContainer) void endWith(run, front);
-  await beside.run();
-  throw new RollcallError('front_lost_port');
+  if ((await beside.run()) === 'lost') throw new RollcallError('front_lost_port');
+  await end();
 }
 
 /** A front is ready before its container starts, so that it can divert before the server listens. */

@@ -2,8 +2,10 @@ import { describe, expect, it } from 'vitest';
 import {
   afterSilence,
   afterStall,
+  duringTrial,
   fatesOf,
   findRefused,
+  isSpent,
   nextAction,
   replaces,
   type Standing,
@@ -126,5 +128,37 @@ describe('new connections', () => {
   it('otherwise reach the server while the front is absent', () => {
     const open = all.filter(({ role, hasDisabledVersion }) => role !== 'guards' && !hasDisabledVersion);
     expect(new Set(open.map((one) => fatesOf(one).absent))).toEqual(new Set(['pass']));
+  });
+});
+
+describe('a front on demand', () => {
+  it('works with the server before it drains, and does not call an unheld server drained', () => {
+    expect(nextAction(view('drain', held))).toBe('wait');
+    expect(nextAction(view('drain', { ...held, order: duringTrial(order('drain')) }))).toBe('find');
+    expect(duringTrial(order('restart')).step).toBe('restart');
+  });
+
+  it('ends when it is told to, or when nobody gives it orders', () => {
+    expect([isSpent(order('leave'), 0), isSpent(order('serve'), 16_000), isSpent(undefined, 16_000)]).not.toContain(
+      false,
+    );
+    expect([isSpent(order('serve'), 14_000), isSpent(undefined, 14_000)]).not.toContain(true);
+  });
+
+  it('outlasts a dead agent for as long as a restart that has begun may be held', () => {
+    const endsAfter = (silentMs: number, invocation: string): boolean =>
+      isSpent(
+        afterSilence(order('restart'), silentMs, { invocation, isListening: invocation !== '' }, 90_000),
+        silentMs,
+      );
+    expect([endsAfter(16_000, 'a'), endsAfter(16_000, ''), endsAfter(91_000, '')]).toEqual([true, false, true]);
+  });
+
+  it('does not let the agent dismiss it during the restart of a command', () => {
+    const ofCommand = { isFromCommand: true };
+    expect(replaces(order('leave'), order('restart', ofCommand))).toBe(false);
+    expect([replaces(order('leave'), order('restart')), replaces(order('leave', ofCommand), order('restart'))]).toEqual(
+      [true, true],
+    );
   });
 });

@@ -70,7 +70,8 @@ export function findRefused(view: View): number | undefined {
 
 /** Neither the agent nor a command ends a restart of the other. And a command names no versions, so the agent's stay. */
 export function replaces(given: Order, current: Order | undefined): boolean {
-  if (given.step !== 'serve' || current === undefined || given.isFromCommand === current.isFromCommand) return true;
+  const ends = given.step === 'serve' || (given.step === 'leave' && !given.isFromCommand);
+  if (!ends || current === undefined || given.isFromCommand === current.isFromCommand) return true;
   return !given.isFromCommand && current.step === 'serve';
 }
 
@@ -95,6 +96,17 @@ export function afterStall(
 ): Order {
   const hasStayed = ['restart', 'reload'].includes(order.step) && isListening && invocation === order.invocation;
   return hasStayed && lastedMs > holdTimeoutMs / 3 ? { ...order, step: 'serve' } : order;
+}
+
+/** A front on demand gets its first order before it has worked with the server. Until then it has nothing to drain. */
+export function duringTrial(order: Order): Order {
+  return order.step === 'drain' ? { ...order, step: 'serve' } : order;
+}
+
+/** Whether a front on demand ends. `order` is the one in force, and `silentMs` counts from the last that was given. */
+export function isSpent(order: Order | undefined, silentMs: number): boolean {
+  const { step = 'serve' } = order ?? {};
+  return step === 'leave' || (step === 'serve' && silentMs > ORDER_LASTS_MS);
 }
 
 export interface Standing {

@@ -18,6 +18,8 @@ export interface FrontPlan {
   readonly holdTimeoutMs: number;
   readonly drainTimeoutMs: number;
   readonly startTimeoutMs: number;
+  /** From --on-demand. The front runs only while it gets orders, and its diversion ends with its process. */
+  readonly isOnDemand?: true;
   /** From --listen. `path` is the token file. */
   readonly check?:
     | (Pick<ProxyPlan, 'places' | 'sharesPort' | 'exemptPaths' | 'trustedProxies'> &
@@ -34,7 +36,7 @@ export interface FrontPort extends Endpoint {
 export interface Order {
   /**
    * `drain`: hold new requests, and let running ones end. `restart` and `reload`: systemd is doing that, so keep holding
-   * until the server is ready. `leave`: the front is being removed.
+   * until the server is ready. `leave`: the front is being removed, or runs on demand and is no longer needed.
    */
   readonly step: 'serve' | 'drain' | 'restart' | 'reload' | 'leave';
   /** systemd's id of the run that this is about. */

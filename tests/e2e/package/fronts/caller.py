@@ -1,4 +1,4 @@
-"""Posts without retries until STOP_FILE exists, and prints each outcome once. `caller.py PORT TOKEN_FILE STOP_FILE`"""
+"""Posts without retries until STOP_FILE exists, and prints each outcome once. `caller.py PORT TOKEN_FILE STOP_FILE SECONDS...`"""
 import http.client
 import os
 import select
@@ -30,7 +30,7 @@ def call(host, keeps_for):
         time.sleep(0.05)
 
 
-callers = [threading.Thread(target=call, args=(h, s)) for h in ("192.0.2.1", "2001:db8::1") for s in (0, 20)]
+callers = [threading.Thread(target=call, args=(h, s)) for h in ("192.0.2.1", "2001:db8::1") for s in map(int, sys.argv[4:])]
 for caller in callers:
     caller.start()
 for caller in callers:

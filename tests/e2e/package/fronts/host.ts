@@ -42,7 +42,7 @@ export class Host {
     const machine = await bootMachine(await prepareImage({ packages: ['iproute2', 'nftables', 'ufw'] }), root);
     this.#machine = machine;
     await linkReleaseFiles(join(root, 'root'));
-    for (const file of ['server.py', 'caller.py'])
+    for (const file of ['server.py', 'caller.py', 'count-diversions.py'])
       machine.write(`/srv/${file}`, readFileSync(join(import.meta.dirname, file)));
     const names = Object.keys(PORTS) as Server[];
     for (const name of names) {
@@ -91,11 +91,13 @@ export class Host {
     );
   }
 
-  /** Resolves to the different outcomes of the requests that strangers have sent meanwhile. */
-  async callDuring(name: Server, act: () => Promise<unknown>): Promise<string> {
+  /** Resolves to the different outcomes of the requests that strangers have sent meanwhile. Each caller keeps a connection for one of `seconds`. */
+  async callDuring(name: Server, act: () => Promise<unknown>, seconds: readonly number[] = [0, 20]): Promise<string> {
     const stop = `/run/stop-${name}`;
     await this.run(`rm -f ${stop}`);
-    const calling = this.run(`${AS_STRANGER} python3 /srv/caller.py ${PORTS[name]} /etc/${name}.token ${stop}`);
+    const calling = this.run(
+      `${AS_STRANGER} python3 /srv/caller.py ${PORTS[name]} /etc/${name}.token ${stop} ${seconds.join(' ')}`,
+    );
     try {
       await this.run('sleep 1').then(act);
     } finally {

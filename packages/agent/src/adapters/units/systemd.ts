@@ -38,6 +38,9 @@ export const systemd: Systemd = {
     await systemctl([verb, '--no-block'], unit);
   },
   orderFront: sendOrder,
+  async startFront(front) {
+    await systemctl(['start', '--no-block'], front);
+  },
   modifiedAtMs: async (path) => (await stat(path).catch(() => undefined))?.mtimeMs,
   runBeside,
 };

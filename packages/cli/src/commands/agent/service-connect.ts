@@ -22,6 +22,7 @@ const OF_SEVERAL = ['dryRun', 'yes', 'maxUnavailable', 'startTimeout', 'state', 
 const descriptions: Readonly<Record<string, string>> = {
   secret: 'NAME or VARIABLE=NAME (default: each secret of this host that the unit or the files have)',
   to: 'use a wrapper, and move the program to this loopback address, or to {port} if it can run twice',
+  hold: 'or hold any TCP connection here during a restart, and check no token; slower than a load balancer that tries another instance',
   name: 'name of the service (default: that of the unit)',
   restart: 'restart the program when its host switches (default, unless the unit is a job)',
 };
@@ -32,7 +33,11 @@ const unwrapOption: VerbOptions = {
   flags: '--unwrap',
   description: 'connect the unit without `rollcall run`, also if it starts through that now',
 };
-const unitFlags = [...runFlags, unwrapOption].filter(
+const onDemandOption: VerbOptions = {
+  flags: '--on-demand',
+  description: 'with --hold, run the front only around a restart; a connection that stays open can lose a request',
+};
+const unitFlags = [...runFlags, onDemandOption, unwrapOption].filter(
   (option) => !['secret', 'state', 'config'].includes(optionKeyOf(option)),
 );
 const dropOldKeyOption: VerbOptions = {
@@ -60,6 +65,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   ],
   options: [
     ...runFlags,
+    onDemandOption,
     unwrapOption,
     ...fileFlags,
     { flags: '--place <name>', description: 'also keep this copy in a file up to date', repeats: true },

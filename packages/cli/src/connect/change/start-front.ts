@@ -36,8 +36,15 @@ export async function installFront(
   const { frontCommand } = await import('@rollcall/run/internal/divert');
   await configFiles.put({ path: paths.plan, text: formatPlan(plan) });
   await configFiles.put({ path: paths.unit, text: formatUnit(plan, [...frontCommand(), paths.plan]) });
+  // A front on demand starts for its proof, and for each restart.
+  if (plan.isOnDemand) return void (await machine.systemctl(['daemon-reload']));
   await machine.systemctl(['enable'], plan.front);
   await machine.systemctl(['restart'], plan.front);
+}
+
+/** Resolves when a front on demand has handed its connections back to the server, and has ended. */
+export async function dismissFront({ io }: Context, front: string): Promise<void> {
+  await io.machine.systemctl(['stop'], front);
 }
 
 export async function putGuard(

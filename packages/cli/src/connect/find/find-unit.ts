@@ -18,6 +18,7 @@ export type Options = RunOptions & {
   readonly skip?: readonly string[] | undefined;
   readonly dropOldKey?: boolean | undefined;
   readonly unwrap?: boolean | undefined;
+  readonly onDemand?: boolean | undefined;
 };
 
 export interface FoundUnit {

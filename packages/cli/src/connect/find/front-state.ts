@@ -1,5 +1,6 @@
 /** Asks a running front for its state, which is the answer to each order. */
 
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import { type FrontPlan, type FrontState, type Order, sendOrder } from '@rollcall/run/internal/fronts';
 import type { Context } from '../../verb.ts';
 import type { FrontChange } from '../records/front-files.ts';
@@ -13,10 +14,10 @@ export function orderFront(front: string, step: Order['step'], invocation = ''):
   return sendOrder(front, { step, invocation, versions: {}, isFromCommand: true });
 }
 
-/** Whether the front already runs with this plan. `known` is the one that the agent has for the unit. */
-export async function isInPlace({ from, to }: FrontChange, known: string | undefined): Promise<boolean> {
-  if (from === undefined || known === undefined || formatPlan(from) !== formatPlan(to)) return false;
-  return (await orderFront(to.front, 'serve')) !== undefined;
+/** Whether the front already runs with this plan, or would on demand. `known` is what the agent has for the unit. */
+export async function isInPlace({ from, to }: FrontChange, known: UnitConfig): Promise<boolean> {
+  if (from === undefined || known.front === undefined || formatPlan(from) !== formatPlan(to)) return false;
+  return to.isOnDemand ? known.onDemand === true : (await orderFront(to.front, 'serve')) !== undefined;
 }
 
 /** Whether callers keep connections from before the front. It cannot hold their requests, so a restart may cut one. */

@@ -6,6 +6,7 @@ import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
 import type { FrontChange } from '../records/front-files.ts';
 import { readFront } from '../records/front-files.ts';
+import { assertOnDemand } from './judge-on-demand.ts';
 import type { ListLine } from './list-lines.ts';
 import { planFront } from './plan-front.ts';
 import type { UnitSurvey } from './plan-places.ts';
@@ -27,6 +28,7 @@ export async function chooseWay(
   const need = chooseWrapper(survey);
   const front =
     need === undefined && (options.listen ?? options.hold) ? await planFront(context, setup, survey) : undefined;
+  assertOnDemand(options, typeof front === 'object' ? { from: front.from } : { wrapperReason: need ?? front });
   if (typeof front === 'object') return { kind: 'plain', front };
   const reason = need ?? (front && `${front}.`);
   if (reason === undefined) return { kind: 'plain', front: undefined };

@@ -57,6 +57,7 @@ export async function planFront(
     ...{ format: 1, ...namesOf(id), ports: own, routes, holdLimit, holdTimeoutMs },
     drainTimeoutMs: readTimeout('--drain-timeout', options.drainTimeout),
     startTimeoutMs: readTimeout('--start-timeout', options.startTimeout),
+    ...(survey.options.onDemand && { isOnDemand: true }),
     check: proxy &&
       wanted && {
         ...{ secret: wanted.secret, path, places: proxy.places, sharesPort: proxy.sharesPort },
@@ -69,6 +70,6 @@ export async function planFront(
 /** Leaves a front out of the plan if it already runs as wanted. */
 export async function withoutRunningFront<Plan extends Pick<PlainPlan, 'from' | 'front'>>(plan: Plan): Promise<Plan> {
   const { from, front } = plan;
-  const isKept = front !== undefined && from?.isWrapped === false && (await isInPlace(front, configOf(from).front));
+  const isKept = front !== undefined && from?.isWrapped === false && (await isInPlace(front, configOf(from)));
   return isKept ? { ...plan, front: undefined } : plan;
 }

@@ -65,13 +65,15 @@ export function planPlain(
   readKeyCommands(checked);
   const startTimeoutMs = readTimeout('--start-timeout', startTimeout);
   const paths = files.map(({ path }) => path).sort();
-  const frontUnit = front?.to.front ?? (from?.isWrapped === false ? configOf(from).front : undefined);
+  const earlier = from?.isWrapped === false ? configOf(from) : undefined;
+  const [frontUnit, onDemand] = front ? [front.to.front, front.to.isOnDemand] : [earlier?.front, earlier?.onDemand];
   const config: UnitConfig = {
     ...{ unit: unit.id, name, files: paths },
     ...(maxUnavailable && { maxUnavailable }),
     ...(startTimeout && { startTimeoutMs }),
     ...(reencrypt && verify && { reencrypt, verify }),
     ...(frontUnit && { front: frontUnit }),
+    ...(onDemand && { onDemand }),
   };
   const to = plainConnection(setup, config, { secrets, keeps: findKept(setup, paths, connections) });
   assertValid(setup, to);

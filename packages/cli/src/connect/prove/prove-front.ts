@@ -52,10 +52,16 @@ export async function proveFront(
   return { isProven, isBypassed: checked !== undefined && isBypassed(checked) };
 }
 
-async function awaitServing(context: Context, plan: FrontPlan, renew?: () => Promise<void>): Promise<FrontState> {
-  const { clock } = context.io;
+/** Starts a front on demand, also after one that is just ending. Throws `front_failed` or `start_failed`. */
+export async function awaitServing(
+  context: Context,
+  plan: Pick<FrontPlan, 'front' | 'isOnDemand'>,
+  renew?: () => Promise<void>,
+): Promise<FrontState> {
+  const { clock, machine } = context.io;
   for (const untilMs = clock.monotonic() + READY_MS; clock.monotonic() < untilMs; await clock.sleep(POLL_MS)) {
     const state = await orderFront(plan.front, 'serve');
+    if (state === undefined && plan.isOnDemand) await machine.systemctl(['start'], plan.front);
     if (state?.obstacle === 'refuses' && renew) return renew().then(() => awaitServing(context, plan));
     if (state?.obstacle === 'unguarded') throw new RollcallError('run_port_unguarded');
     if (state?.obstacle !== undefined) throw new RollcallError('front_failed', { cause: OBSTACLES[state.obstacle] });

@@ -2,11 +2,12 @@
 import { type AgentSetup, reread } from '../../services/local-agent.ts';
 import type { Openers } from '../../setup/machine.ts';
 import type { Context } from '../../verb.ts';
+import { dismissFront } from '../change/start-front.ts';
 import { staysBypassed } from '../find/front-state.ts';
 import type { ComposePlan } from '../plan/plan-compose.ts';
 import type { PlainPlan } from '../plan/plan-plain.ts';
 import { configOf } from '../records/connection.ts';
-import { proveFront } from './prove-front.ts';
+import { awaitServing, proveFront } from './prove-front.ts';
 import { announceRestart, recover } from './recover.ts';
 import { prepareRestart } from './restart-plain.ts';
 import { switchUnit } from './switch-unit.ts';
@@ -23,6 +24,25 @@ export interface Proven {
 
 /** Throws `front_failed`, `unit_change_undone` or `unit_down`. `undoFiles` runs before the unit starts again after a failure. */
 export async function provePlain(
+  context: Context,
+  setup: AgentSetup,
+  plan: PlainPlan | ComposePlan,
+  undoFiles: () => Promise<void>,
+): Promise<Proven> {
+  const { front, onDemand } = configOf(plan.to);
+  // Otherwise the agent may be using the front.
+  if (!onDemand || front === undefined || (plan.front ?? plan.restart) === undefined)
+    return proveUnit(context, setup, plan, undoFiles);
+  try {
+    if (plan.front === undefined) await awaitServing(context, { front, isOnDemand: true });
+    return await proveUnit(context, setup, plan, undoFiles);
+  } finally {
+    // The outcome of the proof matters more, and a front without orders ends by itself.
+    await dismissFront(context, front).catch(() => undefined);
+  }
+}
+
+async function proveUnit(
   context: Context,
   setup: AgentSetup,
   plan: PlainPlan | ComposePlan,

@@ -31,6 +31,9 @@ const IN_CONTAINER = {
   needs: ' CAP_SYS_ADMIN CAP_SYS_PTRACE',
   namespaces: 'net',
 } as const;
+const AT_BOOT = '\n[Install]\nWantedBy=multi-user.target\n';
+/** The agent starts it, also again after a crash. So a failed run need not stay among the host's failed units. */
+const ON_DEMAND = { ordering: 'CollectMode=inactive-or-failed', restart: 'Restart=no', install: '' } as const;
 
 export function namesOf(unit: string): Pick<FrontPlan, 'unit' | 'front' | 'user'> {
   const [base, id] = [unit.replace(/\.service$/, ''), hash('sha256', unit).slice(0, 8)];
@@ -60,20 +63,22 @@ export function guards({ check }: FrontPlan): boolean {
   return check !== undefined && check.sharesPort !== true;
 }
 
-export function formatUnit({ unit, front }: FrontPlan, command: readonly string[]): string {
+export function formatUnit({ unit, front, isOnDemand }: FrontPlan, command: readonly string[]): string {
   const words = command.map((word) => word.replaceAll(/[%$]/g, '$&$&'));
   const { before, pause, needs, namespaces } = isComposeUnit(unit) ? IN_CONTAINER : { ...ON_HOST, before: unit };
+  const { ordering, restart, install } = isOnDemand
+    ? ON_DEMAND
+    : { ordering: `Before=${before}`, restart: `Restart=always\nRestartSec=${pause}`, install: AT_BOOT };
   return `# Written by \`rollcall service connect\`. To undo it: rollcall service remove ${unit}
 [Unit]
 Description=Rollcall front of ${unit}
-Before=${before}
+${ordering}
 StartLimitIntervalSec=0
 
 [Service]
 Type=notify
 ExecStart=${formatCommand({ prefix: '@', words })}
-Restart=always
-RestartSec=${pause}
+${restart}
 SyslogIdentifier=rollcall-front
 RuntimeDirectory=${front.replace(/\.service$/, '')}
 RuntimeDirectoryMode=0700
@@ -102,10 +107,7 @@ RestrictRealtime=yes
 RestrictSUIDSGID=yes
 SystemCallArchitectures=native
 SystemCallErrorNumber=EPERM
-
-[Install]
-WantedBy=multi-user.target
-`;
+${install}`;
 }
 
 export function formatGuard({ unit, front }: FrontPlan, checksItself: boolean): string {

@@ -22,6 +22,7 @@ export async function releaseFormerFront(
 
 export async function undoFront(context: Context, setup: AgentSetup, { from, to }: FrontChange): Promise<void> {
   if (from === undefined) return removeFront(context, setup, to);
+  if (from.isOnDemand) await endDiversion(context, to);
   await installFront(context, setup, from);
   await releaseFormerFront(context, setup, { from: to, to: from, wanted: undefined });
 }

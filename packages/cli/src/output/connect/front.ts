@@ -7,20 +7,30 @@ import type { Proven } from '../../connect/prove/prove-plain.ts';
 import type { FrontChange } from '../../connect/records/front-files.ts';
 import { guards } from '../../connect/records/front-files.ts';
 
+const BEHIND_BALANCER =
+  'A held request waits for the whole restart. If a load balancer can try another instance, a unit without --hold answers sooner.';
+
 export function portsOf({ ports }: FrontPlan): string {
   return `port ${ports.map(({ port }) => port).join(' and ')}`;
 }
 
 export function describeFront({ from, to }: FrontChange): string[] {
   const { unit, front, check } = to;
+  if (to.isOnDemand)
+    return [
+      `Set up ${front}, which runs only around a restart of ${unit}, and then holds new connections to ${portsOf(to)}. Between restarts, callers reach the server directly.`,
+      'Warning: a request on a connection that stays open can be lost at a restart. Without --on-demand, the front always runs, and keeps such requests of plain HTTP/1.',
+      BEHIND_BALANCER,
+    ];
   const holds = `holds requests while ${unit} restarts`;
   const rest = isComposeUnit(unit) ? 'cannot hold requests while the container is replaced' : holds;
   const task = check ? `accepts each current version of ${check.secret}, and ${rest}` : holds;
   return [
-    `${from ? 'Restart' : 'Start'} ${front}, to which the kernel diverts new connections to ${portsOf(to)}. It ${task}. The server keeps its port, and sees each caller's address.`,
+    `${from && !from.isOnDemand ? 'Restart' : 'Start'} ${front}, to which the kernel diverts new connections to ${portsOf(to)}. It ${task}. The server keeps its port, and sees each caller's address.`,
     guards(to)
       ? `The front refuses each request without the token. While it is down, ${portsOf(to)} is closed${isComposeUnit(unit) ? ', until the container starts again' : ''}.`
       : 'While the front is down, callers reach the server directly.',
+    ...(check ? [] : [BEHIND_BALANCER]),
     ...(check?.places.jwt ? [`Warning: ${REVOKED_JWTS}`] : []),
     ...(from && guards(from) ? [`Restarting the front closes ${portsOf(from)} for a moment.`] : []),
   ];

@@ -9,7 +9,10 @@ import { hasToken } from '../../secrets/assignments/assignment-entries.ts';
 import type { TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
 
 type PlannedRestart = NonNullable<PlanAnswer['restarts']>[number];
-type Restarted = Pick<Program, 'service' | 'handover' | 'budget' | 'restartMs' | 'stopMs' | 'unhonored'> & {
+type Restarted = Pick<
+  Program,
+  'service' | 'handover' | 'holdsOnDemand' | 'budget' | 'restartMs' | 'stopMs' | 'unhonored'
+> & {
   readonly times: number;
   readonly front?: (typeof fronts)[number] | undefined;
 };
@@ -33,13 +36,16 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
     const restartMs = instances.reduce((longest, one) => Math.max(longest, one.restartMs ?? 0), 0);
     const stopMs = instances.reduce((longest, one) => Math.max(longest, one.stopMs ?? 0), 0);
     const unhonored = instances.find((one) => one.unhonored)?.unhonored;
-    const front = fronts.find((worst) => instances.some((one) => one.front === worst));
+    const closing = instances.filter(({ handover }) => handover === 'closes');
+    const holdsOnDemand = closing.length > 0 && closing.every((one) => one.holdsOnDemand);
+    const front = holdsOnDemand ? 'hold' : fronts.find((worst) => instances.some((one) => one.front === worst));
     return {
       service,
       instances: instances.length,
       atOnce: Math.max(Math.min(...budgets), times === 1 ? batch : 1),
       times,
       handover: handovers.find((worst) => instances.some(({ handover }) => handover === worst)) ?? 'closes',
+      ...(holdsOnDemand && { holdsOnDemand }),
       ...(front && { front }),
       ...(restartMs > 0 && { restartMs }),
       ...(stopMs > 0 && { stopMs }),
@@ -103,9 +109,11 @@ const STAY_UP_MS = { closes: 30_000, other: 5_000 } as const;
 
 /** Services restart side by side, so the slowest one counts. */
 export function estimateRestartsMs(restarts: readonly PlannedRestart[]): number {
-  const durations = restarts.map(({ instances, atOnce, times, handover, restartMs = USUAL_RESTART_MS }) => {
-    const turnMs = restartMs + STAY_UP_MS[handover === 'closes' ? 'closes' : 'other'];
-    return times * Math.ceil(instances / atOnce) * turnMs;
-  });
+  const durations = restarts.map(
+    ({ instances, atOnce, times, handover, holdsOnDemand, restartMs = USUAL_RESTART_MS }) => {
+      const turnMs = restartMs + STAY_UP_MS[handover === 'closes' && !holdsOnDemand ? 'closes' : 'other'];
+      return times * Math.ceil(instances / atOnce) * turnMs;
+    },
+  );
   return Math.max(0, ...durations);
 }

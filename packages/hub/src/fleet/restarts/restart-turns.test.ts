@@ -443,10 +443,24 @@ it('lists the restarts in the plan, with their losses and their time', async () 
     expect.arrayContaining([
       'api: 1 instance, last took 2 s. The new process starts first',
       'With TLS, HTTP/2, WebSockets or any other protocol, a busy connection can lose a request',
-      'web: 2 instances, 1 at a time, last took 7 s. If it serves requests, those are lost meanwhile',
+      'web: 2 instances, 1 at a time, last took 7 s. If it serves requests, those are lost meanwhile, unless a load balancer tries another instance',
     ]),
   );
   expect(plan.duration.switchMs).toBeGreaterThan(2 * 37_000);
+});
+
+it('says in the plan that a port held on demand can lose a request, unless an instance holds nothing', async () => {
+  const read = async () => describePlan(await planRotation(hub, 'db'), String).join('\n');
+  for (const machine of machines) machine.program = { handover: 'holds' };
+  await settle();
+  expect(await read()).toContain('lost only if');
+  machines[0].program = { handover: 'closes', holdsOnDemand: true };
+  await settle();
+  expect(await read()).toMatch(/New connections wait meanwhile\n.*a connection that stays open can be lost/);
+  expect(await read()).not.toContain('lost only if');
+  machines[1].program = { handover: 'closes' };
+  await settle();
+  expect(await read()).toContain('those are lost meanwhile');
 });
 
 it('says in the plan what a program behind --hold refuses, but only of a token that it may check', async () => {

@@ -81,6 +81,7 @@ function toRecord(program: ProgramReport, revision: number | null): ProgramRecor
   const state = programStates.find((known) => known === program.state) ?? 'restarting';
   const handover = handovers.find((known) => known === program.handover) ?? 'closes';
   const ofUnit = {
+    ...(program.holdsOnDemand && { holdsOnDemand: true }),
     ...(stopMs && { stopMs }),
     ...(unhonored && { unhonored: { unit: unhonored.unit, settings: unhonored.settings } }),
     ...(obstacle && { obstacle: { problem: obstacle.problem, cause: obstacle.cause } }),

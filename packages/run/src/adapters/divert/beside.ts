@@ -4,9 +4,11 @@ import {
   type Action,
   afterSilence,
   afterStall,
+  duringTrial,
   type Fates,
   fatesOf,
   findRefused,
+  isSpent,
   nextAction,
   replaces,
   type Served,
@@ -38,6 +40,8 @@ const URGENT_DRAIN_MS = 2_000;
 const FIRST_ORDER_MS = 5_000;
 /** A server that was running before the front needs no time to load. */
 const TRIAL_MS = 5_000;
+/** A handshake that the kernel has diverted needs the front's listener. TCP repeats a lost step of it after a second. */
+const HANDSHAKE_MS = 1_500;
 const NO_TOKEN = { version: 0, token: '' };
 
 export function roleOf({ check }: FrontPlan): Standing['role'] {
@@ -50,8 +54,10 @@ export class Beside {
   readonly #startedAtMs = performance.now();
   /** `sinceMs` is when its step began. */
   #order: { readonly given: Order; readonly atMs: number; readonly sinceMs: number } | undefined;
+  #heardAtMs = this.#startedAtMs;
   #isTrial: boolean;
   #isStopping = false;
+  #stopped: Promise<void> | undefined;
   #isListening = false;
   /** Around the end and the start of a container, callers must turn to another instance. */
   #isClosing: boolean;
@@ -75,11 +81,14 @@ export class Beside {
   }
 
   follow(given: Order): FrontState {
+    if (this.#isEnding()) return {};
+    this.#heardAtMs = performance.now();
     for (const port of this.#parts.ports) port.ownConnections = given.ownConnections ?? port.ownConnections;
     const [last, atMs] = [this.#order, performance.now()];
     const sinceMs = last?.given.step === given.step ? last.sinceMs : atMs;
     if (replaces(given, this.#view().order)) this.#order = { given, atMs, sinceMs };
     this.#setFates();
+    if (this.#isEnding()) return {};
     const view = this.#view();
     const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(view)];
     const isRejected = served === undefined && this.#rejected === view.invocation;
@@ -101,8 +110,8 @@ export class Beside {
     this.#isListening = false;
   }
 
-  /** Resolves when the diversion no longer works. */
-  async run(): Promise<void> {
+  /** Resolves when the diversion no longer works, or when a front on demand is no longer needed. */
+  async run(): Promise<'lost' | 'spent'> {
     const { front, ports, check } = this.#parts;
     const look = (): void => {
       front.look(check?.read());
@@ -119,17 +128,33 @@ export class Beside {
     setInterval(() => survive(look), LOOK_MS.serving);
     void this.#followServer();
     while (!ports.some(({ isLost }) => isLost)) {
+      if (this.#isEnding()) return 'spent';
       const { present } = this.#setFates();
       const standing = { isDiverted: present === 'divert', isOpen: present === 'pass' && this.#server !== 'gone' };
       for (const port of ports) await port.look(standing).catch(warnAbout);
       await sleep(LOOK_MS.ports);
     }
+    return 'lost';
   }
 
   /** Where callers can go to the server directly, their open connections end between two requests. */
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  /** Once true, it stays so: callers have passed the front by since then, and the next turn gets a new one. */
+  #isEnding(): boolean {
+    if (!this.#plan.isOnDemand) return false;
+    this.#isStopping ||= isSpent(this.#view().order, performance.now() - this.#heardAtMs);
+    return this.#isStopping;
+  }
+
+  async #stop(): Promise<void> {
     this.#isStopping = true;
-    if (this.#setFates().present === 'pass') await this.#parts.front.linger?.();
+    const { present } = this.#setFates();
+    if (this.#plan.isOnDemand) await sleep(HANDSHAKE_MS);
+    if (present === 'pass') await this.#parts.front.linger?.();
     // Never orderly, since the server goes on without anybody counting its callers.
     await this.#parts.front.close(false);
   }
@@ -172,7 +197,9 @@ export class Beside {
       return this.#order?.given.isUrgent ? URGENT_DRAIN_MS : this.#plan.drainTimeoutMs;
     };
     const startMs = performance.now();
-    while (this.#parts.ports.some(({ hasBypass }) => hasBypass) && performance.now() - startMs < timeoutMs())
+    // A front on demand has only just taken the port, so its last look may be older than a direct connection.
+    const isBypassed = ({ hasBypass, isClear }: WatchedPort): boolean => (this.#plan.isOnDemand ? !isClear : hasBypass);
+    while (this.#parts.ports.some(isBypassed) && performance.now() - startMs < timeoutMs())
       await sleep(LOOK_MS.serving);
     if (this.#parts.run.group !== undefined) {
       this.#isClosing = true;
@@ -238,7 +265,8 @@ export class Beside {
     const server = { invocation: this.#parts.run.invocation(), isListening: this.#isListening };
     const [{ given, atMs = 0, sinceMs = 0 } = {}, { holdTimeoutMs }] = [this.#order, this.#plan];
     const heard = given && afterSilence(given, performance.now() - atMs, server, holdTimeoutMs);
-    const order = heard && afterStall(heard, performance.now() - sinceMs, server, holdTimeoutMs);
+    const lasting = heard && afterStall(heard, performance.now() - sinceMs, server, holdTimeoutMs);
+    const order = lasting && this.#plan.isOnDemand && this.#isTrial ? duringTrial(lasting) : lasting;
     return { ...server, order, secret: this.#plan.check?.secret, served: this.#served };
   }
 

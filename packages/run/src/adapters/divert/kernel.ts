@@ -17,7 +17,7 @@ export interface Installation {
   readonly listeners: readonly number[];
   readonly fates: Fates;
   /** With this folder, the diversion outlasts the process, and replaces the one that an earlier process has left there. */
-  readonly pins?: string;
+  readonly pins?: string | undefined;
   /** The control group of the server, if others must not see its callers. Each container has the same slots. */
   readonly group?: string | undefined;
 }

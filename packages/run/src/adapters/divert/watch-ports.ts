@@ -38,6 +38,11 @@ export class WatchedPort {
     return this.#quietLooks > LOST_AFTER_LOOKS;
   }
 
+  /** Several looks have found no direct connection since the last one could have begun. */
+  get isClear(): boolean {
+    return this.#looksLeft === 0;
+  }
+
   /** Notes each diverted connection, and keeps the front's own from the server. */
   screen(server: Server): void {
     const accepts = server.listeners('connection') as ((socket: Socket) => void)[];
