@@ -10,11 +10,12 @@ import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment } from '@rollcall/core/seal';
 import { FakeClock } from '@rollcall/core/testing';
 import { readAgentConfig, type TokenFileConfig } from '@rollcall/protocol';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { askGit } from '../adapters/managed-files/inspect-file.ts';
 import { withFile } from '../adapters/managed-files/with-file.ts';
 import { systemProcesses } from '../adapters/system/system-processes.ts';
 import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
+import { createFileWatches } from '../adapters/token-files/watch-file.ts';
 import { runReload } from '../token-files/run-reload.ts';
 import { tokenAssignment, tokenText } from '../token-files/token-file.fixture.ts';
 import { freshMemory } from '../token-files/token-file-memory.ts';
@@ -40,10 +41,15 @@ async function manage(settings: object = {}) {
   const clock = new FakeClock();
   let claims: Claim[] = [];
   const system = { files: systemTokenFileStorage, processes: systemProcesses, withFile };
-  const ports = { ...system, clock, directory, log: { warn() {} }, claimsOf: () => claims };
+  const ending = new AbortController();
+  onTestFinished(() => ending.abort());
+  const watchFile = createFileWatches(clock, ending.signal);
+  const ports = { ...system, watchFile, clock, directory, log: { warn() {} }, claimsOf: () => claims };
   const start = () => createManagedDestination(ports as never, 'id');
   const file = {
     ...{ directory, path, config, clock, start, destination: start() },
+    checkInMs: undefined as number | undefined,
+    stopWatching: () => ending.abort(),
     read: () => fs.readFileSync(path, 'utf8'),
     write: (content: string) => fs.writeFileSync(path, content),
     connect(held = sending(1)) {
@@ -56,7 +62,9 @@ async function manage(settings: object = {}) {
       await file.destination.refresh();
       const assignments = new Map([['fleet', held]]);
       const stored = await file.destination.put(file.config, { assignments, isConfirmed: true, mayWrite: true });
-      return stored === 'later' ? expect.unreachable() : stored.status;
+      if (stored === 'later') return expect.unreachable();
+      file.checkInMs = stored.checkInMs;
+      return stored.status;
     },
   };
   expect(await file.put(sending(1))).toMatchObject({ state: 'reloaded', version: 1 });
@@ -80,6 +88,34 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect((await file.put(sending(1, 2))).gaps).toBeUndefined();
     expect(file.read()).toBe(textOf(1));
     expect(fs.readdirSync(`${file.directory}/app`)).toEqual(['.env']);
+  });
+
+  it('is read once a minute while the kernel watches it, and soon after an edit', async () => {
+    const file = await manage();
+    const onChange = vi.fn();
+    file.destination.onChange?.(onChange);
+    await file.put(sending(2, 1));
+    await file.put(sending(2));
+    expect([file.checkInMs, file.clock.pending]).toEqual([60_000, 0]);
+    file.write(textOf(1));
+    await vi.waitFor(() => expect(file.clock.pending).toBe(1), 10_000);
+    await file.clock.advance(500);
+    expect(onChange).toHaveBeenCalledOnce();
+    expect((await file.put(sending(2))).gaps).toEqual([{ code: 'file_reverted', place: file.path }]);
+    expect(file.read()).toBe(textOf(2));
+  });
+
+  it('is read every second in a rotation, with a problem, and without a watch', async () => {
+    const file = await manage();
+    const checkInMs = (held: Assignment) => file.put(held).then(() => file.checkInMs);
+    expect([await checkInMs(sending(1, 2)), await checkInMs(sending(1))]).toEqual([1_000, 60_000]);
+    file.write('TOKEN=\n');
+    expect(await checkInMs(sending(1))).toBe(1_000);
+    file.write(textOf(1));
+    expect(await checkInMs(sending(1))).toBe(60_000);
+    file.stopWatching();
+    file.destination = file.start();
+    expect(await checkInMs(sending(1))).toBe(1_000);
   });
 
   it('follows the wrapped program that started last, until that version ends', async () => {

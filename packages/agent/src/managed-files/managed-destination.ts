@@ -2,12 +2,14 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { conceal, fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
 import { type Claim, versionIn } from '@rollcall/core/internal/run';
+import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { loadBcrypt } from '@rollcall/run/internal/templates';
 import type { InFile, TokenFileGap, TokenFileState } from '../state/token-file-state.ts';
 import { failureOf } from '../token-files/attempt-token-file.ts';
 import type { Destination, Holding } from '../token-files/destination.ts';
+import type { FileWatch, WatchFile } from '../token-files/file-watch.ts';
 import { keepRecord } from '../token-files/keep-record.ts';
 import type { TokenFilePorts } from '../token-files/run-token-files.ts';
 import { gapAt } from '../token-files/watch-readers.ts';
@@ -15,6 +17,7 @@ import { type Editions, type Learned, listEditions } from './edit-file.ts';
 import { listHashPlaces } from './hash-search.ts';
 import {
   awaitsChange,
+  dependsOnlyOnFile,
   describeFile,
   type FileFacts,
   type FilePlan,
@@ -36,6 +39,8 @@ export interface OpenFile {
 export interface ManagedPorts {
   /** Follows no link, and gives the file to one caller at a time. Throws `managed_file_unusable`. */
   readonly withFile: <Result>(path: string, use: (file: OpenFile) => Promise<Result>) => Promise<Result>;
+  /** Without it, the agent reads the file every second. */
+  readonly watchFile?: WatchFile;
   /** The claims of all processes of `rollcall run` that have this secret. */
   readonly claimsOf: (secret: string) => readonly Claim[];
   readonly needsOfUnits?: (file: TokenFileConfig) => UnitNeeds;
@@ -69,7 +74,9 @@ const EMPTY: FileRecord = {
   writes: undefined,
 };
 /** A wrapper holds requests while it waits for the file. */
-const CHECK_MS = { usually: 1_000, beforeRestart: 100 } as const;
+const CHECK_MS = { usually: 1_000, beforeRestart: 100, whileWatched: limits.tokenFileCheckMs } as const;
+/** A tool that writes in place has usually finished by then. It also bounds the rate of a fight with such a tool. */
+const AFTER_CHANGE_MS = 500;
 /** A disk can fill up while a program waits for its turn. */
 const PROOF_MS = 2_000;
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
@@ -81,6 +88,15 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
   let proven: (Inputs & { readonly atMs: number }) | undefined;
   let latest: Holding | undefined;
   let hasWritten = false;
+  let watch: FileWatch | undefined;
+  let onChange: (() => void) | undefined;
+
+  async function watchIfIdle({ path }: TokenFileConfig, held: Assignment | undefined): Promise<boolean> {
+    watch ??= ports.watchFile?.(path, () => clock.after(AFTER_CHANGE_MS, () => onChange?.()));
+    if (dependsOnlyOnFile(held)) return (await watch?.start()) === true;
+    watch?.stop();
+    return false;
+  }
 
   const repairsWithin = (ms: number): number => record.get().repairsAtMs.filter((at) => clock.now() - at < ms).length;
 
@@ -200,13 +216,18 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
 
   return {
     refresh: record.refresh,
+    onChange(listener) {
+      onChange = listener;
+    },
     rest() {
+      watch?.stop();
       cached = undefined;
       void record.update(EMPTY);
     },
     async put(config, holding) {
       const { name, path, secret } = config;
       [latest, hasWritten] = [holding, false];
+      const isWatched = await watchIfIdle(config, holding.assignments.get(secret));
       const found: Partial<TokenFileState> = await ports
         .withFile(path, (file) => update(config, file, 'later'))
         .catch(failureOf);
@@ -222,8 +243,10 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
         ...(problem && { cause: cause === problem ? path : `${path}: ${cause}` }),
         ...(gaps.length > 0 && { gaps }),
       };
-      const checkInMs = found.state === 'unwritten' ? CHECK_MS.beforeRestart : CHECK_MS.usually;
-      return { status, hasWritten, warning: record.failure(), checkInMs };
+      const warning = record.failure();
+      const mayRest = isWatched && found.state === 'reloaded' && (problem ?? warning) === undefined;
+      const when = found.state === 'unwritten' ? 'beforeRestart' : mayRest ? 'whileWatched' : 'usually';
+      return { status, hasWritten, warning, checkInMs: CHECK_MS[when] };
     },
     async beforeReload(config) {
       await ports.withFile(config.path, (file) => update(config, file, 'now'));

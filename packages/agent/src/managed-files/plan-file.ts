@@ -93,6 +93,14 @@ export function awaitsChange(held: Assignment, { holding }: FilePlan): boolean {
   return holding !== wantedOf(held) || held.accept.some(({ version }) => version > held.send);
 }
 
+/**
+ * Whether only an edit can change what the agent does with the file and reports. With two versions, that also depends on
+ * its programs, and so does whether they have the list of a key.
+ */
+export function dependsOnlyOnFile(held: Assignment | undefined): boolean {
+  return held?.accept.length === 1 && held.isKey !== true;
+}
+
 export function wantedOf({ send, accept, list }: Assignment): number {
   return holdingOf(send, list && accept.find(({ version }) => version !== send)?.version);
 }

@@ -3,14 +3,17 @@
 import { fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
 import { type Claim, fromPlaceClaims, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
+import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import { markOf } from '@rollcall/run/internal/credentials';
+import { markOf, RUN_FILE_SUFFIX } from '@rollcall/run/internal/credentials';
 import { readTokens } from '../listener/acceptance.ts';
+import { areIdentical } from '../reports/memoize.ts';
 import { createWakeup, joinReports, plainReport, wakingReport } from '../reports/reports.ts';
 import type { AgentState } from '../state/agent-state.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
+import type { FileWatch, WatchFile } from '../token-files/file-watch.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
 import { WAITING } from '../token-files/token-file-memory.ts';
 import { WrappedPrograms } from './wrapped-programs.ts';
@@ -24,6 +27,12 @@ export interface RunPorts {
   /** Keeps further programs from starting with a token file that is no longer updated, and ends its grant. */
   readonly revoke: (config: TokenFileConfig) => Promise<void>;
   readonly readClaims: (path: string) => readonly Claim[];
+  /**
+   * The kernel reports no change of locks. The result says cheaply whether those of other processes are still as in `claims`,
+   * as long as nobody replaces the run file.
+   */
+  readonly compareClaims?: (path: string, claims: readonly Claim[]) => (() => boolean) | undefined;
+  readonly watchFile?: WatchFile;
   /** Replaces the agent's own claims. Does nothing before `prepare`. */
   readonly setClaims: (path: string, claims: readonly Claim[]) => void;
   /** The processes with one of these marks in their environment. The map gives the version of each mark. */
@@ -46,6 +55,15 @@ interface Watched {
   /** The report of the programs that the last look has announced. */
   announced?: string;
   seen?: Pick<TokenFileState, 'revision'> & Partial<TokenFileState>;
+  readonly watch: FileWatch | undefined;
+  /** Set while another look would find the same. */
+  rest?: Rest | undefined;
+}
+
+interface Rest {
+  readonly hasSameClaims: () => boolean;
+  readonly managed: readonly TokenFileState[];
+  readonly untilMs: number;
 }
 
 const LOOK_MS = 250;
@@ -65,12 +83,12 @@ export function withRuns(
   let held = initial;
   let watched: readonly Watched[] = [];
   let byName: ReadonlyMap<string, Watched> = new Map();
-  let managed: readonly TokenFileConfig[] = [];
+  let managed: ReadonlyMap<string, readonly TokenFileConfig[]> = new Map();
   /** The files for which the current heartbeat reports that a program has ended. */
   let reportingEnds: readonly Watched[] = [];
 
   const managedFor = (secret: string): TokenFileState[] =>
-    managed.filter((file) => file.secret === secret).flatMap(({ name }) => files.states(name));
+    managed.get(secret)?.flatMap(({ name }) => files.states(name)) ?? [];
 
   /** A wrapper stops its program for a switch only while the agent claims to manage its files. */
   function answer({ path, secret }: TokenFileConfig, programs: WrappedPrograms): void {
@@ -79,8 +97,14 @@ export function withRuns(
   }
 
   function configure(configs: readonly TokenFileConfig[]): void {
-    managed = configs.filter(({ inPlace }) => inPlace);
-    for (const { config } of watched) removed.set(config.path, config);
+    managed = Map.groupBy(
+      configs.filter(({ inPlace }) => inPlace),
+      ({ secret }) => secret,
+    );
+    for (const { config, watch } of watched) {
+      removed.set(config.path, config);
+      watch?.stop();
+    }
     watched = configs
       .filter(({ run }) => run !== undefined)
       .map(
@@ -88,6 +112,7 @@ export function withRuns(
           watched.find((one) => JSON.stringify(one.config) === JSON.stringify(config)) ?? {
             config,
             programs: new WrappedPrograms(),
+            watch: ports.watchFile?.(config.path + RUN_FILE_SUFFIX),
           },
       );
     for (const { config } of watched) removed.delete(config.path);
@@ -136,7 +161,13 @@ export function withRuns(
     const variable = variables.get(file.secret);
     if (one.prepared !== JSON.stringify({ variable })) await ports.prepare(one.config, variable);
     one.prepared = JSON.stringify({ variable });
-    await shareFiles(one).catch(() => undefined);
+    const [assignment, managedBefore] = [held.get(file.secret), managedFor(file.secret)];
+    const isShared = await shareFiles(one).then(
+      () => true,
+      () => false,
+    );
+    const isIdle = assignment?.accept.length === 1 && assignment.revision === file.revision;
+    const isWatched = isIdle && (await one.watch?.start()) === true;
     const claims = ports.readClaims(file.path);
     one.programs.read(claims);
     answer(one.config, one.programs);
@@ -151,6 +182,8 @@ export function withRuns(
     }
     const { isBehind, ...problem } = verdict;
     one.clearAt = isBehind ? undefined : file.revision;
+    const isOutdated = assignment !== held.get(file.secret) || variable !== variables.get(file.secret);
+    if (isWatched && isShared && !isBehind && !isOutdated) rest(one, claims, managedBefore);
     const gaps = portGaps.flatMap(([kind, code]) => {
       const claim = claims.find((found) => found.kind === kind);
       if (claim === undefined) return [];
@@ -169,12 +202,37 @@ export function withRuns(
     };
   }
 
+  function rest(one: Watched, claims: readonly Claim[], states: readonly TokenFileState[]): void {
+    // Heartbeats make the agent forget a program that has ended, and the gaps of a port include those of the file.
+    if (one.programs.hasUnreportedEnd() || portGaps.some(([gap]) => claims.some(({ kind }) => kind === gap))) return;
+    const hasSameClaims = ports.compareClaims?.(one.config.path, claims);
+    one.rest = hasSameClaims && {
+      hasSameClaims,
+      managed: states,
+      untilMs: clock.monotonic() + limits.tokenFileCheckMs,
+    };
+  }
+
+  function isResting({ config: { secret }, watch, rest: resting }: Watched, nowMs: number): boolean {
+    if (resting === undefined || nowMs >= resting.untilMs || !watch?.isWatching()) return false;
+    if (managed.has(secret) && !areIdentical(resting.managed, managedFor(secret))) return false;
+    try {
+      return resting.hasSameClaims();
+    } catch {
+      // The look reports that.
+      return false;
+    }
+  }
+
   async function pass(): Promise<void> {
     for (const [path, config] of removed) {
       removed.delete(path);
       await ports.revoke(config);
     }
+    const nowMs = clock.monotonic();
     for (const one of watched) {
+      if (isResting(one, nowMs)) continue;
+      one.rest = undefined;
       const file = files.states(one.config.name).find(({ name }) => name === one.config.name);
       if (file === undefined || !isWritten(file)) continue;
       const found = await look(one, file).catch((error: unknown): Partial<TokenFileState> => {
@@ -238,6 +296,9 @@ export function withRuns(
       configure(next);
     },
     hold(next) {
+      if (next !== held)
+        for (const one of watched)
+          if (next.get(one.config.secret) !== held.get(one.config.secret)) one.rest = undefined;
       held = next;
       // The secret may return from another import.
       for (const secret of variables.keys()) if (!next.get(secret)?.accept.length) variables.delete(secret);
@@ -245,11 +306,15 @@ export function withRuns(
     },
     mayRestart(names, urgent = [], turns) {
       // At once, so that no wrapper uses an ended turn for a version that came with the same response.
-      for (const { config, programs } of watched) {
+      for (const one of watched) {
+        const { config, programs } = one;
         programs.grants = {
           turns: turns ?? [],
           onlyAccepts: urgent.includes(config.name) ? acceptedOf(config.secret) : undefined,
         };
+        // Without programs, a resting file has nobody to answer.
+        if (one.rest !== undefined && programs.isEmpty()) continue;
+        one.rest = undefined;
         answer(config, programs);
       }
       files.mayRestart(names, urgent, turns);
@@ -259,7 +324,11 @@ export function withRuns(
         programs.ordered = orders?.find(({ secret }) => secret === config.secret);
     },
     holdVariables(next) {
-      for (const [secret, variable] of next ?? []) variables.set(secret, variable);
+      for (const [secret, variable] of next ?? []) {
+        if (variables.get(secret) === variable) continue;
+        variables.set(secret, variable);
+        for (const one of watched) if (one.config.secret === secret) one.rest = undefined;
+      }
     },
     states: (name) => files.states(name).map(withProcesses),
     reports: joinReports(files.reports, wakingReport(changed), {

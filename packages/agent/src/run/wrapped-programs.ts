@@ -79,6 +79,10 @@ export class WrappedPrograms {
     return { programs, isWaiting, ...(this.#skipsTurns && { skipsTurns: true }) };
   }
 
+  isEmpty(): boolean {
+    return this.#programs.size === 0;
+  }
+
   hasUnreportedEnd(): boolean {
     return this.#ended.size > 0;
   }

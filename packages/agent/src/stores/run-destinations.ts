@@ -32,6 +32,7 @@ export function createDestinations(
   const loops = new Map([['', directories]]);
   let running: Promise<void>[] | undefined;
   let order: ReadonlyMap<string, number> = new Map();
+  let loopsByName: ReadonlyMap<string, TokenFiles | undefined> = new Map();
   let held = initiallyHeld;
   let findIdentity: FindIdentity = () => undefined;
   let isConfirmed = false;
@@ -58,6 +59,7 @@ export function createDestinations(
     );
     for (const [id, [first]] of groups) if (!loops.has(id)) addLoop(id, first?.store?.kind);
     for (const [id, loop] of loops) loop.configure(groups.get(id) ?? []);
+    loopsByName = new Map([...groups].flatMap(([id, group]) => group.map(({ name }) => [name, loops.get(id)])));
   }
 
   const each = <Result>(call: (loop: TokenFiles) => Result) => [...loops.values()].map(call);
@@ -80,12 +82,13 @@ export function createDestinations(
       each((loop) => loop.holdIdentities(find));
     },
     mayRestart: reloads.grant,
-    states: (name) =>
-      loops.size === 1
-        ? directories.states(name)
-        : each((loop) => loop.states(name))
-            .flat()
-            .sort((a, b) => (order.get(a.name) ?? 0) - (order.get(b.name) ?? 0)),
+    states(name) {
+      if (name !== undefined) return loopsByName.get(name)?.states(name) ?? [];
+      if (loops.size === 1) return directories.states();
+      return each((loop) => loop.states())
+        .flat()
+        .sort((a, b) => (order.get(a.name) ?? 0) - (order.get(b.name) ?? 0));
+    },
     reports: directories.reports,
     retryReloads: () => void each((loop) => loop.retryReloads()),
     finishReloads: reloads.finish,

@@ -1,7 +1,9 @@
 /** The TCP sockets of this network namespace, from the tables of Linux. */
-import { open, readFile } from 'node:fs/promises';
+import { closeSync, openSync, read } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
+import { promisify } from 'node:util';
 
 interface Endpoint {
   readonly address: string;
@@ -41,12 +43,13 @@ export async function readTcpSockets(
  * Rejects if the table is unreadable.
  */
 export async function readTcpListeners(port: number, isIPv6: boolean): Promise<readonly TcpSocket[]> {
-  const table = await open(isIPv6 ? '/proc/net/tcp6' : '/proc/net/tcp', 'r');
+  // Only the read can take long. Each turn of the thread pool costs more than these other calls.
+  const table = openSync(isIPv6 ? '/proc/net/tcp6' : '/proc/net/tcp', 'r');
   try {
     const buffer = Buffer.alloc(4_096);
     let [text, part] = ['', ''];
     do {
-      part = buffer.toString('latin1', 0, (await table.read(buffer)).bytesRead);
+      part = buffer.toString('latin1', 0, (await readPart(table, buffer, 0, buffer.length, null)).bytesRead);
       text += part;
     } while (part !== '' && !OTHER_STATE.test(part));
     // This runs for each request of a probe, so the rows of other ports are not parsed.
@@ -57,9 +60,11 @@ export async function readTcpListeners(port: number, isIPv6: boolean): Promise<r
       .filter((row) => row.includes(mark));
     return parseTable(rows.join('\n'), port).filter(({ isListening }) => isListening);
   } finally {
-    await table.close();
+    closeSync(table);
   }
 }
+
+const readPart = promisify(read);
 
 function parseTable(text: string, port: number, remotePorts?: ReadonlySet<number>): readonly TcpSocket[] {
   const sockets: TcpSocket[] = [];

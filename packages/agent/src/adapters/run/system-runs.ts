@@ -26,7 +26,9 @@ const tracking = new Map<string, Claims>();
 export function createSystemRuns(scope: () => SearchedPlaces['processes']): Omit<RunPorts, 'clock'> {
   // Each look sets the claims again.
   const setClaims: RunPorts['setClaims'] = (path, claims) => attempt(() => tracking.get(path)?.set(claims));
-  return { prepare, shareFiles, revoke, readClaims, setClaims, findMarked: (marks) => findMarked(marks, scope()) };
+  const compareClaims: RunPorts['compareClaims'] = (path, claims) => tracking.get(path)?.compareOthers(claims);
+  const ports = { prepare, shareFiles, revoke, readClaims, setClaims, compareClaims };
+  return { ...ports, findMarked: (marks) => findMarked(marks, scope()) };
 }
 
 /** A run file that cannot be read reports that itself. */

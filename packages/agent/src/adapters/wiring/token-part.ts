@@ -37,6 +37,7 @@ import { systemAccounts } from '../system/system-accounts.ts';
 import { systemProcesses } from '../system/system-processes.ts';
 import { openSystemStore } from '../token-files/system-stores.ts';
 import { systemTokenFileStorage } from '../token-files/token-file-storage.ts';
+import { createFileWatches } from '../token-files/watch-file.ts';
 import { systemEdits } from '../units/edit-ports.ts';
 import { listWrappedUnits } from '../units/list-unhonored.ts';
 import { runAsUnit } from '../units/run-side-unit.ts';
@@ -58,7 +59,7 @@ export interface Dependents {
   readonly issuers: LazyIssuers;
 }
 
-export async function openDependents({ options, place, lock, log, state }: Context): Promise<Dependents> {
+export async function openDependents({ options, place, lock, log, state, ending }: Context): Promise<Dependents> {
   const initial = state();
   const { host, hubRoot, assignments } = initial.durable;
   const storeQuestions = createStoreQuestions();
@@ -97,7 +98,8 @@ export async function openDependents({ options, place, lock, log, state }: Conte
   const openStore = openOnce((adoptions ?? storePorts).openStore);
   const claimsOf = (secret: string) => readAllClaims(configured.filter((file) => file.secret === secret));
   const needsOfUnits = (file: TokenFileConfig) => units.needsOf(file);
-  const managedPorts = { withFile, claimsOf, needsOfUnits };
+  const watchFile = createFileWatches(storePorts.clock, ending);
+  const managedPorts = { withFile, watchFile, claimsOf, needsOfUnits };
   const destinations = createDestinations({ ...storePorts, ...managedPorts, openStore }, configured, assignments);
   const edits = new EditWatch({ ...storePorts, systemd, edits: systemEdits });
   const units: Units = runUnits(
@@ -107,7 +109,7 @@ export async function openDependents({ options, place, lock, log, state }: Conte
     edits,
   );
   units.configure(live.units ?? []);
-  const runPorts = { ...createSystemRuns(() => live.scanProcesses), clock: createSystemClock() };
+  const runPorts = { ...createSystemRuns(() => live.scanProcesses), watchFile, clock: createSystemClock() };
   const runs = withRuns(runPorts, units.files, configured, assignments);
   const explain = withUnhonored(listWrappedUnits);
   const tokenFiles: TokenFilesWithRuns = {

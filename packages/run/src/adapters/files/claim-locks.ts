@@ -40,12 +40,26 @@ export class Claims {
     }
   }
 
+  /**
+   * `all` is a result of `readClaims` for the same path. Returns a function that says whether the claims of others are still
+   * those. It costs one system call if there are none. `undefined` if the path had another file.
+   */
+  compareOthers(all: readonly Claim[]): (() => boolean) | undefined {
+    const others = new Set(all.map(encodeClaim));
+    if (![...this.#offsets].every((offset) => others.delete(offset))) return undefined;
+    if (others.size === 0) return () => isUnlocked(this.#fd);
+    return () => {
+      const offsets = listOffsets(this.#fd);
+      return offsets.length === others.size && offsets.every((offset) => others.has(offset));
+    };
+  }
+
   close(): void {
     closeSync(this.#fd);
   }
 }
 
-export type HeldClaims = Pick<Claims, keyof Claims>;
+export type HeldClaims = Pick<Claims, 'set' | 'setInherited' | 'close'>;
 
 const ignore = (): void => undefined;
 export const NO_CLAIMS: HeldClaims = { set: ignore, setInherited: ignore, close: ignore };
@@ -59,23 +73,38 @@ export function openClaims({ path, acceptPath }: RunSecret): HeldClaims {
 export function readClaims(path: string): readonly Claim[] {
   const fd = openRunFile(path);
   try {
-    const offsets: bigint[] = [];
-    const ranges: (readonly [bigint, bigint])[] = [[0n, CLAIMS_END]];
-    // The kernel names one lock in a range, so the search continues on both sides of it.
-    for (const [start, end] of ranges) {
-      const found = start < end ? lock(fd, F_OFD_GETLK, WRITE_LOCK, start, end - start) : undefined;
-      if (found === undefined || found.readInt16LE(0) === NO_LOCK) continue;
-      // A longer lock is not ours, and could hide claims.
-      if (found.readBigInt64LE(16) !== 1n || offsets.length >= MAX_CLAIMS)
-        throw new RollcallError('run_processes_unknown');
-      const offset = found.readBigInt64LE(8);
-      offsets.push(offset);
-      ranges.push([start, offset], [offset + 1n, end]);
-    }
-    return offsets.flatMap((offset) => decodeClaim(offset) ?? []);
+    return listOffsets(fd).flatMap((offset) => decodeClaim(offset) ?? []);
   } finally {
     closeSync(fd);
   }
+}
+
+/** Leaves out the locks of `fd` itself. */
+function listOffsets(fd: number): readonly bigint[] {
+  const offsets: bigint[] = [];
+  const ranges: (readonly [bigint, bigint])[] = [[0n, CLAIMS_END]];
+  // The kernel names one lock in a range, so the search continues on both sides of it.
+  for (const [start, end] of ranges) {
+    const found = start < end ? lock(fd, F_OFD_GETLK, WRITE_LOCK, start, end - start) : undefined;
+    if (found === undefined || found.readInt16LE(0) === NO_LOCK) continue;
+    // A longer lock is not ours, and could hide claims.
+    if (found.readBigInt64LE(16) !== 1n || offsets.length >= MAX_CLAIMS)
+      throw new RollcallError('run_processes_unknown');
+    const offset = found.readBigInt64LE(8);
+    offsets.push(offset);
+    ranges.push([start, offset], [offset + 1n, end]);
+  }
+  return offsets;
+}
+
+/** A start and a length of 0 mean the whole file. The kernel changes only the type if it finds no lock. */
+const wholeFile = Buffer.alloc(32);
+
+function isUnlocked(fd: number): boolean {
+  wholeFile[0] = WRITE_LOCK;
+  if (libc().fcntl(fd, F_OFD_GETLK, wholeFile) === 0 && wholeFile[0] === NO_LOCK) return true;
+  wholeFile.fill(0);
+  return false;
 }
 
 function openRunFile(path: string): number {
