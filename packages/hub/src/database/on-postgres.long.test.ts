@@ -12,6 +12,7 @@ describe.skipIf(!hasPostgres)('on PostgreSQL', () => {
   describe('records', async () => void (await import('./records.test.ts')));
   describe('compiled queries', async () => void (await import('./compile-once.test.ts')));
   describe('pages of secrets', async () => void (await import('./read-ahead.test.ts')));
+  describe('rows of versions', async () => void (await import('../secrets/versions/version-rows.test.ts')));
   describe('triggers', async () => void (await import('./missing-triggers.test.ts')));
   describe('time', async () => void (await import('../continuity/clock/hub-clock.test.ts')));
   describe('leases', async () => void (await import('../fleet/leases/leases.test.ts')));

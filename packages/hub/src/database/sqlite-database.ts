@@ -10,6 +10,7 @@ import {
   type SqliteStatement,
   type TransactionSettings,
 } from 'kysely';
+import { KeptRows, keptTableOf, listChangedTables } from './kept-rows.ts';
 
 export interface SqliteOptions {
   /** A missing file is an error, not a new database. */
@@ -22,6 +23,8 @@ export interface SqliteOptions {
 export class SqliteDatabase {
   readonly #database: DatabaseSync;
   readonly #prepared = new Map<string, SqliteStatement>();
+  readonly #kept = new KeptRows();
+  #dataVersion: StatementSync | undefined;
 
   constructor(file: string, { mustExist = false, readOnly = false, busyTimeoutMs = 5_000 }: SqliteOptions = {}) {
     const location = mustExist && !readOnly ? `${pathToFileURL(file)}?mode=rw` : file;
@@ -34,6 +37,7 @@ export class SqliteDatabase {
 
   exec(sql: string): void {
     this.#prepared.clear();
+    this.#kept.forget();
     withSqliteCode(() => this.#database.exec(sql));
   }
 
@@ -49,9 +53,35 @@ export class SqliteDatabase {
     if (known !== undefined) return known;
     // Bulk statements differ by row count, so the cache could otherwise grow without limit.
     if (this.#prepared.size >= MAX_PREPARED) this.#prepared.clear();
-    const statement = toStatement(withSqliteCode(() => this.#database.prepare(sql)));
+    const statement = this.#withKeptRows(sql, toStatement(withSqliteCode(() => this.#database.prepare(sql))));
     this.#prepared.set(sql, statement);
     return statement;
+  }
+
+  #withKeptRows(sql: string, statement: SqliteStatement): SqliteStatement {
+    const [kept, changed] = [keptTableOf(sql), listChangedTables(sql)];
+    const execute = <Result>(act: () => Result): Result => {
+      this.#kept.forget(changed);
+      try {
+        return act();
+      } catch (error) {
+        // SQLite may have rolled back by itself.
+        this.#kept.forget();
+        throw error;
+      }
+    };
+    const all = (parameters: readonly unknown[]): unknown[] => {
+      if (kept === undefined) return statement.all(parameters);
+      this.#dataVersion ??= withSqliteCode(() => this.#database.prepare('pragma data_version'));
+      const version = withSqliteCode(() => this.#dataVersion?.get()?.['data_version']);
+      return this.#kept.read(kept, JSON.stringify(parameters) + sql, version, () => statement.all(parameters));
+    };
+    return {
+      reader: statement.reader,
+      all: (parameters) => execute(() => all(parameters)),
+      run: (parameters) => execute(() => statement.run(parameters)),
+      iterate: (parameters) => execute(() => statement.iterate(parameters)),
+    };
   }
 
   /** Returns the whole database in the format of its file. */
@@ -62,6 +92,8 @@ export class SqliteDatabase {
   /** Replaces the whole database. */
   deserialize(image: Uint8Array): void {
     this.#prepared.clear();
+    this.#kept.forget();
+    this.#dataVersion = undefined;
     withSqliteCode(() => this.#database.deserialize(image));
   }
 

@@ -35,7 +35,7 @@ import {
   wasKept,
   writeShared,
 } from './trust-record-file.ts';
-import { compareDatabase, withChanges } from './trust-seen.ts';
+import { compareDatabase, hexOf, withChanges } from './trust-seen.ts';
 
 /**
  * `behind`: the database is older than the record. `missing`: the database expects a record, but there is none.
@@ -243,9 +243,11 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     refuses: (value) => {
       const digest = digests.get(value) ?? encodeHex(vault.digest(value.reveal()));
       digests.set(value, digest);
-      return refusalAt(record.versions.get(digest), clock.now()) !== null;
+      const version = record.versions.get(digest);
+      // This runs for every disabled version, and reading the clock takes longer than the rest.
+      return refusalAt(version, version?.expiresAtMs === undefined ? 0 : clock.now()) !== null;
     },
-    expiryOf: (digest) => record.versions.get(encodeHex(digest))?.expiresAtMs,
+    expiryOf: (digest) => record.versions.get(hexOf(digest))?.expiresAtMs,
     refusesOperator: (tokenDigest) => record.operatorTokens.get(encodeHex(tokenDigest)) === 'revoked',
     refusesSession: (digest) => record.sessions?.some((one) => one.digest === digest && one.hasEnded) === true,
     save: (scope) => serialized(() => save(scope)),

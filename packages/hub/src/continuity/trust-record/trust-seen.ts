@@ -96,7 +96,7 @@ export async function readVersions({ db, vault }: Tables, nowMs: number): Promis
       const { version, digest } = stored;
       const refused = whyRefused(stored, rotation, nowMs);
       const leak = rotation !== undefined && isLeaked(version, [rotation]) && ({ isLeaked: true } as const);
-      found.push({ secret, version, refused, ...leak, ...deadlineOf(stored, rotation), digest: encodeHex(digest) });
+      found.push({ secret, version, refused, ...leak, ...deadlineOf(stored, rotation), digest: hexOf(digest) });
     }
   }
   const authorities = await awaitOrUnreadable(listAuthorities(db, vault));
@@ -105,6 +105,17 @@ export async function readVersions({ db, vault }: Tables, nowMs: number): Promis
     if (state === 'leaked') found.push({ secret: AUTHORITY, version, refused: 'destroyed', digest: keyIdOf(root) });
   }
   return found;
+}
+
+const hexes = new WeakMap<Uint8Array, string>();
+
+/** The key of a version in the record. Each step of a rotation looks up all versions. */
+export function hexOf(digest: Uint8Array): string {
+  const known = hexes.get(digest);
+  if (known !== undefined) return known;
+  const hex = encodeHex(digest);
+  hexes.set(digest, hex);
+  return hex;
 }
 
 interface ReadSecret {

@@ -68,7 +68,9 @@ export async function issueAssignments(
   const revoked = versionRulesOf(secret).isShared
     ? refusedOf(versions, hub.trust).filter((one) => one !== enables)
     : [];
-  const trusted = versions.map((one) => (revoked.includes(one.version) ? { ...one, enabledUntilMs: null } : one));
+  const trusted = versions.map((one) =>
+    one.enabledUntilMs !== null && revoked.includes(one.version) ? { ...one, enabledUntilMs: null } : one,
+  );
   const isOldRevoked = rotation !== null && replacesRevoked(rotation, revoked);
   const oldVerifies = rotation === null || (hasOldValue && !isOldRevoked && oldTokenVerifies(rotation, now));
   const assignments = await listAssignments(tx, hub.vault, secret, hosts);

@@ -4,6 +4,7 @@
 import { isRunning, type PauseReason, type Rotation } from '@rollcall/core/rotation';
 import { sql } from 'kysely';
 import { compileOnce } from '../../database/compile-once.ts';
+import { keptUntilChanged } from '../../database/kept-rows.ts';
 import { type KeyedReader, keyedReader } from '../../database/read-ahead.ts';
 import type { Db, RotationsTable, Tx } from '../../database/schema.ts';
 import { openRow, type Readable, readOrUnreadable, sealRow } from '../../database/trust-row.ts';
@@ -20,14 +21,18 @@ export async function findRunning(db: Db, vault: Vault, secret: string): Promise
 
 /** Like `findRunning`, for all secrets with one statement. Includes a secret whose newest rotation is damaged. */
 export async function listRunning(db: Db, vault: Vault): Promise<Map<string, Readable<Rotation>>> {
-  const isNewest = sql<boolean>`(secret, to_version) in (select secret, max(to_version) from rotations group by secret)`;
   const running = new Map<string, Readable<Rotation>>();
-  for (const row of await db.selectFrom('rotations').selectAll().where(isNewest).orderBy('secret').execute()) {
+  for (const row of await selectNewest(db)) {
     const rotation = readOrUnreadable(() => decode(vault, row));
     if (rotation === 'unreadable' || isRunning(rotation)) running.set(row.secret, rotation);
   }
   return running;
 }
+
+const isNewest = sql<boolean>`(secret, to_version) in (select secret, max(to_version) from rotations group by secret)`;
+const selectNewest = compileOnce((db) =>
+  db.selectFrom('rotations').selectAll().where(isNewest).orderBy('secret').modifyEnd(keptUntilChanged('rotations')),
+);
 
 /** Finds a rotation by id, or the latest rotation of the named secret. Throws `store_unreadable` for a damaged row. */
 export const findRotation: KeyedReader<Rotation | undefined> = keyedReader(
@@ -38,7 +43,8 @@ export const findRotation: KeyedReader<Rotation | undefined> = keyedReader(
       .where((e) => e.or([e('id', 'in', keys), e('secret', 'in', keys)]))
       // By version and not by time, because the clock may have been set back since an earlier rotation.
       .orderBy('to_version', 'desc')
-      .$if(keys.length === 1, (query) => query.limit(sql.lit(1))),
+      .$if(keys.length === 1, (query) => query.limit(sql.lit(1)))
+      .modifyEnd(keptUntilChanged('rotations')),
   ),
   (row, key) => row.id === key || row.secret === key,
   ([row], vault) => row && decode(vault, row),

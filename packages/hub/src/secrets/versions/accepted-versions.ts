@@ -3,7 +3,6 @@
 import { hash } from 'node:crypto';
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import { secretOf } from '@rollcall/core/issuers';
 import {
   hasRoomForEnabled,
   isEnabled,
@@ -17,7 +16,6 @@ import {
   type SecretState,
   stayingVersion,
 } from '@rollcall/core/rotation';
-import { createRedactor } from '@rollcall/core/search';
 import { type BearerVerifier, createBearerVerifier, createTokenVerifier, type TokenRole } from '@rollcall/core/verify';
 import type { HubClock } from '../../continuity/clock/hub-clock.ts';
 import type { Db } from '../../database/schema.ts';
@@ -65,8 +63,6 @@ export interface AcceptedVersions {
   readonly verifyBearer: BearerVerifier;
   /** The accepted versions of all secrets but the master key, by `lookupKeyOf` their values. */
   readonly tokens: ReadonlyMap<string, PresentedToken>;
-  /** Removes the values of all versions from a text, including those that are not accepted. */
-  readonly redact: (text: string) => string;
   /** When the next deadline passes. */
   readonly untilMs: number;
 }
@@ -79,8 +75,10 @@ export function prepareAccepted(secrets: readonly SecretRows[], nowMs: number, t
   let untilMs = Number.POSITIVE_INFINITY;
   for (const rows of secrets) {
     const { name } = rows.secret;
-    const refused = refusedOf(rows.versions, trust);
-    const isTrusted = (version: number) => !refused.includes(version);
+    const isTrusted = (version: number): boolean => {
+      const value = rows.versions.findLast((one) => one.version === version)?.value;
+      return value === undefined || !trust.refuses(value);
+    };
     if (name === MASTER) {
       masterVersions = withDeadlines(rows.versions, rows.rotation);
       const accepted = liveMasterVersions(masterVersions, nowMs).map(({ version }) => version);
@@ -94,17 +92,11 @@ export function prepareAccepted(secrets: readonly SecretRows[], nowMs: number, t
     for (const endMs of endsOf(rows, trust)) if (isWindowOpen(endMs, nowMs)) untilMs = Math.min(untilMs, endMs);
   }
   const live = masterVersions.filter(({ version }) => versions.get(MASTER)?.includes(version));
-  const values = secrets.flatMap((rows) => rows.versions.flatMap(({ value }) => value ?? []));
-  let redact: AcceptedVersions['redact'] | undefined;
   return {
     versions,
     masterVersions,
     verifyBearer: createBearerVerifier(live.map(toMasterKey)),
     tokens,
-    redact(text) {
-      redact ??= createRedactor(values.map((value) => secretOf(decodeUtf8(value.reveal())?.trim() ?? '')));
-      return redact(text);
-    },
     untilMs,
   };
 }
@@ -118,12 +110,19 @@ export function stateOf(rows: SecretRows | undefined, accepted: readonly number[
 
 /** When versions of this secret stop being accepted. */
 export function endsOf({ versions, rotation }: SecretRows, trust: RefusedValues): readonly number[] {
-  const expiries = versions.flatMap(({ enabledUntilMs, digest }) => [enabledUntilMs, trust.expiryOf(digest)]);
-  return [rotation?.terms.deadlineMs, ...expiries].filter((ms) => typeof ms === 'number');
+  const deadlineMs = rotation?.terms.deadlineMs;
+  const ends = typeof deadlineMs === 'number' ? [deadlineMs] : [];
+  // A plain loop, because this runs before each refusal, and most versions have no end.
+  for (const { enabledUntilMs, digest } of versions) {
+    const expiryMs = trust.expiryOf(digest);
+    if (enabledUntilMs !== null) ends.push(enabledUntilMs);
+    if (expiryMs !== undefined) ends.push(expiryMs);
+  }
+  return ends;
 }
 
 export function refusedOf(versions: readonly VersionRecord[], trust: RefusedValues): readonly number[] {
-  return versions.flatMap(({ version, value }) => (value !== undefined && trust.refuses(value) ? [version] : []));
+  return versions.filter(({ value }) => value !== undefined && trust.refuses(value)).map(({ version }) => version);
 }
 
 /** The version that the hub answers with 503, because an unconfirmed clock has passed its deadline after a leak. */

@@ -6,7 +6,7 @@ import type { DataNeed } from '@rollcall/core/internal/uses';
 import { fieldsOf } from '@rollcall/core/issuers';
 import type { Hub } from '../../hub.ts';
 import { kindOfSecret } from './live-kind.ts';
-import { MASTER } from './secrets.ts';
+import { MASTER, type VersionRecord } from './secrets.ts';
 
 export function dataNeedOf(hub: Pick<Hub, 'secrets'>, secret: string): DataNeed {
   if (kindOfSecret(hub.secrets, secret).keepsVersions) return 'declared';
@@ -21,11 +21,24 @@ export function isUndeclared(secrets: Hub['secrets'], secret: string): boolean {
   );
 }
 
-/** Judges every version, because a rotation may have replaced a value that looked like a key with a token. */
+type Variable = ReturnType<Hub['secrets']['declaration']>['variable'];
+
+/** Each delivery asks, and a secret can keep many disabled versions. */
+const judged = new WeakMap<object, { readonly variable: Variable; readonly use: LikelyUse | undefined }>();
+
 function likelyUseOf({ secrets }: Pick<Hub, 'secrets'>, secret: string): LikelyUse | undefined {
   if (!isUndeclared(secrets, secret)) return undefined;
-  const { variable } = secrets.declaration(secret);
-  const texts = secrets.versions(secret).flatMap(({ value }) => (value && decodeUtf8(value.reveal())) ?? []);
+  const [{ variable }, versions] = [secrets.declaration(secret), secrets.versions(secret)];
+  const known = judged.get(versions);
+  if (known !== undefined && known.variable === variable) return known.use;
+  const use = judge(secret, variable, versions);
+  judged.set(versions, { variable, use });
+  return use;
+}
+
+/** Judges every version, because a rotation may have replaced a value that looked like a key with a token. */
+function judge(secret: string, variable: Variable, versions: readonly VersionRecord[]): LikelyUse | undefined {
+  const texts = versions.flatMap(({ value }) => (value && decodeUtf8(value.reveal())) ?? []);
   if (texts.some((text) => fieldsOf(text) !== undefined)) return undefined;
   if (variable === null) return 'key';
   return texts.map((text) => findLikelyUse(secret, variable, text)).find(Boolean);

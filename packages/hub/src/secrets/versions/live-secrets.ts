@@ -32,6 +32,7 @@ import {
   undecidedOf,
 } from './accepted-versions.ts';
 import { type MasterVersionRecord, toMasterKey } from './master-versions.ts';
+import { redactorOf } from './redactor.ts';
 import { readRowMarks } from './row-marks.ts';
 import { listSecretNames, MASTER, type RefusedValues, type VersionRecord } from './secrets.ts';
 
@@ -133,6 +134,7 @@ export function createLiveSecrets(
   /** Monotonic time since which the database has been unreadable; `null` if it is readable. */
   let unreadableSince: number | null = Number.NEGATIVE_INFINITY;
   let prepared: AcceptedVersions | undefined;
+  let redactor = redactorOf([]);
   let frozenAtMs: number | undefined;
 
   const readOne = async (tx: Db, name: string, mark: string | undefined): Promise<HeldSecret> => {
@@ -160,6 +162,7 @@ export function createLiveSecrets(
         // Swap only after reading everything, so that no request is refused during a reload.
         followTime();
         held = next;
+        redactor = redactorOf(rows(), redactor);
         names = [...next.keys()].filter((name) => name !== MASTER);
         issued = new Set(withIssuer);
         policies = nextPolicies;
@@ -301,7 +304,7 @@ export function createLiveSecrets(
       return found?.secret === MASTER ? undefined : found;
     },
 
-    redact: (text) => prepareNow().redact(text),
+    redact: (text) => redactor.redact(text),
 
     stateOf: (secret) => stateOf(held.get(secret)?.rows, prepareNow().versions.get(secret) ?? NONE),
 

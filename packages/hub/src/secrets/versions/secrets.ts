@@ -14,6 +14,7 @@ import type { Db, SecretsTable, SecretVersionsTable, Tx } from '../../database/s
 import { openRow, sealRow } from '../../database/trust-row.ts';
 import type { Place, Vault } from '../../database/vault.ts';
 import { rememberDestroyed } from './retired-tokens.ts';
+import { readVersionRows } from './version-rows.ts';
 
 /** The secret from which host tokens and per-host keys are derived. All other secrets are shared tokens. */
 export const MASTER = 'master';
@@ -80,15 +81,22 @@ export async function writeSecret(tx: Tx, vault: Vault, { name, weak, createdAtM
 }
 
 /** Oldest first. Throws `store_unreadable` if one of them cannot be trusted. */
-export const listVersions: KeyedReader<VersionRecord[]> = keyedReader(
-  compileOnce((db, secrets: readonly string[]) =>
-    db.selectFrom('secret_versions').selectAll().where('secret', 'in', secrets).orderBy('version'),
-  ),
+export const listVersions: KeyedReader<readonly VersionRecord[]> = keyedReader(
+  readVersionRows,
   (row, secret) => row.secret === secret,
-  (rows, vault) => rows.map((row) => openKnownVersion(vault, row)),
+  (rows, vault) => {
+    const known = opened.get(rows);
+    const versions =
+      (known?.vault === vault ? known.versions.deref() : undefined) ?? rows.map((row) => openKnownVersion(vault, row));
+    opened.set(rows, { vault, versions: new WeakRef(versions) });
+    return versions;
+  },
 );
 
-/** Each step of a rotation reads all versions of its secret. */
+/** It keeps no value alive, so a destroyed secret does not stay here. */
+const opened = new WeakMap<object, { readonly vault: Vault; readonly versions: WeakRef<readonly VersionRecord[]> }>();
+
+/** A new version does not change the rows of the others. */
 const openKnownVersion = openOnce(({ secret, version }: SecretVersionsTable) => `${secret}/${version}`, openVersion);
 
 function openVersion(vault: Vault, stored: SecretVersionsTable): VersionRecord {

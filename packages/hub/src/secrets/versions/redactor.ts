@@ -1,0 +1,26 @@
+/** Removes the values of all versions from a text, including those that are not accepted. */
+import { decodeUtf8 } from '@rollcall/core/bytes';
+import { secretOf } from '@rollcall/core/issuers';
+import type { SecretBytes } from '@rollcall/core/keys';
+import { createRedactor } from '@rollcall/core/search';
+import type { SecretRows } from './accepted-versions.ts';
+
+export interface Redactor {
+  readonly values: readonly SecretBytes[];
+  readonly redact: (text: string) => string;
+}
+
+/** Returns `before` if it has the same values, because most steps of a rotation change none. */
+export function redactorOf(secrets: readonly SecretRows[], before?: Redactor): Redactor {
+  const values = secrets.flatMap((rows) => rows.versions.flatMap(({ value }) => value ?? []));
+  if (before?.values.length === values.length && values.every((value, at) => value === before.values[at]))
+    return before;
+  let redact: Redactor['redact'] | undefined;
+  return {
+    values,
+    redact(text) {
+      redact ??= createRedactor(values.map((value) => secretOf(decodeUtf8(value.reveal())?.trim() ?? '')));
+      return redact(text);
+    },
+  };
+}
