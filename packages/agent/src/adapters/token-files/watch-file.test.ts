@@ -92,15 +92,43 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     await file.changed();
   });
 
-  it('has no watch for a minute while its folder is busy', async () => {
-    const { root, clock, add } = prepare();
-    const [file, elsewhere] = [add('app/.env'), add('other/.env')];
+  async function makeBusy(folder: string, file: ReturnType<ReturnType<typeof prepare>['add']>): Promise<void> {
     expect(await file.start()).toBe(true);
-    for (let event = 0; event <= MOST_EVENTS; event += 1) fs.mkdirSync(`${root}/app/${event}`);
+    file.onChange.mockClear();
+    for (let event = 0; event <= MOST_EVENTS; event += 1) fs.rmdirSync(fs.mkdtempSync(`${folder}/`));
     await file.changed();
-    expect([await file.start(), await elsewhere.start()]).toEqual([false, true]);
-    await clock.advance(60_000);
+  }
+
+  it.each(Object.keys(changes))('reports %s without a watch on its busy folder', async (change) => {
+    const { root, add } = prepare();
+    const file = add('app/conf/.env');
+    await makeBusy(`${root}/app/conf`, file);
     expect(await file.start()).toBe(true);
+    changes[change]?.(file.path, root);
+    await file.changed(2);
+  });
+
+  it('reports the rename of a folder in a busy one', async () => {
+    const { root, add } = prepare();
+    const file = add('app/conf/.env');
+    await makeBusy(root, file);
+    expect(await file.start()).toBe(true);
+    fs.renameSync(`${root}/app`, `${root}/old`);
+    await file.changed(2);
+  });
+
+  it('has no watch for a minute if busy folders could hide a change', async () => {
+    const { root, clock, add } = prepare();
+    const file = add('app/conf/.env');
+    fs.symlinkSync('conf', `${root}/app/link`);
+    const linked = add('app/link/other');
+    await makeBusy(`${root}/app`, file);
+    expect(await linked.start()).toBe(false);
+    // The first burst ends early, at the regular check for an overflow.
+    for (let burst = 0; burst < 2; burst += 1) await makeBusy(`${root}/app/conf`, file);
+    expect(await file.start()).toBe(false);
+    await clock.advance(60_000);
+    expect([await file.start(), await linked.start()]).toEqual([true, true]);
   });
 
   it('finds at its next start that the path has another file, although no event said so', async () => {

@@ -1,7 +1,7 @@
 /** Implements `WatchFile` with inotify(7), on the file and on each folder above it. */
 import { addAbortListener } from 'node:events';
 import { type FSWatcher, watch } from 'node:fs';
-import { stat, statfs } from 'node:fs/promises';
+import { realpath, stat, statfs } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
@@ -12,7 +12,7 @@ import type { FileWatch, WatchFile } from '../../token-files/file-watch.ts';
 const LOCAL_TYPES: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0xf2f52010, 0x2fc12fc1, 0x01021994, 0x794c7630,
 ]);
-/** Each write to any file of a folder wakes the agent. Beyond this many in a minute, reading the file costs less. */
+/** Each write to any file of a folder wakes the agent. A folder with more in a minute loses its watch. */
 export const MOST_EVENTS = 600;
 /** Node does not report an overflow of the kernel's queue. A full queue has far more events than this. */
 const EVENTS_BETWEEN_CHECKS = 1_024;
@@ -25,8 +25,6 @@ interface Subscriber {
 interface Watched {
   readonly watcher: FSWatcher;
   readonly subscribers: Map<Subscriber, string | undefined>;
-  events: number;
-  sinceMs: number;
 }
 
 export interface WatchCalls {
@@ -47,6 +45,9 @@ export function createFileWatches(
   const watched = new Map<string, Watched>();
   /** Until when a path gets no watch. */
   const paused = new Map<string, number>();
+  /** By path, since `countedFromMs`. */
+  const counts = new Map<string, number>();
+  let countedFromMs = clock.monotonic();
   let events = 0;
   addAbortListener(ending, () => {
     for (const { watcher } of watched.values()) watcher.close();
@@ -59,10 +60,14 @@ export function createFileWatches(
 
   function onEvent(path: string, one: Watched, name: string | null): void {
     const nowMs = clock.monotonic();
-    if (nowMs - one.sinceMs >= limits.tokenFileCheckMs) [one.events, one.sinceMs] = [0, nowMs];
-    one.events += 1;
+    if (nowMs - countedFromMs >= limits.tokenFileCheckMs) {
+      counts.clear();
+      countedFromMs = nowMs;
+    }
+    const count = (counts.get(path) ?? 0) + 1;
+    counts.set(path, count);
     events += 1;
-    const isBusy = one.events > MOST_EVENTS;
+    const isBusy = count > MOST_EVENTS;
     if (isBusy) pause(path);
     // The further events of a busy folder are not counted, and may fill the queue.
     if (isBusy || events % EVENTS_BETWEEN_CHECKS === 0) endAll(watched.values());
@@ -75,7 +80,7 @@ export function createFileWatches(
     let one = watched.get(path);
     if (one === undefined) {
       const watcher = calls.watch(path, (name) => onEvent(path, added, name)).on('error', () => endAll([added]));
-      const added: Watched = { watcher, subscribers: new Map(), events: 0, sinceMs: clock.monotonic() };
+      const added: Watched = { watcher, subscribers: new Map() };
       watched.set(path, added);
       one = added;
     }
@@ -111,17 +116,19 @@ export function createFileWatches(
     };
 
     async function start(): Promise<boolean> {
-      if (paths.some(isPaused)) return false;
+      if (isPaused(file)) return false;
       const { dev, ino } = await stat(file);
       if (inode === `${dev} ${ino}`) return true;
       // A mount has hidden the file without an event, and perhaps also folders that other files share.
       if (inode !== undefined) endAll(watched.values());
       const stopsBefore = stops;
       if (!LOCAL_TYPES.has(await calls.typeOf(file))) pause(file);
-      if (paths.some(isPaused) || stops !== stopsBefore || ending.aborted) return false;
+      const hasLinks = (await realpath(file)) !== file;
+      const skipped = paths.map(isPaused);
+      if (!seesEveryChange(skipped, hasLinks) || stops !== stopsBefore || ending.aborted) return false;
       for (const [index, path] of paths.entries()) {
         const next = paths[index + 1];
-        subscribe(subscriber, path, next && basename(next));
+        if (!skipped[index]) subscribe(subscriber, path, next && basename(next));
       }
       inode = `${dev} ${ino}`;
       return true;
@@ -139,6 +146,14 @@ export function createFileWatches(
       stop,
     };
   };
+}
+
+/**
+ * `skipped` says which parts of a path get no watch. The replacement of a part is an event of that part and of its folder,
+ * so one of both suffices. A link has no events of its own.
+ */
+function seesEveryChange(skipped: readonly boolean[], hasLinks: boolean): boolean {
+  return skipped.every((isSkipped, index) => !isSkipped || (!hasLinks && skipped[index + 1] === false));
 }
 
 /** A folder is watched before its entries, so that no replacement falls between two watches. */
