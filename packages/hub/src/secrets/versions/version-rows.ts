@@ -40,9 +40,15 @@ async function readUnlessSame(db: Db, secrets: readonly string[] | undefined): P
   const digest = found[0]?.rows_digest ?? '';
   if (known?.digest === digest) return known.rows;
   // Without versions, the join gives one row of nulls.
-  const rows = found.flatMap(({ rows_digest: _, ...row }) => (row.secret === null ? [] : [row]));
+  const rows = found.filter(({ secret }) => secret !== null).map(withoutDigest);
   // The hub reads all rows after each change, so the values of a deleted secret do not stay here.
   if (secrets === undefined || lastRead.size >= MOST_KEPT) lastRead.clear();
   lastRead.set(key, { digest, rows });
   return rows;
+}
+
+/** The MAC of a row covers all of its columns. */
+function withoutDigest(found: SecretVersionsTable & { readonly rows_digest: string }): SecretVersionsTable {
+  const { rows_digest: _digest, ...row } = found;
+  return row;
 }
