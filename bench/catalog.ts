@@ -11,6 +11,7 @@ import { benchLogin } from './failed-requests/login.ts';
 import { benchFleet } from './fleet/main.ts';
 import { benchFlood } from './flood.ts';
 import { benchHeartbeat } from './heartbeat.ts';
+import { benchLongHistory } from './history/long.ts';
 import { benchHistory } from './history.ts';
 import { benchIdle } from './idle.ts';
 import { benchIdleSecrets } from './idle-secrets.ts';
@@ -79,6 +80,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   'list-release': { run: fromSource('list', 'releases'), needs: ['Linux'] },
   'first-start': { run: fromSource('first-start', 'releases') },
   history: { run: benchHistory },
+  'history-long': { run: benchLongHistory },
   observe: { run: benchObserve },
   'many-secrets': { run: benchManySecrets },
   fleet: { run: benchFleet },

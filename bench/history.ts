@@ -13,7 +13,7 @@ import { atMost, type BenchResult, figure } from './measure.ts';
 import { waitFor } from './wait-for.ts';
 import { inWorkspace } from './workspace.ts';
 
-const COMPARED = 20;
+export const COMPARED = 20;
 const ROTATIONS = 120;
 
 export function benchHistory(): Promise<BenchResult[]> {
@@ -32,7 +32,7 @@ export function benchHistory(): Promise<BenchResult[]> {
 }
 
 /** Returns the processor time of the hub. */
-async function rotate({ hub, ask }: RealFleet): Promise<number> {
+export async function rotate({ hub, ask }: RealFleet): Promise<number> {
   const before = await hub.ask('usage');
   await ask('/v1/rotations', { secret: 'api', auto: 'all' });
   const isDone = async (): Promise<boolean> => {
@@ -45,6 +45,6 @@ async function rotate({ hub, ask }: RealFleet): Promise<number> {
   return (await hub.ask('usage')).cpuMs - before.cpuMs;
 }
 
-function mean(values: readonly number[]): number {
+export function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }

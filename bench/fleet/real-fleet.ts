@@ -20,21 +20,29 @@ export interface RealFleet {
   readonly read: (host: string, file: string) => string;
 }
 
+interface FleetOptions {
+  readonly program?: readonly string[];
+  readonly heartbeatMs?: number;
+  readonly quietWindowMs?: number;
+  /** Creates the master key and `api` in the hub's directory, before the hub starts. */
+  readonly seed?: (dir: string) => Promise<void>;
+}
+
 export async function startFleet(
   { dir, write, start, atEnd }: Workspace,
-  {
-    program = [process.execPath, command],
-    ...settings
-  }: { program?: readonly string[]; heartbeatMs?: number; quietWindowMs?: number } = {},
+  { program = [process.execPath, command], seed, ...settings }: FleetOptions = {},
 ): Promise<RealFleet> {
   const flags = [`--dir=${dir}/hub`, `--listen=127.0.0.1:${await freePort()}`];
   execFileSync(process.execPath, [command, 'hub', 'init', ...flags], { stdio: 'pipe' });
   const options = { dir: join(dir, 'hub'), metrics: '127.0.0.1:0', ...settings };
+  await seed?.(options.dir);
   const hub = await startReplica(options);
   atEnd(hub.end);
   const ask: RealFleet['ask'] = (path, body) => askOperator(hub.address, path, body);
-  await ask('/v1/secrets', { name: 'master' });
-  await ask('/v1/secrets', { name: 'api', usedBy: ['all'] });
+  if (seed === undefined) {
+    await ask('/v1/secrets', { name: 'master' });
+    await ask('/v1/secrets', { name: 'api', usedBy: ['all'] });
+  }
   // Otherwise, every agent would search this whole machine for copies of the token.
   const searched = join(dir, 'searched');
   mkdirSync(searched);

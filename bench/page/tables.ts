@@ -51,6 +51,8 @@ const agent: Table = {
       'idle_secrets.programs_of_few',
       '20 token files',
     ),
+    ratio('The same, if another tenth are managed files', 'idle_secrets.managed_of_few', '20 token files'),
+    ratio('The same, without the probed services', 'idle_secrets.unprobed_of_few', '20 token files'),
   ],
   'agent-memory': [
     [
@@ -82,6 +84,18 @@ const history: Table = {
       'Hub processor time for each of the rotations 101 to 120 of one token',
       '{history.last} ms ({history.last_of_first} times)',
       'the first 20: {history.first} ms',
+    ],
+  ],
+  'history-long': [
+    [
+      'The same after 1,000 rotations, with 30 disabled versions',
+      '{history_long.daily} ms ({history_long.daily_of_young} times)',
+      'after one rotation: {history_long.young} ms',
+    ],
+    [
+      'The same with 1,000 disabled versions',
+      '{history_long.kept} ms ({history_long.kept_of_young} times)',
+      'after one rotation: {history_long.young} ms',
     ],
   ],
 };
