@@ -18,6 +18,7 @@ import { WatchedPort } from './divert/watch-ports.ts';
 import type { Front } from './front/front.ts';
 import { notifySystemd } from './process/datagrams.ts';
 import { describeError, warn, warnAbout } from './system/log.ts';
+import { shrinkWhenQuiet } from './system/shrink-when-quiet.ts';
 import { tuneForForwarding } from './system/v8-flags.ts';
 
 type Follow = (order: Order) => FrontState;
@@ -27,6 +28,7 @@ const END_LOOK_MS = 50;
 async function main(): Promise<void> {
   const plan = JSON.parse(readFileSync(process.argv.at(-1) ?? '', 'utf8')) as FrontPlan;
   tuneForForwarding();
+  if (!plan.isOnDemand) shrinkWhenQuiet();
   const cause = await tryDiversion();
   if (cause !== undefined) throw new RollcallError('front_unsupported', { cause });
   const createFront = await loadFront(plan);
