@@ -102,6 +102,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   proxies: { run: benchProxies, needs: ['nginx', 'HAProxy'] },
   run: { run: benchRun, needs: ['Linux', 'nginx', 'Caddy'] },
   'held-port': { run: benchHeldPort, needs: ['Linux', 'nginx', 'HAProxy'] },
+  connected: { run: fromSource('connected', 'field'), needs: ['Linux'] },
   'issuer-log': { run: fromSource('log', 'issuers'), needs: ['PostgreSQL'] },
   placement: { run: fromSource('placement') },
   exec: { run: fromSource('exec') },

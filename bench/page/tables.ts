@@ -272,6 +272,27 @@ const held: Table = {
   ],
 };
 
+const afterLoad = (measure: string, id: string): Row => [
+  measure,
+  `{connected.${id}_private} MB, and {connected.${id}_private_after_load} MB a minute after load`,
+  '',
+];
+
+const connected: Table = {
+  connected: [
+    ['Private memory for a unit without a front', '{connected.plain_private} MB', ''],
+    ['With `--hold --on-demand`', '{connected.on_demand_private} MB', ''],
+    afterLoad('With `--hold`', 'held'),
+    afterLoad('With `--listen`', 'checking'),
+    [
+      'Requests with `--hold --on-demand`',
+      '{connected.on_demand_of_direct} times',
+      'a unit that is not connected: {connected.direct_rate} per second',
+    ],
+    ratio('Requests with `--hold`', 'connected.held_of_direct', 'the same'),
+  ],
+};
+
 const agents = (measure: string, id: string, unit: string, vaultId = id): Row => [
   measure,
   `{vault_agents.${id}} ${unit} ({vault_agents.${id}_ratio} times)`,
@@ -339,6 +360,16 @@ const django: Table = {
     shop('Failures with a held port', 'web'),
     shop('Failures with start before stop', 'api'),
     shop('Failures of both, if nginx tries the next host', 'retried'),
+    [
+      'The same, with both connected without `--hold`',
+      '{django.rollcall_unheld_failed unit}',
+      'Vault: {django.vault_retried_failed unit}',
+    ],
+    [
+      'The slowest of those requests',
+      '{django.rollcall_unheld_longest} ms ({django.unheld_of_vault} times)',
+      'Vault: {django.vault_retried_longest} ms; a minute without a rotation: {django.calm_longest} ms',
+    ],
   ],
 };
 
@@ -354,6 +385,7 @@ export const tables: Readonly<Record<string, Table>> = {
   libraries,
   daemon,
   held,
+  connected,
   vault,
   failures,
   django,

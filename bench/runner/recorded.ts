@@ -23,6 +23,11 @@ export const recorded: Readonly<Record<string, Recorded>> = {
   'audit.verify_memory': lower(152, USUAL),
   'cluster_scan.growth': lower(5.01, USUAL),
   'cluster_scan.memory_growth': lower(1.06, USUAL),
+  // In 0.5.0, a unit with --listen has the wrapper of `run.idle_private`.
+  'connected.checking_private': lower(28.3, STEADY),
+  'connected.checking_private_after_load': lower(51, STEADY),
+  // 0.5.0 was measured only with held ports.
+  'django.unheld_of_vault': lower(8.03, WIDE),
   // Its baseline is 0.5.0 itself.
   'first-start.of_before': lower(1, USUAL),
   'fleet.eviction': lower(0.212, WIDE),

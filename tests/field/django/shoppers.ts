@@ -8,9 +8,13 @@ const PAGES = ['browse', 'order', 'browse', 'report'];
 
 const PORTS = { strict: 8080, usual: 8081 };
 
-/** nginx never retries a request for `web`. */
-export function underShoppers(work: () => Promise<unknown>, api: keyof typeof PORTS = 'strict'): Promise<Answer[]> {
-  const sites = [`${PORTS.strict}/web`, `${PORTS[api]}/api`];
+/** With `usual`, nginx tries the next host for that service. */
+export function underShoppers(
+  work: () => Promise<unknown>,
+  api: keyof typeof PORTS = 'strict',
+  web: keyof typeof PORTS = 'strict',
+): Promise<Answer[]> {
+  const sites = [`${PORTS[web]}/web`, `${PORTS[api]}/api`];
   const urlOf = (number: number): string =>
     `http://127.0.0.1:${sites[number % 2]}/${PAGES[Math.floor(number / 2) % PAGES.length]}`;
   return underTraffic(PER_SECOND, urlOf, work);
