@@ -113,7 +113,7 @@ export function formatScanOfAll(
     formatSteps(connect.length + scan.length > 0 ? 'Then start the rotations:' : 'To start the rotations:', start),
     formatSteps('To see why a secret is not ready to rotate:', plan),
     indented(
-      'If a program is missing, root on its host can add its folder to `scan_paths` in /etc/rollcall/agent.yaml.',
+      'If a program is missing, connect it by its name. Root on its host can also list the folders to search as `scan_paths` in /etc/rollcall/agent.yaml. That replaces the default folders, so list those too.',
       view,
       0,
     ),

@@ -133,11 +133,7 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
         ...(isIgnored ? ['The token was not used. To replace this host’s credentials, add --rejoin.'] : []),
         ...(hasJoined
           ? []
-          : [
-              'Next:',
-              '  rollcall secret scan SECRET  # on the hub',
-              `  rollcall service connect UNIT_OR_FILE${stateFlag}`,
-            ]),
+          : ['Next:', '  rollcall secret scan  # on the hub', `  rollcall service connect${stateFlag}`]),
       ],
     };
   },

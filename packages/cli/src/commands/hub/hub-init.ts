@@ -116,8 +116,8 @@ export const init: Verb = defineVerb<InitOptions>({
       ...(storage.dir === DEFAULT_HUB_DIR
         ? []
         : [`export ROLLCALL_HUB=${shellWord(`unix:${created.operatorSocket}`)}`]),
-      'rollcall secret import NAME --file FILE --format keep',
       "rollcall host join-token --hosts 'web-[1-3]' --token-out join-token",
+      'rollcall secret import --env-file FILE --ask',
     ];
     const text = [...formatCreated(created, config, started, view), 'Next:', ...next.map((line) => `  ${line}`)];
     if (failed.failure !== undefined) text.push('', ...formatBlocked(describeFailure(failed.failure), view));

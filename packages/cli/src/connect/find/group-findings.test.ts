@@ -153,8 +153,9 @@ describe('secret scan without a name', () => {
           "Then start the rotations:",
           "  rollcall rotation start api db --auto all --ask",
           "",
-          "If a program is missing, root on its host can add its folder to \`scan_paths\` in",
-          "/etc/rollcall/agent.yaml.",
+          "If a program is missing, connect it by its name. Root on its host can also list",
+          "the folders to search as \`scan_paths\` in /etc/rollcall/agent.yaml. That replaces",
+          "the default folders, so list those too.",
           "",
         ],
       ]
