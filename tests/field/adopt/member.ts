@@ -1,10 +1,12 @@
 /** Daemons and a cron job reach a finished rotation where they are, and leave Rollcall again. */
+
 import { randomBytes } from 'node:crypto';
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
+import { measurePlainRestart, restartingUnit } from '../harness/plain-restart.ts';
 import { rollBack } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
-import { underTraffic } from '../harness/traffic.ts';
+import { type Answer, underTraffic } from '../harness/traffic.ts';
 import { rotateUnaided } from '../unaided/operator.ts';
 import { deploy, envFileOf, readToken } from './deploy.ts';
 import { adoptAndRotate, RECIPE, SECRET } from './operator.ts';
@@ -18,17 +20,20 @@ export const adopt: Member = {
   packages: ['python3', 'nginx-light', 'cron'],
   hosts: ['web-1', 'web-2'],
   startsHub: true,
-  async run(site) {
+  async run(site, isShort) {
     const [withUnits, withCron] = site.hosts as [Host, Host];
     const first = randomBytes(24).toString('hex');
     await deploy(site, withCron, first);
-    const work = (): Promise<void> => adoptAndLeave(site, withUnits, withCron);
-    const answers = await underTraffic(
-      20,
-      () => URL,
-      work,
-      () => ({ 'x-node-token': readToken(site.control) }),
-    );
+    const under = (work: () => Promise<void>): Promise<Answer[]> =>
+      underTraffic(
+        20,
+        () => URL,
+        work,
+        () => ({ 'x-node-token': readToken(site.control) }),
+      );
+    const restart = restartingUnit(site, 'node-daemon', 'curl -s localhost:8080');
+    if (!isShort) await measurePlainRestart(site, { restart, under, hosts: [site.control, ...site.hosts] });
+    const answers = await under(() => adoptAndLeave(site, withUnits, withCron));
     const failures = answers.flatMap(({ failure }) => failure ?? []);
     const reports = (await withCron.run('cat reports')).split('\n');
     const old = await fetch(URL, { headers: { 'x-node-token': first } });

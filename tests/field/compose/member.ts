@@ -1,6 +1,8 @@
 /** Wagtail with a worker and PostgreSQL, in Docker Compose on two hosts behind nginx. */
+
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
+import { measurePlainRestart } from '../harness/plain-restart.ts';
 import { readCommands, withLifetime } from '../harness/recipe.ts';
 import { rotateOnSchedules } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
@@ -35,6 +37,11 @@ export const compose: Member = {
     const [judgeFirst, database] = [await watchFirstValues(site), await readDatabaseRun(first)];
 
     await importSecrets(site);
+    if (!isShort)
+      await measurePlainRestart(site, {
+        restart: (host) => runCompose(host, 'up -d --wait --force-recreate --no-deps web worker'),
+        under: (work, counting) => underVisitors(counting, 'in a plain restart', work),
+      });
     await underVisitors(site, 'while connecting', () => connect(site));
     await underVisitors(site, 'while rotating', () => rotateOnSchedules(site, SECRETS, isShort ? 1 : 3));
     await judgeJobs(site);

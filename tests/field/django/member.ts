@@ -1,8 +1,11 @@
 /** Django under gunicorn with a Celery worker, PostgreSQL and Redis, on three hosts behind nginx. */
+
 import { sleep } from '../../e2e/harness/wait-until.ts';
 import { removeFronts } from '../harness/connect-front.ts';
+import type { Host } from '../harness/hosts.ts';
 import { readJournal } from '../harness/journal.ts';
 import type { Member } from '../harness/member.ts';
+import { measurePlainRestart } from '../harness/plain-restart.ts';
 import { countRestarts } from '../harness/restarts.ts';
 import { rehearse, rollBack, rotateOnSchedules } from '../harness/rotations.ts';
 import type { Row, Site } from '../harness/site.ts';
@@ -10,7 +13,7 @@ import { LIFETIME_S, underUsers } from '../harness/users.ts';
 import { accepting, rotateUnaided, signing } from '../unaided/operator.ts';
 import { adopt, alternateLogins, CACHE, DATABASE, SESSION_KEY } from './adopt.ts';
 import { breakRelease } from './broken-release.ts';
-import { deploy, readEvents, services } from './deploy.ts';
+import { deploy, readEvents, services, untilReady } from './deploy.ts';
 import { judgeRequests, underShoppers } from './shoppers.ts';
 
 export const django: Member = {
@@ -30,6 +33,8 @@ export const django: Member = {
   async run(site, isShort) {
     await deploy(site);
     site.say('deployed the shop');
+    if (!isShort)
+      await measurePlainRestart(site, { restart: (host) => restart(site, host), under: (work) => underShoppers(work) });
     const acceptedBefore = await tryFirstLogins(site);
     const meanwhile = await underShoppers(() => adopt(site, isShort), 'usual');
     for (const row of [judgeRequests('web', meanwhile), judgeRequests('api', meanwhile), await judgeJobs(site, 0)])
@@ -75,6 +80,12 @@ export const django: Member = {
     await judgeFirstLogins(site, acceptedBefore);
   },
 };
+
+async function restart(site: Site, host: Host): Promise<void> {
+  const sinceMs = Date.now();
+  await host.run(`systemctl restart ${services.map(({ name }) => name).join(' ')}`);
+  await untilReady({ ...site, hosts: [host] }, sinceMs);
+}
 
 async function judgeFirstLogins(site: Site, acceptedBefore: number): Promise<void> {
   const acceptedAfter = await tryFirstLogins(site);

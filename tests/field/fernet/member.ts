@@ -1,11 +1,10 @@
 /** Two hosts share data under Fernet keys. It must stay readable through rotations, a leak, and a restore of the hub. */
 import { join } from 'node:path';
-import { type Application, connectKey, deployKey } from '../harness/connect-key.ts';
+import { type Application, connectKey, deployKey, underRequests } from '../harness/connect-key.ts';
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
 import { rotateOnSchedules, untilPhase } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
-import { underTraffic } from '../harness/traffic.ts';
 import { rotateUnaided } from '../unaided/operator.ts';
 
 const RECIPE = 'Flask with Fernet';
@@ -19,10 +18,9 @@ export const fernet: Member = {
   hosts: ['app-1', 'app-2'],
   async run(site, isShort) {
     const { control, hosts, report } = site;
-    await connectKey(site, await prepare(site));
+    await connectKey(site, await prepare(site), isShort);
     await control.run('redis-cli copy notes archive');
-    const urlOf = (number: number): string => `http://${hosts[number % hosts.length]?.address}:8000/`;
-    const answers = await underTraffic(4, urlOf, async () => {
+    const answers = await underRequests(site, '/', async () => {
       await rotateOnSchedules(site, [KEY], isShort ? 1 : 3);
       const calls = site.calls().length;
       report({ measure: 'Calls for a person in those', result: `${calls}`, bound: '0', isMet: calls === 0 });

@@ -1,6 +1,8 @@
 /** A web application with one key in its `EnvironmentFile`. It first runs without Rollcall, and then follows its recipe. */
+import { measurePlainRestart, restartingUnit } from './plain-restart.ts';
 import { readCommands, readRecipe, withLifetime } from './recipe.ts';
 import type { Site } from './site.ts';
+import { type Answer, underTraffic } from './traffic.ts';
 import { LIFETIME_S } from './users.ts';
 
 export interface Application {
@@ -30,11 +32,21 @@ export async function deployKey({ control, hosts, eventually }: Site, applicatio
   control.write('/root/app.env', variables);
 }
 
-export async function connectKey(site: Site, application: Application): Promise<void> {
+export async function connectKey(site: Site, application: Application, isShort: boolean): Promise<void> {
   const [{ control, hosts }, { recipe, unit }] = [site, application];
   await deployKey(site, application);
+  if (!isShort)
+    await measurePlainRestart(site, {
+      restart: restartingUnit(site, unit, requestOf(application)),
+      under: (work) => underRequests(site, application.path, work),
+    });
   await control.run(withLifetime(readRecipe(recipe, 'sh'), LIFETIME_S));
   for (const command of readCommands(recipe, 1))
     await Promise.all(hosts.map((host) => host.run(`${command} --yes; ${requestOf(application)}`)));
   site.say(`connected ${unit}`);
+}
+
+/** The requests alternate between the hosts. */
+export function underRequests({ hosts }: Site, path: string, work: () => Promise<unknown>): Promise<Answer[]> {
+  return underTraffic(4, (number) => `http://${hosts[number % hosts.length]?.address}:8000${path}`, work);
 }

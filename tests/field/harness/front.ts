@@ -1,4 +1,5 @@
 /** The story of each program that knows one secret, and gets a front on two hosts with `service connect --listen`. */
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -8,6 +9,7 @@ import { type Call, type Caller, Refused } from './calls.ts';
 import { connectFronts, removeFronts } from './connect-front.ts';
 import type { Host } from './hosts.ts';
 import type { Member } from './member.ts';
+import { measurePlainRestart, restartingUnit } from './plain-restart.ts';
 import { readCommands } from './recipe.ts';
 import { rotateOnSchedules, untilDone, untilStopped } from './rotations.ts';
 import type { Site } from './site.ts';
@@ -82,6 +84,11 @@ async function run(program: Program, site: Site, isShort: boolean): Promise<void
     rollcall service add callers --secret ${secret} --send-only
     rollcall secret policy ${secret} --unattended`);
   site.say(`deployed ${program.name}`);
+  if (!isShort)
+    await measurePlainRestart(site, {
+      restart: (host) => restartingUnit(site, program.name, listensAt(host, program.port))(host),
+      under: (work, counting) => underCallers(program, counting, 'in a plain restart', work),
+    });
   await underCallers(program, site, 'while connecting', (callers) => connect(program, callers));
   const { stop, ...front } = createCallers(program, site);
   const finish = await program.accompany?.(front);
@@ -125,12 +132,14 @@ async function runUnaided(program: Program, site: Site): Promise<void> {
   await judgeVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
 }
 
+const listensAt = ({ address }: Host, port: number): string => `bash -c ': < /dev/tcp/${address}/${port}'`;
+
 /** Leaves the secret in a file on `control`. */
 async function deploy(program: Program, site: Site, secret: string): Promise<void> {
   const { port, calls, install, seed } = program;
   const start = async (host: Host): Promise<void> => {
     await install(host, secret, site);
-    await site.eventually(host, `bash -c ': < /dev/tcp/${host.address}/${port}'`);
+    await site.eventually(host, listensAt(host, port));
     await seed?.({ name: Object.keys(calls)[0] ?? '', target: `${host.address}:${port}`, secret }, site);
   };
   await Promise.all(site.hosts.map(start));

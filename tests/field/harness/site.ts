@@ -17,6 +17,8 @@ export interface Row {
   readonly isMet?: boolean;
   /** Counts in the table of programs. */
   readonly requests?: Requests | undefined;
+  /** The table of programs shows these beside them. */
+  readonly plainRestart?: Requests;
 }
 
 export interface Notification {

@@ -1,5 +1,7 @@
 /** The table of programs in the recipes. */
+
 import type { Results, RotatedSecret } from './results.ts';
+import type { Requests } from './site.ts';
 
 export interface Program {
   readonly heading: string;
@@ -8,7 +10,10 @@ export interface Program {
 }
 
 const PART = /(?<=<!-- generated: programs -->).*?(?=<!-- end -->)/s;
-const HEAD = ['| Program | Run | Rotations | Failed requests | Proof |', '|---|---|---|---|---|'];
+const HEAD = [
+  '| Program | Run | Rotations | Failed requests | In a plain restart | Proof |',
+  '|---|---|---|---|---|---|',
+];
 /** The secrets of a row with more are only counted. */
 const MOST_NAMED = 5;
 
@@ -18,22 +23,27 @@ export function updateTable(page: string, programs: readonly Program[]): string 
   const rows = programs.map(({ heading, results }) => {
     const start = `| [${heading}](#${heading.toLowerCase().replaceAll(' ', '-')}) |`;
     if (results !== undefined) return `${start} ${cellsOf(results).join(' | ')} |`;
-    return before.find((line) => line.startsWith(start)) ?? `${start} not measured | | | |`;
+    return before.find((line) => line.startsWith(start)) ?? `${start} not measured | | | | |`;
   });
   return page.replace(PART, () => `\n\n${[...HEAD, ...rows].join('\n')}\n\n`);
 }
 
 function cellsOf({ isShort, rows, secrets }: Results): string[] {
-  if (secrets.length === 0) return ['**did not finish**', '', '', ''];
+  if (secrets.length === 0) return ['**did not finish**', '', '', '', ''];
   const requests = rows.flatMap((row) => row.requests ?? []);
-  const failures = `${total(requests.map(({ failed }) => failed))} of ${total(requests.map(({ sent }) => sent))}`;
+  const control = rows.flatMap((row) => row.plainRestart ?? []);
   const misses = rows.filter(({ isMet }) => isMet === false).map(({ measure }) => `**missed:** ${measure}`);
   return [
     isShort ? 'short' : 'whole',
     total(secrets.map(({ rotations }) => rotations)),
-    [requests.length === 0 ? 'none sent' : failures, ...misses].join('; '),
+    [requests.length === 0 ? 'none sent' : failuresOf(requests), ...misses].join('; '),
+    control.length === 0 ? 'not measured' : failuresOf(control),
     describeProofs(secrets).join('; '),
   ];
+}
+
+function failuresOf(counts: readonly Requests[]): string {
+  return `${total(counts.map(({ failed }) => failed))} of ${total(counts.map(({ sent }) => sent))}`;
 }
 
 function describeProofs(secrets: readonly RotatedSecret[]): string[] {

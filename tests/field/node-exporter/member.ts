@@ -1,11 +1,14 @@
 /** Prometheus scrapes node_exporter on two hosts. The exporter knows one bcrypt hash for each user. */
+
 import { randomBytes } from 'node:crypto';
 import { connectFronts, removeFronts } from '../harness/connect-front.ts';
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
+import { measurePlainRestart, restartingUnit } from '../harness/plain-restart.ts';
 import { readCommands, readRecipe } from '../harness/recipe.ts';
 import { rotateOnSchedules } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
+import { underTraffic } from '../harness/traffic.ts';
 import { rotateUnaided } from '../unaided/operator.ts';
 
 const RECIPE = 'node_exporter';
@@ -24,6 +27,7 @@ export const nodeExporter: Member = {
   async run(site, isShort) {
     const first = randomBytes(24).toString('hex');
     await deploy(site, first);
+    if (!isShort) await restartPlainly(site, first);
     await site.control.run(`rollcall secret import fleet-token --file password; rm password
       ${readRecipe('prometheus', 'sh')}`);
     await startPrometheus(site, PASSWORD_FILE);
@@ -84,6 +88,16 @@ async function deploy(site: Site, password: string): Promise<void> {
     await site.eventually(host, 'curl -sS 127.0.0.1:9100');
   }
   control.write('/root/password', password);
+}
+
+/** At the rate at which Prometheus scrapes. */
+function restartPlainly(site: Site, password: string): Promise<void> {
+  const urlOf = (number: number): string => `http://${site.hosts[number % 2]?.address}:9100/metrics`;
+  const headers = { authorization: `Basic ${btoa(`prometheus:${password}`)}` };
+  return measurePlainRestart(site, {
+    restart: restartingUnit(site, UNIT, 'curl -sS 127.0.0.1:9100'),
+    under: (work) => underTraffic(2, urlOf, work, () => headers),
+  });
 }
 
 async function startPrometheus(site: Site, passwordFile: string): Promise<void> {

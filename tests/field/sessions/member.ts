@@ -22,7 +22,7 @@ export const sessions: Member = {
   packages: ['nodejs', 'node-express', 'node-cookie-parser'],
   hosts: ['web-1', 'web-2'],
   async run(site, isShort) {
-    await connectKey(site, application());
+    await connectKey(site, application(), isShort);
     await underUsers(site, async () => {
       await rotateOnSchedules(site, ['session'], isShort ? 1 : 2);
       if (!isShort) await rollBack(site, 'session');
