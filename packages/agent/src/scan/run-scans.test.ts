@@ -21,7 +21,7 @@ const held = new Map([
 ]);
 const copy = (version: number) => ({ secret: 'fleet', version, place: `/etc/${version}` });
 
-function setup(result: Partial<SearchResult> = {}) {
+function setup(result: Partial<SearchResult> = {}, excludedAfter = (_searches: number) => ['/state/']) {
   const clock = new FakeClock();
   const requests: SearchRequest[] = [];
   const lines: string[] = [];
@@ -31,7 +31,7 @@ function setup(result: Partial<SearchResult> = {}) {
     return { copies: [], more: 0, unread: 0, skipped: [], isComplete: true, ...result };
   };
   const log = { debug: note, info: note, warn: note, error: note };
-  const places = async () => ({ paths: ['/etc'], excluded: ['/state/'] });
+  const places = async () => ({ paths: ['/etc'], excluded: excludedAfter(requests.length) });
   const scans = createScans({ clock, log, search, places }, new AbortController().signal);
   const hold = async (asked: number | undefined) => {
     scans.hold(asked, held);
@@ -46,6 +46,16 @@ describe('a search of the host', () => {
     const { hold, scans } = setup({ copies: [hashed, copy(2)] });
     await hold(7);
     expect(scans.report()).toMatchObject({ copies: [copy(2)], hashes: [hashed] });
+  });
+
+  it.each([
+    [1, () => ['/state/']],
+    [2, (searches: number) => (searches > 0 ? ['/etc/1'] : [])],
+    [3, (searches: number) => [`/etc/${searches}`]],
+  ])('takes %d attempts, depending on the files that are connected meanwhile', async (attempts, excludedAfter) => {
+    const { hold, requests } = setup({ copies: [copy(1)] }, excludedAfter);
+    await hold(7);
+    expect(requests).toHaveLength(attempts);
   });
 
   it('happens when the hub asks, for each shared token that the host accepts or refuses', async () => {

@@ -29,6 +29,8 @@ interface ScanPorts {
   readonly places: () => Promise<SearchedPlaces>;
 }
 
+const ATTEMPTS = 3;
+
 /** `signal` aborts when the agent stops. */
 export function createScans({ clock, log, search, places }: ScanPorts, signal: AbortSignal): Scans {
   let last: ScanReport | undefined;
@@ -36,12 +38,21 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
   let nextAtMs = 0;
   const finished = createWakeup();
 
+  /** A file that was connected during a search is no copy, so the search starts again. */
+  const searchSettled = async (tokens: readonly SearchedToken[]) => {
+    for (let attempt = 1; ; attempt += 1) {
+      const searched = await places();
+      const result = await search({ ...searched, tokens }, signal);
+      const isSettled = result.copies.length === 0 || connectedIn(searched) === connectedIn(await places());
+      if (isSettled || attempt === ATTEMPTS) return { searched, result };
+    }
+  };
+
   const run = async (id: number, tokens: readonly SearchedToken[]): Promise<void> => {
     isRunning = true;
     const startedAtMs = clock.monotonic();
     try {
-      const searched = await places();
-      const result = await search({ ...searched, tokens }, signal);
+      const { searched, result } = await searchSettled(tokens);
       // A heartbeat may not fit all copies, so put those that a rotation could break first.
       const order = ['outgoing', 'disabled', 'sent'];
       const orderOf = ({ secret, version }: TokenCopy) =>
@@ -54,7 +65,7 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
         copies,
         ...(hashes && { hashes: hashes.slice(0, limits.copiesPerHost) }),
         ...(suspects && { suspects: suspects.slice(0, limits.copiesPerHost) }),
-        ...(searched.managed && { managedFiles: searched.managed.length }),
+        ...(searched.managed && { managedFiles: searched.managed.length, connectedUnits: searched.units?.length ?? 0 }),
       };
       finished.notify();
       const { unread, isComplete, gaps = [] } = result;
@@ -87,6 +98,10 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
     report: () => last,
     reports: wakingReport(finished),
   };
+}
+
+function connectedIn({ excluded, managed, units }: SearchedPlaces): string {
+  return JSON.stringify([excluded, managed, units]);
 }
 
 function listOf({ hash, readers: [reader] = [] }: TokenCopy): 'copies' | 'hashes' | 'suspects' {

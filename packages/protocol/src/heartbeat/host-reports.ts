@@ -292,6 +292,8 @@ export const scanReport = Type.Object({
   suspects: Type.Optional(Type.Array(tokenCopy, { maxItems: limits.copiesPerHost })),
   /** How many managed files the agent had when it searched. */
   managedFiles: Type.Optional(count(1)),
+  /** How many connected units read them. */
+  connectedUnits: Type.Optional(count()),
   /** How many more copies there are. */
   more: count(),
   /** The versions that those copies belong to. If absent, they can belong to any version of any token. */

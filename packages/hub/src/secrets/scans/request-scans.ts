@@ -1,5 +1,6 @@
 /** Asks hosts for the scans that are due, and records their results. */
 
+import { UNIT_ID_PREFIX } from '@rollcall/core/internal/run';
 import { awaitsReaders, readersDueMs } from '@rollcall/core/internal/unverified';
 import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
 import type { ScanReport } from '@rollcall/protocol';
@@ -12,6 +13,7 @@ import {
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
 import { assignmentOf } from '../assignments/assignment-entries.ts';
+import type { TokenFileReport } from '../evidence/token-file-report.ts';
 import { policyOf } from '../policy/policy.ts';
 import { kindOfSecret } from '../versions/live-kind.ts';
 import { listUnconnected } from './unconnected-readers.ts';
@@ -68,9 +70,10 @@ function findRecheck(
   const last = hub.scans.of(host);
   const forReaders = findReaderScan(hub, host, assignments, last);
   if (last === undefined || forReaders !== undefined) return forReaders;
-  const files = (last.copies[0] ?? last.hashes?.[0]) ? hub.reports.of(host.id, host.incarnation).tokenFiles : [];
+  const hasFindings = (last.copies[0] ?? last.hashes?.[0] ?? last.suspects?.[0]) !== undefined;
+  const files = hasFindings ? hub.reports.of(host.id, host.incarnation).tokenFiles : [];
   const managedFiles = files.filter(({ inPlace }) => inPlace).length;
-  if (managedFiles > (last.managedFiles ?? 0)) return last.id + 1;
+  if (managedFiles > (last.managedFiles ?? 0) || hasNewUnit(files, last)) return last.id + 1;
   for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
     if (rotation === undefined || (!policyOf(hub, secret).unattended && managedFiles === 0)) continue;
@@ -87,6 +90,12 @@ function findRecheck(
     if (id !== undefined) return id;
   }
   return undefined;
+}
+
+/** A unit is connected only after its files and its proof, so the search for those files has found it unconnected. */
+function hasNewUnit(files: readonly TokenFileReport[], { connectedUnits }: ScanReport): boolean {
+  const ids = files.flatMap(({ programs = [] }) => programs.map(({ id }) => id));
+  return new Set(ids.filter((id) => id.startsWith(UNIT_ID_PREFIX))).size > (connectedUnits ?? Infinity);
 }
 
 /**

@@ -177,3 +177,19 @@ it('keeps a wrong suspicion dismissed after the daemon has restarted', async () 
     { pid: 8, dismissed: 'a job reads it' },
   ]);
 });
+
+it.each([
+  ['a new unit', 0, true],
+  ['a unit that the search knew', 1, false],
+  ['an agent that does not count units', undefined, false],
+])('decides on another search for %s', async (_what, connectedUnits, isAsked) => {
+  const fleet = await start({ ...known, managedFiles: 1, ...(connectedUnits !== undefined && { connectedUnits }) });
+  await fleet.rotate();
+  const program = { id: 'unit-1', service: 'web', state: 'up', isBehind: false, handover: 'closes', budget: '1' };
+  const file = { name: 'web', secret: 'fleet', version: 1, revision: 1, digest: null, inPlace: true };
+  const tokenFiles = [{ ...file, state: 'reloaded' as const, programs: [program] }];
+  await fleet.hub.wall.advance(1_000);
+  fleet.host.scan = undefined;
+  await fleet.host.heartbeat(fleet.hub, { body: { seesUnits: true, tokenFiles } });
+  expect(typeof fleet.host.scan === 'number').toBe(isAsked);
+});
