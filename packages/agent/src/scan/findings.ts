@@ -4,12 +4,17 @@ import { createWordSearch, spellingsOf, visitLayers } from '@rollcall/core/searc
 import type { SeenContainer } from './containers.ts';
 import { type Coverage, createCoverage } from './coverage.ts';
 import type { FoundHash } from './hashes.ts';
+import type { RunningProcess } from './process-owners.ts';
 import { describePlace, type ManagedFile, type SearchedToken, type SearchResult, type TokenCopy } from './search.ts';
 
 export interface Findings {
   readonly coverage: Coverage;
-  /** The searched processes and containers, and the searched files of units and cron. */
-  readonly visited: { readonly pids: number[]; readonly containers: SeenContainer[]; readonly launchers: Set<string> };
+  /** The searched processes and containers as they were then, and the searched files of units and cron. */
+  readonly visited: {
+    readonly processes: RunningProcess[];
+    readonly containers: SeenContainer[];
+    readonly launchers: Set<string>;
+  };
   /** The copies in managed files, which are not reported. */
   readonly inManagedFiles: readonly TokenCopy[];
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
@@ -49,7 +54,7 @@ export function createFindings(
   return {
     coverage,
     inManagedFiles,
-    visited: { pids: [], containers: [], launchers: new Set() },
+    visited: { processes: [], containers: [], launchers: new Set() },
     match(piece, found) {
       for (const word of findWords(piece)) found.add(tokenOf.get(word) as SearchedToken);
       return found.size === tokens.length;

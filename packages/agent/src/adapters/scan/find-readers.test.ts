@@ -60,7 +60,7 @@ const system: System = {
   webRoots: [join(dir, 'www')],
 };
 
-function search(changes: Partial<SearchRequest>): string[] {
+function search(changes: Partial<SearchRequest>, later = system): string[] {
   const tokens = [{ secret: 'api', version: 1, text: TOKEN, use: 'sent' as const }];
   const request = { tokens, paths: [`${dir}/etc`], isDefault: true, processes: daemon.pid, excluded: [], ...changes };
   const copies: TokenCopy[] = [];
@@ -71,7 +71,7 @@ function search(changes: Partial<SearchRequest>): string[] {
       .flat()
       .join(' ')
       .replaceAll(`${dir}/`, '');
-  return withReaders(copies, findings, request, system).map(describe).sort();
+  return withReaders(copies, findings, request, later).map(describe).sort();
 }
 
 it('searches where a running unit lives, and names it as the reader of what it may have read', () => {
@@ -85,6 +85,11 @@ it('searches where a running unit lives, and names it as the reader of what it m
     'store/token named true',
     'www/html/config.php',
   ]);
+});
+
+it('knows the unit of a process that has ended during the search', () => {
+  const later: System = { ...system, readProcess: (pid) => ({ pid, parent: 0, name: '', args: [], unit: undefined }) };
+  expect(search({}, later)).toContain('store/token named true');
 });
 
 it('never widens `scan_paths` or `scan_processes`', () => {

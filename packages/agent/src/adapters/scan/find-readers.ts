@@ -40,8 +40,8 @@ export function findReadersAmong(
 ): ReadonlyMap<string, readonly string[]> {
   const { realPath } = createNamedFiles(paths);
   const files = paths.map((path): TokenCopy => ({ secret: '', version: 1, place: realPath(path) ?? path }));
-  const containers = describeContainers(docker, pids.map(system.readProcess));
-  const visited = { pids: [...pids], containers, launchers: new Set<string>() };
+  const processes = pids.map(system.readProcess);
+  const visited = { processes, containers: describeContainers(docker, processes), launchers: new Set<string>() };
   const units = listPrograms({ visited, match: () => false }, files, system).filter(
     ({ name, pid, daemon }) => pid === undefined && daemon !== undefined && !isComposeUnit(name),
   );

@@ -52,7 +52,7 @@ export function listPrograms(
 ): Program[] {
   const inFiles = copies.filter(({ pid }) => pid === undefined);
   const files = createNamedFiles(inFiles.map(({ place }) => place));
-  const processes = new Map(visited.pids.map((pid) => [pid, system.readProcess(pid)]));
+  const processes = new Map(visited.processes.map((one) => [one.pid, one]));
   const contains = (text: string, { secret, version }: TokenCopy): boolean =>
     [...tokensIn(text, match)].some((token) => token.secret === secret && token.version === version);
   const placed = placeContainers(visited.containers, { files, copies, contains, units: connected });
@@ -97,7 +97,7 @@ export function listPrograms(
       .filter((owner) => typeof owner === 'number')
       .map((pid) => withoutUnit(ofProcess(pid, members.get(pid) ?? [], host), members.get(pid))),
   ];
-  return withSupervised(withContainers(launched, placed, copies, visited.pids), host);
+  return withSupervised(withContainers(launched, placed, copies, [...processes.keys()]), host);
 }
 
 /** A start script is the program, or the first argument of a shell. */

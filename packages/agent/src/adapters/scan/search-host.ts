@@ -15,7 +15,7 @@ import { createFindings, type Findings, tokensIn } from '../../scan/findings.ts'
 import { isDatabaseServer, listUsedSettings } from '../../scan/first-start.ts';
 import { createHashSearch, type HashSearch } from '../../scan/hashes.ts';
 import { isCronFile, unitOfFile } from '../../scan/launchers.ts';
-import { isOperators } from '../../scan/process-owners.ts';
+import { isOperators, type RunningProcess } from '../../scan/process-owners.ts';
 import type { SearchedPlaces, SearchedToken, SearchRequest, SearchResult, TokenCopy } from '../../scan/search.ts';
 import { findUntracked } from '../run/find-untracked.ts';
 import {
@@ -75,7 +75,7 @@ export function searchHost(
       if (linkedDirectory !== undefined) coverage.addGap('link_unfinished', linkedDirectory);
       return finish(linkedDirectory !== undefined);
     }
-    if (pid !== undefined) visited.pids.push(pid);
+    if (source.process !== undefined) visited.processes.push(source.process);
     if (listedPath.startsWith('/') && (unitOfFile(listedPath) || isCronFile(listedPath)))
       visited.launchers.add(listedPath);
     const found = pid === undefined ? findIn(source) : findUntracked(pid, () => findIn(source));
@@ -86,6 +86,7 @@ export function searchHost(
 
 interface Source {
   readonly pid?: number;
+  readonly process?: RunningProcess;
   readonly files: readonly (string | Buffer)[];
   /** The path to report if the file cannot be read. For a link, this is the link, because the operator may have to remove it. */
   readonly listedPath?: string;
@@ -109,7 +110,7 @@ function* listSources(
     // They have inherited the password for the first start.
     if (container !== undefined && isDatabaseServer(container)) continue;
     const describe: Source['describe'] = () => (container ? describeContainer(container) : describeProcess(pid));
-    yield { pid, files: [`/proc/${pid}/environ`, `/proc/${pid}/cmdline`], describe };
+    yield { pid, process: one, files: [`/proc/${pid}/environ`, `/proc/${pid}/cmdline`], describe };
   }
   yield* listStaleSources(places, containers);
   const entries = listSearchedFiles(places, coverage, readMounts());
