@@ -102,5 +102,7 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
     'public',
   ]);
   expect(mail).not.toBe(MAIL);
+  const later = await machine.run('rollcall secret scan');
+  expect([scan, later].map((text) => text.includes('rollcall rotation start'))).toEqual([true, false]);
   expect(await machine.run('cat /etc/worker.env')).toBe(`TOKEN=${api}\nMAIL_KEY=${mail}`);
 });

@@ -84,7 +84,16 @@ async function scanAll(context: Context): Promise<Result> {
       hint: 'No host has a secret to search for. Run `rollcall secret import` first.',
     });
   const [hosts, isComplete] = [groupByHost(answers), answers.every(isCompleteScan)];
-  const [plans, hasCopies] = [await readPlans(context, answers), answers.some(hasOpenCopies)];
+  // The secrets of an application that has been rotated need no rotation because another one is being added.
+  const isNew = (name: string): boolean =>
+    secrets.some(
+      (one) => one.name === name && one.versions.every(({ state, version }) => state !== 'current' || version === 1),
+    );
+  const plans = await readPlans(
+    context,
+    answers.filter((one) => isNew(one.secret) || hasOpenCopies(one)),
+  );
+  const hasCopies = answers.some(hasOpenCopies);
   const { connect, scan: again, start, plan } = listFixes(hosts, answers, plans);
   return {
     json: { secrets: answers, hosts, fixes: [...connect, ...again, ...start, ...plan], isComplete },
