@@ -60,12 +60,23 @@ async function follow(server: Server, { port, path, places, isProvable }: Exampl
   const named = server.ports.filter((one) => one.port === port);
   const ports = named.length > 0 ? named : server.ports;
   if (isProvable) {
+    const statuses = new Set<number | undefined>();
+    const noting = (one: Port): Port => ({
+      ...one,
+      get: async (...request) => {
+        const status = await one.get(...request);
+        statuses.add(status);
+        return status;
+      },
+    });
     const checks = await searchChecks(
-      { ...server, ports },
+      { ...server, ports: ports.map(noting) },
       [path],
       Object.keys(places).length > 0 ? places : undefined,
     );
-    return checks.length > 0 ? checks : 'A GET of that path must be refused without the secret, and succeed with it.';
+    const seen = [...statuses].map((status) => status ?? 'nothing').join(' and ');
+    const problem = `A GET of that path must be refused without the secret, and succeed with it. The server answered ${seen}.`;
+    return checks.length > 0 ? checks : problem;
   }
   const [only, ...otherPorts] = ports;
   if (only === undefined || otherPorts.length > 0) return `Put the port before the path, as in :${only?.port}/api.`;
