@@ -22,6 +22,7 @@ const UNITS: Readonly<Record<string, readonly string[]>> = {
   mail: ['EnvironmentFile=/etc/mail.env', reader('mail')],
   fragile: ['EnvironmentFile=/etc/fragile.env', reader('fragile')],
   moved: ['EnvironmentFile=/etc/moved.env', 'ExecStartPre=/bin/true', reader('moved - 8002')],
+  hashing: [`ExecStart=sh -c '! test -e /srv/hash || echo PASSWORD=hashed > /etc/hashing.conf; exec sleep 1h'`],
   data: [
     'EnvironmentFile=/srv/data.env',
     'Environment=GREETING=%N',
@@ -139,6 +140,17 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     await finished('fragile');
     expect((await notesOf('fragile')).at(-1)).toBe(await valueIn('/etc/fragile.env'));
     expect(await valueIn('/etc/fragile.env')).not.toBe(first('fragile'));
+  });
+
+  it('is not connected if its start takes the secret out of its file', async () => {
+    const connect = `${CONNECT} hashing /etc/hashing.conf`;
+    const write = `echo PASSWORD=${first('hashing')} > /etc/hashing.conf`;
+    await machine.run(`${write}; touch /srv/hash
+      rollcall secret import hashing --env-file /etc/hashing.conf --variable PASSWORD --format keep`);
+    await eventually('rollcall agent status | grep -w hashing');
+    await expect(machine.run(connect)).rejects.toThrow('managed_file_no_copy');
+    await machine.run('systemctl is-active hashing; ! rollcall agent status | grep hashing.conf');
+    await machine.run(`${write}; rm /srv/hash; ${connect}`);
   });
 
   it('re-encrypts with the user, variables and sandbox of its unit', async () => {

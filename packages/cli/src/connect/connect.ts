@@ -37,6 +37,7 @@ import { withoutRunningFront } from './plan/plan-front.ts';
 import { planPlaces } from './plan/plan-places.ts';
 import { type PlainPlan, planPlain } from './plan/plan-plain.ts';
 import { planWrapper, type WrapperPlan } from './plan/wrapper/plan-wrapper.ts';
+import { proveFiles } from './prove/prove-files.ts';
 import { type Proven, provePlain } from './prove/prove-plain.ts';
 import { type Baseline, findExposed, proveWrapper, readBaseline } from './prove/prove-wrapper.ts';
 import { tryReload } from './prove/try-reload.ts';
@@ -156,6 +157,8 @@ async function changeAndProvePlain(
     await undoFiles(context, setup, plan, added);
     await undoLines?.();
   });
+  // A unit that has just lost its wrapper cannot get it back here.
+  if (proven.hasRestarted && !plan.from?.isWrapped) await proveFiles(context, setup, plan.unit.id, [...added.keys()]);
   // Only a proven unit may take part in a rotation.
   await putConnection(context, setup, to);
   return proven;
