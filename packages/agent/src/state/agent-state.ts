@@ -242,6 +242,7 @@ export type HeartbeatReports = Pick<
   | 'tokenFiles'
   | 'services'
   | 'seesUnits'
+  | 'connectedUnits'
   | 'served'
   | 'logins'
   | 'upgrade'

@@ -136,6 +136,8 @@ export const heartbeatBody = Type.Object({
   services: Type.Optional(Type.Array(serviceReport, { maxItems: limits.tokenFilesPerHost })),
   /** The host has systemd, and its searches name the running units that read a copy. */
   seesUnits: Type.Optional(Type.Boolean()),
+  /** How many units are connected now. A search with findings that knew fewer is repeated. */
+  connectedUnits: Type.Optional(count(1)),
   stores: Type.Optional(storeQuestions),
   issuers: Type.Optional(issuerReports),
   /** The new database logins that the host tests. `result` is `pending`, `accepted`, `refused` or `untestable`. */

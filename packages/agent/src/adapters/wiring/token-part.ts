@@ -186,6 +186,10 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       issuers.reports,
       scans.reports,
       plainReport(() => (hasSystemd && dependents.live().scanProcesses !== 'none' ? { seesUnits: true } : {})),
+      plainReport(() => {
+        const connectedUnits = dependents.live().units?.length;
+        return connectedUnits ? { connectedUnits } : {};
+      }),
       logins.reports,
       createPodReports(clock, () => ({ ...options, tokenFiles: configured() }), state, ending),
     ),

@@ -39,6 +39,7 @@ export interface HostReport {
   readonly pods?: PodDirectory;
   /** Its searches name the running units that read a copy. */
   readonly seesUnits?: true;
+  readonly connectedUnits?: number;
   /** The tests of new database logins that have not passed. */
   readonly logins?: readonly {
     readonly secret: string;

@@ -49,6 +49,7 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
     ...(ahead && { ahead }),
     ...keptPods(last, body),
     ...(body.seesUnits && { seesUnits: true as const }),
+    ...(body.connectedUnits && { connectedUnits: body.connectedUnits }),
   };
   if (isEmpty(body)) {
     await hub.reports.write(id, incarnation, before);

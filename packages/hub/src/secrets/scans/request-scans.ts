@@ -1,6 +1,5 @@
 /** Asks hosts for the scans that are due, and records their results. */
 
-import { UNIT_ID_PREFIX } from '@rollcall/core/internal/run';
 import { awaitsReaders, readersDueMs } from '@rollcall/core/internal/unverified';
 import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
 import type { ScanReport } from '@rollcall/protocol';
@@ -13,7 +12,6 @@ import {
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
 import { assignmentOf } from '../assignments/assignment-entries.ts';
-import type { TokenFileReport } from '../evidence/token-file-report.ts';
 import { policyOf } from '../policy/policy.ts';
 import { kindOfSecret } from '../versions/live-kind.ts';
 import { listUnconnected } from './unconnected-readers.ts';
@@ -61,6 +59,7 @@ export function requestRecheck(hub: Using<'evidence'>, host: HostEntry, rotating
  * Nobody asks for a scan in an unattended rotation. So a host with a copy is searched again, less often as time passes.
  * So is one whose search has failed, as during a store's outage, or came before the token had reached it.
  * A new managed file was probably a copy, so that host searches at once, and again later, when its program has restarted.
+ * So does a host with a new connected unit, which the search for its files has still found unconnected.
  */
 function findRecheck(
   hub: Using<'evidence'>,
@@ -70,10 +69,9 @@ function findRecheck(
   const last = hub.scans.of(host);
   const forReaders = findReaderScan(hub, host, assignments, last);
   if (last === undefined || forReaders !== undefined) return forReaders;
-  const hasFindings = (last.copies[0] ?? last.hashes?.[0] ?? last.suspects?.[0]) !== undefined;
-  const files = hasFindings ? hub.reports.of(host.id, host.incarnation).tokenFiles : [];
-  const managedFiles = files.filter(({ inPlace }) => inPlace).length;
-  if (managedFiles > (last.managedFiles ?? 0) || hasNewUnit(files, last)) return last.id + 1;
+  const { tokenFiles = [], connectedUnits = 0 } = hasFindings(last) ? hub.reports.of(host.id, host.incarnation) : {};
+  const managedFiles = tokenFiles.filter(({ inPlace }) => inPlace).length;
+  if (managedFiles > (last.managedFiles ?? 0) || connectedUnits > (last.connectedUnits ?? Infinity)) return last.id + 1;
   for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
     if (rotation === undefined || (!policyOf(hub, secret).unattended && managedFiles === 0)) continue;
@@ -92,10 +90,8 @@ function findRecheck(
   return undefined;
 }
 
-/** A unit is connected only after its files and its proof, so the search for those files has found it unconnected. */
-function hasNewUnit(files: readonly TokenFileReport[], { connectedUnits }: ScanReport): boolean {
-  const ids = files.flatMap(({ programs = [] }) => programs.map(({ id }) => id));
-  return new Set(ids.filter((id) => id.startsWith(UNIT_ID_PREFIX))).size > (connectedUnits ?? Infinity);
+function hasFindings({ copies, hashes, suspects }: ScanReport): boolean {
+  return (copies[0] ?? hashes?.[0] ?? suspects?.[0]) !== undefined;
 }
 
 /**

@@ -185,11 +185,12 @@ it.each([
 ])('decides on another search for %s', async (_what, connectedUnits, isAsked) => {
   const fleet = await start({ ...known, managedFiles: 1, ...(connectedUnits !== undefined && { connectedUnits }) });
   await fleet.rotate();
-  const program = { id: 'unit-1', service: 'web', state: 'up', isBehind: false, handover: 'closes', budget: '1' };
-  const file = { name: 'web', secret: 'fleet', version: 1, revision: 1, digest: null, inPlace: true };
-  const tokenFiles = [{ ...file, state: 'reloaded' as const, programs: [program] }];
   await fleet.hub.wall.advance(1_000);
   fleet.host.scan = undefined;
-  await fleet.host.heartbeat(fleet.hub, { body: { seesUnits: true, tokenFiles } });
+  await fleet.host.heartbeat(fleet.hub, { body: { seesUnits: true, connectedUnits: 1 } });
   expect(typeof fleet.host.scan === 'number').toBe(isAsked);
+  // The unit has been removed again.
+  fleet.host.scan = undefined;
+  await fleet.host.heartbeat(fleet.hub, { body: { seesUnits: true } });
+  expect(fleet.host.scan).toBeUndefined();
 });
