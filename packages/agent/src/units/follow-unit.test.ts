@@ -18,12 +18,13 @@ class Host {
   peers: Look['peers'] = [];
   state: UnitFacts['state'] = 'running';
   isJob = false;
+  remainsActive = false;
   wasStopped = false;
   startedAtMs = 1;
   /** The version that each run has read. */
   runs = [1];
   /** What the program does with a version. */
-  behave: (version: number) => 'listens' | 'exits' | 'is deaf' = () => 'listens';
+  behave: (version: number) => 'listens' | 'exits' | 'is deaf' | 'vanishes' = () => 'listens';
   #awaits: number | undefined;
 
   start(): void {
@@ -45,9 +46,9 @@ class Host {
   }
 
   get facts(): UnitFacts {
-    const { state, isJob, startedAtMs } = this;
+    const { state, isJob, remainsActive, startedAtMs } = this;
     return {
-      ...{ state, isJob, startedAtMs, invocation: `run-${this.runs.length}`, stopMs: 90_000 },
+      ...{ state, isJob, remainsActive, startedAtMs, invocation: `run-${this.runs.length}`, stopMs: 90_000 },
       ...{ isOnDemand: false, isQueued: false, hasCrashed: false },
       hangsForMs: state === 'starting' ? this.nowMs - startedAtMs : 0,
       runningForMs: state === 'running' ? this.nowMs - startedAtMs : 0,
@@ -61,7 +62,10 @@ class Host {
         this.state = 'inactive';
       const { memory, awaits, request } = followUnit(this.memory, {
         ...{ files: [this.file], facts: this.facts, hasTurn: this.hasTurn, peers: this.peers, nowMs: this.nowMs },
-        activity: { addresses: behavior === 'is deaf' ? [] : [':80'], hasProcesses: true },
+        activity: {
+          addresses: behavior === 'listens' || behavior === 'exits' ? [':80'] : [],
+          hasProcesses: behavior !== 'vanishes',
+        },
         ending: this.state === 'running' ? undefined : { wasStopped: this.wasStopped, exit: 'exited with status 0' },
         startTimeoutMs: START_TIMEOUT_MS,
       });
@@ -263,6 +267,48 @@ describe('a daemon that does not come back', () => {
     const host = failing('exits').pass(30);
     host.stop();
     expect([host.pass(600).runs, host.report.state]).toEqual([[1, 2, 1], 'reloaded']);
+  });
+});
+
+describe('a unit that stays active without a process', () => {
+  const ofScript = (behave: Host['behave']): Host => Object.assign(new Host(), { remainsActive: true, behave }).pass(1);
+  const broken = (wanted: number): Host => {
+    const host = ofScript(() => 'listens');
+    host.behave = () => (host.runs.length > 1 ? 'vanishes' : 'listens');
+    return Object.assign(host, { hasTurn: true }).switchTo(wanted);
+  };
+
+  it('stays failed through each retry, until someone has repaired it', () => {
+    const host = broken(2).pass(600);
+    expect(host.report).toMatchObject({ problem: 'run_restart_failed', program: 'failed' });
+    host.behave = () => 'listens';
+    host.start();
+    expect([host.pass(60).report.state, host.runs.at(-1)]).toEqual(['reloaded', 2]);
+  });
+
+  it('stays failed if it had the wanted version already', () => {
+    const host = broken(1);
+    host.write(1);
+    expect(host.pass(50).report).toMatchObject({ problem: 'run_restart_failed', program: 'failed' });
+  });
+
+  it('has crashed once its daemon is gone, also after a restart by someone else', () => {
+    const host = Object.assign(broken(1), { hasTurn: false });
+    expect(host.report.program).toBe('up');
+    host.start();
+    expect(host.pass(60).report).toMatchObject({ problem: 'run_daemon_gone', program: 'crashed' });
+    expect(Object.assign(host, { hasTurn: true }).pass(60).runs).toEqual([1, 1]);
+    expect(host.switchTo(2, { accepted: [2], isUrgent: true }).pass(50).report.program).toBe('failed');
+    host.stop();
+    expect(host.pass(5).report).toMatchObject({ state: 'reloaded', program: 'stopped' });
+  });
+
+  it('needs none if it has never had one', () => {
+    const host = Object.assign(
+      ofScript(() => 'vanishes'),
+      { hasTurn: true },
+    ).switchTo(2);
+    expect([host.pass(40).report.state, host.runs]).toEqual(['reloaded', [1, 2]]);
   });
 });
 

@@ -5,6 +5,7 @@
  * A container also needs the version in its settings, even while it is stopped.
  */
 import { holdsOnly, versionIn } from '@rollcall/core/internal/run';
+import { STAY_UP_MS } from '@rollcall/core/internal/units';
 import { judgeRestart, type RestartLook } from './judge-restart.ts';
 import { type FileStamp, hasProcess, type UnitFile } from './unit-facts.ts';
 import {
@@ -47,7 +48,7 @@ const MAX_RETRY_MS = 3_600_000;
 export function followUnit(last: UnitMemory, look: Look): Step {
   const seen = byFile(look.files, ({ holding, writes }) => ({ holding, writes }));
   if (look.facts.isJob) return { memory: { seen, run: noteRun(last, look).run } };
-  const noted = { ...noteReloadEnd(noteSettings(noteRun(last, look), look), look), seen };
+  const noted = { ...noteReloadEnd(noteSettings(noteDaemon(noteRun(last, look), look), look), look), seen };
   if (isReloading(last.restart) && isEndedByReload(look)) {
     const restart = { ...last.restart, reloads: undefined, readyAtMs: undefined };
     return { memory: { ...noted, restart }, request: 'restart' };
@@ -102,6 +103,15 @@ function noteRun(memory: UnitMemory, { facts, files, startTimeoutMs }: Look): Un
   const loaded = byFile(files, (file) => (known?.loaded ?? memory.seen)[file.name] ?? atFirstSight(file));
   const hasStayedUp = known?.hasStayedUp === true || facts.runningForMs >= startTimeoutMs;
   return { ...memory, run: { ...known, invocation: facts.invocation, loaded, hasStayedUp }, isCrashed: undefined };
+}
+
+/** systemd does not say that the daemon of such a unit has ended. */
+function noteDaemon(memory: UnitMemory, { facts, activity, startTimeoutMs }: Look): UnitMemory {
+  const { run } = memory;
+  if (!facts.remainsActive || facts.state !== 'running' || run === undefined || activity === undefined) return memory;
+  const isLasting = activity.hasProcesses && facts.runningForMs >= Math.min(STAY_UP_MS, startTimeoutMs);
+  const hasDaemon = memory.hasDaemon === true || isLasting;
+  return { ...memory, hasDaemon, run: { ...run, isEmpty: hasDaemon && !activity.hasProcesses } };
 }
 
 function isReloading(restart: Restart | undefined): restart is Restart {
@@ -201,6 +211,7 @@ function noteEnd(last: UnitMemory, memory: UnitMemory, { facts, ending }: Look):
 function noteRepair(last: UnitMemory, memory: UnitMemory, { files, activity, nowMs }: Look): UnitMemory {
   const { failure, run } = memory;
   if (failure === undefined || failure.isReturning || run?.hasStayedUp !== true) return memory;
+  if (failure.before.activity.hasProcesses && activity?.hasProcesses === false) return memory;
   const isNews = last.run?.invocation !== run.invocation || !last.run.hasStayedUp;
   const isCurrent = files.every((file) => file.holding === file.wanted && hasLoaded(memory, file));
   const listens = failure.before.activity.addresses.every((address) => activity?.addresses.includes(address));
@@ -221,13 +232,14 @@ function mayRestart(memory: UnitMemory, { facts, files, hasTurn, lacksFront, pee
     return false;
   if (failure !== undefined) return nowMs >= failure.retryAtMs || failure.target !== targetOf(files);
   // The same file has just broken another unit, and each retry of that one would restart this one again.
-  return isUrgent || (peers.length === 0 && run?.hasStayedUp === true && !lacksFront);
+  return isUrgent || (peers.length === 0 && run?.hasStayedUp === true && !run.isEmpty && !lacksFront);
 }
 
 function goForward(memory: UnitMemory, look: Look): Step {
   const { failure, run } = memory;
+  const { addresses = [], hasProcesses = false } = look.activity ?? {};
   const before = failure?.before ?? {
-    activity: look.activity ?? { addresses: [], hasProcesses: false },
+    activity: { addresses, hasProcesses: hasProcesses || run?.isEmpty === true },
     holdings: byFile(look.files, ({ name, holding }) => run?.loaded[name]?.holding ?? holding),
   };
   const awaits = byFile(look.files, ({ wanted }) => wanted);

@@ -32,6 +32,7 @@ export interface Reader {
 /** systemd's default is 90 seconds. */
 const LONG_STOP_MS = 120_000;
 const UNHEALTHY: Obstacle = { problem: 'compose_unusable', cause: 'it fails its health check' };
+const EMPTY: Obstacle = { problem: 'run_daemon_gone', cause: 'it has no process left' };
 
 export function programIdOf({ unit }: UnitConfig): string {
   return `${UNIT_ID_PREFIX}${hash('sha256', unit).slice(0, 16)}`;
@@ -91,8 +92,8 @@ function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {
 
 /** An unhealthy unit still restarts in its turn, which may cure it. But it keeps the other instances from restarting. */
 function obstacleOf({ config, facts, memory, isWriting }: Reader): Obstacle | undefined {
-  const isSick = facts?.isHealthy === false && !(memory.restart ?? memory.failure) && !isWriting;
-  const obstacle = facts?.obstacle ?? (isSick ? UNHEALTHY : undefined);
+  const sickness = memory.run?.isEmpty ? EMPTY : facts?.isHealthy === false ? UNHEALTHY : undefined;
+  const obstacle = facts?.obstacle ?? ((memory.restart ?? memory.failure) || isWriting ? undefined : sickness);
   return obstacle && { ...obstacle, cause: `${config.unit}: ${obstacle.cause}` };
 }
 
@@ -141,6 +142,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
 function stateOf({ memory: { failure, restart, run, isCrashed }, facts, isWriting }: Reader): ProgramState {
   if (failure !== undefined) return 'failed';
   if (restart !== undefined || isWriting) return 'restarting';
+  if (run?.isEmpty) return 'crashed';
   if (run !== undefined) return run.hasStayedUp && facts?.isHealthy !== false ? 'up' : 'starting';
   return isCrashed ? 'crashed' : 'stopped';
 }

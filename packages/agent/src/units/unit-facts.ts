@@ -27,6 +27,8 @@ export interface UnitFacts {
   /** How long systemd waits for it to stop, up to a week. */
   readonly stopMs: number;
   readonly canReload?: boolean;
+  /** It stays `running` after its last process has ended, as the unit of an init script does. */
+  readonly remainsActive?: boolean;
   /** The files whose content a program gets only at its start. */
   readonly startFiles?: readonly string[];
   /** The rest is only for a Compose service. */
@@ -48,7 +50,7 @@ export interface Settings {
 
 /** Why a restart would change more than secrets, or cannot change them. */
 export interface Obstacle {
-  readonly problem: 'compose_differs' | 'compose_data_at_risk' | 'compose_unusable';
+  readonly problem: 'compose_differs' | 'compose_data_at_risk' | 'compose_unusable' | 'run_daemon_gone';
   readonly cause: string;
 }
 
@@ -117,6 +119,7 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     hangsForMs: state === 'starting' && properties['TimeoutStartUSec'] === 'infinity' ? ageOf('InactiveExit') : 0,
     stopMs: Math.ceil(Math.min(WEEK_MS, parseTimeLimit(properties['TimeoutStopUSec'] ?? ''))),
     canReload: properties['CanReload'] === 'yes',
+    remainsActive: properties['RemainAfterExit'] === 'yes',
     startFiles: [...unitFilesOf(properties), ...environmentFilesOf(properties).map(({ pattern }) => pattern)],
   };
 }

@@ -13,6 +13,8 @@ export interface UnitMemory {
   readonly failure?: Failure | undefined;
   /** It has ended by itself, outside a restart. */
   readonly isCrashed?: boolean | undefined;
+  /** Only for a unit that `remainsActive`: one of its runs has had a lasting process, so each run needs one. */
+  readonly hasDaemon?: boolean | undefined;
   readonly restartMs?: number | undefined;
   /** A reload has not given it a new version, so later turns restart it at once. */
   readonly ignoresReload?: boolean | undefined;
@@ -28,6 +30,8 @@ export interface Run {
   readonly invocation: string;
   readonly loaded: ByFile<FileStamp>;
   readonly hasStayedUp: boolean;
+  /** The unit is active, but its daemon has ended. */
+  readonly isEmpty?: boolean | undefined;
   /** A reload has given this run a new version. */
   readonly hasReloaded?: boolean | undefined;
 }

@@ -84,7 +84,8 @@ export class WatchedUnit {
     const { facts } = sight;
     // Compose may have read a later content of the files.
     if (facts.hasContainers && !given.files.every(know)) return;
-    const needsActivity = hasProcess(facts) && (mayRestart || (restart ?? failure) !== undefined);
+    const needsActivity =
+      hasProcess(facts) && (mayRestart || facts.remainsActive || (restart ?? failure) !== undefined);
     const hasEnded = hasProcess(facts)
       ? restart !== undefined && facts.hasCrashed
       : !facts.isJob && ((restart ?? run ?? failure) !== undefined || isCrashed === undefined);

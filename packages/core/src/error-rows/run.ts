@@ -17,6 +17,7 @@ export const runRows = {
   run_process_running: [409, 3, 'A connected job, or a process of `rollcall run`, still has the previous version.', 'Wait until the job ends. Restart a daemon, and add --restart to its command so that Rollcall does that next time.', 'retry'],
   run_version_retired: [409, 3, 'A process of `rollcall run` has a version that is no longer accepted.', 'Stop or restart that process.'],
   run_version_missing: [409, 3, 'This host does not accept that version of the secret.', 'Enable it on the hub, and try again: `rollcall secret enable SECRET --version N --for 1h`.'],
+  run_daemon_gone: [409, 3, 'A unit is active, but its daemon has ended.', 'See its log, and restart or stop the unit.'],
   run_restart_failed: [409, 3, 'A program did not start with the current version.', 'See the program\'s log, and fix the cause, or raise --start-timeout. If the previous version still works, Rollcall uses it and retries later. Restart the service to retry now.'],
   run_token_refused: [409, 3, 'A program refuses the token that it was started with.', 'Name the variable that it reads with `--secret VARIABLE=NAME`, and where requests have the token, such as --header NAME. Check that it reads no other copy of the token, and restart the service.'],
   run_front_bypassed: [409, 3, 'Some connections reach the server past its front, so nobody sees or replaces their token.', 'Restart the server, which ends the connections from before the front. If this persists, repeat the command that connected it.'],
