@@ -32,7 +32,8 @@ export const adopt: Member = {
         () => ({ 'x-node-token': readToken(site.control) }),
       );
     const restart = restartingUnit(site, 'node-daemon', 'curl -s localhost:8080');
-    if (!isShort) await measurePlainRestart(site, { restart, under, hosts: [site.control, ...site.hosts] });
+    if (!isShort)
+      await measurePlainRestart(site, { restart, under, hosts: [site.control, ...site.hosts], isBehindNginx: true });
     const answers = await under(() => adoptAndLeave(site, withUnits, withCron));
     const failures = answers.flatMap(({ failure }) => failure ?? []);
     const reports = (await withCron.run('cat reports')).split('\n');

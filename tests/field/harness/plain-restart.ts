@@ -1,5 +1,6 @@
 /** The control for a rotation: what callers lose when an operator restarts the program without Rollcall, and changes no secret. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { STAY_UP_MS } from '@rollcall/core/internal/units';
 import type { Host } from './hosts.ts';
 import type { Requests, Row, Site } from './site.ts';
 import type { Answer } from './traffic.ts';
@@ -13,18 +14,20 @@ export interface PlainRestart {
   /** Sends traffic during `work`. It returns the answers, or reports its requests to the site that it gets. */
   readonly under: (work: () => Promise<void>, site: Site) => Promise<readonly Answer[]> | Promise<void>;
   readonly hosts?: readonly Host[];
+  /** With its defaults, nginx avoids a server that has refused a connection. The restarts then wait until that has ended. */
+  readonly isBehindNginx?: boolean;
 }
 
 /** Restarts one host after another. The result has no bound. */
 export async function measurePlainRestart(
   site: Site,
-  { restart, under, hosts = site.hosts }: PlainRestart,
+  { restart, under, hosts = site.hosts, isBehindNginx = false }: PlainRestart,
 ): Promise<void> {
   const counts: Requests[] = [];
   const report = (...rows: readonly Row[]): void => void counts.push(...rows.flatMap((row) => row.requests ?? []));
   const work = async (): Promise<void> => {
     await sleep(MARGIN_MS);
-    for (const host of hosts) await restart(host).then(() => sleep(MARGIN_MS));
+    for (const host of hosts) await restart(host).then(() => sleep(isBehindNginx ? STAY_UP_MS : MARGIN_MS));
   };
   const answers = await under(work, { ...site, report });
   if (answers) counts.push({ failed: answers.filter(({ failure }) => failure).length, sent: answers.length });
