@@ -4,11 +4,11 @@
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { root } from '../../tests/e2e/harness/child.ts';
 import { releases } from '../../tests/e2e/harness/previous-release.ts';
 import { atMost, figure } from '../measure.ts';
 import { inWorkspace } from '../workspace.ts';
 
+const root = join(import.meta.dirname, '../..');
 const RELEASE = '0.5.0';
 const release = releases.find(({ name }) => name === RELEASE)?.commit ?? '';
 
