@@ -66,6 +66,7 @@ async function start(typeOf = systemWatchCalls.typeOf) {
   return { runs, path: config.path, events, pass, claim, state: () => runs.states()[0] };
 }
 
+// Runs only on Linux, which has inotify.
 describe.skipIf(process.platform !== 'linux')('an idle run file', { timeout: 30_000 }, () => {
   it('is read once a minute', async () => {
     const { pass, state } = await start();

@@ -28,6 +28,7 @@ function prepare(calls: Partial<WatchCalls> = {}) {
   return { root, clock, add };
 }
 
+// Runs only on Linux, which has inotify.
 describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_000 }, () => {
   const changes: Record<string, (path: string, root: string) => void> = {
     'an edit': (path) => fs.appendFileSync(path, 'more'),
