@@ -158,6 +158,11 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     await machine.run('sleep 15; systemctl is-active script; rollcall rotation status script | grep either');
     await machine.run('rm /srv/typo; systemctl restart script');
     await finished('script');
+    await machine.run('systemctl kill script');
+    await start('script');
+    await eventually('rollcall rotation status script | grep "its daemon has ended"');
+    await machine.run('systemctl restart script');
+    await finished('script');
     const daemon = '/proc/$(systemctl status script | grep -oP "\\d+(?= sleep)")';
     expect(await machine.run(`grep -z ^TOKEN= ${daemon}/environ | tr -d '\\0'`)).toBe(
       await machine.run('cat /etc/script.env'),
