@@ -209,7 +209,7 @@ export const rotations: Ledger = {
   run_restart_failed: wrapped('%s: the program is restarted'),
   run_daemon_gone: {
     file: 'tests/e2e/package/connected-units.main.test.ts',
-    test: 'has not come back while systemd calls it active without a process, as with an init script',
+    title: 'has not come back while systemd calls it active without a process, as with an init script',
     traffic: false,
   },
   run_token_refused: testsIn(RUN, false)('is not ready while a daemon reads another variable'),
