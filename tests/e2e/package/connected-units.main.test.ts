@@ -22,14 +22,6 @@ const UNITS: Readonly<Record<string, readonly string[]>> = {
   mail: ['EnvironmentFile=/etc/mail.env', reader('mail')],
   fragile: ['EnvironmentFile=/etc/fragile.env', reader('fragile')],
   moved: ['EnvironmentFile=/etc/moved.env', 'ExecStartPre=/bin/true', reader('moved - 8002')],
-  script: [
-    'EnvironmentFile=/etc/script.env',
-    'Type=forking',
-    'RemainAfterExit=yes',
-    'GuessMainPID=no',
-    `ExecStart=sh -c 'test -e /srv/typo || exec setsid -f sleep 1h'`,
-  ],
-  hashing: [`ExecStart=sh -c '! test -e /srv/hash || echo PASSWORD=hashed > /etc/hashing.conf; exec sleep 1h'`],
   data: [
     'EnvironmentFile=/srv/data.env',
     'Environment=GREETING=%N',
@@ -65,8 +57,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
       machine.write(`/srv/${file}`, readFileSync(join(import.meta.dirname, file)));
     for (const [name, lines] of Object.entries(UNITS))
       machine.write(`/etc/systemd/system/${name}.service`, ['[Service]', ...lines, ''].join('\n'));
-    for (const name of ['app', 'mail', 'fragile', 'moved', 'script'])
-      machine.write(`/etc/${name}.env`, `TOKEN=${first(name)}\n`);
+    for (const name of ['app', 'mail', 'fragile', 'moved']) machine.write(`/etc/${name}.env`, `TOKEN=${first(name)}\n`);
     machine.write('/etc/app.token', first('app'));
     machine.write('/etc/map', `relay ${first('mail')}\n`);
     machine.write('/etc/data.env', `DATA_KEY=${first('data')}\nOLD_KEYS=\n`);
@@ -76,7 +67,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
       rollcall hub init --listen 127.0.0.1:7443 --start
       rollcall host add web --token-out join-token; rollcall agent join < join-token
       printf 'scan_paths: [/etc]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent
-      for name in app mail fragile moved script; do
+      for name in app mail fragile moved; do
         rollcall secret import $name --env-file /etc/$name.env --variable TOKEN --format keep
         rollcall rotation accept $name no_service --for all --reason 'The programs only send it'
       done
@@ -148,36 +139,6 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     await finished('fragile');
     expect((await notesOf('fragile')).at(-1)).toBe(await valueIn('/etc/fragile.env'));
     expect(await valueIn('/etc/fragile.env')).not.toBe(first('fragile'));
-  });
-
-  it('has not come back while systemd calls it active without a process, as with an init script', async () => {
-    await machine.run(`${CONNECT} script; touch /srv/typo`);
-    await start('script');
-    await eventually('rollcall rotation status script | grep either');
-    // Longer than the run needs to stay up, and then than its retry.
-    await machine.run('sleep 15; systemctl is-active script; rollcall rotation status script | grep either');
-    await machine.run('rm /srv/typo; systemctl restart script');
-    await finished('script');
-    await machine.run('systemctl kill script');
-    await start('script');
-    await eventually('rollcall rotation status script | grep "its daemon has ended"');
-    await machine.run('systemctl restart script');
-    await finished('script');
-    const daemon = '/proc/$(systemctl status script | grep -oP "\\d+(?= sleep)")';
-    expect(await machine.run(`grep -z ^TOKEN= ${daemon}/environ | tr -d '\\0'`)).toBe(
-      await machine.run('cat /etc/script.env'),
-    );
-  });
-
-  it('is not connected if its start takes the secret out of its file', async () => {
-    const connect = `${CONNECT} hashing /etc/hashing.conf`;
-    const write = `echo PASSWORD=${first('hashing')} > /etc/hashing.conf`;
-    await machine.run(`${write}; touch /srv/hash
-      rollcall secret import hashing --env-file /etc/hashing.conf --variable PASSWORD --format keep`);
-    await eventually('rollcall agent status | grep -w hashing');
-    await expect(machine.run(connect)).rejects.toThrow('managed_file_no_copy');
-    await machine.run('systemctl is-active hashing; ! rollcall agent status | grep hashing.conf');
-    await machine.run(`${write}; rm /srv/hash; ${connect}`);
   });
 
   it('re-encrypts with the user, variables and sandbox of its unit', async () => {

@@ -208,7 +208,7 @@ export const rotations: Ledger = {
   run_version_retired: wrapped('%s: the program is restarted'),
   run_restart_failed: wrapped('%s: the program is restarted'),
   run_daemon_gone: {
-    file: 'tests/e2e/package/connected-units.main.test.ts',
+    file: 'tests/e2e/package/misleading-units.test.ts',
     title: 'has not come back while systemd calls it active without a process, as with an init script',
     traffic: false,
   },
