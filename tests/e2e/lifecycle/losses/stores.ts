@@ -35,7 +35,10 @@ async function stopsRotationUntilTakeover(scene: Scene): Promise<void> {
   await credential.start({ auto: 'to_disable' });
   await credential.reach('observe');
   await credential.until('has no blocker', async () => (await credential.status()).blockers.length === 0);
-  expect(await scene.site.run('rotation advance ci', [2])).toContain(URI);
+  expect(await scene.site.run('rotation advance ci', [2])).toContain(
+    'store_orphaned. See `rollcall rotation status ci`',
+  );
+  expect(await scene.site.run('rotation status ci', [0, 3])).toContain(URI);
   expect(await credential.outgoing()).toBe(old);
   credential.expectNoOutage();
   await scene.replace();
