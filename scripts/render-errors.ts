@@ -29,6 +29,7 @@ export const errorSources: readonly string[] = [
   'kubernetes',
   'adoption',
   'admission',
+  'connect',
   'units',
   'jwt',
   'services',

@@ -4,6 +4,7 @@ import { admissionRows } from './admission.ts';
 import { adoptionRows } from './adoption.ts';
 import { agentRows } from './agent.ts';
 import { backupRows } from './backups.ts';
+import { connectRows } from './connect.ts';
 import { hubRows } from './hub.ts';
 import { identityRows } from './identities.ts';
 import { issuerRows } from './issuers.ts';
@@ -43,6 +44,7 @@ type Rows = typeof requestRows &
   typeof kubernetesRows &
   typeof adoptionRows &
   typeof admissionRows &
+  typeof connectRows &
   typeof unitRows &
   typeof jwtRows &
   typeof runRows &
@@ -68,6 +70,7 @@ export const rows: Rows = {
   ...kubernetesRows,
   ...adoptionRows,
   ...admissionRows,
+  ...connectRows,
   ...unitRows,
   ...jwtRows,
   ...serviceRows,
