@@ -5,9 +5,9 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Disk, prepareImage } from './harness/image.ts';
 import { buildDeb, canLaunch, catchInterrupts, launch, NEEDS } from './harness/launch.ts';
-import { RECIPES, readHeading } from './harness/recipe.ts';
+import { readHeading } from './harness/recipe.ts';
 import { readResults } from './harness/results.ts';
-import { updateTable } from './harness/table.ts';
+import { TABLE_PAGE, updateTable } from './harness/table.ts';
 import { members, unaidedMembers } from './members.ts';
 import { releasedMembers } from './released/members.ts';
 
@@ -44,8 +44,10 @@ function writeTable(): void {
     heading: readHeading(recipe),
     results: isChosen(name) ? readResults(name) : undefined,
   }));
-  writeFileSync(RECIPES, updateTable(readFileSync(RECIPES, 'utf8'), programs));
-  console.log(`updated ${programs.filter(({ results }) => results).length} of ${programs.length} rows in ${RECIPES}`);
+  writeFileSync(TABLE_PAGE, updateTable(readFileSync(TABLE_PAGE, 'utf8'), programs));
+  console.log(
+    `updated ${programs.filter(({ results }) => results).length} of ${programs.length} rows in ${TABLE_PAGE}`,
+  );
 }
 
 function readArguments() {

@@ -1,4 +1,4 @@
-/** Runs the playbook of docs/guides/recipes.md with ansible-core, against a real hub. */
+/** Runs the playbook of examples/recipes.md with ansible-core, against a real hub. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -48,7 +48,7 @@ describe.skipIf(findTool('ansible-playbook') === undefined)('the Ansible role', 
   beforeAll(async () => {
     joinToken = await fleet().addHost('web-1');
     expect(await fleet().rollcall('secret', 'create', 'fleet-token', '--used-by', 'all')).toMatchObject({ code: 0 });
-    const page = readFileSync(join(root, 'docs/guides/recipes.md'), 'utf8');
+    const page = readFileSync(join(root, 'examples/recipes.md'), 'utf8');
     const playbook = (/^- hosts:.*?(?=^```)/ms.exec(page)?.[0] ?? '')
       .replace('8080', String(await freePort()))
       .replace(/( +)proxy: nginx/, '$&\n$1reload_command: [/bin/true, "it\'s $HOME"]');

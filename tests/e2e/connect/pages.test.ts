@@ -26,7 +26,7 @@ const INNER = 'the-token-of-the-daemon';
 const PAGES = [
   'docs/reference/proxies.md',
   'docs/guides/special-cases.md',
-  'docs/guides/recipes.md',
+  'examples/recipes.md',
   'docs/reference/services.md',
   'docs/guides/leave-rollcall.md',
 ];

@@ -2,7 +2,7 @@ import type { Site } from './site.ts';
 
 /** A system that we did not write, with what its operator does to it. */
 export interface Member {
-  /** Its heading in `docs/guides/recipes.md`, if that differs from its name. */
+  /** Its heading in `examples/recipes.md`, if that differs from its name. */
   readonly recipe?: string;
   /** Of Debian 12. Every host has them, and starts none by itself. */
   readonly packages: readonly string[];

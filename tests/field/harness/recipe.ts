@@ -1,9 +1,9 @@
-/** Members deploy the text of the guide, so a recipe cannot differ from what was tested. */
+/** Members deploy the text of the example, so a recipe cannot differ from what was tested. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../../e2e/harness/child.ts';
 
-export const RECIPES: string = join(root, 'docs/guides/recipes.md');
+const RECIPES = join(root, 'examples/recipes.md');
 
 /** Returns the program's heading as the page spells it. */
 export function readHeading(program: string): string {

@@ -22,7 +22,7 @@ const withGap = (code: string): Partial<Results> => ({
 });
 
 it.each<[string, Partial<Results>]>([
-  ['| [A shop](#a-shop) | whole | 3 | 2 of 1,200 | not measured | quiet and refused |', {}],
+  ['| [A shop](../../examples/recipes.md#a-shop) | whole | 3 | 2 of 1,200 | not measured | quiet and refused |', {}],
   ['| 1 of 600 | 7 of 50 |', { rows: [row, { measure: 'Plain', result: '', plainRestart: { failed: 7, sent: 50 } }] }],
   ['| 1 of 600; **missed:** Calls |', { rows: [{ ...row, isMet: false }] }],
   ['| short | 3 |', { isShort: true }],

@@ -1,5 +1,7 @@
-/** The table of programs in the recipes. */
+/** The table of tested programs in the manual. */
 
+import { join } from 'node:path';
+import { root } from '../../e2e/harness/child.ts';
 import type { Results, RotatedSecret } from './results.ts';
 import type { Requests } from './site.ts';
 
@@ -8,6 +10,8 @@ export interface Program {
   /** Without them, the program keeps its row. */
   readonly results: Results | undefined;
 }
+
+export const TABLE_PAGE: string = join(root, 'docs/guides/recipes.md');
 
 const PART = /(?<=<!-- generated: programs -->).*?(?=<!-- end -->)/s;
 const HEAD = [
@@ -21,7 +25,7 @@ export function updateTable(page: string, programs: readonly Program[]): string 
   const before = PART.exec(page)?.[0].split('\n');
   if (before === undefined) throw new Error('Add <!-- generated: programs --> and <!-- end --> to the page.');
   const rows = programs.map(({ heading, results }) => {
-    const start = `| [${heading}](#${heading.toLowerCase().replaceAll(' ', '-')}) |`;
+    const start = `| [${heading}](../../examples/recipes.md#${heading.toLowerCase().replaceAll(' ', '-')}) |`;
     if (results !== undefined) return `${start} ${cellsOf(results).join(' | ')} |`;
     return before.find((line) => line.startsWith(start)) ?? `${start} not measured | | | | |`;
   });
