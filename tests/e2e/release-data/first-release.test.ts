@@ -80,18 +80,20 @@ it('commands explain an unconverted database, and work after the first start', a
 
 // Skipped where strace is missing or not allowed.
 describe.skipIf(!hasStrace)('a kill during the conversion', { timeout: sweepsAll ? 3_600_000 : 240_000 }, () => {
-  it('loses nothing of the hub', async () => {
-    const paths = (at: Unpacked) => ['hub.db-wal', 'hub.db.e74c039.partial'].map((name) => at.path(`hub/${name}`));
+  // strace counts the calls of each thread, and two threads write these files. So each file is traced alone.
+  it.each([
+    ['hub.db.e74c039.partial', 2],
+    ['hub.db-wal', 1],
+  ])('loses nothing of the hub, at the calls on %s', async (file, size) => {
+    const paths = (at: Unpacked) => [at.path(`hub/${file}`)];
     const first = new Unpacked(commit);
     const original = dump(first.path('hub/hub.db'));
     await (
       await first.launchHub([], { env: ONE_THREAD, under: underStrace(paths(first), first.path('calls')) })
     ).kill();
     const calls = readCalls(first.path('calls')).filter(({ changes }) => changes);
-    const ofCopy = calls.filter(({ name }) => name === 'write' || name === 'rename');
-    expect(ofCopy.length).toBeGreaterThan(1);
-    const others = calls.filter((call) => !ofCopy.includes(call));
-    for (const call of [...sample(ofCopy, 1), ...sample(others, 1)]) {
+    expect(calls.length).toBeGreaterThan(1);
+    for (const call of sample(calls, size)) {
       const at = new Unpacked(commit);
       const under = underStrace(paths(at), at.path('calls'), { call, what: 'KILL' });
       const killed = await at.launchHub([], { env: ONE_THREAD, under });
