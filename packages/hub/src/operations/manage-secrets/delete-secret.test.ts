@@ -7,6 +7,7 @@ import { addHost } from '../join/add-host.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { changeParticipants, createSecret } from './create-secret.ts';
 import { deleteSecret } from './delete-secret.ts';
+import { listSecretRows } from './show-secret.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -30,6 +31,20 @@ describe('a secret', () => {
     expect(await auditOf(hub)).toContain('secret.deleted fleet done');
     await importToken(hub, ['caller:deploy']);
     expect(await probeHub(hub, OLD_TOKEN)).toBe('accepted');
+  });
+
+  it('that is deleted while the secrets are being listed leaves the others in the list', async () => {
+    await createSecret(hub, { name: 'api', usedBy: ['caller:deploy'] }, operator);
+    await importToken(hub, ['caller:deploy']);
+    const list = async () => (await listSecretRows(hub)).map(({ name }) => name);
+    expect(await list()).toEqual(['master', 'api', 'fleet']);
+    // In a large fleet, each secret is read alone.
+    vi.spyOn(hub.registry, 'size', 'get').mockReturnValue(10_000);
+    vi.spyOn(hub.callers, 'recent').mockImplementationOnce(async () => {
+      await deleteSecret(hub, 'fleet', operator);
+      return [];
+    });
+    expect(await list()).toEqual(['master', 'api']);
   });
 
   it('that a host may have received is deleted only once the host has confirmed that it dropped it', async () => {

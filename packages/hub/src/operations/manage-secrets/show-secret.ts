@@ -1,6 +1,6 @@
 /** Shows operators a secret and its versions, but never a value. */
 
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import { mayLoseKey } from '@rollcall/core/internal/uses';
@@ -102,7 +102,14 @@ async function showVersions({ vault, clock, trust, secrets }: SecretHub, db: Db,
 export async function listSecretRows(hub: SecretHub & Pick<Hub, 'db'>): Promise<SecretRow[]> {
   const rows: SecretRow[] = [];
   const names = await listSecretNames(hub.db);
-  for (const [name, db] of readAhead(hub.db, names, hub.registry.size)) rows.push(await showSecret(hub, db, name));
+  for (const [name, db] of readAhead(hub.db, names, hub.registry.size)) {
+    try {
+      rows.push(await showSecret(hub, db, name));
+    } catch (error) {
+      // Someone has deleted it since the names were read.
+      if (!isRollcallError(error, 'secret_unknown')) throw error;
+    }
+  }
   return rows;
 }
 
