@@ -1,8 +1,12 @@
 /** Services: programs on hosts that check a shared token, as their agents report them. */
 
+import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { describePlan } from '@rollcall/core/internal/plan-wording';
+import { deriveProofKey } from '@rollcall/core/internal/proofs';
 import { deriveReport, RecordSelection } from '@rollcall/core/internal/report';
+import { tokenFileDigest } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
+import type { MasterValue } from '@rollcall/core/seal';
 import type { ServiceReport, TokenReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { listAudit } from '../../audit/audit.ts';
@@ -128,6 +132,28 @@ describe('a service', () => {
     expect([await phase(), await blockers()]).toEqual(['accept', 'web-1/api version_rejected']);
     await rounds(8, () => [api()]);
     expect(await phase()).toBe('observe');
+  });
+
+  it('names no caller in a rollback until the programs have had their restart', async () => {
+    await reachObserve();
+    await rollBackRotation(hub, 'fleet', 'not today', operator);
+    await rounds(2, () => [api()]);
+    let count = 0;
+    const blockersWith = async (file: { state: 'reloaded' | 'unreloaded'; problem?: string }) => {
+      count += 1;
+      const { send: version = 0, revision = 0 } = cron.tokens.get('fleet') ?? {};
+      const master = cron.assignment?.accept[0]?.value as MasterValue;
+      const key = deriveProofKey((purpose) => master.keys[purpose]?.reveal()) as Uint8Array;
+      const digest = encodeHex(tokenFileDigest(key, 'fleet', utf8(textOf(version))));
+      const own = { name: 'run-fleet', secret: 'fleet', version, revision, digest, restartsAtSwitch: true };
+      await hub.wall.advance(heartbeatMs);
+      await report(web, [api({ usage: usage({ 2: count }, ['10.0.4.7'], 2) })]);
+      await cron.heartbeat(hub, { body: { tokenFiles: [{ ...own, ...file }] } });
+      return blockers();
+    };
+    const waiting = await blockersWith({ state: 'unreloaded', problem: 'token_file_restart_waiting' });
+    expect(waiting).toBe('cron-1 token_file_not_reloaded, replica:local quiet_window');
+    expect(await blockersWith({ state: 'reloaded' })).toBe('replica:local quiet_window, web-1/api old_version_used');
   });
 
   it('must be probed again for each revision', async () => {

@@ -1,6 +1,6 @@
 /** A shared token's rotation and the observations needed to advance it. */
 
-import { findBlockersOf } from '@rollcall/core/internal/blockers';
+import { findBlockersOf, withoutReturningCallers } from '@rollcall/core/internal/blockers';
 import { markLeaked } from '@rollcall/core/internal/leak-wording';
 import { findRecallBlockers } from '@rollcall/core/internal/recall';
 import { judgeLostPods, withoutStalledWindows } from '@rollcall/core/internal/risks';
@@ -54,6 +54,7 @@ export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotati
       : withoutStalledWindows(blockersOf(hub, rotation, evidence, excused), participants);
   const { blockers, vanished } = await allowForTurnover(hub, db, rotation, evidence, found);
   const own = counterpart.findBlockers(rotation, participants, excused);
+  const all = own.length === 0 ? blockers : [...own, ...blockers];
   return {
     kind,
     counterpart,
@@ -62,7 +63,7 @@ export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotati
     callersBehind,
     issuer: counterpart.issuer,
     isRecalling: rotation.phase === 'planned' && blockers.length > 0,
-    blockers: markLeaked(own.length === 0 ? blockers : [...own, ...blockers], rotation),
+    blockers: markLeaked(withoutReturningCallers(all, rotation), rotation),
     unverified: markLeaked(findUnverifiedOf(kind, rotation, { ...evidence, vanished }), rotation),
     warnsBecause: evidence.warnsBecause,
   };
