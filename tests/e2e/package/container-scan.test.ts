@@ -250,7 +250,7 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
         'detached.service /etc/units.env',
         'inline.service',
         'named.service /etc/units.token',
-        'quadlet.service',
+        'quadlet.service /etc/units.env',
         'unnamed.service',
       ].map((words) => `rollcall service connect ${words}`),
     );
