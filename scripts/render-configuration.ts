@@ -8,7 +8,7 @@ export function renderConfiguration(hub: ConfigTable, agent: ConfigTable): strin
     [
       'The hub and the agent each read one YAML file, given with `--config`. Unknown keys are errors. A flag overrides an environment',
       'variable, which overrides the file. The variable for `first_use.min_age` is `ROLLCALL_FIRST_USE_MIN_AGE`, and so on. Only',
-      '[`ROLLCALL_POD_VOLUMES`](../operations/kubernetes.md#volumes) has no key or flag. A change needs a',
+      '[`ROLLCALL_POD_VOLUMES`](kubernetes.md#volumes) has no key or flag. A change needs a',
       'restart unless the key is reloaded on SIGHUP.',
     ].join('\n'),
     ...renderProgram('Hub', hub),
