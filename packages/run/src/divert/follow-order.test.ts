@@ -5,6 +5,7 @@ import {
   duringTrial,
   fatesOf,
   findRefused,
+  isAnswerCurrent,
   isSpent,
   nextAction,
   replaces,
@@ -63,6 +64,15 @@ describe('the next action', () => {
 
 it('expects the version of the files from each later run, and after a reload', () => {
   expect([view('serve'), view('serve', { invocation: 'b' }), view('reload')].map(toldVersion)).toEqual([1, 2, 2]);
+});
+
+it('discards what a server answered before its reload or restart began', () => {
+  const asked = view('serve', held);
+  const later = [view('reload', held), view('drain', held), view('restart', { ...held, invocation: 'b' })];
+  expect(later.map((now) => isAnswerCurrent(asked, now))).toEqual([false, false, false]);
+  const back = view('reload', { ...held, order: order('reload', { versions: { api: { has: 1, next: 1 } } }) });
+  expect([asked, view('reload', held)].map((earlier) => isAnswerCurrent(earlier, back))).toEqual([false, false]);
+  expect([asked, back].map((same) => isAnswerCurrent(same, same))).toEqual([true, true]);
 });
 
 it('names the version that a server should have, and has refused', () => {

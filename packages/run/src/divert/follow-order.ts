@@ -60,6 +60,17 @@ export function toldVersion({ order, secret, invocation }: View): number | undef
   return invocation === order?.invocation && order.step !== 'reload' ? versions?.has : versions?.next;
 }
 
+/** Whether the server's present run is being reloaded, so that only a proof of the new version counts. */
+export function isReloading({ order, invocation }: View): boolean {
+  return order?.step === 'reload' && order.invocation === invocation;
+}
+
+/** Whether the front may serve by the answers to questions that it began at `asked`. A reload since then outdates them. */
+export function isAnswerCurrent(asked: View, now: View): boolean {
+  const isSameQuestion = toldVersion(now) === toldVersion(asked) && isReloading(now) === isReloading(asked);
+  return now.invocation === asked.invocation && isSameQuestion && nextAction(now) === 'find';
+}
+
 /** The version that the server has refused although it should have it. The front then gives it the one that it took. */
 export function findRefused(view: View): number | undefined {
   const [{ served, order, invocation }, told] = [view, toldVersion(view)];

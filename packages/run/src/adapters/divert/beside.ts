@@ -8,6 +8,8 @@ import {
   type Fates,
   fatesOf,
   findRefused,
+  isAnswerCurrent,
+  isReloading,
   isSpent,
   nextAction,
   replaces,
@@ -226,8 +228,7 @@ export class Beside {
     const timeoutMs = this.#isTrial ? Math.min(TRIAL_MS, startTimeoutMs) : startTimeoutMs;
     const isLate = (): boolean => this.#findingMs() >= timeoutMs;
     const told = toldVersion(view);
-    const isReload = view.order?.step === 'reload' && view.order.invocation === invocation;
-    const found = await check?.find({ to, path: ports[0]?.readyPath ?? '/', timeoutMs }, told, isReload);
+    const found = await check?.find({ to, path: ports[0]?.readyPath ?? '/', timeoutMs }, told, isReloading(view));
     const isGuess = found?.isProven === false && this.#order === undefined && check?.tokens?.accept.length !== 1;
     if (isGuess && performance.now() - this.#startedAtMs < FIRST_ORDER_MS) return;
     const token = found?.token ?? NO_TOKEN;
@@ -241,9 +242,8 @@ export class Beside {
       if (isLate()) this.#obstacle = readiness === 'unguarded' ? 'unguarded' : 'silent';
       return;
     }
-    // The server or the order may have changed while the front was asking.
     const now = this.#view();
-    if (now.invocation !== invocation || nextAction(now) !== 'find') return;
+    if (!isAnswerCurrent(view, now)) return;
     this.#rejected = readiness === 'worse' && now.order?.step === 'restart' ? invocation : undefined;
     if (this.#rejected !== undefined) return;
     front.serve(backend);
