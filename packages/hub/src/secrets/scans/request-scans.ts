@@ -41,12 +41,17 @@ export function requestScan(hub: Using<'evidence'>, { sender }: RecordedHeartbea
   return field('scan', Math.max(due, forReaders ?? due));
 }
 
-/** Until its first restart, a program has only the old version of a key, and the phase's search would list it as a copy. */
+/**
+ * Two phases both restart programs and search for copies: accept for a key, and reverting. Until its restart, a program
+ * has only the retiring version, and the phase's own search would list it as a copy.
+ */
 function awaitsRestart({ reports, secrets }: Using<'evidence'>, host: HostEntry, askedAtMs: number): boolean {
-  return reports.of(host.id, host.incarnation).tokenFiles.some(({ secret, hasList, reloadedRevision }) => {
-    const rotation = hasList ? secrets.rotation(secret) : undefined;
-    const isOwnSearch = rotation?.phase === 'accept' && askedAtMs === scanDueMs(rotation, askedAtMs);
-    return isOwnSearch && reloadedRevision !== assignmentOf(host, secret)?.wanted?.revision;
+  return reports.of(host.id, host.incarnation).tokenFiles.some(({ secret, hasList, holds, reloadedRevision }) => {
+    const rotation = secrets.rotation(secret);
+    if (rotation === undefined || askedAtMs !== scanDueMs(rotation, askedAtMs)) return false;
+    if (rotation.phase === 'reverting') return holds !== rotation.from;
+    const isReloaded = reloadedRevision === assignmentOf(host, secret)?.wanted?.revision;
+    return rotation.phase === 'accept' && hasList === true && !isReloaded;
   });
 }
 

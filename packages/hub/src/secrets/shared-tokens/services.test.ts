@@ -81,6 +81,18 @@ async function report(host: TestHost, services: readonly ServiceReport[] | undef
   await host.heartbeat(hub, services === undefined ? {} : { body: { services: [...services] } });
 }
 
+type FileState = { state: 'reloaded' | 'unreloaded'; problem?: string };
+
+/** cron-1 reports a program that restarts at the switch, and a file with the version that the host has. */
+function reportFile(file: FileState) {
+  const { send: version = 0, revision = 0 } = cron.tokens.get('fleet') ?? {};
+  const master = cron.assignment?.accept[0]?.value as MasterValue;
+  const key = deriveProofKey((purpose) => master.keys[purpose]?.reveal()) as Uint8Array;
+  const digest = encodeHex(tokenFileDigest(key, 'fleet', utf8(textOf(version))));
+  const own = { name: 'run-fleet', secret: 'fleet', version, revision, digest, restartsAtSwitch: true };
+  return cron.heartbeat(hub, { body: { tokenFiles: [{ ...own, ...file }] } });
+}
+
 /**
  * Runs both hosts' heartbeats and the hub's jobs. web-1 reports `services`; a function is evaluated for each heartbeat.
  */
@@ -139,21 +151,34 @@ describe('a service', () => {
     await rollBackRotation(hub, 'fleet', 'not today', operator);
     await rounds(2, () => [api()]);
     let count = 0;
-    const blockersWith = async (file: { state: 'reloaded' | 'unreloaded'; problem?: string }) => {
+    const blockersWith = async (file: FileState) => {
       count += 1;
-      const { send: version = 0, revision = 0 } = cron.tokens.get('fleet') ?? {};
-      const master = cron.assignment?.accept[0]?.value as MasterValue;
-      const key = deriveProofKey((purpose) => master.keys[purpose]?.reveal()) as Uint8Array;
-      const digest = encodeHex(tokenFileDigest(key, 'fleet', utf8(textOf(version))));
-      const own = { name: 'run-fleet', secret: 'fleet', version, revision, digest, restartsAtSwitch: true };
       await hub.wall.advance(heartbeatMs);
       await report(web, [api({ usage: usage({ 2: count }, ['10.0.4.7'], 2) })]);
-      await cron.heartbeat(hub, { body: { tokenFiles: [{ ...own, ...file }] } });
+      await reportFile(file);
       return blockers();
     };
     const waiting = await blockersWith({ state: 'unreloaded', problem: 'token_file_restart_waiting' });
     expect(waiting).toBe('cron-1 token_file_not_reloaded, replica:local quiet_window');
     expect(await blockersWith({ state: 'reloaded' })).toBe('replica:local quiet_window, web-1/api old_version_used');
+  });
+
+  it('searches a host in a rollback only after its programs have had their restart', async () => {
+    await reachObserve();
+    await reportFile({ state: 'reloaded' });
+    cron.scan = undefined;
+    await hub.wall.advance(heartbeatMs);
+    await rollBackRotation(hub, 'fleet', 'not today', operator);
+    const askedWith = async (file: FileState) => {
+      await hub.wall.advance(heartbeatMs);
+      await observeRotations(hub, new AbortController().signal);
+      await stepRotations(hub);
+      return (await reportFile(file)).scan;
+    };
+    expect(await askedWith({ state: 'reloaded' })).toBeUndefined();
+    expect(await askedWith({ state: 'unreloaded', problem: 'token_file_restart_waiting' })).toBeUndefined();
+    expect(await blockers()).toContain('cron-1 scan_pending');
+    expect(await askedWith({ state: 'reloaded' })).toBe(hub.secrets.rotation('fleet')?.phaseStartedAtMs);
   });
 
   it('must be probed again for each revision', async () => {
