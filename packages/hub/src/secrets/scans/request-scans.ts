@@ -46,12 +46,11 @@ export function requestScan(hub: Using<'evidence'>, { sender }: RecordedHeartbea
  * has only the retiring version, and the phase's own search would list it as a copy.
  */
 function awaitsRestart({ reports, secrets }: Using<'evidence'>, host: HostEntry, askedAtMs: number): boolean {
-  return reports.of(host.id, host.incarnation).tokenFiles.some(({ secret, hasList, holds, reloadedRevision }) => {
+  return reports.of(host.id, host.incarnation).tokenFiles.some(({ secret, hasList, reloadedRevision }) => {
     const rotation = secrets.rotation(secret);
-    if (rotation === undefined || askedAtMs !== scanDueMs(rotation, askedAtMs)) return false;
-    if (rotation.phase === 'reverting') return holds !== rotation.from;
-    const isReloaded = reloadedRevision === assignmentOf(host, secret)?.wanted?.revision;
-    return rotation.phase === 'accept' && hasList === true && !isReloaded;
+    const restarts = rotation?.phase === 'reverting' || (rotation?.phase === 'accept' && hasList);
+    const isOwnSearch = restarts && askedAtMs === scanDueMs(rotation, askedAtMs);
+    return isOwnSearch && reloadedRevision !== assignmentOf(host, secret)?.wanted?.revision;
   });
 }
 
