@@ -65,7 +65,7 @@ export function isReloading({ order, invocation }: View): boolean {
   return order?.step === 'reload' && order.invocation === invocation;
 }
 
-/** Whether the front may serve by the answers to questions that it began at `asked`. A reload since then outdates them. */
+/** A slow server can be reloaded while the front asks for its version. The answer then names a token that it has lost. */
 export function isAnswerCurrent(asked: View, now: View): boolean {
   const isSameQuestion = toldVersion(now) === toldVersion(asked) && isReloading(now) === isReloading(asked);
   return now.invocation === asked.invocation && isSameQuestion && nextAction(now) === 'find';

@@ -175,6 +175,7 @@ describe('a service', () => {
       await stepRotations(hub);
       return (await reportFile(file)).scan;
     };
+    // This report is still about the withdrawn version. Its response delivers the rollback.
     expect(await askedWith({ state: 'reloaded' })).toBeUndefined();
     expect(await askedWith({ state: 'unreloaded', problem: 'token_file_restart_waiting' })).toBeUndefined();
     expect(await blockers()).toContain('cron-1 scan_pending');
