@@ -26,7 +26,7 @@ spec:
       securityContext: { runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
       initContainers:
         - name: rollcall
-          image: registry.example.org/rollcall:0.6.0
+          image: registry.example.org/rollcall:0.7.0
           # Makes it a sidecar, which starts before the application and stops after it.
           restartPolicy: Always
           args: [agent, relay, /token]

@@ -21,7 +21,7 @@ spec:
       securityContext: { runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
       initContainers:
         - name: rollcall
-          image: registry.example.org/rollcall:0.6.0
+          image: registry.example.org/rollcall:0.7.0
           args: [run, --install, /rollcall]
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts: [{ name: rollcall, mountPath: /rollcall }]

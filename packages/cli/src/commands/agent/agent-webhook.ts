@@ -18,7 +18,7 @@ export const webhookVerb: Verb = defineVerb<WebhookFlags>({
   details:
     'The Helm chart runs it behind the Service NAMESPACE/NAME. It keeps its certificate in the Secret with that name, and in the MutatingWebhookConfiguration NAME.NAMESPACE. It needs no hub.',
   examples: [
-    'rollcall agent webhook rollcall/rollcall-webhook --image rollcall:0.6.0 \\',
+    'rollcall agent webhook rollcall/rollcall-webhook --image rollcall:0.7.0 \\',
     '    --agent system:serviceaccount:rollcall:rollcall-agent',
   ],
   options: [
