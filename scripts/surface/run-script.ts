@@ -120,6 +120,7 @@ const transient = new Set([
   'outdatedFiles',
   'certificateExpiresAt',
   'skewMs',
+  'isSelfReported',
 ]);
 
 /** `null` and an empty array show nothing about the type. */

@@ -6,7 +6,6 @@ import { mainFile, root } from '../../harness/child.ts';
 import { releasesSince } from '../../harness/previous-release.ts';
 import { sleep } from '../../harness/wait-until.ts';
 import { canBootMachines } from '../../package/machines.ts';
-import { sampleReleases } from '../sample-releases.ts';
 import { advanceTo, askHub, bootHost, type Host, type HostFacts, hostArchiveOf, LIST_TURNS, phases } from './host.ts';
 
 const WAIT = { timeout: 90_000, interval: 500 };
@@ -19,7 +18,7 @@ exec ${CODE}/node -- ${CODE}/main.js "$@"
 const LIST_SETUP = 'cat /etc/systemd/system/*.service.d/*; stat -c "%n %U:%G %a" /srv/*';
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
-describe.skipIf(!canBootMachines).each(sampleReleases(releasesSince('0.5.0'), 0))(
+describe.skipIf(!canBootMachines).each(releasesSince('0.5.0').slice(0, 1))(
   'a host of $name',
   { timeout: 400_000 },
   ({ commit }) => {
