@@ -44,6 +44,10 @@ export const nodeMachine: Machine = {
   socketsOf,
   ownAddresses,
   askPort,
+  async speaksTls({ host, port }) {
+    const { tryHandshake } = await import('@rollcall/run/internal/tls');
+    return (await tryHandshake({ host, port, text: `${host}:${port}` })) === 'tls';
+  },
   inspectPort,
   listOwnConnections,
   tryDiversion: async () => (await import('@rollcall/run/internal/divert')).tryDiversion(),

@@ -55,6 +55,11 @@ export interface Machine {
   ownAddresses(): readonly string[];
   /** Waits for a greeting, or else sends a GET. Never rejects. */
   askPort(question: Question): Promise<Answer>;
+  /**
+   * Resolves to whether the server answers a ClientHello with a ServerHello or a TLS alert. Never rejects.
+   * A closed port, or a server that stays silent for 3 seconds, counts as no TLS.
+   */
+  speaksTls(server: { readonly host: string; readonly port: number }): Promise<boolean>;
   /** The listeners at this TCP port. Those of a process in the control group are its own. `pid` is in another network. */
   inspectPort(controlGroup: string, port: number, pid?: string): Promise<readonly PortListener[]>;
   /** The inodes of the sockets at this TCP port whose caller is in the control group too. */

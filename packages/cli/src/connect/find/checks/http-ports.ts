@@ -1,4 +1,4 @@
-/** Lists the ports at which a program speaks HTTP. */
+/** Lists the ports at which a program speaks HTTP without TLS. */
 
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import type { Context } from '../../../verb.ts';
@@ -34,6 +34,8 @@ export async function listHttpPorts(context: Context, { unit }: Target): Promise
     const [address = ''] = wide ? [wide] : addresses;
     const host = isComposeUnit(unit) ? wide && ContainerAddress : (LOOPBACK_OF[address] ?? address);
     if (!host || listeners.some((one) => !one.isOwn && (wide !== undefined || one.address === address))) continue;
+    // Many servers answer plain HTTP at a TLS port, with status 400.
+    if (await machine.speaksTls({ host, port })) continue;
     const ask = (path: string, headers = {}) => machine.askPort({ host, port, path, headers });
     // A server that is silent may only be slow.
     if (!['http', 'silent'].includes((await ask('/')).kind)) continue;
