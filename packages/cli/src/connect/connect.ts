@@ -28,6 +28,7 @@ import { readProperties } from './find/unit-properties.ts';
 import { chooseWay } from './plan/choose-way.ts';
 import { guardPlainKeys } from './plan/guard-keys.ts';
 import { assertNotRotating } from './plan/guard-removal.ts';
+import { assertNoTlsServer } from './plan/guard-tls.ts';
 import { assertOnDemand } from './plan/judge-on-demand.ts';
 import { planListLines } from './plan/list-lines.ts';
 import { changesAnything, linesOf, optionsOf, type Plan, type Request, restartOf, type UnitPlan } from './plan/plan.ts';
@@ -67,11 +68,13 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   assertOnDemand(wanted.options);
   if (isComposeUnit(id)) {
     const service = await findService(context, setup, { id, ...wanted });
+    await assertNoTlsServer(context.io.machine, service, wanted.paths);
     return { ...(await withoutRunningFront(await planCompose(context, setup, service))), request, setup };
   }
   const unit = await readUnit(context, id);
   assertConnectable(unit);
   const found = await findUnit(context, setup, { unit, ...wanted });
+  await assertNoTlsServer(context.io.machine, found, wanted.paths);
 
   const survey = await planPlaces(context, setup, found);
   const lines = await planListLines(context, survey);

@@ -17,6 +17,7 @@ export const connectRows = {
   unit_rotating: [409, 3, 'A rotation is running, and without Rollcall the program would accept only one version.', 'Finish the rotation or roll it back. To remove the unit anyway, add --force to `rollcall service remove UNIT`.'],
   unit_turn_held: [409, 3, 'Another instance of this service has not come back from its restart for ten minutes, so nothing was changed.', 'On that host, repair and restart the unit, or stop it. If the host is gone, run `rollcall host suspend HOST`. Then repeat the command.'],
   unit_check_unclear: [409, 3, 'The program may check a token, and would then refuse callers during a rotation.', 'Connect it by its name, with --listen and the place of the token: see docs/guides/connect-a-service.md.'],
+  unit_serves_tls: [409, 2, 'The server terminates TLS itself, so --listen would break every HTTPS request. Nothing was changed.', 'Run `rollcall service connect UNIT` on a terminal, without --listen or other flags. It asks for a command that tests the token.'],
   front_failed: [409, 1, 'The front did not work with this server, so the unit is as before.', 'Read `journalctl -u "rollcall-front-*"`, correct the flags, and repeat the command.'],
   on_demand_unsupported: [409, 2, 'The front of this unit cannot run only around its restarts.', 'Repeat the command without --on-demand.'],
 } as const;
