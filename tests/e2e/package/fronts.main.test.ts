@@ -1,6 +1,7 @@
 /** Fronts beside servers that keep their ports, under a real systemd and kernel. Strangers say what they were answered. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ALL_SERVED, AS_STRANGER, CONNECT, first, Host } from './fronts/host.ts';
+import { askTlsServer, setTls, startTlsServer, TLS_PORTS } from './fronts/tls-server.ts';
 import { canBootMachines } from './machines.ts';
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
@@ -90,6 +91,45 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     await host.run('systemctl stop early');
     await host.finish('shared');
     expect([await host.ask('shared'), await host.ask('shared', first('shared'))]).toEqual(['200', '401']);
+  });
+
+  it('refuses --listen for a TLS server, and reports a server that turns on TLS later until it is removed', async () => {
+    await startTlsServer(host);
+    const run = await host.invocationOf('secure');
+    const connect = `${CONNECT} secure /etc/secure.conf`;
+    const listen = `${connect} --listen :${TLS_PORTS.main}`;
+    const wrap = `${listen} --to 127.0.0.1:18443`;
+    const others = [TLS_PORTS.mutual, TLS_PORTS.named].map((port) => `${connect} --listen :${port} --dry-run`);
+    for (const command of [listen, wrap, ...others])
+      expect(await host.run(`! ${command} 2>&1`)).toContain('unit_serves_tls');
+    expect([await host.invocationOf('secure'), await askTlsServer(host, 'https')]).toEqual([run, '200']);
+    await host.run(`${wrap} --tls-cert /srv/secure.pem --tls-key /srv/secure.pem --dry-run`);
+    await host.run(`${connect} --hold :${TLS_PORTS.main}`);
+    expect(await askTlsServer(host, 'https')).toBe('200');
+    await host.run('rollcall service remove secure');
+
+    await setTls(host, false);
+    await host.run(`${wrap} --dry-run; ${listen}`);
+    // A handshake at a plain server is what a port scanner sends.
+    expect([await askTlsServer(host, 'https'), await askTlsServer(host, 'http')]).toEqual(['000', '200']);
+    await host.run('sleep 2; rollcall service check secure');
+
+    await setTls(host, true);
+    expect(await askTlsServer(host, 'https')).toBe('000');
+    await host.eventually(`rollcall service list | grep '^secure .*run_backend_tls'`);
+    // A front that starts before a TLS server needs no caller to find that out.
+    await host.run('systemctl restart rollcall-front-secure; rollcall rotation start secure --auto all');
+    await host.eventually(
+      `journalctl _SYSTEMD_INVOCATION_ID=${await host.invocationOf('rollcall-front-secure')} | grep run_backend_tls`,
+    );
+    await host.eventually('rollcall rotation status secure | grep backend_tls');
+    expect(await host.run('! rollcall service check secure --timeout 1s --json')).toContain('run_backend_tls');
+    expect(await host.run('rollcall agent status 2>&1 || true')).toContain('run_backend_tls');
+    expect(await host.run('cat /etc/secure.conf')).toContain(first('secure'));
+
+    await host.run('rollcall service remove secure --force');
+    expect(await askTlsServer(host, 'https')).toBe('200');
+    expect(await host.run('rollcall service list')).not.toContain('run_backend_tls');
   });
 
   it('leaves a server that could not bind its port again to the wrapper, and says why', async () => {

@@ -15,6 +15,7 @@ const atPostgres = testsIn('packages/platforms/src/issuers/postgres/contract.lon
 /** The advice is a restart, which interrupts the program. */
 const wrapped = testsIn('packages/run/src/adapters/advice.long.test.ts', false);
 const atFront = testsIn('packages/run/src/adapters/front/token-front.test.ts', false);
+const atProtocolWatch = testsIn('packages/run/src/adapters/front/protocol-watch.test.ts', false);
 const byAddress = testsIn('packages/platforms/src/issuers/postgres/hba.long.test.ts', false);
 const ofAuthority = testsIn('packages/hub/src/operations/rotate/authority-kind.test.ts', false);
 const serverFixed = ofAuthority('holds the rotation until its probe shows the new certificate');
@@ -220,6 +221,17 @@ export const rotations: Ledger = {
   },
   run_backend_exposed: wrapperGaps,
   run_backend_unknown: wrapperGaps,
+  run_backend_tls: [
+    {
+      file: 'tests/e2e/package/fronts.main.test.ts',
+      title: 'refuses --listen for a TLS server, and reports a server that turns on TLS later until it is removed',
+      traffic: false,
+    },
+    atProtocolWatch('reports a server that turns on TLS behind its front, until it restarts without TLS'),
+  ],
+  run_backend_not_http: atProtocolWatch(
+    'reports a server that stops answering HTTP behind its front, until that change is undone',
+  ),
   run_token_misplaced: wrapperGaps,
   run_others_refused: atFront(
     'refuses another key unless the port is shared, and says that the program might have accepted it',

@@ -14,6 +14,8 @@ export const gapErrors = {
   front_bypassed: 'run_front_bypassed',
   backend_exposed: 'run_backend_exposed',
   backend_unknown: 'run_backend_unknown',
+  backend_tls: 'run_backend_tls',
+  backend_not_http: 'run_backend_not_http',
   token_misplaced: 'run_token_misplaced',
   callers_dropped: 'run_callers_dropped',
   token_kept: 'run_token_kept',

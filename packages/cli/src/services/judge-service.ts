@@ -28,6 +28,14 @@ interface Problem {
   readonly hint: string;
 }
 
+/** A token file can have these problems although it contains the current token. */
+const WITH_CURRENT_FILE = [
+  'managed_file_reverted',
+  'managed_file_copy_undecided',
+  'run_backend_tls',
+  'run_backend_not_http',
+];
+
 export function judgeService(
   file: TokenFileStatus,
   status: AgentStatusAnswer,
@@ -57,10 +65,7 @@ export function judgeService(
     url: service?.url ?? null,
     ok: problem === null,
     retiredInnerVersion: service?.retiredInnerVersion,
-    hasToken:
-      fileProblem === null ||
-      (['managed_file_reverted', 'managed_file_copy_undecided'].includes(fileProblem.code) &&
-        file.state === 'reloaded'),
+    hasToken: fileProblem === null || (WITH_CURRENT_FILE.includes(fileProblem.code) && file.state === 'reloaded'),
     acceptsToken:
       probe === undefined ? null : valid.length > 0 && valid.every((version) => probe.accepts.includes(version)),
     rejectsWrongToken:

@@ -55,6 +55,10 @@ const kinds = [
   'signs',
   /** Beside `misplaced`: a piece of the name of that place. See `port-claims.ts`. */
   'place',
+  /** The program behind the port `id` terminates TLS itself, so the wrapper cannot serve its callers. */
+  'tls',
+  /** The program behind the port `id` no longer answers HTTP. */
+  'not_http',
 ] as const;
 
 /**

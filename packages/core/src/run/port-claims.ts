@@ -3,6 +3,8 @@ import type { Claim } from './claims.ts';
 
 /** These become unverified items. The most urgent comes first, because a status shows only one. */
 export const portGaps = [
+  ['tls', 'backend_tls'],
+  ['not_http', 'backend_not_http'],
   ['drops', 'callers_dropped'],
   ['misplaced', 'token_misplaced'],
   ['keeps', 'token_kept'],

@@ -19,16 +19,25 @@ it('reads each claim back from an even offset', () => {
   );
 });
 
-it.each(['order', 'declines', 'shares', 'drops', 'unread', 'keeps', 'bypassed', 'signs', 'place'] as const)(
-  'hides %s from an agent of 0.4.0',
-  (kind) => {
-    const isKnownThere = (offset: bigint) => BigInt.asUintN(4, offset >> 58n) < 9n;
-    const sent = { kind, version: 3, id: 65_535, detail: 0 };
-    const offset = encodeClaim(sent);
-    expect([decodeClaim(offset), offset < CLAIMS_END, isKnownThere(offset)]).toEqual([sent, true, false]);
-    expect(isKnownThere(encodeClaim({ ...sent, kind: 'misplaced' }))).toBe(true);
-  },
-);
+it.each([
+  'order',
+  'declines',
+  'shares',
+  'drops',
+  'unread',
+  'keeps',
+  'bypassed',
+  'signs',
+  'place',
+  'tls',
+  'not_http',
+] as const)('hides %s from an agent of 0.4.0', (kind) => {
+  const isKnownThere = (offset: bigint) => BigInt.asUintN(4, offset >> 58n) < 9n;
+  const sent = { kind, version: 3, id: 65_535, detail: 0 };
+  const offset = encodeClaim(sent);
+  expect([decodeClaim(offset), offset < CLAIMS_END, isKnownThere(offset)]).toEqual([sent, true, false]);
+  expect(isKnownThere(encodeClaim({ ...sent, kind: 'misplaced' }))).toBe(true);
+});
 
 it.each(['the query', 'the name of a Basic user', `the header ${'z'.repeat(24)}`])(
   'passes on the place %s',

@@ -4,6 +4,7 @@ import {
   afterStall,
   duringTrial,
   fatesOf,
+  findObstacle,
   findRefused,
   isAnswerCurrent,
   isSpent,
@@ -171,4 +172,10 @@ describe('a front on demand', () => {
       [true, true],
     );
   });
+});
+
+it('keeps a new front from the port of a server that terminates TLS or refuses its token', () => {
+  const kinds = ['tls', 'refused', 'proxies'] as const;
+  expect(kinds.map((kind) => findObstacle([{ kind }], true))).toEqual(['tls', 'refuses', undefined]);
+  expect(kinds.map((kind) => findObstacle([{ kind }], false))).toEqual([undefined, 'refuses', undefined]);
 });

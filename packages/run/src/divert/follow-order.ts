@@ -1,5 +1,6 @@
 /** Decides what a front beside a server does next, and what new connections meet meanwhile. */
-import type { Order } from './messages.ts';
+import type { Claim } from '@rollcall/core/internal/run';
+import type { FrontState, Order } from './messages.ts';
 import type { Fate } from './slots.ts';
 
 export interface Fates {
@@ -77,6 +78,13 @@ export function findRefused(view: View): number | undefined {
   const isSettled = served?.invocation === invocation && served.isProven && order?.step !== 'reload';
   const hasChosenOther = served?.told === told && served?.invocation === invocation;
   return (isSettled || hasChosenOther) && served?.version !== told ? told : undefined;
+}
+
+/** Returns why the front does not work with a server that has answered it. An obstacle keeps a new front from taking the port. */
+export function findObstacle(claims: readonly Pick<Claim, 'kind'>[], isTrial: boolean): FrontState['obstacle'] {
+  // After the trial, TLS can come and go with a reload, so only the claim reports it.
+  if (isTrial && claims.some(({ kind }) => kind === 'tls')) return 'tls';
+  return claims.some(({ kind }) => kind === 'refused') ? 'refuses' : undefined;
 }
 
 /** Neither the agent nor a command ends a restart of the other. And a command names no versions, so the agent's stay. */

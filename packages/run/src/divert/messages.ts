@@ -68,7 +68,7 @@ export interface FrontState {
   /** Some connections reach the server directly. */
   readonly hasBypass?: boolean;
   /** Why the front does not work with the server. */
-  readonly obstacle?: 'silent' | 'refuses' | 'unguarded' | undefined;
+  readonly obstacle?: 'silent' | 'refuses' | 'unguarded' | 'tls' | undefined;
 }
 
 const invocation = decode.optional(decode.matching(/^[\da-f]*$/, 32));
@@ -81,7 +81,7 @@ const state = decode.object({
   drained: invocation,
   isDiverted: decode.flag,
   hasBypass: decode.flag,
-  obstacle: decode.ifOneOf(['silent', 'refuses', 'unguarded']),
+  obstacle: decode.ifOneOf(['silent', 'refuses', 'unguarded', 'tls']),
 });
 
 /** The front parses strangers' traffic, so its answer is not trusted. Throws `malformed_json`. */

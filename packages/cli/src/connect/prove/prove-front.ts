@@ -19,6 +19,7 @@ const CHECK_MS = 15_000;
 const OBSTACLES = {
   silent: 'The server does not answer. --listen needs HTTP without TLS at that port, and --hold takes any protocol.',
   refuses: 'The server refuses the token. Name where requests have it, such as --header NAME, or another --ready-path.',
+  tls: 'The server terminates TLS itself. --listen needs HTTP without TLS at that port, and --hold takes any protocol.',
 } as const;
 
 export interface Started {

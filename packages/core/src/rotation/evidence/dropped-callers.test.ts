@@ -19,3 +19,9 @@ it.each([
     isUrgent,
   );
 });
+
+it.each(['backend_tls', 'backend_not_http'])('%s stops a hub on which other items only warn', (code) => {
+  const items = [code, 'backend_exposed'].map((one) => ({ who: 'web-1/api', code: one }));
+  const marked = markAccepted(items, { acceptances: [], warnsBecause: 'setting' }, 0);
+  expect(marked.map(({ accepted }) => accepted === undefined)).toEqual([true, false]);
+});

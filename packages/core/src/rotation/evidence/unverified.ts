@@ -153,6 +153,9 @@ const warningReasons = {
     'The secret is older than Rollcall 0.3.0. To make such items stop rotations, set `unverified: stop` on the hub.',
 } as const;
 
+/** These items show that callers fail now, so they stop a rotation even where other items only warn. */
+const FAILING_CALLERS: ReadonlySet<string> = new Set(['callers_dropped', 'backend_tls', 'backend_not_http']);
+
 export function markAccepted(
   items: readonly Item[],
   {
@@ -178,7 +181,7 @@ export function markAccepted(
       : undefined;
   const judged = hasOldIssuer ? items.map(forOldIssuer) : items;
   return judged.map(({ warning, ...item }) => {
-    const mayWarn = warnsBecause !== undefined && item.code !== 'callers_dropped';
+    const mayWarn = warnsBecause !== undefined && !FAILING_CALLERS.has(item.code);
     const reason = warning ?? (mayWarn ? warningReasons[warnsBecause] : undefined);
     const accepted =
       decisions.get(keyOf(item.code, toAcceptedItem(item))) ?? findRisk(item.code, item.who) ?? forPool(item);

@@ -7,6 +7,7 @@ import {
   duringTrial,
   type Fates,
   fatesOf,
+  findObstacle,
   findRefused,
   isAnswerCurrent,
   isReloading,
@@ -250,9 +251,8 @@ export class Beside {
     const isProven = found?.isProven === true;
     this.#last = { invocation, backend, isProven };
     this.#served = { invocation, told, version: found?.token.version, isProven };
-    const refuses = front.claims().some(({ kind }) => kind === 'refused');
-    this.#isTrial &&= refuses;
-    this.#obstacle = refuses ? 'refuses' : undefined;
+    this.#obstacle = findObstacle(front.claims(), this.#isTrial);
+    this.#isTrial &&= this.#obstacle !== undefined;
     this.#server = 'expected';
     this.#setFates();
   }

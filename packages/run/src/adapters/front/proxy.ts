@@ -74,12 +74,13 @@ export class TokenProxy implements ProxyState {
     return this.search.isPassive || this.http2Ports.size > 0;
   }
 
-  /** Requests are held until `serve`. */
-  async listen(): Promise<void> {
+  /** Requests are held until `serve`. `onUnparsed` is called for each caller that sends something other than HTTP. */
+  async listen(onUnparsed?: (port: Port, caller: Socket) => void): Promise<void> {
     await this.ports.open(this.plan.ports, (port) =>
       createProxyServer(this.plan.tls, {
         handle: (exchange) => this.#receive(exchange, port),
         needsHttp2: () => this.http2Ports.has(port),
+        onUnparsed: (caller) => onUnparsed?.(port, caller),
       }),
     );
   }

@@ -1,4 +1,5 @@
 /** The front of `--listen`: the proxy, and what its requests say about each process of the program. */
+import type { Socket } from 'node:net';
 import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
 import { type Claim, toPlaceClaims } from '@rollcall/core/internal/run';
 import type { Address, Port, ProxyPlan, Token, Tokens } from '../../plan.ts';
@@ -11,6 +12,7 @@ import { inspectBackend } from './backend.ts';
 import type { Target } from './call.ts';
 import { acceptsAny, type Examined, examine, findOpening } from './examine.ts';
 import type { Backend, Front, Readiness } from './front.ts';
+import { ProtocolWatch, type WatchedServer } from './protocol-watch.ts';
 import { TokenProxy } from './proxy.ts';
 
 interface Earlier {
@@ -44,15 +46,19 @@ export class TokenFront implements Front {
   #last: Answered | undefined;
   #isServing = false;
   readonly #warned = new Set<ErrorCode>();
+  readonly #watches: ReadonlyMap<Port, ProtocolWatch>;
+  /** The first port of the process that was last probed. */
+  #probed: Address | undefined;
 
   constructor(plan: ProxyPlan, mount?: string) {
     this.#plan = plan;
     this.#proxy = new TokenProxy(plan, mount);
     this.log = this.#proxy.log;
+    this.#watches = new Map(plan.ports.map((port, at) => [port, this.#createWatch(port, at)]));
   }
 
   listen(): Promise<void> {
-    return this.#proxy.listen();
+    return this.#proxy.listen((port, caller) => this.#recordUnparsed(port, caller));
   }
 
   look(tokens: Tokens | undefined): void {
@@ -61,6 +67,12 @@ export class TokenFront implements Front {
     this.#warnOnce('run_token_misplaced', misplaced && `it was in ${misplaced.place}`);
     this.#warnOnce('run_others_refused', declined);
     this.#warnOnce('run_requests_unread', unread);
+    for (const watch of this.#watches.values()) void watch.testIfDue();
+    const mismatches = this.#listMismatches();
+    for (const kind of ['tls', 'not_http'] as const) {
+      const found = mismatches.find((claim) => claim.kind === kind);
+      this.#warnOnce(`run_backend_${kind}`, found && `port ${found.id}`);
+    }
     for (const caller of this.#findDropped().slice(0, LOGGED_CALLERS))
       warnAbout(new RollcallError('run_callers_dropped', { cause: caller.replaceAll(/[^ -~]/g, '?') }));
     if (this.#hasOnlyRefused() && !this.isWorse()) this.#warnOnce('run_token_refused', '');
@@ -69,7 +81,7 @@ export class TokenFront implements Front {
   claims(): Claim[] {
     const last = this.#last;
     const { misplaced, declined, unread, hasOtherLogins } = this.#proxy.notices;
-    const all: Claim[] = [{ kind: 'proxies', version: 0, id: this.#proxy.id }];
+    const all: Claim[] = [{ kind: 'proxies', version: 0, id: this.#proxy.id }, ...this.#listMismatches()];
     for (const { listener, to } of last?.ports ?? [])
       if (listener !== 'loopback')
         all.push({ kind: listener === 'exposed' ? 'exposed' : 'unlisted', version: 0, id: to.port });
@@ -97,9 +109,12 @@ export class TokenFront implements Front {
     const { to, token } = backend;
     const before = this.#findEarlier(backend);
     const ports: ProbedPort[] = [];
+    this.#probed = to;
     for (const [at, port] of this.#plan.ports.entries()) {
       // 503 usually means that the program is still loading. Some always answer so at this path.
       const probed = await this.#probePort(port, backend, timeoutMs, isLate || this.#last?.ports[at]?.status === 503);
+      const isStuck = isLate && (probed === 'waiting' || (probed !== 'taken' && probed.isUnguarded));
+      if (isStuck) this.#watches.get(port)?.suspect(port.to ?? to);
       if (typeof probed === 'string') return probed;
       ports.push(probed);
     }
@@ -107,6 +122,7 @@ export class TokenFront implements Front {
     // A program that is still loading may give everyone the same answer.
     if (isUnguarded && !isLate) return 'waiting';
     if (isUnguarded && this.#last === undefined) return 'unguarded';
+    await this.#testProtocols(ports);
     for (const [at, { listener }] of ports.entries())
       if (listener !== 'loopback' && listener !== this.#last?.ports[at]?.listener) warn(`run_backend_${listener}`);
     if (ports.some(({ keepsToken }) => keepsToken)) warn('run_token_kept');
@@ -209,6 +225,35 @@ export class TokenFront implements Front {
       opening === undefined &&
       (await acceptsAny({ to, path, timeoutMs }, ways, examined));
     return { ...examined, to, listener, isUnguarded: opening !== undefined, keepsToken };
+  }
+
+  #createWatch({ readyPath = '/' }: Port, at: number): ProtocolWatch {
+    const lastReady: WatchedServer['lastReady'] = () => {
+      const [last, to] = [this.#last, this.#last?.ports[at]?.to];
+      return last && to && { to, ways: this.#proxy.search.present(last.token) };
+    };
+    return new ProtocolWatch({ readyPath, terminatesTls: this.#plan.tls !== undefined, lastReady });
+  }
+
+  #recordUnparsed(port: Port, { localAddress, remotePort }: Socket): void {
+    // A server can have TLS at only some addresses. It must not take the front's test for a request of that caller.
+    const called = localAddress && port.diversion?.targetOf({ localAddress, remoteAddress: localAddress, remotePort });
+    const to = called || (port.to ?? (this.#isServing ? this.#last?.to : this.#probed));
+    if (to !== undefined) this.#watches.get(port)?.recordUnparsed(to);
+  }
+
+  /** Tests each port of a new process that has answered 400, as many TLS servers do, or that had a mismatch before. */
+  async #testProtocols(probed: readonly ProbedPort[]): Promise<void> {
+    for (const [at, watch] of [...this.#watches.values()].entries()) {
+      const port = probed[at];
+      if (port !== undefined && (port.status === 400 || watch.mismatch !== undefined)) await watch.test(port.to);
+    }
+  }
+
+  #listMismatches(): Claim[] {
+    return [...this.#watches].flatMap(([{ listen }, { mismatch }]) =>
+      mismatch === undefined ? [] : { kind: mismatch, version: 0, id: listen.port },
+    );
   }
 
   /** A restart for another secret leaves what the program has derived from this one. */

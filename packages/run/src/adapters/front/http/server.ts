@@ -17,6 +17,8 @@ export interface Handler {
   handle(exchange: Exchange): void;
   /** Whether the program has answered only HTTP/2 at this port. */
   needsHttp2(): boolean;
+  /** Called when a caller has sent something that is not HTTP. Node has answered 400, and closed the socket. */
+  onUnparsed?(caller: Socket): void;
 }
 
 const PREFACE = 'PRI * HTTP/2.0';
@@ -54,6 +56,8 @@ export function createProxyServer(tls: ProxyPlan['tls'], handler: Handler): Serv
   server.removeAllListeners(event).on(event, (socket: Socket) =>
     tellVersion(socket, (isHttp2) => {
       if (isHttp2) return serveHttp2(socket, handler);
+      // A listener for `clientError` would replace Node's own response.
+      socket.on('error', ({ code }: NodeJS.ErrnoException) => code?.startsWith('HPE_') && handler.onUnparsed?.(socket));
       serveHttp1?.call(server, socket.resume());
       halfCloses.set(socket, new HalfClose(socket));
     }),
