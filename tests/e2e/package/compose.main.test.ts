@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { app, CONNECT, checkedApp, first, Host } from './compose/host.ts';
 import { canBootMachines } from './machines.ts';
+import { createSelfSignedPem } from './self-signed.ts';
 
 const INTERPOLATED = { TOKEN: ['$', '{TOKEN}'].join('') };
 
@@ -128,6 +129,20 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.run('sed -i /DEBUG/d /srv/leak/.env');
     await host.shows('docker exec leak-web-1 /busybox wget -qO- 127.0.0.1:8000/has', await host.valueOf('leak'));
     expect(await host.valueOf('leak')).not.toBe(first('leak'));
+  });
+
+  it('gets no front if it terminates TLS itself', async () => {
+    const secure = app({
+      environment: { ...INTERPOLATED, CERTIFICATE: '/tls.pem' },
+      volumes: ['./tls.pem:/tls.pem:ro'],
+      ports: ['127.0.0.1:8443:8000'],
+    });
+    const services = { secure, plain: app({ environment: INTERPOLATED }) };
+    await host.deploy('tls', { services }, { 'tls.pem': createSelfSignedPem() });
+    const call = `curl -ksm 5 -o /dev/null -w '%{http_code}' -H 'X-Node-Token: ${first('tls')}' https://127.0.0.1:8443`;
+    await host.shows(call, '200');
+    expect(await host.refuse(`${CONNECT} compose:tls/secure --listen :8443 --dry-run`)).toContain('unit_serves_tls');
+    await host.run(`${CONNECT} compose:tls/plain --listen :8000 --dry-run`);
   });
 
   it('has a front for callers of its published port and for other containers', async () => {

@@ -2,6 +2,7 @@
 import http.server
 import os
 import signal
+import ssl
 import sys
 
 token = open(sys.argv[1]).read().split("=")[-1].strip() if sys.argv[1:] else os.environ["TOKEN"]
@@ -28,4 +29,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
-http.server.ThreadingHTTPServer(("0.0.0.0", 8000), Handler).serve_forever()
+server = http.server.ThreadingHTTPServer(("0.0.0.0", 8000), Handler)
+if "CERTIFICATE" in os.environ:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(os.environ["CERTIFICATE"])
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+server.serve_forever()
