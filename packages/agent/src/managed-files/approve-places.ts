@@ -8,10 +8,10 @@ import {
   type Pairing,
   placeOf,
 } from '@rollcall/core/internal/managed-files';
-import type { Assignment } from '@rollcall/core/seal';
 import { listEditions } from './edit-file.ts';
 import { listUserPlaces, valuesOf } from './find-places.ts';
 import { listHashPlaces, searchAll } from './hash-search.ts';
+import { type FileAssignment, listOf } from './secondary.ts';
 import { coverCopies, findSurplus } from './skipped-copies.ts';
 
 export interface Choices {
@@ -40,11 +40,11 @@ export interface Proposal {
 export function approvePlaces(
   path: string,
   content: Uint8Array,
-  held: Assignment,
+  held: FileAssignment,
   { place = [], skip = [], former, beside = [], pairings }: Choices,
 ): Proposal {
   const values = valuesOf(held);
-  const sought = { values: [...values.values()], list: held.list };
+  const sought = { values: [...values.values()], list: listOf(held) };
   const { users = [], passwords = [] } = pairings?.[held.secret] ?? {};
   const userNames = [...users, ...listUserPlaces(former)];
   const hashes = searchAll(path, held, [...place, ...skip, ...listHashPlaces(former)]);

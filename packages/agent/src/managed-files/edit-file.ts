@@ -12,11 +12,12 @@ import {
   rewrite,
   type Sought,
   type Value,
+  valuesAt,
 } from '@rollcall/core/internal/managed-files';
 import { holdingOf } from '@rollcall/core/internal/run';
-import type { Assignment } from '@rollcall/core/seal';
 import { type FoundPlaces, findPlaces, valuesOf, withEscapes } from './find-places.ts';
 import type { Learned } from './learned.ts';
+import { type FileAssignment, listOf } from './secondary.ts';
 
 export type { Learned };
 
@@ -41,7 +42,7 @@ const KEPT = { first: 8, last: 56 } as const;
 export function listEditions(
   path: string,
   content: Uint8Array,
-  held: Assignment,
+  held: FileAssignment,
   learned: Learned,
   approval?: Approval,
 ): Editions {
@@ -57,7 +58,7 @@ export function listEditions(
         values: keys,
         earlier,
         path,
-        list: held.list,
+        list: listOf(held),
         hashes: found.hashes,
         isUserPlace: found.isUserPlace,
       };
@@ -72,17 +73,20 @@ export function listEditions(
 function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, sought: Sought): Edition {
   const { values, earlier = [] } = sought;
   const [key, other] = values as [Value, Value?];
+  const staysEmpty = other === undefined && sought.list?.isEmptyWhenIdle === true;
   const changing = copies.filter(({ opening }) => other ?? !opening);
+  const hasEmptied = staysEmpty && changing.some(({ isList }) => isList);
   const next = rewrite(content, changing, sought, key, other);
   const plain = values.map(({ secret, user }) => ({ bytes: secret.length, digest: digestOf(secret), user }));
   if (values.some((value) => embeds(value, earlier))) refuse('the new version contains an earlier one');
 
   // The next pass must find exactly what this one writes, or a later version would replace something else.
-  const after = findCopies(next, { ...sought, earlier: [...earlier, ...plain] }).filter(({ opening }) => !opening);
+  const after = findCopies(next, { ...sought, earlier: [...earlier, ...plain] }).filter(
+    ({ opening }) => !opening || hasEmptied,
+  );
   const names = changing.map(({ name }) => name);
   const written = withEscapes(locate(after, places, () => true).copies, spellingOf(changing));
-  const countKeys = ({ isComment, hash }: Copy): number =>
-    isComment || hash || sought.list?.variable ? 1 : values.length;
+  const countKeys = (copy: Copy): number => valuesAt(copy, sought.list, key, other).length;
   if (
     !outsideOf(next, written).equals(outsideOf(content, changing)) ||
     written.some((copy) => copy.words.length !== countKeys(copy))
@@ -118,7 +122,9 @@ function refuse(cause: string): never {
   throw new RollcallError('managed_file_unsupported', { cause });
 }
 
-function listHoldings({ accept, list }: Assignment): (readonly [version: number, other?: number])[] {
+function listHoldings(held: FileAssignment): (readonly [version: number, other?: number])[] {
+  const { accept } = held;
+  const list = listOf(held);
   return accept.flatMap(({ version }) => [
     [version] as const,
     ...accept.filter((other) => list && other.version !== version).map((other) => [version, other.version] as const),

@@ -21,6 +21,7 @@ import { readTokens } from '../listener/acceptance.ts';
 import { searchApproved } from './hash-search.ts';
 import { inferPlaces } from './infer-places.ts';
 import type { Learned } from './learned.ts';
+import { type FileAssignment, listOf } from './secondary.ts';
 import { findSurplus } from './skipped-copies.ts';
 
 export interface FoundPlaces {
@@ -50,9 +51,16 @@ export function listUserPlaces(approval: Approval | undefined): string[] {
 }
 
 /** Throws if no place is left. */
-export function findPlaces(content: Uint8Array, held: Assignment, learned: Learned, approval?: Approval): FoundPlaces {
+export function findPlaces(
+  content: Uint8Array,
+  held: FileAssignment,
+  learned: Learned,
+  approval?: Approval,
+): FoundPlaces {
   if (!isText(content)) throw new RollcallError('managed_file_unsupported', { cause: 'it is not a text file' });
-  const [{ earlier }, { list }, byVersion] = [learned, held, valuesOf(held)];
+  const { earlier } = learned;
+  const list = listOf(held);
+  const byVersion = valuesOf(held);
   const all = [...byVersion.values()];
   const had = all.filter(({ secret, user }) =>
     earlier.some((one) => one.digest === digestOf(secret) && one.user === user),

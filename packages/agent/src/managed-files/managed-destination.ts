@@ -6,6 +6,7 @@ import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { loadBcrypt } from '@rollcall/run/internal/templates';
+import { memoize } from '../reports/memoize.ts';
 import type { InFile, TokenFileGap, TokenFileState } from '../state/token-file-state.ts';
 import { failureOf } from '../token-files/attempt-token-file.ts';
 import type { Destination, Holding } from '../token-files/destination.ts';
@@ -15,6 +16,7 @@ import type { TokenFilePorts } from '../token-files/run-token-files.ts';
 import { gapAt } from '../token-files/watch-readers.ts';
 import { type Editions, type Learned, listEditions } from './edit-file.ts';
 import { listHashPlaces } from './hash-search.ts';
+import type { OpenFile } from './open-file.ts';
 import {
   awaitsChange,
   dependsOnlyOnFile,
@@ -26,15 +28,18 @@ import {
   type UnitNeeds,
   wantedOf,
 } from './plan-file.ts';
+import { type FileAssignment, listOf } from './secondary.ts';
+import {
+  factsOfSecondary,
+  listWritten,
+  type OpenFiles,
+  readSecondaryFile,
+  replaceWithSecondary,
+  type SecondaryFile,
+  withFiles,
+} from './secondary-file.ts';
 
-export interface OpenFile {
-  readonly content: Buffer;
-  readonly uid: number;
-  /** Throws if `replace` would fail with this many bytes. The file stays untouched. */
-  assertReplaceable(bytes: number): Promise<void>;
-  /** Resolves to false if someone else has changed the file meanwhile. */
-  replace(content: Uint8Array): Promise<boolean>;
-}
+export type { OpenFile };
 
 export interface ManagedPorts {
   /** Follows no link, and gives the file to one caller at a time. Throws `managed_file_unusable`. */
@@ -59,8 +64,12 @@ interface FileRecord extends Learned {
 
 interface Inputs {
   readonly config: TokenFileConfig;
-  readonly held: Assignment;
+  readonly held: FileAssignment;
 }
+
+const withSecondary = memoize(
+  ({ secondary }: TokenFileConfig, held: Assignment): FileAssignment => (secondary ? { ...held, secondary } : held),
+);
 
 const EMPTY: FileRecord = {
   earlier: [],
@@ -100,7 +109,12 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
 
   const repairsWithin = (ms: number): number => record.get().repairsAtMs.filter((at) => clock.now() - at < ms).length;
 
-  function read(config: TokenFileConfig, { content, uid }: OpenFile, held: Assignment): Editions {
+  function heldFor(config: TokenFileConfig): FileAssignment | undefined {
+    const held = latest?.assignments.get(config.secret);
+    return held && withSecondary(config, held);
+  }
+
+  function read(config: TokenFileConfig, { content, uid }: OpenFile, held: FileAssignment): Editions {
     // The owner of the folder could otherwise put a file with an old version there, and read the current one.
     if (uid !== (record.get().uid ?? uid) && uid !== ports.processes.self.uid)
       throw new RollcallError('managed_file_unusable', { cause: `its owner is no longer user ${record.get().uid}` });
@@ -116,17 +130,21 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
 
   async function update(
     config: TokenFileConfig,
-    file: OpenFile,
+    files: OpenFiles,
     restart: 'later' | 'now',
   ): Promise<Partial<TokenFileState>> {
-    const held = latest?.assignments.get(config.secret);
+    const file = files.primary;
+    const held = heldFor(config);
     if (held === undefined) return {};
     if (isDrop(held)) return { problem: 'token_file_dropped', cause: 'the file keeps its last value' };
     const { holding: left, uid = file.uid } = record.get();
     const reloads = config.reload !== undefined;
     if (listHashPlaces(config.approval).length > 0) await loadBcrypt(ports.enableCompilers);
+    const editions = read(config, file, held);
+    const secondary = readSecondaryFile(held, files, record.get().earlier);
     const facts: FileFacts = {
-      ...read(config, file, held),
+      ...editions,
+      ...factsOfSecondary(secondary, editions, left),
       ...{ content: file.content, held, left, isConfirmed: latest?.isConfirmed === true },
       claims: ports.claimsOf(config.secret).filter((claim) => claim.id === fileIdOf(config.path)),
       units: ports.needsOfUnits?.(config),
@@ -134,7 +152,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     };
     const plan = planFile(facts);
     if (typeof plan === 'string') return { state: 'drifted', problem: plan };
-    if (plan.action !== 'nothing' && !(await write(file, plan, reloads))) return {};
+    if (plan.action !== 'nothing' && !(await write(files.primary, secondary, plan, reloads))) return {};
     await record.update({ ...plan.learned, holding: plan.holding, uid });
     if (plan.action === 'repair') await noteRepair(config);
     const isReloadDue = reloads && record.get().isReloadDue;
@@ -142,21 +160,22 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     if (isReloadDue) return state;
     // These stop a rotation before any host switches to a version that the file could not take.
     if (facts.error !== undefined) throw facts.error;
-    if (plan.action === 'nothing') await prove(config, file, facts, plan);
+    if (plan.action === 'nothing') await prove(config, listWritten(file, secondary), facts, plan);
     return state;
   }
 
   /** At the connect, at each step of a rotation until the switch, and repeatedly while the write waits for a restart. */
   async function prove(
     config: TokenFileConfig,
-    file: OpenFile,
+    files: readonly OpenFile[],
     { held, byHolding }: FileFacts,
     plan: FilePlan,
   ): Promise<void> {
     const isOld =
       proven?.held !== held || (plan.holding !== wantedOf(held) && clock.monotonic() - proven.atMs >= PROOF_MS);
     if (proven?.config === config && !(isOld && awaitsChange(held, plan))) return;
-    await file.assertReplaceable(Math.max(...[...byHolding.values()].map(({ content }) => content.length)));
+    const bytes = Math.max(...[...byHolding.values()].map(({ content }) => content.length));
+    for (const file of files) await file.assertReplaceable(bytes);
     proven = { config, held, atMs: clock.monotonic() };
   }
 
@@ -168,11 +187,11 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     return { path, places, left, ...(hasHash && { holding }), salt: id, earlier: conceal(earlier, id) };
   }
 
-  function describeContent(held: Assignment | undefined): InFile | undefined {
+  function describeContent(held: FileAssignment | undefined): InFile | undefined {
     const { holding, writes = 0, earlier } = record.get();
     if (cached === undefined || holding === undefined || held === undefined) return undefined;
     const { byHolding, copies } = cached.editions;
-    const { list } = cached.held;
+    const list = listOf(cached.held);
     const hasList = list !== undefined && (list.variable === undefined || copies.some(({ isList }) => isList));
     const shown = (one: number): number => (hasList ? one : versionIn(one));
     return {
@@ -193,12 +212,13 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
   }
 
   /** The record comes first, so that the agent recognizes the new value after a crash. */
-  async function write(file: OpenFile, { learned, content }: FilePlan, reloads: boolean): Promise<boolean> {
+  async function write(file: OpenFile, secondary: SecondaryFile, plan: FilePlan, reloads: boolean): Promise<boolean> {
+    const { learned } = plan;
     const { holding, isReloadDue, writes = 0 } = record.get();
     await record.update({ ...learned, holding: undefined, isReloadDue: reloads, writes: writes + 1 });
     let isReplaced = false;
     try {
-      isReplaced = await file.replace(content);
+      isReplaced = await replaceWithSecondary(file, secondary, plan);
     } finally {
       if (!isReplaced) {
         proven = undefined;
@@ -228,15 +248,16 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       const { name, path, secret } = config;
       [latest, hasWritten] = [holding, false];
       const isWatched = await watchIfIdle(config, holding.assignments.get(secret));
-      const found: Partial<TokenFileState> = await ports
-        .withFile(path, (file) => update(config, file, 'later'))
-        .catch(failureOf);
+      const found: Partial<TokenFileState> = await withFiles(ports, config, (files) =>
+        update(config, files, 'later'),
+      ).catch(failureOf);
       const { problem, cause = problem } = found;
-      const [gaps, inFile] = [listGaps(path), describeContent(holding.assignments.get(secret))];
+      const [gaps, inFile] = [listGaps(path), describeContent(heldFor(config))];
       const status: TokenFileState = {
         ...{ name, path, secret, inPlace: true, state: 'unwritten', version: null, live: null },
         revision: holding.assignments.get(secret)?.revision ?? null,
         shared: share(config),
+        ...(config.secondary && { hasSecondary: true }),
         isStuck: problem !== undefined,
         ...found,
         ...(inFile && { inFile }),
@@ -249,10 +270,10 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       return { status, hasWritten, warning, checkInMs: CHECK_MS[when] };
     },
     async beforeReload(config) {
-      await ports.withFile(config.path, (file) => update(config, file, 'now'));
+      await withFiles(ports, config, (files) => update(config, files, 'now'));
     },
-    storedVersion({ secret }) {
-      const held = latest?.assignments.get(secret);
+    storedVersion(config) {
+      const held = heldFor(config);
       return `${held && wantedOf(held)} ${record.get().repairsAtMs.at(-1)}`;
     },
     markLoaded: () => record.update({ isReloadDue: false }),

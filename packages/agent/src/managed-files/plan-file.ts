@@ -6,10 +6,13 @@ import type { Assignment } from '@rollcall/core/seal';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import { highestKnownToHub } from '../token-files/plan-token-file.ts';
 import type { Edition, Editions } from './edit-file.ts';
+import { type FileAssignment, listOf } from './secondary.ts';
 
 export interface FileFacts extends Editions {
   readonly content: Buffer;
-  readonly held: Assignment;
+  readonly held: FileAssignment;
+  /** Returns whether the secondary file contains what this holding needs. Absent if there is no such file. */
+  readonly hasSecondary?: ((holding: number, edition: Edition) => boolean) | undefined;
   readonly isConfirmed: boolean;
   /** The holding that the agent last left in the file. */
   readonly left: number | undefined;
@@ -38,13 +41,14 @@ export const RESTARTS_PER_HOUR = 3;
 /** Throws if the file cannot take the version that is due. */
 export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   const { byHolding, held, left, restart } = facts;
-  const present = [...byHolding].filter(([, { content }]) => content.equals(facts.content)).map(([one]) => one);
+  const inPrimary = [...byHolding].filter(([, { content }]) => content.equals(facts.content));
+  const present = inPrimary.filter((entry) => facts.hasSecondary?.(...entry) ?? true).map(([one]) => one);
   const accepted = held.accept.map(({ version }) => version);
   // A restored hub or state may have lost the version that the fleet uses.
   const highest = Math.max(...accepted, highestKnownToHub(held, facts.isConfirmed));
-  if (present.length === 0 && versionIn(left ?? 0) > highest) return 'token_file_newer';
+  if (inPrimary.length === 0 && versionIn(left ?? 0) > highest) return 'token_file_newer';
 
-  const last = left ?? present[0];
+  const last = left ?? present[0] ?? inPrimary[0]?.[0];
   const claims = [...facts.claims, ...claimsOfUnits(facts.units, restart === 'now' ? undefined : last)];
   const holding = chooseHolding({ accepted, wanted: wantedOf(held), last, claims, awaitsRestart: restart === 'later' });
   const edition = byHolding.get(holding);
@@ -89,7 +93,7 @@ export function describeFile(
 }
 
 /** Whether a rotation still has to write the file. */
-export function awaitsChange(held: Assignment, { holding }: FilePlan): boolean {
+export function awaitsChange(held: FileAssignment, { holding }: FilePlan): boolean {
   return holding !== wantedOf(held) || held.accept.some(({ version }) => version > held.send);
 }
 
@@ -101,6 +105,7 @@ export function dependsOnlyOnFile(held: Assignment | undefined): boolean {
   return held?.accept.length === 1 && held.isKey !== true;
 }
 
-export function wantedOf({ send, accept, list }: Assignment): number {
-  return holdingOf(send, list && accept.find(({ version }) => version !== send)?.version);
+export function wantedOf(held: FileAssignment): number {
+  const { send, accept } = held;
+  return holdingOf(send, listOf(held) && accept.find(({ version }) => version !== send)?.version);
 }

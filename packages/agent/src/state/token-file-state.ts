@@ -53,6 +53,7 @@ export interface TokenFileState
     | 'state'
     | 'checksTokens'
     | 'hasList'
+    | 'hasSecondary'
     | 'onlySigns'
     | 'restartsAtSwitch'
     | 'programs'

@@ -141,6 +141,7 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
     checksTokens,
     ...list,
     ...(tokenFile.inPlace && { inPlace: true, path: forHub(path) }),
+    ...(tokenFile.hasSecondary && { hasSecondary: true }),
     ...(tokenFile.onlySigns && { onlySigns: true }),
     ...cause,
     restartsAtSwitch: tokenFile.restartsAtSwitch === true,

@@ -25,6 +25,7 @@ export * from '../managed-files/lost-keys.ts';
 export * from '../managed-files/pair-login.ts';
 export * from '../managed-files/places.ts';
 export * from '../managed-files/rewrite.ts';
+export * from '../managed-files/secondary.ts';
 export * from '../managed-files/shared-file.ts';
 export type { Sought } from '../managed-files/slots.ts';
 export type { Escapes } from '../managed-files/spelling.ts';

@@ -4,8 +4,9 @@ import type { Copy } from './copies.ts';
 import { findHarm } from './find-harm.ts';
 import { digestOf, leadOf } from './find-words.ts';
 import { isHashable, renewHash } from './hashes.ts';
-import { quoteOf, separatorAfter } from './key-lists.ts';
+import { quoteOf, separatorAfter, separatorOfLines } from './key-lists.ts';
 import { applyEdits, type Edit } from './layers.ts';
+import { takesBothVersions, type ValueList } from './secondary.ts';
 import type { Sought } from './slots.ts';
 import { type Escapes, spell } from './spelling.ts';
 import { isPlainUser } from './user-places.ts';
@@ -49,8 +50,8 @@ export function rewrite(
     const beside = copies.filter((one) => one.layer === layer);
     const harm = isComment ? undefined : findHarm(layer.text, copy, beside, next);
     if (harm !== undefined) refuse(harm);
-    const keys = !other || isComment || !list ? [next] : copy.isList ? [other] : list.variable ? [next] : [next, other];
-    const separator = keys.length === 1 ? '' : separatorAfter(leadOfCopy(copy), list);
+    const keys = valuesAt(copy, list, next, other);
+    const separator = keys.length < 2 ? '' : separatorOf(copy, list);
     const text = keys
       .map(({ secret }) => write(secret, escapesOf(copy, beside), leadOfCopy(copy)))
       .join(separator ?? refuse('the key is not written as a list in quotes'));
@@ -68,6 +69,18 @@ export function rewrite(
       .filter(({ opening }) => other ?? !opening)
       .flatMap((copy) => (copy.hash ? editHash(copy, next, hashes) : copy.isUser ? editUser(copy, next) : edit(copy))),
   );
+}
+
+/** Returns the values that belong at this copy, in their order. */
+export function valuesAt(copy: Copy, list: ValueList | undefined, next: Value, other: Value | undefined): Value[] {
+  if (copy.isComment || copy.hash) return [next];
+  if (other === undefined) return copy.isList && list?.isEmptyWhenIdle ? [] : [next];
+  if (copy.isList) return [other];
+  return takesBothVersions(list, copy.name) ? [next, other] : [next];
+}
+
+function separatorOf(copy: Copy, list: ValueList | undefined): string | undefined {
+  return list?.format === 'lines' ? separatorOfLines(copy.layer.text, copy) : separatorAfter(leadOfCopy(copy), list);
 }
 
 function editHash(copy: Copy, next: Value, hashes: Sought['hashes']): Edit {

@@ -1,12 +1,12 @@
 /** Token file configuration: which secret a file holds, and how to reload the program that reads it. */
 
-import type { Approval } from '@rollcall/core/internal/managed-files';
+import { type Approval, parseSecondary, SECONDARY_FORMS, type Secondary } from '@rollcall/core/internal/managed-files';
 import { isServiceIdentity } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type JwtConfig, jwtOf, jwtTable, problemsOfJwt } from './audience-config.ts';
 import { type CertificateProbe, certificateProbeOf, problemsOfCertificateProbe } from './certificate-probe-config.ts';
 import { accountKind, type ConfigKind, isPlainPath, oneOf, trueOrFalse } from './config-kinds.ts';
-import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
+import { type ConfigList, type ItemOf, type ItemProblem, listOf } from './config-list.ts';
 import { problemsOfReload, reloadOf, reloadTable, type TokenFileReload } from './reload-config.ts';
 import { problemsOfService, type ServiceConfig, serviceOf, serviceTable } from './service-config.ts';
 import { problemsOfStore, type StoreConfig, storeOf, storeTable } from './store-config.ts';
@@ -21,6 +21,8 @@ export interface TokenFileConfig extends JwtConfig {
   readonly inPlace?: true;
   /** Where that file may change. Without it, the agent infers the places. */
   readonly approval?: Approval;
+  /** Where the program of that file reads the second token that it accepts. */
+  readonly secondary?: Secondary;
   readonly store?: StoreConfig;
   /** Restarted when their Kubernetes Secret changes. */
   readonly workloads?: readonly string[];
@@ -104,6 +106,14 @@ const variable: ConfigKind<string> = {
   accepts: 'must be the name of a variable: letters, digits and _, not starting with a digit',
 };
 
+const secondaryKind: ConfigKind<Secondary> = {
+  parse: (value) => {
+    const secondary = typeof value === 'string' ? parseSecondary(value) : undefined;
+    return secondary?.kind === 'file' && tokenFilePath.parse(value) === undefined ? undefined : secondary;
+  },
+  accepts: `must be ${SECONDARY_FORMS}`,
+};
+
 export { name as nameKind, trueOrFalse };
 
 const itemTable = {
@@ -121,6 +131,22 @@ const itemTable = {
     kind: trueOrFalse,
     about:
       'Set by `rollcall service connect`: path is a file of your own, in which the agent replaces only the secret: docs/reference/managed-files.md.',
+    example: 'true',
+    isAlternative: true,
+  },
+  secondary: {
+    key: 'secondary',
+    kind: secondaryKind,
+    about:
+      'Set by `rollcall service connect --secondary`: the file, variable or list from which the program reads a second accepted token: docs/reference/checks.md.',
+    example: '/etc/fleet/node-token.secondary',
+    isAlternative: true,
+  },
+  secondaryEmpty: {
+    key: 'secondary_empty',
+    kind: trueOrFalse,
+    about:
+      'Between rotations, the secondary is empty instead of repeating the primary. The server must reject an empty token.',
     example: 'true',
     isAlternative: true,
   },
@@ -216,9 +242,11 @@ const verifierOnly = ['probeUrl', 'probeCommand', 'reloadHaproxySocket'] as cons
 /** `rollcall run` restarts its programs, and takes the other settings as flags. */
 const withRun: ReadonlySet<string> = new Set(['name', 'path', 'secret', 'mode', 'owner', 'group', 'run', 'socket']);
 
-/** A managed file keeps its format and permissions, and has one version. */
+/** A managed file keeps its format and permissions. */
 const withInPlace: ReadonlySet<string> = new Set(
-  ['name', 'path', 'secret', 'inPlace', ...Object.keys(reloadTable)].filter((name) => name !== 'reloadHaproxySocket'),
+  ['name', 'path', 'secret', 'inPlace', 'secondary', 'secondaryEmpty', ...Object.keys(reloadTable)].filter(
+    (name) => name !== 'reloadHaproxySocket',
+  ),
 );
 
 /** The directory has only public keys, which a program reads for each sign-on. */
@@ -239,6 +267,8 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
         .filter((name) => !allowed.has(name) || (name === 'secret' && item.secret === 'master'))
         .map((name) => ({ name, problem: `cannot be combined with ${key}` }));
     if (item.run !== undefined) return onlyWith('run', withRun);
+    const secondaryProblems = problemsOfSecondary(item);
+    if (secondaryProblems.length > 0) return secondaryProblems;
     if (item.inPlace) return [...onlyWith('in_place', withInPlace), ...problemsOfReload({ ...item, sendOnly: true })];
     if (item.identity !== undefined) {
       const refused = tokenOnly.filter((name) => item[name] !== undefined);
@@ -293,6 +323,9 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
       ...(rest.run && { run: rest.run }),
       ...(sendOnly === true ? { sendOnly } : {}),
       ...(rest.inPlace === true && { inPlace: true, sendOnly: true }),
+      ...(rest.secondary && {
+        secondary: { ...rest.secondary, ...(rest.secondaryEmpty && { isEmptyWhenIdle: true }) },
+      }),
       ...(rest.workloads && { workloads: rest.workloads }),
       ...storeOf({ name, ...(template && { template }), ...rest }),
     };
@@ -302,6 +335,24 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
 });
 
 const DEFAULT_MODE = 0o640;
+
+function problemsOfSecondary(
+  item: ItemOf<typeof itemTable>,
+): readonly { readonly name: 'secondary' | 'secondaryEmpty'; readonly problem: string }[] {
+  const { secondary, secondaryEmpty, inPlace, path } = item;
+  if (secondaryEmpty && (secondary === undefined || secondary.kind === 'list'))
+    return [{ name: 'secondaryEmpty', problem: 'requires a secondary that is a file or a variable' }];
+  if (secondary === undefined) return [];
+  if (!inPlace) return [{ name: 'secondary', problem: 'requires in_place' }];
+  if ((item.restartUnit ?? item.restartCommand) !== undefined)
+    return [{ name: 'secondary', problem: 'cannot be combined with a restart; list the unit under units instead' }];
+  return secondaryFileOf(item) === path ? [{ name: 'secondary', problem: 'must be another file than path' }] : [];
+}
+
+/** Returns the path of the secondary, if that is a file. */
+export function secondaryFileOf({ secondary }: { readonly secondary?: Secondary | undefined }): string | undefined {
+  return secondary?.kind === 'file' ? secondary.path : undefined;
+}
 
 export function clashes(
   tokenFile: TokenFileConfig,
@@ -316,7 +367,11 @@ export function clashes(
     if (inPlace && tokenFile.inPlace) return path === tokenFile.path && secret === tokenFile.secret;
     return store ? path === tokenFile.path : isWithin(path, tokenFile.path) || isWithin(tokenFile.path, path);
   });
+  const usesSecondaryOf = (owner: TokenFileConfig, other: TokenFileConfig): boolean =>
+    owner.secondary?.kind === 'file' && [other.path, secondaryFileOf(other)].includes(owner.secondary.path);
+  const sameSecondary = earlier.some((one) => usesSecondaryOf(one, tokenFile) || usesSecondaryOf(tokenFile, one));
   return [
+    ...(sameSecondary ? [{ index, name: 'path', problem: 'the secondary of a token file cannot be shared' }] : []),
     ...(sameName ? [{ index, name: 'name', problem: 'another token file has this name' }] : []),
     ...(samePlace ? [{ index, name: tokenFile.store ? 'store' : 'path', problem: 'overlaps another token file' }] : []),
     ...(sameSocket ? [{ index, name: 'socket', problem: 'another token file has this socket' }] : []),

@@ -174,6 +174,8 @@ export const tokenFileReport = Type.Object({
   hasList: Type.Optional(Type.Boolean()),
   /** It is a managed file. */
   inPlace: Type.Optional(Type.Boolean()),
+  /** Its server also reads a second accepted token, from a location that the agent keeps up to date. */
+  hasSecondary: Type.Optional(Type.Boolean()),
   /** Of a managed file, whose name means nothing to people. */
   path: Type.Optional(sentence(limits.placeCharacters)),
   /** For a key without a list: the file has `send_only`. */
@@ -212,6 +214,11 @@ export const serviceReport = Type.Object({
   /** The version that the proxy sends to the service as its fixed inner token. */
   innerVersion: Type.Optional(count(1)),
   wrapper: Type.Optional(wrapperNotes),
+  /**
+   * Present if a check command tests the service: `two_versions` if the server accepts both versions at once, `one_version`
+   * if it has not shown that, `front` if a front does so for it, or `health` if the command cannot verify a version.
+   */
+  check: Type.Optional(word()),
   /** Why the probe failed. */
   problem: Type.Optional(word()),
   /** Who called the service, and with which version; `null`: currently unknown. */

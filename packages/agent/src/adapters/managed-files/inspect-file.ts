@@ -2,10 +2,11 @@
 import { spawnSync } from 'node:child_process';
 import { lstatSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { type Assignment, isDrop } from '@rollcall/core/seal';
+import { isDrop } from '@rollcall/core/seal';
 import { loadBcrypt } from '@rollcall/run/internal/templates';
 import { readTokens } from '../../listener/acceptance.ts';
 import { approvePlaces, type Choices, type Proposal } from '../../managed-files/approve-places.ts';
+import type { FileAssignment } from '../../managed-files/secondary.ts';
 import { loadState } from '../../state/load.ts';
 import { resolveDirectory, systemFiles } from '../system/system-files.ts';
 import { withFile } from './with-file.ts';
@@ -14,7 +15,7 @@ export interface HeldSecret {
   readonly secret: string;
   /** Accepted and disabled ones. */
   readonly versions: readonly { readonly version: number; readonly token: string }[];
-  readonly assignment: Assignment;
+  readonly assignment: FileAssignment;
 }
 
 export async function readHeldSecrets(stateDir: string): Promise<HeldSecret[]> {

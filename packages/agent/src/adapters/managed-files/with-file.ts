@@ -68,6 +68,7 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   return await use({
     content: buffer.subarray(0, bytesRead),
     uid: Number(stats.uid),
+    mode: Number(stats.mode),
     // A real rename would restart programs that watch the file, and detach it from containers that mount it.
     assertReplaceable: async (bytes) => {
       await replaceIf(Buffer.alloc(bytes, '\n'), async () => {
@@ -79,12 +80,25 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
         return false;
       });
     },
-    replace: (content) =>
+    replace: (content, confirm) =>
       replaceIf(content, async () => {
         const now = await lstat(own, { bigint: true });
-        return now.ino === stats.ino && now.ctimeNs === stats.ctimeNs && now.size === stats.size;
+        const isUnchanged = now.ino === stats.ino && now.ctimeNs === stats.ctimeNs && now.size === stats.size;
+        return isUnchanged && ((await confirm?.()) ?? true);
       }),
   });
+}
+
+/** Gives a file the owner, mode and attributes of `model`. Creates it empty if it does not exist. Follows no link. */
+export async function makeFileLike(path: string, model: string): Promise<void> {
+  await using source = await open(model, READ);
+  await using folder = await open(dirname(path), constants.O_DIRECTORY);
+  const within = `/proc/self/fd/${folder.fd}`;
+  if ((await readlink(within)) !== dirname(path)) throw unusable('ELOOP');
+  await using file = await open(`${within}/${basename(path)}`, READ | constants.O_CREAT, 0o600);
+  const stats = await file.stat();
+  if (!stats.isFile() || stats.nlink > 1) throw unusable('it is not a regular file with one name');
+  await copyPermissions(source, await source.stat({ bigint: true }), file);
 }
 
 async function mountOf({ fd }: FileHandle): Promise<string | undefined> {

@@ -1,5 +1,6 @@
 /** Lists the paths to search for token copies, excluding the files that the agent wrote itself. */
 import { join } from 'node:path';
+import { secondaryFileOf } from '@rollcall/protocol/internal/managed-files';
 import { defaultScanPaths, type SearchedPlaces } from '../../scan/search.ts';
 import type { LiveOptions } from '../../startup/reload.ts';
 import { listOwnKeys, searchedStores } from '../../stores/searched-stores.ts';
@@ -21,7 +22,15 @@ export async function searchedPlaces(
   const written = tokenFiles.map(async ({ path }) => join(await resolveDirectory(parentOf(path)), prefixOf(path)));
   const managed = tokenFiles
     .filter(({ inPlace }) => inPlace)
-    .map(({ path, secret, reload }) => ({ path, secret, reloads: reload && ('unit' in reload ? reload.unit : 'any') }));
+    .flatMap((file) => {
+      const { secret, reload } = file;
+      const reloads = reload && ('unit' in reload ? reload.unit : 'any');
+      return [file.path, secondaryFileOf(file) ?? []].flat().map((path) => ({ path, secret, reloads }));
+    });
+  const withSecondaries = (paths: readonly string[]): string[] => [
+    ...paths,
+    ...tokenFiles.flatMap((file) => (paths.includes(file.path) && secondaryFileOf(file)) || []),
+  ];
   const records = { files: systemTokenFileStorage, directory: stateDirectory };
   const stores = await searchedStores(records, tokenFiles, namespaces);
   return {
@@ -31,7 +40,11 @@ export async function searchedPlaces(
     excluded: [`${stateDirectory}/`, ...(await Promise.all(written))],
     ...(managed.length > 0 && { managed }),
     ...(units.length > 0 && {
-      units: units.map(({ unit, files, secrets }) => ({ unit, files, ...(secrets && { secrets }) })),
+      units: units.map(({ unit, files, secrets }) => ({
+        unit,
+        files: withSecondaries(files),
+        ...(secrets && { secrets }),
+      })),
     }),
     ...(namespaces.length > 0 && { cluster: { namespaces, ownSecrets: await listOwnKeys(records, tokenFiles) } }),
     ...(stores.length > 0 && { stores }),
