@@ -2,7 +2,7 @@
 export { withFile } from '../adapters/managed-files/with-file.ts';
 export { askTurn } from '../adapters/status/status-socket.ts';
 export { runAsRoot } from '../adapters/units/run-side-unit.ts';
-export { listAddresses, systemd } from '../adapters/units/systemd.ts';
+export { listAddresses, listKilledChildren, systemd } from '../adapters/units/systemd.ts';
 export { unitOfCgroup } from '../scan/launchers.ts';
 export { SYSTEM_PATH } from '../token-files/reload-program.ts';
 export { judgeRestart } from '../units/judge-restart.ts';

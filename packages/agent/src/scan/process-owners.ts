@@ -37,6 +37,16 @@ export function isOperators({ args: [program = '', ...rest] }: RunningProcess, h
   return name === 'rollcall' ? !rest.includes('run') : SHELL.test([name, ...rest].join(' ')) && hasTerminal();
 }
 
+/** Begins the name of the temporary unit of a check, which is also the last argument of its shell. */
+export const CHECK_PREFIX = 'rollcall-check-';
+
+/** Returns whether the process belongs to a check, which has a value in its environment only for one request. */
+export function isOfCheck(one: RunningProcess, processes: Processes): boolean {
+  const isShellOfCheck = ({ args }: RunningProcess): boolean =>
+    args.length === 4 && args[3]?.startsWith(CHECK_PREFIX) === true;
+  return one.unit?.startsWith(CHECK_PREFIX) === true || lineageOf(one, processes).some(isShellOfCheck);
+}
+
 /** The process, and then its ancestors. */
 export function lineageOf(first: RunningProcess, processes: Processes): RunningProcess[] {
   const lineage = new Set([first]);

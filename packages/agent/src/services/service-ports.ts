@@ -3,6 +3,7 @@
 import type { Claim } from '@rollcall/core/internal/run';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { ServiceConfig, TokenFileConfig } from '@rollcall/protocol';
+import type { CheckPorts } from '../checks/check-ports.ts';
 import type { VerifyJwt } from '../identities/verify-jwt.ts';
 import type { ProbeOutcome, ProbeResult } from '../listener/probe-plan.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
@@ -45,5 +46,7 @@ export interface ServicePorts {
   /** Absent if services have no real sockets. */
   readonly listConnections?: ListConnections;
   /** Absent if services get their tokens without token files. */
-  readonly tokenFiles?: ((name: string) => readonly TokenFileState[]) | undefined;
+  readonly tokenFiles?: ((name?: string) => readonly TokenFileState[]) | undefined;
+  /** Absent if this agent runs no checks. */
+  readonly checks?: CheckPorts;
 }

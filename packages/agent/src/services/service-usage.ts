@@ -8,10 +8,10 @@ import { limits } from '@rollcall/core/limits';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { CoverageGap, TokenReport } from '@rollcall/protocol';
 import type { AcceptedToken } from '../listener/acceptance.ts';
+import { NONCE_BYTES } from '../listener/probe-marks.ts';
 import { continueTokenCounters, type SeenCaller, type TokenCounters } from '../listener/token-counters.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { type ReportClock, reportClock } from './date-uses.ts';
-import { NONCE_BYTES } from './probe-marks.ts';
 
 const SESSION_BYTES = 16;
 const MOST_PODS = 100_000;

@@ -11,6 +11,8 @@ import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
 import type { AgentProbeAnswer, CoverageGap, ServiceReport, ServiceStatus, TokenReport } from '@rollcall/protocol';
 import { createCallerAddress } from '@rollcall/protocol/internal/network';
+import type { CheckedServer } from '../checks/check-service.ts';
+import { createProbeMarks, NONCE_BYTES, withoutMark } from '../listener/probe-marks.ts';
 import { probeResultOf } from '../listener/probe-plan.ts';
 import { createProbes, type ProbedVerifier } from '../listener/probes.ts';
 import type { SeenCaller } from '../listener/token-counters.ts';
@@ -19,7 +21,6 @@ import { causeText } from '../state/files-on-disk.ts';
 import { createAccessLog, type LoggedRequest } from './access-log.ts';
 import { type CheckView, checkCaller, createJwtCheck, createServiceTokens, type ServiceToken } from './check-caller.ts';
 import { UseDates } from './date-uses.ts';
-import { createProbeMarks, NONCE_BYTES, withoutMark } from './probe-marks.ts';
 import { createReportingProof } from './reporting-proof.ts';
 import type { ServicePorts, ServiceRequests, ServiceSockets, ServiceTokenFile } from './service-ports.ts';
 import { createServiceUsage, parseUsageReport, readKeptService, type UsageReport } from './service-usage.ts';
@@ -37,7 +38,7 @@ const SERVICE_PROBE_PASSES = 3;
 export type ProbedService = NonNullable<AgentProbeAnswer['services']>[number];
 
 export interface Service {
-  readonly config: ServiceTokenFile;
+  readonly config: ServiceTokenFile | CheckedServer;
   hold(assignments: ReadonlyMap<string, Assignment>): void;
   /** Opens the sockets, reads the access log and starts a probe, each if it is due. */
   step(): Promise<void>;

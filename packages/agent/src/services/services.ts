@@ -16,6 +16,9 @@ import type {
   TokenFileConfig,
   TokenReport,
 } from '@rollcall/protocol';
+import type { CheckConfig } from '@rollcall/protocol/internal/checks';
+import type { CheckPorts } from '../checks/check-ports.ts';
+import { CHECK_URL, createCheckService, describeServer } from '../checks/check-service.ts';
 import { memoize } from '../reports/memoize.ts';
 import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
@@ -23,6 +26,8 @@ import { causeOf } from '../state/files-on-disk.ts';
 import { createProxyService } from './proxy-service.ts';
 import { createService, type ProbedService, type Service } from './service.ts';
 import type { ServicePorts, ServiceTokenFile } from './service-ports.ts';
+
+type ServiceSettings = Service['config'];
 
 export const ACCESS_LOG_CHECK_MS = 1_000;
 
@@ -34,7 +39,7 @@ interface ServicesPorts extends ServicePorts {
 export interface Services {
   /** Sets the host's assignments. Every accepted version must already be on disk. */
   readonly hold: (assignments: ReadonlyMap<string, Assignment>) => void;
-  readonly configure: (tokenFiles: readonly TokenFileConfig[]) => void;
+  readonly configure: (tokenFiles: readonly TokenFileConfig[], checks?: readonly CheckConfig[]) => void;
   readonly reports: ReportsPort;
   readonly status: () => readonly ServiceStatus[];
   /** Probes every service now, or only the named one. */
@@ -50,12 +55,13 @@ export function createServices(
   ports: ServicesPorts,
   configured: readonly TokenFileConfig[],
   kept: JsonValue | undefined,
+  configuredChecks: readonly CheckConfig[] = [],
 ): Services {
   const { clock, log } = ports;
   const news = createWakeup();
   const before = readStored(kept);
   let assignments: ReadonlyMap<string, Assignment> = new Map();
-  let wanted = servicesOf(configured);
+  let wanted = servicesOf(configured, configuredChecks);
   /** The counts that are on disk. */
   let stored = new Map<Service, TokenReport>();
   /** What those counts did not cover. A gap ends only when the counts that fill it are reported. */
@@ -68,9 +74,12 @@ export function createServices(
   let isWriteDue = true;
   let storeProblem: string | undefined;
 
-  const start = (config: ServiceTokenFile, kept: JsonValue | undefined, isWhole: boolean): Service => {
-    const create = config.run === 'proxy' ? createProxyService : createService;
-    const service = create(ports, config, { kept, isWhole, onReport: news.notify });
+  const start = (config: ServiceSettings, kept: JsonValue | undefined, isWhole: boolean): Service => {
+    const options = { kept, isWhole, onReport: news.notify };
+    const service =
+      'command' in config
+        ? createCheckService({ ...ports, checks: ports.checks as CheckPorts }, config, options)
+        : (config.run === 'proxy' ? createProxyService : createService)(ports, config, options);
     service.hold(assignments);
     return service;
   };
@@ -168,8 +177,8 @@ export function createServices(
       for (const service of services) service.hold(next);
       isWriteDue = true;
     },
-    configure: (tokenFiles) => {
-      wanted = servicesOf(tokenFiles);
+    configure: (tokenFiles, checks = []) => {
+      wanted = servicesOf(tokenFiles, checks);
     },
     reports: {
       take() {
@@ -226,19 +235,27 @@ export function createServices(
   };
 }
 
-const textOf = memoize((config: ServiceTokenFile) => JSON.stringify(config));
+const textOf = memoize((config: ServiceSettings) => JSON.stringify(config));
 
-function isSame(service: Service | undefined, config: ServiceTokenFile): boolean {
+function isSame(service: Service | undefined, config: ServiceSettings): boolean {
   return service !== undefined && textOf(service.config) === textOf(config);
 }
 
 /** For a service that was added or changed since the last pass. */
-function pendingStatus({ name, secret, service }: ServiceTokenFile): ServiceStatus {
-  return { name, secret, url: service.probeUrl, passed: null, reports: null, problem: null };
+function pendingStatus(config: ServiceSettings): ServiceStatus {
+  const { name, secret } = config;
+  const url = 'command' in config ? CHECK_URL : config.service.probeUrl;
+  return { name, secret, url, passed: null, reports: null, problem: null };
 }
 
-function servicesOf(tokenFiles: readonly TokenFileConfig[]): readonly ServiceTokenFile[] {
-  return tokenFiles.filter((one): one is ServiceTokenFile => one.service !== undefined);
+function servicesOf(
+  tokenFiles: readonly TokenFileConfig[],
+  checks: readonly CheckConfig[],
+): readonly ServiceSettings[] {
+  return [
+    ...tokenFiles.filter((one): one is ServiceTokenFile => one.service !== undefined),
+    ...checks.map((check) => describeServer(check, tokenFiles)),
+  ];
 }
 
 type Stored = ReturnType<typeof storedServices>;
@@ -248,7 +265,7 @@ function readStored(kept: JsonValue | undefined): Stored {
   return kept === undefined ? { isWhole: false, services: [] } : storedServices(kept, 'services');
 }
 
-function isOf(kept: JsonValue, { name, secret }: ServiceTokenFile): boolean {
+function isOf(kept: JsonValue, { name, secret }: ServiceSettings): boolean {
   const one = decode.anyObject(kept, 'service');
   return one['name'] === name && one['secret'] === secret;
 }

@@ -9,6 +9,7 @@ import {
   type TokenFileConfig,
 } from '@rollcall/protocol';
 import type { LogLevel } from '@rollcall/protocol/adapters/log';
+import type { CheckConfig } from '@rollcall/protocol/internal/checks';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
 
 /** Throws if the configuration is invalid, and then changes nothing. */
@@ -19,6 +20,7 @@ export interface LiveOptions {
   readonly logLevel?: LogLevel | undefined;
   readonly tokenFiles?: readonly TokenFileConfig[] | undefined;
   readonly units?: readonly UnitConfig[] | undefined;
+  readonly checks?: readonly CheckConfig[] | undefined;
   readonly issuers?: readonly IssuerConfig[] | undefined;
   readonly scanPaths?: readonly string[] | undefined;
   readonly scanProcesses?: 'all' | 'none' | number | undefined;
@@ -40,8 +42,8 @@ export function createReload(
     try {
       const next = await started.reload();
       const { changed, needRestart } = compareConfig(agentConfigTable, { ...running }, { ...next });
-      const { logLevel, tokenFiles, units, issuers, scanPaths, scanProcesses, scanNamespaces } = next;
-      const live = { logLevel, tokenFiles, units, issuers, scanPaths, scanProcesses, scanNamespaces };
+      const { logLevel, tokenFiles, units, checks, issuers, scanPaths, scanProcesses, scanNamespaces } = next;
+      const live = { logLevel, tokenFiles, units, checks, issuers, scanPaths, scanProcesses, scanNamespaces };
       running = { ...running, ...live };
       await take(live);
       log.info('reloaded the configuration', { changed, needRestart });

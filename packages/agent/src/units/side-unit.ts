@@ -55,6 +55,13 @@ export function formatSideUnit({ command, model, substitutes = [], settings = []
   ].join('\n');
 }
 
+/** Returns the text of an `EnvironmentFile` that sets these variables. */
+export function formatEnvironmentFile(variables: Readonly<Record<string, string>>): string {
+  return Object.entries(variables)
+    .map(([key, text]) => `${key}="${text.replaceAll(/["\\`$]/g, '\\$&')}"\n`)
+    .join('');
+}
+
 function copySettings({ properties, texts, resolve }: Model, substitutes: readonly Substitute[]): string[] {
   const { Id = '', User, Group } = properties;
   const copyOf = (path: string): string =>

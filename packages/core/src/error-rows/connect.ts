@@ -20,4 +20,9 @@ export const connectRows = {
   unit_serves_tls: [409, 2, 'The server terminates TLS itself, so --listen would break every HTTPS request. Nothing was changed.', 'Run `rollcall service connect UNIT` on a terminal, without --listen or other flags. It asks for a command that tests the token.'],
   front_failed: [409, 1, 'The front did not work with this server, so the unit is as before.', 'Read `journalctl -u "rollcall-front-*"`, correct the flags, and repeat the command.'],
   on_demand_unsupported: [409, 2, 'The front of this unit cannot run only around its restarts.', 'Repeat the command without --on-demand.'],
+  // --- Connecting a server with a check
+  check_unusable: [409, 3, 'The command of --check does not succeed with the current secret, so nothing was changed.', 'Make sure that the server is running. The command gets the value in the file $SECRET_FILE, runs as the user of the unit, and must exit with 0.'],
+  check_unsupported: [409, 2, 'Rollcall cannot use this check or secondary for the program.', 'See docs/reference/checks.md.'],
+  secondary_unproven: [409, 3, 'The server did not accept a trial token in its secondary, so the change was undone.', 'Check that --secondary names the file, variable or list from which the server reads its second token.'],
+  usage_metric_unproven: [409, 3, 'The metric does not count the requests that use the secondary token, so nothing was connected.', 'Look up the counter on the server\'s page of metrics, and repeat the command with its name and labels. Or leave out --usage-metric.'],
 } as const;

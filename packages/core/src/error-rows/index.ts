@@ -4,6 +4,7 @@ import { admissionRows } from './admission.ts';
 import { adoptionRows } from './adoption.ts';
 import { agentRows } from './agent.ts';
 import { backupRows } from './backups.ts';
+import { checkRows } from './checks.ts';
 import { connectRows } from './connect.ts';
 import { hubRows } from './hub.ts';
 import { identityRows } from './identities.ts';
@@ -46,6 +47,7 @@ type Rows = typeof requestRows &
   typeof admissionRows &
   typeof connectRows &
   typeof unitRows &
+  typeof checkRows &
   typeof jwtRows &
   typeof runRows &
   typeof serviceRows;
@@ -72,6 +74,7 @@ export const rows: Rows = {
   ...admissionRows,
   ...connectRows,
   ...unitRows,
+  ...checkRows,
   ...jwtRows,
   ...serviceRows,
   ...runRows,

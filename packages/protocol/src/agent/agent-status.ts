@@ -47,6 +47,8 @@ const serviceStatus = Type.Object({
   /** Whether it has reported every accepted request of the latest probe. */
   reportedLastProbe: Type.Optional(Type.Boolean()),
   wrapper: Type.Optional(wrapperNotes),
+  /** Present if a check command tests it. `coverage` is the `check` of its report. */
+  check: Type.Optional(Type.Object({ unit: Type.Optional(sentence(limits.placeCharacters)), coverage: word() })),
   problem: nullable(word()),
   /** What a failed probe sent and got, without the token. */
   detail: Type.Optional(sentence(3 * limits.probeUrlCharacters)),

@@ -3,6 +3,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { readApproval } from './approval-line.ts';
+import { checkList, findRepeatedChecks } from './check-config.ts';
 import { type ConfigOf, type Given, readConfig } from './config-file.ts';
 import {
   address,
@@ -160,6 +161,13 @@ export const agentConfigTable = {
     about: 'Set by `rollcall service connect`: systemd units that the agent restarts after their managed files change.',
     example: '',
   },
+  checks: {
+    key: 'checks',
+    kind: checkList,
+    isLive: true,
+    about: 'Set by `rollcall service connect --check`: commands that test a secret against the real server.',
+    example: '',
+  },
   issuers: {
     key: 'issuers',
     kind: issuerList,
@@ -200,13 +208,14 @@ export function readAgentConfig(
 const dropInTable = {
   tokenFiles: agentConfigTable.tokenFiles,
   units: agentConfigTable.units,
+  checks: agentConfigTable.checks,
   issuers: agentConfigTable.issuers,
 };
 
-/** A drop-in file can only add token files, units and issuers, so no file overrides another. */
+/** A drop-in file can only add token files, units, checks and issuers, so no file overrides another. */
 function withDropIn(config: AgentConfig, dropIn: ConfigSource): AgentConfig {
   const { tokenFiles: earlier = [] } = config;
-  const { tokenFiles: added = [], units, issuers } = readConfig(dropInTable, dropIn, {}, {});
+  const { tokenFiles: added = [], units, checks, issuers } = readConfig(dropInTable, dropIn, {}, {});
   const problems = added
     .flatMap((tokenFile, index) => clashes(tokenFile, index, earlier))
     .map(({ name, problem }) => `${dropIn.file}: token_files.${name}: ${problem}`);
@@ -221,13 +230,14 @@ function withDropIn(config: AgentConfig, dropIn: ConfigSource): AgentConfig {
     ...config,
     tokenFiles: [...earlier, ...added.map((tokenFile) => (approval ? { ...tokenFile, approval } : tokenFile))],
     ...(units && { units: [...(config.units ?? []), ...units] }),
+    ...(checks && { checks: [...(config.checks ?? []), ...checks] }),
     ...(issuers && { issuers: [...(config.issuers ?? []), ...issuers] }),
   };
 }
 
 /** Throws `config_invalid` for values that contradict each other. */
 function assertAgentConfig(config: AgentConfig): void {
-  const { join, masterFile, incarnation, stateDir, tokenFiles = [] } = config;
+  const { join, masterFile, incarnation, stateDir, tokenFiles = [], checks = [] } = config;
   const problems = [
     findJwtProblem(config),
     join !== undefined && masterFile !== undefined
@@ -236,6 +246,7 @@ function assertAgentConfig(config: AgentConfig): void {
     incarnation !== undefined && masterFile === undefined
       ? 'incarnation: requires master_file; a joining host gets its incarnation from the hub'
       : undefined,
+    ...findRepeatedChecks(tokenFiles, checks).map(({ problem }) => `checks.name: ${problem}`),
     ...tokenFiles.map((tokenFile) => outsideState(tokenFile, stateDir)),
   ].filter((problem) => problem !== undefined);
   if (problems.length > 0) throw new RollcallError('config_invalid', { problems });

@@ -36,7 +36,7 @@ const service: ConfigKind<string> = {
   accepts: 'must be the full name of a service, for example web.service',
 };
 
-const unitKind: ConfigKind<string> = {
+export const unitKind: ConfigKind<string> = {
   parse: (value) => (typeof value === 'string' && parseComposeUnit(value) ? value : service.parse(value)),
   accepts: `${service.accepts}, or compose:PROJECT/SERVICE`,
 };
@@ -54,7 +54,7 @@ const files: ConfigKind<readonly string[]> = {
   accepts: `must be a list of 1 to ${MAX_FILES} absolute paths`,
 };
 
-const script: ConfigKind<string> = {
+export const scriptKind: ConfigKind<string> = {
   parse: (value) => (typeof value === 'string' && value.trim() !== '' && !value.includes('\0') ? value : undefined),
   accepts: 'must be a line for the shell',
 };
@@ -104,14 +104,14 @@ const itemTable = {
   },
   reencrypt: {
     key: 'reencrypt',
-    kind: script,
+    kind: scriptKind,
     about: 'For a key that encrypts: rewrites all data with the new version.',
     example: './manage reencrypt',
     isAlternative: true,
   },
   verify: {
     key: 'verify',
-    kind: script,
+    kind: scriptKind,
     about: 'Fails unless the key that it gets decrypts all data.',
     example: './manage read-all',
     isAlternative: true,

@@ -2,8 +2,9 @@
 import { type Container, isComposeUnit } from '@rollcall/core/internal/units';
 import { attributeCopies, findUnconnected, withoutConnected } from '../../scan/attribute-copies.ts';
 import type { Findings } from '../../scan/findings.ts';
+import { isOrdinaryUnit } from '../../scan/process-owners.ts';
 import type { SearchRequest, TokenCopy } from '../../scan/search.ts';
-import { listProcesses, startedBeforeChange } from '../system/read-proc.ts';
+import { listeningPorts, listProcesses, startedBeforeChange } from '../system/read-proc.ts';
 import { askDocker, describeContainers } from './list-containers.ts';
 import { listPrograms } from './list-programs.ts';
 import { createNamedFiles } from './named-files.ts';
@@ -30,6 +31,18 @@ export async function findReaders(paths: readonly string[]): Promise<ReadonlyMap
   if (!thisSystem.hasSystemd()) return findReadersAmong(paths, [], thisSystem);
   const docker = await askDocker({});
   return findReadersAmong(paths, listProcesses(), thisSystem, docker);
+}
+
+/** Returns the running systemd services that listen on a TCP port, apart from those of the system itself. Call it as root. */
+export function listListeningUnits(): string[] {
+  const byUnit = Map.groupBy(listProcesses().map(thisSystem.readProcess), ({ unit }) => unit);
+  const isCandidate = (unit: string | undefined): unit is string =>
+    isOrdinaryUnit(unit) && /^(?!systemd-|user@).*\.service$/.test(unit);
+  return [...byUnit]
+    .flatMap(([unit, members]) =>
+      isCandidate(unit) && listeningPorts(members.map(({ pid }) => pid)).length > 0 ? unit : [],
+    )
+    .sort();
 }
 
 export function findReadersAmong(

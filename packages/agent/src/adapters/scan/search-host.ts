@@ -15,7 +15,7 @@ import { createFindings, type Findings, tokensIn } from '../../scan/findings.ts'
 import { isDatabaseServer, listUsedSettings } from '../../scan/first-start.ts';
 import { createHashSearch, type HashSearch } from '../../scan/hashes.ts';
 import { isCronFile, unitOfFile } from '../../scan/launchers.ts';
-import { isOperators, type RunningProcess } from '../../scan/process-owners.ts';
+import { isOfCheck, isOperators, type RunningProcess } from '../../scan/process-owners.ts';
 import type { SearchedPlaces, SearchedToken, SearchRequest, SearchResult, TokenCopy } from '../../scan/search.ts';
 import { findUntracked } from '../run/find-untracked.ts';
 import {
@@ -103,9 +103,10 @@ function* listSources(
 ): Generator<Source, void> {
   const { running, containers } = programs;
   const containerOf = new Map(containers.flatMap((one) => one.members.map(({ pid }) => [pid, one] as const)));
+  const byPid = new Map(running.map((one) => [one.pid, one]));
   for (const one of running) {
     const { pid } = one;
-    if (isOperators(one, () => readsTerminal(pid))) continue;
+    if (isOperators(one, () => readsTerminal(pid)) || isOfCheck(one, byPid)) continue;
     const container = containerOf.get(pid);
     // They have inherited the password for the first start.
     if (container !== undefined && isDatabaseServer(container)) continue;

@@ -5,6 +5,7 @@ import type { Log } from '@rollcall/core/ports';
 import { parseListenAddress, type TokenFileConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
+import type { CheckConfig } from '@rollcall/protocol/internal/checks';
 import { readClaims } from '@rollcall/run/internal/run-files';
 import { assignmentsInUse } from '../../deliveries/assignments-in-use.ts';
 import { verifyJwt } from '../../identities/verify-jwt.ts';
@@ -16,6 +17,7 @@ import type { AgentState } from '../../state/agent-state.ts';
 import { keepCounters, readKeptCounters, SERVICES } from '../../state/kept-counters.ts';
 import type { StateDirectory } from '../../state/load.ts';
 import { loadPodKey } from '../../state/pod-key.ts';
+import { systemChecks } from '../checks/system-checks.ts';
 import { createTlsTransport } from '../hub/tls-transport.ts';
 import { systemLogFiles } from '../logs/log-files.ts';
 import { listConnections } from '../sockets/list-connections.ts';
@@ -45,6 +47,7 @@ export async function createSystemServices(
   },
   configured: readonly TokenFileConfig[],
   initial: AgentState,
+  checks: readonly CheckConfig[] = [],
 ): Promise<SystemServices> {
   let state = initial;
   const clock = createSystemClock();
@@ -68,6 +71,7 @@ export async function createSystemServices(
     listConnections,
     tokenFiles,
     ask: probeService,
+    checks: systemChecks,
     openPods: (_service: unknown, tokenFile: ServiceTokenFile) => openServicePods(tokenFile, loadKey, log),
     readClaims,
     open: async (tokenFile: ServiceTokenFile, requests: ServiceRequests) => {
@@ -85,7 +89,7 @@ export async function createSystemServices(
       await keepCounters(place, services, SERVICES);
     },
   };
-  const { hold, run, ...services } = createServices(ports, configured, kept);
+  const { hold, run, ...services } = createServices(ports, configured, kept, checks);
   hold(assignmentsInUse(initial));
   return {
     ...services,

@@ -9,7 +9,7 @@ import { formatCommand, toWord, unitFilesOf } from '@rollcall/core/internal/unit
 import { attempt } from '@rollcall/run/internal/run-files';
 import type { RunOptions, RunOutcome } from '../../token-files/ports.ts';
 import { SYSTEMCTL } from '../../token-files/reload-program.ts';
-import { formatSideUnit, type SideCommand, type Substitute } from '../../units/side-unit.ts';
+import { formatEnvironmentFile, formatSideUnit, type SideCommand, type Substitute } from '../../units/side-unit.ts';
 import type { KeyCommand } from '../../units/unit-ports.ts';
 import { findUnsafeProgram, runSafeCommand } from '../system/system-processes.ts';
 import { ENVIRONMENT, showUnit, systemctl } from './systemctl.ts';
@@ -45,10 +45,7 @@ export async function runBeside(given: KeyCommand, signal: AbortSignal): Promise
     const substitutes: Substitute[] = [];
     for (const [path, content] of contents)
       substitutes.push({ path, copy: await writeLike(path, `${directory}/${substitutes.length}`, content) });
-    const lines = Object.entries(variables ?? {}).map(
-      ([key, text]) => `${key}="${text.replaceAll(/["\\`$]/g, '\\$&')}"\n`,
-    );
-    await writeFile(`${directory}/variables`, lines.join(''));
+    await writeFile(`${directory}/variables`, formatEnvironmentFile(variables ?? {}));
     const settings = [`EnvironmentFile=${directory}/variables`];
     const read = async (path: string): Promise<string> =>
       Buffer.from(contents.get(path) ?? (await readFile(path))).toString();
@@ -78,7 +75,8 @@ async function writeLike(model: string, path: string, content: Uint8Array): Prom
   return path;
 }
 
-async function runSideUnit(
+/** Runs the command in the temporary unit `NAME.service`, and removes that unit afterwards. */
+export async function runSideUnit(
   name: string,
   side: SideCommand,
   { timeoutMs, signal }: Pick<RunOptions, 'timeoutMs' | 'signal'>,

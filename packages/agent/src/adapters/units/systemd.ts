@@ -1,11 +1,12 @@
 /** Implements the `Systemd` port with systemctl, the journal and the kernel's tables. */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
 import type { Properties } from '@rollcall/core/internal/units';
 import { invocationPathOf, sendOrder } from '@rollcall/run/internal/fronts';
 import { findExit, readFields } from '../../token-files/watch-unit.ts';
 import type { Activity } from '../../units/unit-facts.ts';
 import type { Systemd } from '../../units/unit-ports.ts';
-import { listeningAddresses, readBootId } from '../system/read-proc.ts';
+import { listeningAddresses, processName, readBootId } from '../system/read-proc.ts';
 import { systemProcesses as processes } from '../system/system-processes.ts';
 import { runBeside } from './run-side-unit.ts';
 import { showUnit, systemctl } from './systemctl.ts';
@@ -48,6 +49,21 @@ export const systemd: Systemd = {
 /** Also those at ports that the kernel may have chosen. */
 export async function listAddresses(controlGroup: string): Promise<readonly string[]> {
   return listeningAddresses(await listProcessesOf(controlGroup));
+}
+
+/** Resolves to the names of the processes, besides the main one, that systemd kills when it stops the unit. */
+export async function listKilledChildren({ ControlGroup, KillMode, MainPID }: Properties): Promise<string[]> {
+  if (!ControlGroup || KillMode === 'process' || KillMode === 'none') return [];
+  const pids = await Promise.all(CGROUP_ROOTS.map((root) => listAllMembers(root + ControlGroup)));
+  return [...new Set(pids.flat())].filter((pid) => pid !== Number(MainPID)).map(processName);
+}
+
+/** Also lists the processes of the groups below, such as the virtual machines of a unit with `Delegate=`. */
+async function listAllMembers(group: string): Promise<number[]> {
+  const entries = await readdir(group, { recursive: true }).catch(() => []);
+  const lists = entries.filter((name) => basename(name) === 'cgroup.procs');
+  const texts = await Promise.all(lists.map((name) => readFile(`${group}/${name}`, 'latin1').catch(() => '')));
+  return texts.flatMap((text) => text.match(/\d+/g) ?? []).map(Number);
 }
 
 async function listProcessesOf(controlGroup: string | undefined): Promise<number[]> {

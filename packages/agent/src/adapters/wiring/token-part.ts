@@ -116,7 +116,12 @@ export async function openDependents({ options, place, lock, log, state, ending 
     ...runs,
     states: (name) => (name === undefined ? explain(runs.states()) : runs.states(name)),
   };
-  const services = await createSystemServices({ log, place, lock, tokenFiles: tokenFiles.states }, configured, initial);
+  const services = await createSystemServices(
+    { log, place, lock, tokenFiles: tokenFiles.states },
+    configured,
+    initial,
+    live.checks,
+  );
   const applyLive = (next: LiveOptions): void => {
     live = next;
     log.setLevel(next.logLevel ?? 'info');
@@ -124,7 +129,7 @@ export async function openDependents({ options, place, lock, log, state, ending 
     // First, or a new file could change before its unit holds it back.
     units.configure(next.units ?? []);
     tokenFiles.configure(configured);
-    services.configure(configured);
+    services.configure(configured, next.checks);
   };
   const issuers = createLazyIssuers(() => live.issuers);
   const applyReloaded = async (next: LiveOptions): Promise<void> => {

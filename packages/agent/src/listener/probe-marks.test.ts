@@ -1,6 +1,6 @@
 import { limits } from '@rollcall/core/limits';
 import { expect, it } from 'vitest';
-import { dropping, tokenRevision, tokenText } from '../listener/listener.fixture.ts';
+import { dropping, tokenRevision, tokenText } from './listener.fixture.ts';
 import { createProbeMarks } from './probe-marks.ts';
 
 const [OURS, THEIRS] = ['A'.repeat(22), 'B'.repeat(22)];

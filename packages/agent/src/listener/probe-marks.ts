@@ -6,7 +6,7 @@
 import { createHmac, hash } from 'node:crypto';
 import { UNVERIFIED_PROBE } from '@rollcall/core/rotation';
 import type { Assignment } from '@rollcall/core/seal';
-import { readTokens } from '../listener/acceptance.ts';
+import { readTokens } from './acceptance.ts';
 
 export interface ProbeMarks {
   /** The user agent for a probe with this token. */

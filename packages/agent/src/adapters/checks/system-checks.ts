@@ -1,0 +1,10 @@
+/** Connects checks to real processes and servers. Most hosts have no check, so the adapters load on demand. */
+import { isComposeUnit } from '@rollcall/core/internal/units';
+import type { CheckPorts } from '../../checks/check-ports.ts';
+import { systemd } from '../units/systemd.ts';
+
+export const systemChecks: CheckPorts = {
+  run: async (...args) => (await import('./run-check.ts')).runCheck(...args),
+  readMetric: async (...args) => (await import('./read-metric.ts')).readMetric(...args),
+  currentRunOf: async (unit) => (isComposeUnit(unit) ? '' : systemd.glance(unit)),
+};

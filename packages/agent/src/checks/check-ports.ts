@@ -1,0 +1,15 @@
+/** What a check needs from its host. */
+import type { CheckConfig } from '@rollcall/protocol/internal/checks';
+import type { RunOutcome } from '../token-files/ports.ts';
+import type { Reading } from './usage-metric.ts';
+
+export type CheckCommand = Pick<CheckConfig, 'command' | 'unit' | 'user'>;
+
+export interface CheckPorts {
+  /** Runs the command with one value. `userAgent` marks a request as a probe. Never rejects. */
+  readonly run: (check: CheckCommand, value: string, userAgent: string) => Promise<RunOutcome>;
+  /** Reads one counter from a page of metrics. Never rejects. */
+  readonly readMetric: (url: string, selector: string) => Promise<Reading>;
+  /** Resolves to a text that changes at each start of the unit. It is empty if the unit does not run. */
+  readonly currentRunOf: (unit: string) => Promise<string>;
+}

@@ -1,0 +1,299 @@
+/**
+ * Runs the check of one server, and reports it to the hub as a service. `plan-check.ts` decides what to send, and
+ * `test-values.ts` what the results mean.
+ */
+import { hash } from 'node:crypto';
+import { encodeBase64url } from '@rollcall/core/bytes';
+import type { ErrorCode } from '@rollcall/core/errors';
+import { generateLike } from '@rollcall/core/internal/declaring';
+import type { JsonObject, JsonValue } from '@rollcall/core/json';
+import { limits } from '@rollcall/core/limits';
+import { type Assignment, isDrop } from '@rollcall/core/seal';
+import type { ProbeReport, ServiceReport, TokenFileConfig } from '@rollcall/protocol';
+import { type CheckConfig, checkNameOf } from '@rollcall/protocol/internal/checks';
+import { readTokens } from '../listener/acceptance.ts';
+import { createProbeMarks, NONCE_BYTES } from '../listener/probe-marks.ts';
+import { planProbe } from '../listener/probe-plan.ts';
+import { problemLine } from '../reports/problem-line.ts';
+import type { Service } from '../services/service.ts';
+import type { ServicePorts } from '../services/service-ports.ts';
+import { causeOf } from '../state/files-on-disk.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
+import type { CheckPorts } from './check-ports.ts';
+import {
+  beginFindings,
+  type Findings,
+  isSettled,
+  listUnconfirmed,
+  planTest,
+  recordTest,
+  retryDelayMs,
+  type ServerTraits,
+  type Versions,
+} from './plan-check.ts';
+import { readStoredCheck } from './stored-check.ts';
+import { isSuccess, type RunCheck, testValues } from './test-values.ts';
+import type { Count } from './usage-metric.ts';
+import { MetricWatch } from './watch-metric.ts';
+
+/** A check, with what the token files of the host say about its server. */
+export interface CheckedServer extends CheckConfig {
+  readonly hasSecondary: boolean;
+  /** A front accepts both versions for the server, and reports its callers. */
+  readonly isBehindFront: boolean;
+}
+
+type Ports = Pick<ServicePorts, 'clock' | 'random' | 'log' | 'tokenFiles'> & { readonly checks: CheckPorts };
+
+/** The state for one assignment. */
+interface Current {
+  readonly assignment: Assignment;
+  readonly versions: Versions;
+  readonly values: ReadonlyMap<number, string>;
+  readonly run: RunCheck;
+  readonly metric: MetricWatch | undefined;
+  findings: Findings;
+  /** Why the last test was inconclusive. */
+  cause: string | undefined;
+  /** When the last test ended, or when the program was last seen without this assignment. */
+  idleSinceMs: number;
+  /** The run of the unit at the last test. */
+  unitRun: string | undefined;
+}
+
+/** A reload signal returns before the program has read its files. */
+const RELOAD_MS = 1_000;
+/** Stands for the command in the agent's status. The command itself may contain another secret. */
+export const CHECK_URL = 'check';
+
+export function describeServer(check: CheckConfig, tokenFiles: readonly TokenFileConfig[]): CheckedServer {
+  const ofSecret = tokenFiles.filter(({ secret }) => secret === check.secret);
+  return {
+    ...check,
+    hasSecondary: ofSecret.some(({ path, secondary }) => secondary !== undefined && check.tokenFiles.includes(path)),
+    isBehindFront: ofSecret.some(({ name, run }) => run === 'proxy' && checkNameOf(name) === check.name),
+  };
+}
+
+/** `kept` is an earlier result of `encode`. `onReport` is called after each test. */
+export function createCheckService(
+  ports: Ports,
+  config: CheckedServer,
+  { kept, onReport }: { readonly kept: JsonValue | undefined; readonly onReport: () => void },
+): Service {
+  const { clock, random, log, checks } = ports;
+  const { name, secret, unit, metricsUrl, usageMetric } = config;
+  const traits: ServerTraits = { hasSecondary: config.hasSecondary, isHealthOnly: config.healthOnly === true };
+  const settings = hash('sha256', JSON.stringify(config));
+  const stored = [readStoredCheck(kept)].find((one) => one?.settings === settings);
+  const nonce = encodeBase64url(random(NONCE_BYTES));
+  const currentRun = async (): Promise<string> => (unit === undefined ? '' : checks.currentRunOf(unit));
+  let current: Current | undefined;
+  let working: Promise<void> | undefined;
+
+  function begin(assignment: Assignment): Current {
+    const { epoch, revision, send, accept } = assignment;
+    const { expectAccepted, expectRefused } = planProbe(current?.assignment, assignment);
+    const tokens = readTokens(assignment, [...expectAccepted, ...expectRefused]);
+    // After a leak, the hub does not list the old version. It stays known here until the server has rejected it.
+    const unconfirmed = current === undefined ? [] : listUnconfirmed(current.findings, current.versions);
+    const values = new Map([
+      ...[...(current?.values ?? [])].filter(([version]) => unconfirmed.includes(version)),
+      ...tokens.map(([text, { version }]) => [version, text] as const),
+    ]);
+    const other = accept.find(({ version }) => version !== send)?.version;
+    const retired = [...values.keys()].filter((version) => version !== send && version !== other);
+    const versions = { position: `${epoch}.${revision}`, send, other, retired };
+    const marks = createProbeMarks(nonce, assignment);
+    const run: RunCheck = (value) => checks.run(config, value, marks.userAgentFor(value));
+    const earlier = current ?? stored;
+    const isResumed = earlier?.findings.position === versions.position;
+    const count = isResumed ? (current?.metric?.count ?? stored?.count) : undefined;
+    return {
+      ...{ assignment, versions, values, run },
+      metric: watchMetric(run, values.get(other ?? 0), count),
+      findings: beginFindings(earlier?.findings, versions),
+      cause: isResumed ? earlier.cause : undefined,
+      idleSinceMs: clock.monotonic(),
+      unitRun: undefined,
+    };
+  }
+
+  function watchMetric(run: RunCheck, secondary: string | undefined, count?: Count): MetricWatch | undefined {
+    if (metricsUrl === undefined || usageMetric === undefined || secondary === undefined) return undefined;
+    const read = () => checks.readMetric(metricsUrl, usageMetric);
+    const useSecondary = async (): Promise<boolean> => isSuccess(await run(secondary));
+    return new MetricWatch({ clock, random, currentRun, read, useSecondary }, count);
+  }
+
+  /** Returns whether the program has loaded the assignment. Before that, its answers would be about the last one. */
+  function isLoaded({ assignment }: Current): boolean {
+    const isOwn = (file: TokenFileState): boolean =>
+      file.secret === secret && (config.tokenFiles.includes(file.path) || config.tokenFiles.includes(file.name));
+    const files = ports.tokenFiles?.().filter(isOwn) ?? [];
+    return files.every(({ state, revision }) => state === 'reloaded' && revision === assignment.revision);
+  }
+
+  async function test(state: Current): Promise<void> {
+    const { versions, values } = state;
+    const planned = planTest(state.findings, versions, traits);
+    const valuesOf = (some: readonly number[]): string[] => some.flatMap((version) => values.get(version) ?? []);
+    const versionsOf = (some: readonly string[]): number[] =>
+      [...values].flatMap(([version, value]) => (some.includes(value) ? version : []));
+    const wrong = planned.needsWrongValue ? generateLike(values.get(versions.send) ?? '', random) : undefined;
+    state.unitRun = await currentRun();
+    const result = await testValues(state.run, {
+      references: valuesOf(planned.references),
+      values: valuesOf(planned.versions),
+      wrong,
+    });
+    const tested = result.kind === 'answered' && {
+      accepts: versionsOf(result.accepted),
+      refuses: versionsOf(result.rejected),
+      acceptsWrongValue: [true, false].find((is) => (is ? result.accepted : result.rejected).includes(wrong ?? '')),
+    };
+    const before = problemOf(state);
+    state.findings = recordTest(state.findings, versions, traits, tested || undefined);
+    state.cause = result.kind === 'inconclusive' ? result.cause : undefined;
+    state.idleSinceMs = clock.monotonic();
+    const problem = problemOf(state);
+    if (problem !== undefined && problem.code !== before?.code)
+      log.warn(...problemLine(problem.code, { service: name, cause: problem.detail }));
+    onReport();
+  }
+
+  async function work(state: Current): Promise<void> {
+    if (state.findings.result === 'passed') return state.metric?.step();
+    const delayMs = retryDelayMs(state.findings, state.versions, traits);
+    const isDue = delayMs !== undefined && clock.monotonic() >= state.idleSinceMs + Math.max(delayMs, RELOAD_MS);
+    // An operator who restarts the program has probably repaired it.
+    const run = await currentRun();
+    const hasRestarted = run !== '' && run !== (state.unitRun ?? run);
+    if (hasRestarted) {
+      state.findings = { ...state.findings, attempts: 0, result: 'pending' };
+      state.unitRun = run;
+      state.idleSinceMs = clock.monotonic();
+    } else if (isDue) await test(state);
+  }
+
+  /** Runs one task at a time, so that the server never sees two tests at once. */
+  function exclusively(task: () => Promise<void>): Promise<void> {
+    const started = (working?.then(task) ?? task())
+      .catch((error: unknown) => {
+        log.error('the agent failed unexpectedly to run a check; report this bug', { cause: causeOf(error) });
+      })
+      .finally(() => {
+        if (working === started) working = undefined;
+      });
+    working = started;
+    return started;
+  }
+
+  function probeOf({ assignment, findings }: Current): ProbeReport | null {
+    if (!isSettled(findings) || findings.result === 'inconclusive') return null;
+    return {
+      secret,
+      revision: assignment.revision,
+      accepts: [...findings.accepts].slice(0, limits.countedVersions),
+      refuses: [...new Set([...findings.confirmedRetired, ...findings.refuses])].slice(-limits.countedVersions),
+      randomRefused: !traits.isHealthOnly && !findings.acceptsAnything,
+      at: new Date(clock.now()).toISOString(),
+    };
+  }
+
+  function problemOf({ findings, cause, metric }: Current): { code: ErrorCode; detail: string } | undefined {
+    if (metric?.problem !== undefined) return { code: 'usage_metric_unusable', detail: metric.problem };
+    if (!isSettled(findings) || findings.result === 'passed') return undefined;
+    if (findings.result === 'inconclusive') return { code: 'check_inconclusive', detail: cause ?? 'no result' };
+    return { code: 'check_failed', detail: describeAnswers(findings) };
+  }
+
+  function coverageOf({ acceptsBoth }: Pick<Findings, 'acceptsBoth'>): NonNullable<ServiceReport['check']> {
+    if (traits.isHealthOnly) return 'health';
+    if (config.isBehindFront) return 'front';
+    return traits.hasSecondary || acceptsBoth ? 'two_versions' : 'one_version';
+  }
+
+  return {
+    config,
+    hold(assignments) {
+      const assignment = assignments.get(secret);
+      if (assignment === current?.assignment) return;
+      current = assignment === undefined || isDrop(assignment) ? undefined : begin(assignment);
+    },
+    async step() {
+      const state = current;
+      if (state === undefined || working !== undefined) return;
+      if (state.findings.result !== 'passed' && !isLoaded(state)) state.idleSinceMs = clock.monotonic();
+      // A slow command must not delay the other services.
+      else void exclusively(() => work(state));
+    },
+    report() {
+      const { code } = (current && problemOf(current)) ?? {};
+      return {
+        name,
+        secret,
+        probe: current === undefined ? null : probeOf(current),
+        check: coverageOf(current?.findings ?? { acceptsBoth: false }),
+        // The probe shows a wrong answer in detail, and the hub acts on it.
+        ...(code !== undefined && code !== 'check_failed' && { problem: code }),
+      };
+    },
+    usage() {
+      if (current === undefined) return undefined;
+      const { other } = current.versions;
+      const counted = current.findings.result === 'passed' ? current.metric?.uses : undefined;
+      const uses = counted && other !== undefined ? [{ version: other, count: counted.count }] : [];
+      return { secret, counter: counted?.id ?? nonce, uses, samples: [] };
+    },
+    gaps: () => [],
+    reported: () => current?.metric?.requestReading(),
+    isReporting: () => usageMetric !== undefined,
+    status() {
+      const problem = current && problemOf(current);
+      return {
+        name,
+        secret,
+        url: CHECK_URL,
+        check: { ...(unit && { unit }), coverage: coverageOf(current?.findings ?? { acceptsBoth: false }) },
+        passed: current && isSettled(current.findings) ? current.findings.result === 'passed' : null,
+        reports: usageMetric !== undefined && problem?.code !== 'usage_metric_unusable',
+        problem: problem?.code ?? null,
+        ...(problem && { detail: problem.detail }),
+      };
+    },
+    async probe() {
+      const state = current;
+      if (state === undefined || !isLoaded(state))
+        return { name, url: CHECK_URL, probes: [], problem: 'token_file_missing' };
+      await exclusively(async () => {
+        // An operator waits for this result, so it needs no second attempt, and may try every version.
+        state.findings = { ...state.findings, attempts: 1 };
+        await test(state);
+        state.metric?.retryNow();
+        if (state.findings.result === 'passed') await state.metric?.step();
+      });
+      const probe = probeOf(state);
+      const { code = null, detail } = problemOf(state) ?? {};
+      const probes = probe === null ? [] : [{ ...probe, passed: state.findings.result === 'passed' }];
+      return { name, url: CHECK_URL, probes, problem: code, ...(detail && { detail }) };
+    },
+    encode() {
+      const check = current && {
+        settings,
+        findings: current.findings,
+        cause: current.cause,
+        count: current.metric?.count,
+      };
+      return JSON.parse(JSON.stringify({ name, secret, check: check ?? stored })) as JsonObject;
+    },
+    close: async () => undefined,
+  };
+}
+
+/** Lists the answers of the server, such as `it accepts version 1, and rejects version 2`. */
+function describeAnswers({ accepts, refuses, acceptsAnything }: Findings): string {
+  if (acceptsAnything) return 'the command also succeeds with a random value';
+  const list = (versions: readonly number[]): string => `version ${versions.join(' and ')}`;
+  return `the server accepts ${list(accepts)}${refuses.length > 0 ? `, and rejects ${list(refuses)}` : ''}`;
+}

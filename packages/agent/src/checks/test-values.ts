@@ -1,0 +1,65 @@
+/**
+ * Finds out which values a server accepts, with a command that only succeeds or fails. Real clients use arbitrary exit
+ * codes, and also fail when the server is down. So a failure counts as a rejection only if the same command has
+ * succeeded with another value just before and just after it.
+ */
+import type { RunOutcome } from '../token-files/ports.ts';
+
+/** Runs the command of a check with one value. Never rejects. */
+export type RunCheck = (value: string) => Promise<RunOutcome>;
+
+export interface ValueTest {
+  /** Tried in this order, until one succeeds. That value then shows that the server answers. */
+  readonly references: readonly string[];
+  /** The values whose result is wanted. */
+  readonly values: readonly string[];
+  /** A value that no server should accept. It is sent only if the server has rejected none of `values`. */
+  readonly wrong?: string | undefined;
+}
+
+export type TestResult =
+  | { readonly kind: 'answered'; readonly accepted: readonly string[]; readonly rejected: readonly string[] }
+  /** `cause` describes a run of the command, and never contains a value. */
+  | { readonly kind: 'inconclusive'; readonly cause: string };
+
+/** Runs the command once for each value, and once more with the reference value if any run has failed. */
+export async function testValues(run: RunCheck, { references, values, wrong }: ValueTest): Promise<TestResult> {
+  const reference = await findReference(run, references);
+  if ('cause' in reference) return { kind: 'inconclusive', cause: reference.cause };
+  const accepted = [reference.value];
+  const rejected: string[] = [];
+  for (const value of [...values, ...(wrong === undefined ? [] : [wrong])]) {
+    if (value === reference.value || (value === wrong && rejected.length > 0)) continue;
+    const outcome = await run(value);
+    if (outcome.kind !== 'exited') return { kind: 'inconclusive', cause: describeOutcome(outcome) };
+    (outcome.status === 0 ? accepted : rejected).push(value);
+  }
+  const again = rejected.length === 0 ? reference : await findReference(run, [reference.value]);
+  if ('cause' in again) return { kind: 'inconclusive', cause: `${again.cause}, after it had just succeeded` };
+  return { kind: 'answered', accepted, rejected };
+}
+
+/** Returns the first value with which the command succeeds, or else how the first run has failed. */
+async function findReference(
+  run: RunCheck,
+  values: readonly string[],
+): Promise<{ readonly value: string } | { readonly cause: string }> {
+  let cause: string | undefined;
+  for (const value of values) {
+    const outcome = await run(value);
+    if (isSuccess(outcome)) return { value };
+    cause ??= describeOutcome(outcome);
+  }
+  return { cause: cause ?? 'there is no value to test' };
+}
+
+export function isSuccess(outcome: RunOutcome): boolean {
+  return outcome.kind === 'exited' && outcome.status === 0;
+}
+
+/** Says how a run of the command has ended, such as `the command exited with status 7`. */
+export function describeOutcome(outcome: RunOutcome): string {
+  if (outcome.kind === 'exited') return `the command exited with status ${outcome.status}`;
+  if (outcome.kind === 'not_started') return `the command could not start: ${outcome.cause}`;
+  return outcome.kind === 'timed_out' ? 'the command timed out' : 'the command was killed';
+}

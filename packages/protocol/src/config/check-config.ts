@@ -1,0 +1,131 @@
+/** The commands that test a secret against a real server. `rollcall service connect --check` writes these entries. */
+
+import { parseMetricSelector } from '@rollcall/core/internal/metrics-text';
+import { limits } from '@rollcall/core/limits';
+import { accountKind, type ConfigKind, trueOrFalse } from './config-kinds.ts';
+import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
+import { serviceTable } from './service-config.ts';
+import { nameKind } from './token-file-config.ts';
+import { scriptKind, unitKind } from './unit-config.ts';
+
+export interface CheckConfig {
+  /** The name of the service that the agent reports for this check. */
+  readonly name: string;
+  readonly secret: string;
+  /** A line for the shell. It exits with 0 if the server accepts the value in `$SECRET` and `$SECRET_FILE`. */
+  readonly command: string;
+  /** The paths or names of the token files that the program must have loaded before the command runs. */
+  readonly tokenFiles: readonly string[];
+  /** The program that the check belongs to. The command runs as the user of this unit, unless `user` is set. */
+  readonly unit?: string;
+  readonly user?: string;
+  /** The command also succeeds with a wrong value, so it shows only that the server answers. */
+  readonly healthOnly?: boolean;
+  /** The page of Prometheus metrics that contains `usageMetric`. */
+  readonly metricsUrl?: string;
+  /** Selects the counter of the requests that used the secondary token. */
+  readonly usageMetric?: string;
+}
+
+const MAX_TOKEN_FILES = 64;
+const MAX_NAME_CHARACTERS = 64;
+const SUFFIX = '-check';
+
+const tokenFiles: ConfigKind<readonly string[]> = {
+  parse: (value) =>
+    Array.isArray(value) && value.length <= MAX_TOKEN_FILES && value.every((one) => typeof one === 'string')
+      ? value
+      : undefined,
+  accepts: `must be a list of at most ${MAX_TOKEN_FILES} paths or names of token files`,
+};
+
+const selector: ConfigKind<string> = {
+  parse: (value) => (typeof value === 'string' && parseMetricSelector(value) ? value : undefined),
+  accepts: 'must be the name of a metric, with optional labels: requests_total{token="secondary"}',
+};
+
+const itemTable = {
+  name: {
+    key: 'name',
+    kind: nameKind,
+    about: 'The name of the service that the agent reports for this check.',
+    example: 'hostd-check',
+    isRequired: true,
+  },
+  secret: { key: 'secret', kind: nameKind, about: 'The secret to test.', example: 'fleet', isRequired: true },
+  command: {
+    key: 'command',
+    kind: scriptKind,
+    about: 'A line for the shell that exits with 0 if the server accepts the value in the file $SECRET_FILE.',
+    example: '/usr/local/bin/log-in --password-file "$SECRET_FILE"',
+    isRequired: true,
+  },
+  tokenFiles: {
+    key: 'token_files',
+    kind: tokenFiles,
+    about: 'Paths or names of the token files that the program must have loaded before the command runs.',
+    example: '[/etc/fleet/node-token]',
+    isRequired: true,
+  },
+  unit: {
+    key: 'unit',
+    kind: unitKind,
+    about: 'The program that the check belongs to. The command runs as the user of this unit.',
+    example: 'hostd.service',
+  },
+  user: {
+    key: 'user',
+    kind: accountKind,
+    about: 'Runs the command as this user instead.',
+    example: 'www-data',
+    isAlternative: true,
+  },
+  healthOnly: {
+    key: 'health_only',
+    kind: trueOrFalse,
+    about: 'The command also succeeds with a wrong value, so it cannot verify a version.',
+    example: 'true',
+    isAlternative: true,
+  },
+  metricsUrl: {
+    key: 'metrics_url',
+    kind: serviceTable.probeUrl.kind,
+    about: 'The page of Prometheus metrics that contains usage_metric.',
+    example: 'https://127.0.0.1:7070/metrics',
+    isAlternative: true,
+  },
+  usageMetric: {
+    key: 'usage_metric',
+    kind: selector,
+    about: 'The counter of the requests that used the secondary token.',
+    example: 'token_hits_total{kind="secondary"}',
+    isAlternative: true,
+  },
+} as const;
+
+export const checkList: ConfigList<CheckConfig> = listOf(itemTable, {
+  maxItems: limits.tokenFilesPerHost,
+  problemsOf: ({ metricsUrl, usageMetric }) =>
+    (metricsUrl === undefined) === (usageMetric === undefined)
+      ? []
+      : [{ name: metricsUrl ? 'metricsUrl' : 'usageMetric', problem: 'set both metrics_url and usage_metric' }],
+  build: (item) => item as CheckConfig,
+  problemsOfAll: (checks) => findRepeatedChecks([], checks),
+});
+
+/** Returns a problem for each added check whose name an earlier check or service already uses. */
+export function findRepeatedChecks(
+  earlier: readonly { readonly name: string }[],
+  added: readonly CheckConfig[],
+): ItemProblem[] {
+  return added.flatMap(({ name }, index) =>
+    [...earlier, ...added.slice(0, index)].some((one) => one.name === name)
+      ? { index, name: 'name', problem: 'another check or token file has this name' }
+      : [],
+  );
+}
+
+/** Returns the name of the check of a service. A front of that service reports under the name without the suffix. */
+export function checkNameOf(service: string): string {
+  return `${service.slice(0, MAX_NAME_CHARACTERS - SUFFIX.length)}${SUFFIX}`;
+}
