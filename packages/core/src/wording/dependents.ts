@@ -1,6 +1,7 @@
 /** A dependent of a secret in words. */
 import { type Dependent, dependentId, UNLISTED } from '../dependents/dependent.ts';
 import { agentRows } from '../error-rows/agent.ts';
+import { checkRows } from '../error-rows/checks.ts';
 import { hubRows } from '../error-rows/hub.ts';
 import { issuerRows } from '../error-rows/issuers.ts';
 import { kubernetesRows } from '../error-rows/kubernetes.ts';
@@ -82,6 +83,7 @@ const texts: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new
 const reported: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new Map(
   Object.entries({
     ...agentRows,
+    ...checkRows,
     ...hubRows,
     ...issuerRows,
     ...kubernetesRows,

@@ -1,6 +1,6 @@
 /** The next step in the hint of an error. A finding with that error as its cause has it too. */
 import type { ErrorCode } from '../errors.ts';
-import { AGENT_STATUS, connectStep, HUB_STATUS, SERVICE_LIST, type Step } from './steps.ts';
+import { AGENT_STATUS, connectStep, HUB_STATUS, SERVICE_CHECK, SERVICE_LIST, type Step } from './steps.ts';
 
 export const errorSteps: ReadonlyMap<string, Step> = new Map<ErrorCode, Step>([
   ['certificate_refused', AGENT_STATUS],
@@ -15,6 +15,9 @@ export const errorSteps: ReadonlyMap<string, Step> = new Map<ErrorCode, Step>([
   ['hub_unreachable', HUB_STATUS],
   ['replicas_too_old', HUB_STATUS],
   ['unavailable', HUB_STATUS],
+  ['check_failed', SERVICE_CHECK],
+  ['check_inconclusive', SERVICE_CHECK],
+  ['usage_metric_unusable', SERVICE_CHECK],
   ['managed_file_reverted', SERVICE_LIST],
   ['managed_file_ambiguous', connectStep('UNIT_OR_FILE')],
   ['managed_file_copy_undecided', connectStep('UNIT_OR_FILE')],

@@ -107,6 +107,11 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
     'Unless that program has just switched, connect it: {next} prints the command. If that finds no copy, start it with `rollcall run --secret SECRET -- PROGRAM`. If {version} stays unused, the phase can end at {until}.',
     SCAN,
   ],
+  old_version_counted: [
+    'Its own counter shows a request with {version}, {at}. The counter does not say who sent it.',
+    'Look for that caller in the log of the server, and connect it: {next} lists the copies on hosts with an agent. If {version} stays unused, the phase can end at {until}.',
+    SCAN,
+  ],
   quiet_window: [
     'The quiet window has not elapsed yet.',
     'Wait. If the old credential stays unused, the phase can end at {until}.',
@@ -122,7 +127,7 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
   ],
   usage_unreported: [
     'The service accepts this token, but does not report who uses it.',
-    'Connect it (docs/guides/connect-a-service.md). If it is connected, read the agent’s log and check that its state directory is writable. Or continue without it: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
+    'Connect it with a front or with --usage-metric (docs/guides/connect-a-service.md). If it is connected, read the agent’s log and check that its state directory is writable. Or continue without it: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
   ],
   scan_pending: ['The host is still scanning for copies of the old version.', ...wait],
   scan_timed_out: [

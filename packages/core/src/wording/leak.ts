@@ -7,6 +7,7 @@ export const MAY_BE_INTRUDER: string = 'This may be the intruder. Give the new v
 /** The codes whose usual fix gives the new version to a program. */
 const ABOUT_HOLDERS: ReadonlySet<string> = new Set([
   'old_version_used',
+  'old_version_counted',
   'old_login_connected',
   'caller_not_switched',
   'caller_ambiguous',

@@ -1,5 +1,6 @@
 /** Turns a problem into sentences, for the command line and the dashboard. */
 
+import { checkRows } from '../error-rows/checks.ts';
 import { kubernetesRows } from '../error-rows/kubernetes.ts';
 import { managedFileRows } from '../error-rows/managed-files.ts';
 import { runRows } from '../error-rows/run.ts';
@@ -102,6 +103,7 @@ function usualAdviceOf({ code, names, problem = '', place, until }: Problem): Ad
   if (code === 'caller_ambiguous' && until !== undefined) return awaitedJob;
   const step = errorSteps.get(problem);
   const ofCause = (sentence: string, hint: string): Advice => (step ? [sentence, hint, step] : [sentence, hint]);
+  if (Object.hasOwn(checkRows, problem)) return ofCause(...adviceOfCheck(code, problem as keyof typeof checkRows));
   if (Object.hasOwn(runRows, problem)) {
     const [, , text, hint] = runRows[problem as keyof typeof runRows];
     return ofCause(place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint);
@@ -125,6 +127,13 @@ function usualAdviceOf({ code, names, problem = '', place, until }: Problem): Ad
   const storeFix = code.startsWith('token_file_') ? storeFixes.get(problem) : undefined;
   if (storeFix !== undefined) return ofCause(sentence, storeFix);
   return (names.some(isServiceName) ? serviceAdvice[known] : undefined) ?? blockerAdvice[known];
+}
+
+/** Returns the sentence and the hint for a failed check. The sentence of a wrong answer also names the version. */
+function adviceOfCheck(code: string, problem: keyof typeof checkRows): [sentence: string, hint: string] {
+  const [, , text, hint] = checkRows[problem];
+  const answer = code === 'version_rejected' || code === 'version_accepted' ? serviceAdvice[code]?.[0] : undefined;
+  return [answer ?? text, hint];
 }
 
 export function isServiceName(name: string): boolean {

@@ -17,6 +17,7 @@ export type Advice = readonly [sentence: string, ...Remedy];
 export const AGENT_STATUS: Step = { on: 'host', command: 'agent status', args: [] };
 export const AGENT_PROBE: Step = { on: 'host', command: 'agent probe', args: [] };
 export const SERVICE_LIST: Step = { on: 'host', command: 'service list', args: [] };
+export const SERVICE_CHECK: Step = { on: 'host', command: 'service check', args: [] };
 export const HUB_STATUS: Step = { on: 'hub', command: 'hub status', args: [] };
 export const SCAN: Step = { on: 'hub', command: 'secret scan', args: ['SECRET'] };
 export const SHOW_SECRET: Step = { on: 'hub', command: 'secret show', args: ['SECRET'] };

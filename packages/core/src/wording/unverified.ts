@@ -1,5 +1,5 @@
 /** What Rollcall cannot verify: one sentence for each code, and how to make it verifiable. */
-import { type Advice, connectStep, DECLARE_LIST, LIST_PLACES, SCAN, SHOW_HOST } from './steps.ts';
+import { type Advice, connectStep, DECLARE_LIST, LIST_PLACES, SCAN, SERVICE_CHECK, SHOW_HOST } from './steps.ts';
 
 const scanAgain = 'then run `rollcall secret scan SECRET`.';
 const reloadAndScan = `run \`rollcall agent reload\` on the host, ${scanAgain}`;
@@ -13,6 +13,11 @@ export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',
     'If your own server checks it, run {next} on a terminal of its host. A vendor cannot know a generated value, so for its key run `rollcall secret declare SECRET --expires never`.',
     connectStep(),
+  ],
+  one_version: [
+    'Its check has not shown that the server accepts both versions. With only one, it rejects each caller that switches before or after it.',
+    'If the server can accept a second token, connect it with --secondary. If Rollcall does not manage the server, give it the new version yourself, and run {next} on {host}.',
+    SERVICE_CHECK,
   ],
   probe_missing: [
     'A program checks tokens with this token file, but nothing probes it or reports its callers.',

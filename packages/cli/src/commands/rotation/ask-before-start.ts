@@ -15,6 +15,8 @@ const REASON = 'Answered at the start of a rotation';
 const CAUTIONS: Readonly<Record<string, string>> = {
   no_service:
     'A server that knows one version refuses its callers until both have switched, so requests will fail meanwhile. Say no if a vendor checks one of these, because it cannot know a generated value.',
+  one_version:
+    'Requests to this server will fail until it and its callers have all switched. If its check then shows that it rejects the new version, all hosts return to the old one.',
   list_missing:
     'With one key, each rotation ends the sessions and tokens that it has signed. While hosts switch, they also refuse each other’s.',
 };

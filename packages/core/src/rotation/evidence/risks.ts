@@ -61,6 +61,7 @@ const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['service_vanished', 'poolService'],
   ['usage_unreported', 'verifier'],
   ['probe_missing', 'service'],
+  ['one_version', 'service'],
   ['list_missing', 'service'],
   ['reencryption_partial', 'service'],
   ['reencryption_unproven', 'service'],

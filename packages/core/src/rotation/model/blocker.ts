@@ -66,6 +66,7 @@ export type BlockerCode =
   | 'version_accepted'
   | 'usage_unknown'
   | 'old_version_used'
+  | 'old_version_counted'
   | 'quiet_window'
   // Services: programs on hosts that check the token.
   | 'service_missing'

@@ -41,6 +41,8 @@ export interface Participant extends RegisteredHost {
   readonly gaps?: readonly CoverageGap[] | undefined;
   /** Set for a service behind `rollcall run --listen`. */
   readonly wrapper?: WrapperNotes | undefined;
+  /** Set for a service that a check command tests: what that check covers. See `checked-services.ts`. */
+  readonly check?: string | undefined;
   /** Why the service could not be probed. */
   readonly problem?: string;
   /** The error code of the hub's last probe of this verifier, if that got no usable answer. */
@@ -94,6 +96,8 @@ export interface TokenFileState {
   readonly restartsAtSwitch?: boolean | undefined;
   /** For a key: its programs get every accepted version. */
   readonly hasList?: boolean | undefined;
+  /** Its server accepts a second token, so the file is not only for sending. */
+  readonly hasSecondary?: boolean | undefined;
   /** For a key: the file has `send_only`. */
   readonly onlySigns?: boolean | undefined;
   readonly reencrypters?: readonly Reencrypter[] | undefined;

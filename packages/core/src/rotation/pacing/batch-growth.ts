@@ -3,6 +3,8 @@
 import { limits } from '../../limits.ts';
 import { staleAfterMs } from '../../liveness/index.ts';
 import { isStartFailure } from '../../run/judge-processes.ts';
+import { findCheckFailure } from '../evidence/checked-services.ts';
+import { hostOfParticipant } from '../evidence/turnover.ts';
 import { isExcluded, type Participant, serviceId } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
 import { hasProven, isEvicted } from '../model/registry.ts';
@@ -32,18 +34,24 @@ export function planGrowth(
   const excluded = new Set(rotation.excluded);
   const hosts = participants.filter((one) => one.sends && !one.isReleased && !isEvicted(one));
   const services = new Map(participants.filter(({ kind }) => kind === 'service').map((one) => [one.id, one]));
+  const checks = Map.groupBy(
+    [...services.values()].filter(({ id, check, isGone }) => check !== undefined && !isGone && !excluded.has(id)),
+    ({ id }) => hostOfParticipant(id),
+  );
   const provenAtMs: number[] = [];
   let failedAtMs = Number.POSITIVE_INFINITY;
   let isSettling = false;
   for (const host of hosts) {
     if (!host.switched || !hasProven(host, rotation.to) || isExcluded(host.id, excluded)) continue;
     const { assignedAtMs = rotation.phaseStartedAtMs } = host;
-    const outcomes = judgeHost(rotation, host, services, excluded);
+    const ofChecks = (checks.get(host.id) ?? []).map((check) => evaluateCheck(rotation, check));
+    const outcomes = [...judgeHost(rotation, host, services, excluded), ...ofChecks];
     const elapsedMs = nowMs - assignedAtMs;
     const isPending = outcomes.includes('pending');
     const isRestarting = host.tokenFiles?.some((file) => file.restartsAtSwitch === true && !file.isReloaded) === true;
+    const isSlow = isRestarting || ofChecks.includes('pending');
     // A report that never comes must neither stop the other hosts nor count as a success.
-    const isOverdue = isPending && host.fresh && elapsedMs > (isRestarting ? RESTART_MS : staleAfterMs(heartbeatMs));
+    const isOverdue = isPending && host.fresh && elapsedMs > (isSlow ? RESTART_MS : staleAfterMs(heartbeatMs));
     const isBroken = outcomes.includes('broken');
     const hasFailed = isOverdue || isBroken || outcomes.includes('failed');
     if (hasFailed) failedAtMs = Math.min(failedAtMs, assignedAtMs);
@@ -97,6 +105,13 @@ function judgeHost(
     const service = services.get(id);
     return service === undefined ? 'passed' : judgeProbe(rotation, service);
   });
+}
+
+/** A server that fails its check after the switch would fail on the next host too. */
+function evaluateCheck({ to }: Rotation, service: Participant): Outcome {
+  const failure = findCheckFailure(service, to);
+  if (failure === null) return 'passed';
+  return failure.problem === undefined ? 'pending' : 'broken';
 }
 
 function judgeProbe({ from, to }: Rotation, { probe, problem, probeError }: Participant): Outcome {

@@ -1,5 +1,6 @@
 /** Predicts a rotation from what the hub knows before it starts. */
 
+import { isHealthCheck } from '../evidence/checked-services.ts';
 import { listFronted } from '../evidence/wrapped-services.ts';
 import { type Blocker, nameFile, type Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
@@ -21,10 +22,12 @@ export interface Roles {
 export function findRoles(all: readonly Participant[]): Roles {
   const participants = all.filter((one) => !isEvicted(one) && !one.isReleased);
   const idsOf = (test: (one: Participant) => boolean) => participants.filter(test).map(({ id }) => id);
-  const services = new Set(idsOf(({ kind }) => kind === 'service'));
+  const services = new Set(idsOf((one) => one.kind === 'service' && !isHealthCheck(one)));
   const fronted = new Set(listFronted(participants));
   const files = participants.flatMap(({ id, tokenFiles }) =>
-    (tokenFiles ?? []).filter(({ checksTokens }) => checksTokens !== true).map(({ name }) => serviceId(id, name)),
+    (tokenFiles ?? [])
+      .filter(({ checksTokens, hasSecondary }) => checksTokens !== true && hasSecondary !== true)
+      .map(({ name }) => serviceId(id, name)),
   );
   return {
     services: [...services],
@@ -48,14 +51,15 @@ export function predictBlockers(
   });
 }
 
-function findFault({ tokenFiles, isClosed, problem, probe, reportsUsage }: Partial<Participant>): Reason | null {
+function findFault(participant: Partial<Participant>): Reason | null {
+  const { tokenFiles, isClosed, problem, probe, reportsUsage } = participant;
   if (tokenFiles === null) return { code: 'report_missing' };
   const [fault] = (tokenFiles ?? []).flatMap((file) => findFileFault(file) ?? []);
   if (fault !== undefined) return fault;
   if (isClosed === true) return { code: 'listener_closed' };
   if (probe?.randomRefused === false) return { code: 'any_token_accepted' };
   if (problem !== undefined) return { code: 'service_not_probed', problem };
-  if (probe?.accepts.length === 0) return { code: 'version_rejected' };
+  if (probe?.accepts.length === 0 && !isHealthCheck(participant)) return { code: 'version_rejected' };
   return reportsUsage === false ? { code: 'usage_unreported' } : null;
 }
 

@@ -2,6 +2,7 @@
 
 import { isStartFailure } from '../../run/judge-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
+import { acceptsOneVersion, findCheckFailure, needsUsage } from '../evidence/checked-services.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
 import { findCopy, findScanGap, scanDueMs } from '../evidence/host-scan.ts';
 import { awaitsReaders, readersDueMs } from '../evidence/reader-items.ts';
@@ -24,8 +25,25 @@ import type { Requirement, RequirementFactory } from './check-requirements.ts';
 
 /** Every verifier accepts both versions, and refuses a random value. */
 export function everyVerifierAcceptsBoth(rotation: Rotation, observations?: Observations): Requirement<Participant> {
-  const probed = everyVerifierProbed(rotation, { accepts: [rotation.from, rotation.to], refuses: [] });
-  return awaitingPods(probed, rotation.to, observations);
+  const both = everyVerifierProbed(rotation, { accepts: [rotation.from, rotation.to], refuses: [] });
+  // For a server with one version, the item `one_version` asks the operator instead.
+  const onlyOld = everyVerifierProbed(rotation, { accepts: [rotation.from], refuses: [] });
+  const findMissing = (one: Participant): Reason | null => (acceptsOneVersion(one) ? onlyOld : both).findMissing(one);
+  return awaitingPods({ ...both, findMissing }, rotation.to, observations);
+}
+
+/** Once a host has the version that stays, each check on that host shows that its server accepts this version. */
+export function everyCheckPassed(rotation: Rotation): Requirement<Participant> {
+  const version = stayingVersion(rotation);
+  return {
+    appliesTo: ({ check, switched, isGone }) =>
+      check !== undefined && !isGone && switched === (version === rotation.to),
+    findMissing: (service) => {
+      const failure = findCheckFailure(service, version);
+      return failure && reasonOf(service, failure);
+    },
+    ifNoneApplies: null,
+  };
 }
 
 /** No host finds that a database admits only its old login. */
@@ -165,6 +183,7 @@ export function everyVerifierQuiet(
   return everyVerifier(rotation, (participant) => {
     const { evidence, problem, reportsUsage = true } = participant;
     if (problem !== undefined) return reasonOf(participant, { code: 'service_not_probed', problem });
+    if (!needsUsage(participant)) return null;
     if (!reportsUsage) return reasonOfSilence(participant, 'usage_unreported');
     // An unknown count is not zero.
     if (evidence === null || nowMs - evidence.untilMs > reportedWithinMs || participant.gaps?.some(isCatchingUp)) {
@@ -172,6 +191,11 @@ export function everyVerifierQuiet(
     }
     if (wasQuiet(evidence, quietWindowMs)) return null;
     const until = endOfQuiet(evidence, quietWindowMs);
+    const { lastUseMs } = evidence;
+    // A counter names no callers. The count of a request from before this phase can still arrive during its start.
+    const isCountedLate =
+      participant.check !== undefined && lastUseMs !== null && lastUseMs > rotation.phaseStartedAtMs + reportedWithinMs;
+    if (isCountedLate) return { code: 'old_version_counted', version, atMs: lastUseMs, ...until };
     return findOldCaller(participant, evidence, version, until, excused) ?? { code: 'quiet_window', ...until };
   });
 }
@@ -328,7 +352,8 @@ function everyVerifierProbed(rotation: Rotation, wanted: Omit<Probe, 'randomRefu
   return everyVerifier(rotation, (participant) => {
     const { kind, problem, probe, probedBy, probeError } = participant;
     if (probe !== null) {
-      const failure = judgeProbe(probe, wanted);
+      const wrong = judgeProbe(probe, wanted);
+      const failure = wrong !== null && participant.check !== undefined ? { ...wrong, problem: 'check_failed' } : wrong;
       // A host's own probe is only as recent as its last heartbeat.
       return failure !== null && probedBy === 'itself' ? reasonOf(participant, failure) : failure;
     }

@@ -132,6 +132,7 @@ function findUnobserved({ rotation, participants, blockers, observeMs }: Observe
 const results: ReadonlySet<BlockerCode> = new Set([
   'quiet_window',
   'old_version_used',
+  'old_version_counted',
   'old_login_connected',
   'copy_found',
 ]);

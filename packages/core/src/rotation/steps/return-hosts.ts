@@ -2,6 +2,7 @@
  * Returns hosts to the old version while a verifier refuses the new one. Only probes count, because anyone can cause a
  * refused request. Verifiers keep both versions throughout, so a return enables nothing.
  */
+import { acceptsOneVersion } from '../evidence/checked-services.ts';
 import type { Blocker } from '../model/blocker.ts';
 import { isExcluded, type Participant, type Probe } from '../model/participant.ts';
 import { causeOfReturn, type Rotation, refusingVerifier } from '../model/phases.ts';
@@ -45,9 +46,13 @@ export function answersOf(rotation: Rotation, participants: readonly Participant
   const excluded = new Set(rotation.excluded);
   const answers = participants
     .filter((one) => one.kind === 'service' && one.verifies === true && !isEvicted(one))
-    .map(({ id, fresh, status, isGone, problem, probeError, probe }): Answer => {
+    .map((service): Answer => {
+      const { id, fresh, status, isGone, problem, probeError, probe } = service;
       const isCurrent = fresh && status === 'active' && isGone !== true && (problem ?? probeError) === undefined;
-      return { who: id, probe: isCurrent ? probe : null };
+      if (!isCurrent || probe === null) return { who: id, probe: null };
+      // A server with one version is expected to reject the new one until its host switches.
+      const isExpected = acceptsOneVersion(service) && !service.switched;
+      return { who: id, probe: isExpected ? { accepts: probe.accepts, refuses: [] } : probe };
     });
   return answers.concat(issuer ?? []).filter(({ who }) => !isExcluded(who, excluded));
 }

@@ -10,6 +10,7 @@ export type NamedFile = TokenFileState & { readonly who: string };
 const ABOUT_REQUESTS: ReadonlySet<string> = new Set([
   'no_service',
   'probe_missing',
+  'one_version',
   'usage_unreported',
   'usage_incomplete',
   'hosts_vanished',

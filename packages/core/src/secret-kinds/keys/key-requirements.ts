@@ -7,6 +7,7 @@ import { isEvicted } from '../../rotation/model/registry.ts';
 import type { Requirement, RequirementFactory, Requirements } from '../../rotation/requirements/check-requirements.ts';
 import {
   everyCallerSwitched,
+  everyCheckPassed,
   everyTokenFileReloaded,
   everyVerifierAcceptsBoth,
 } from '../../rotation/requirements/token-requirements.ts';
@@ -24,11 +25,11 @@ export function requireOfKey(
   searched: RequirementFactory<Participant>,
   ...atEnd: readonly RequirementFactory<Participant>[]
 ): Requirements<Participant> {
-  const unused = [everyCallerSwitched, everyTokenFileReloaded, searched, ...atEnd];
+  const unused = [everyCallerSwitched, everyCheckPassed, everyTokenFileReloaded, searched, ...atEnd];
   return {
     ...ofToken,
     accept: [everyVerifierAcceptsBoth, everyHostHasBoth, everyTokenFileReloaded, searched],
-    switch: [everyCallerSwitched, everyTokenFileReloaded],
+    switch: [everyCallerSwitched, everyCheckPassed, everyTokenFileReloaded],
     observe: unused,
     reverting: unused,
   };

@@ -7,6 +7,7 @@ import type { Requirements } from '../../rotation/requirements/check-requirement
 import {
   everyCallerReturned,
   everyCallerSwitched,
+  everyCheckPassed,
   everyHostAdmitted,
   everyHostSearched,
   everyReaderKnown,
@@ -24,9 +25,10 @@ import { findTokenItems } from './token-items.ts';
 export const ofToken: Requirements<Participant> = {
   planned: [everyCallerReturned, everyTokenFileReloaded],
   accept: [everyVerifierAcceptsBoth, everyTokenFileReloaded, everyHostAdmitted, everyReaderKnown],
-  switch: [everyCallerSwitched],
+  switch: [everyCallerSwitched, everyCheckPassed],
   observe: [
     everyCallerSwitched,
+    everyCheckPassed,
     everyVerifierQuiet,
     everyTokenFileCurrent,
     everyHostSearched,
@@ -36,6 +38,7 @@ export const ofToken: Requirements<Participant> = {
   // A rollback disables the new version, so it has the same requirements.
   reverting: [
     everyCallerSwitched,
+    everyCheckPassed,
     everyVerifierQuiet,
     everyTokenFileCurrent,
     everyHostSearched,
@@ -45,7 +48,10 @@ export const ofToken: Requirements<Participant> = {
 };
 
 /** A rehearsal reports every caller of the old version in observe, so programs must have reloaded before that phase. */
-const ofRehearsal: Requirements<Participant> = { ...ofToken, switch: [everyCallerSwitched, everyTokenFileReloaded] };
+const ofRehearsal: Requirements<Participant> = {
+  ...ofToken,
+  switch: [everyCallerSwitched, everyCheckPassed, everyTokenFileReloaded],
+};
 
 export const tokenRules: KindRules = {
   plan: ({ blockers, quietWindowMs }) => ({ blockers, observeMs: quietWindowMs }),

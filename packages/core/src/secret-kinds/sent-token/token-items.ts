@@ -2,6 +2,7 @@
 import { POOL_PREFIX } from '../../keys/participant.ts';
 import { findBlindSpot } from '../../rotation/evidence/accepted-blockers.ts';
 import type { Caller } from '../../rotation/evidence/callers.ts';
+import { acceptsOneVersion, isHealthCheck } from '../../rotation/evidence/checked-services.ts';
 import { ofUntestedLogin } from '../../rotation/evidence/login-items.ts';
 import { describeRule } from '../../rotation/evidence/orphan-items.ts';
 import { findRiskIn, type RiskEvidence } from '../../rotation/evidence/risks.ts';
@@ -23,7 +24,9 @@ export function findTokenItems(
 ): Item[] {
   const excluded = new Set(rotation.excluded);
   const participants = evidence.participants.filter((one) => !isEvicted(one) && !one.isReleased);
-  const services = new Set(participants.filter(({ kind }) => kind === 'service').map(({ id }) => id));
+  const services = new Set(
+    participants.filter((one) => one.kind === 'service' && !isHealthCheck(one)).map(({ id }) => id),
+  );
   const items: Item[] = [];
   // The hub and the listeners of agents say nothing about the programs that read token files.
   const isProbed = [...services].some((id) => !isExcluded(id, excluded));
@@ -42,6 +45,7 @@ export function findTokenItems(
         ...ofGaps(participant.id, participant.gaps).filter(({ code }) => code === 'login_unproven'),
         ...ofUntestedLogin(participant),
       );
+    if (claim !== 'ended' && acceptsOneVersion(participant)) items.push({ who: participant.id, code: 'one_version' });
     if (claim !== 'ended') items.push(...ofSender(claim, participant, services));
   }
   if (claim !== 'unused') return items;

@@ -78,6 +78,8 @@ export interface ReportedService {
   readonly problem: string | null;
   readonly innerVersion?: number;
   readonly wrapper?: WrapperNotes;
+  /** What its check command covers, if it has one. */
+  readonly check?: string;
   /** Whether the agent learns who calls the service. */
   readonly reportsUsage: boolean;
   /** The host no longer reports this service, but did so during the running rotation. */

@@ -1,6 +1,6 @@
 /** Records an agent's report on its listener, token files, services and their callers. */
 
-import { dateRefusal } from '@rollcall/core/internal/phase-evidence';
+import { dateRefusal, isHealthCheck } from '@rollcall/core/internal/phase-evidence';
 import type { WrapperNotes } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { classifyAssignment, copyGap, mayHaveReverted, possiblyAccepted } from '@rollcall/core/rotation';
@@ -180,10 +180,13 @@ function followServices(
     if (isRotating(service.secret)) services.set(`${service.secret} ${service.name}`, { ...service, isGone: true });
   }
   const lastProbes = new Map(before.map((one) => [`${one.secret} ${one.name}`, one.probe ?? one.lastRefusal]));
-  for (const { name, secret, probe, problem = null, usage, gaps, innerVersion, wrapper } of reported) {
+  for (const { name, secret, probe, problem = null, usage, gaps, innerVersion, wrapper, check } of reported) {
     if (!hasToken(entry, secret)) continue;
     const reportsUsage = usage !== null;
-    const probed = followProbe(probe, lastProbes.get(`${secret} ${name}`), time.nowMs);
+    // A health check says nothing about any value, so its failed control is no fault of the server.
+    const answers =
+      probe && isHealthCheck({ check }) ? { ...probe, accepts: [], refuses: [], randomRefused: true } : probe;
+    const probed = followProbe(answers, lastProbes.get(`${secret} ${name}`), time.nowMs);
     const service = {
       name,
       secret,
@@ -192,6 +195,7 @@ function followServices(
       reportsUsage,
       isGone: false,
       ...(wrapper && { wrapper: copyNotes(wrapper) }),
+      ...(check !== undefined && { check }),
     };
     const inner = innerVersion === undefined ? {} : { innerVersion };
     services.set(`${secret} ${name}`, { ...service, ...inner, ...(gaps && { gaps: gaps.map(copyGap) }) });
@@ -251,6 +255,7 @@ function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile
     ...(file.hasList !== undefined && { hasList: file.hasList }),
     ...(file.inPlace && { inPlace: true }),
     ...(file.path && { path: file.path }),
+    ...(file.hasSecondary && { hasSecondary: true }),
     ...(file.onlySigns && { onlySigns: true }),
     ...(file.skipsTurns && { skipsTurns: true }),
     ...(cause && { cause }),

@@ -17,6 +17,7 @@ export interface TokenFileReport {
   /** Only for a key. */
   readonly hasList?: boolean;
   readonly inPlace?: boolean;
+  readonly hasSecondary?: true;
   readonly path?: string;
   readonly onlySigns?: boolean;
   readonly reencrypters?: readonly Reencrypter[];

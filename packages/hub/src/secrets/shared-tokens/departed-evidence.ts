@@ -1,6 +1,7 @@
 /** Keeps the usage evidence of hosts that are gone, as one summary for each pool, and applies it to a running rotation. */
 
 import { isOwnToken } from '@rollcall/core/internal/declaring';
+import { needsUsage } from '@rollcall/core/internal/phase-evidence';
 import { findRiskIn, withoutAccepted } from '@rollcall/core/internal/risks';
 import {
   type Blocker,
@@ -63,7 +64,10 @@ export async function handInEvidence(
       hub.evidence.of(serviceId(id, name), secret, retiringVersion(rotation)) === null;
     const services = report.services.filter(
       (one) =>
-        one.secret === secret && !hasNoCallers(one) && !isExcluded(serviceId(id, one.name), new Set(rotation.excluded)),
+        one.secret === secret &&
+        needsUsage(one) &&
+        !hasNoCallers(one) &&
+        !isExcluded(serviceId(id, one.name), new Set(rotation.excluded)),
     );
     const verifiers = [...(report.listener === null ? [] : [id]), ...services.map(({ name }) => serviceId(id, name))];
     const records = verifiers.map((verifier) => hub.evidence.of(verifier, secret, retiringVersion(rotation)));

@@ -3,6 +3,7 @@
  * itself. Nothing is filtered by status or age here (the whole registry guarantee).
  */
 
+import { isHealthCheck, needsUsage } from '@rollcall/core/internal/phase-evidence';
 import type { Instance } from '@rollcall/core/internal/restarts';
 import { verifierId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -193,7 +194,7 @@ function toService(
     id,
     kind: 'service',
     callersBehind,
-    verifies: true,
+    verifies: !isHealthCheck(service),
     hadListener: false,
     isClosed: false,
     isGone,
@@ -203,7 +204,8 @@ function toService(
     probe: probe !== null && probe.revision === revision ? probe : null,
     probeError: undefined,
     ...(problem === null ? {} : { problem }),
-    reportsUsage,
+    ...(needsUsage(service) && { reportsUsage }),
+    ...(service.check !== undefined && { check: service.check }),
     gaps: service.gaps,
     wrapper: service.wrapper,
     readEvidence: () =>
@@ -252,6 +254,7 @@ function toTokenFile(
     takesTurns: file.programs !== undefined && file.skipsTurns !== true,
     checksTokens,
     hasList: file.hasList,
+    hasSecondary: file.hasSecondary,
     onlySigns: file.onlySigns,
     reencrypters: file.reencrypters,
     programs: file.programs,
