@@ -4,6 +4,7 @@ import { createReadStream, fstatSync } from 'node:fs';
 import { open, rm, stat, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { dirname } from 'node:path';
+import { RollcallError } from '@rollcall/core/errors';
 import { readAtMost } from '@rollcall/core/text';
 import { version } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
@@ -114,14 +115,16 @@ async function askOnTerminal(process: NodeJS.Process, question: string, isHidden
     ...(isHidden ? { terminal: true } : { output: process.stderr }),
   });
   if (isHidden) process.stderr.write(question);
-  // Ctrl-D and Ctrl-C count as "no". Neither ends the prompt's line.
+  // Ctrl-D and Ctrl-C cancel the command. Neither ends the prompt's line.
   const ended = new Promise<undefined>((resolve) => {
     terminal.once('close', () => resolve(undefined));
   });
   try {
-    const answer = await Promise.race([terminal.question(question), ended]);
+    const answer = await Promise.race([terminal.question(question).catch(() => undefined), ended]);
     if (answer === undefined || isHidden) process.stderr.write('\n');
-    return answer ?? '';
+    if (answer === undefined)
+      throw new RollcallError('not_confirmed', { hint: 'The command stopped at this question.' });
+    return answer;
   } finally {
     terminal.close();
   }
