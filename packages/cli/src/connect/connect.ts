@@ -31,7 +31,8 @@ import { assertNotRotating } from './plan/guard-removal.ts';
 import { assertNoTlsServer } from './plan/guard-tls.ts';
 import { assertOnDemand } from './plan/judge-on-demand.ts';
 import { planListLines } from './plan/list-lines.ts';
-import { changesAnything, linesOf, optionsOf, type Plan, type Request, restartOf, type UnitPlan } from './plan/plan.ts';
+import { changesProgram, linesOf, optionsOf, type Plan, type Request, restartOf, type UnitPlan } from './plan/plan.ts';
+import { planChecked } from './plan/plan-check.ts';
 import { type ComposePlan, planCompose } from './plan/plan-compose.ts';
 import { type FilesPlan, planFiles } from './plan/plan-files.ts';
 import { withoutRunningFront } from './plan/plan-front.ts';
@@ -42,6 +43,7 @@ import { proveFiles } from './prove/prove-files.ts';
 import { type Proven, provePlain } from './prove/prove-plain.ts';
 import { type Baseline, findExposed, proveWrapper, readBaseline } from './prove/prove-wrapper.ts';
 import { tryReload } from './prove/try-reload.ts';
+import { primaryFileOf } from './records/managed-entries.ts';
 import { detachFile, releaseUnneeded, replacePlain } from './undo/release.ts';
 import { releaseFormerFront } from './undo/remove-front.ts';
 import { undoChange, undoFiles } from './undo/undo-change.ts';
@@ -58,12 +60,18 @@ export interface Connected extends Proven {
 
 /** Finds and plans. Changes nothing, and throws if the program cannot be connected. */
 export async function planConnection(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {
-  const { unit, paths } = request.target;
-  if (unit !== undefined) return planUnit(context, setup, unit, request);
-  return { ...(await planFiles(context, setup, paths, optionsOf(request))), request, setup };
+  if (optionsOf(request).check === undefined) return planProgram(context, setup, request);
+  return planChecked(context, setup, request, (withoutCheck) => planProgram(context, setup, withoutCheck));
 }
 
-async function planUnit(context: Context, setup: AgentSetup, id: string, request: Request): Promise<Plan<UnitPlan>> {
+async function planProgram(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {
+  const { unit, paths } = request.target;
+  if (unit !== undefined) return planUnit(context, setup, unit, request);
+  const primaries = [...new Set(paths.map((path) => primaryFileOf(setup, path)))];
+  return { ...(await planFiles(context, setup, primaries, optionsOf(request))), request, setup };
+}
+
+async function planUnit(context: Context, setup: AgentSetup, id: string, request: Request): Promise<Plan> {
   const wanted = { paths: request.target.paths, options: optionsOf(request) };
   assertOnDemand(wanted.options);
   if (isComposeUnit(id)) {
@@ -75,6 +83,10 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   assertConnectable(unit);
   const found = await findUnit(context, setup, { unit, ...wanted });
   await assertNoTlsServer(context.io.machine, found, wanted.paths);
+  const { sources, reloadedFiles = [] } = found;
+  // The unit gets all its secrets by a reload, so there is nothing to restart it for.
+  if (sources.length === 0 && reloadedFiles.length > 0)
+    return { ...(await planFiles(context, setup, reloadedFiles, {})), request, setup };
 
   const survey = await planPlaces(context, setup, found);
   const lines = await planListLines(context, survey);
@@ -86,7 +98,9 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   const paths = survey.files.map(({ path }) => path);
   const edited = await listChangedSinceStart(context, unit, paths);
   const plain = planPlain(setup, survey, { edited, lines, front: way.front });
-  return { ...(await withoutRunningFront(plain)), lateKeys, request, setup };
+  const { listKilledChildren } = await import('@rollcall/agent/internal/units');
+  const killedChildren = await listKilledChildren(unit.properties);
+  return { ...(await withoutRunningFront(plain)), killedChildren, lateKeys, request, setup };
 }
 
 /** Plans the same request for the host as it is now. It refuses a wrapper that the first plan did not have. */
@@ -119,7 +133,7 @@ export async function connectUnit(context: Context, plan: Plan<UnitPlan>): Promi
 async function changeUnit(context: Context, plan: Plan<UnitPlan>, undoLines?: () => Promise<void>): Promise<Connected> {
   const { setup, unit, from, to } = plan;
   const unchanged = { plan, hasRestarted: false, isRunning: needsRestart(unit.properties), exposed: [], warnings: [] };
-  if (!changesAnything(plan)) return unchanged;
+  if (!changesProgram(plan)) return unchanged;
   using _held = context.io.machine.holdInterrupts();
   if (plan.kind !== 'wrapper') {
     // Here, --force only says that the program checks the token itself.
@@ -188,7 +202,8 @@ async function changeAndProveWrapper(
  */
 export async function connectFiles(context: Context, plan: Plan<FilesPlan>): Promise<string[]> {
   const { setup, files, to, replaced } = plan;
-  const warnings = await tryReload(context, setup, plan.settings, plan.reconfigured);
+  const isReloadProven = plan.request.provenSecondary !== undefined;
+  const warnings = isReloadProven ? [] : await tryReload(context, setup, plan.settings, plan.reconfigured);
   using _held = context.io.machine.holdInterrupts();
   for (const file of files) {
     await manageFile(context, setup, file);

@@ -7,13 +7,15 @@ import type { FrontPlan } from '@rollcall/run/internal/fronts';
 import type { AgentChoice, AgentSetup } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import { readProperties } from './find/unit-properties.ts';
-import { assertNotRotating } from './plan/guard-removal.ts';
+import { assertNotRotating, assertSecondariesIdle } from './plan/guard-removal.ts';
 import { switchUnit } from './prove/switch-unit.ts';
+import { listReloadedChecks } from './records/check-entries.ts';
 import { type Connection, readConnections } from './records/connection.ts';
 import { readFront } from './records/front-files.ts';
 import { isFileArgument, unitIdOf } from './records/unit-names.ts';
 import { chooseRemoval, type Removal } from './undo/choose-removal.ts';
 import { detachFile, releaseFile, releaseUnneeded, replacePlain } from './undo/release.ts';
+import { releaseReloaded, removeChecks } from './undo/remove-checks.ts';
 import { removeFront } from './undo/remove-front.ts';
 
 /** systemd's own default. */
@@ -32,7 +34,15 @@ export interface UnitRemoved {
   readonly released: readonly string[];
 }
 
-export type Removed = UnitRemoved | Exclude<Removal, { readonly kind: 'unit' }>;
+/** A unit that got its secrets only by a reload. */
+export interface ReloadedRemoved {
+  readonly kind: 'reloaded';
+  readonly unit: string;
+  /** The paths of the files that are no longer managed. */
+  readonly released: readonly string[];
+}
+
+export type Removed = UnitRemoved | ReloadedRemoved | Exclude<Removal, { readonly kind: 'unit' }>;
 
 /** Resolves to `undefined`, and changes nothing, if `name` is neither a unit nor a file. */
 export async function disconnect(
@@ -41,7 +51,30 @@ export async function disconnect(
   name: string,
   options: RemoveOptions,
 ): Promise<Removed | undefined> {
+  const unit = isFileArgument(name) ? undefined : unitIdOf(name);
+  const connections = await readConnections(context, setup);
+  const reloaded = unit === undefined ? [] : listReloadedChecks(setup, unit, connections);
   const removal = await findRemoval(context, setup, name, options);
+  const paths = [
+    ...reloaded.flatMap(({ tokenFiles }) => tokenFiles),
+    ...(removal?.kind === 'unit' ? removal.connection.needs : removal?.kind === 'file' ? [removal.path] : []),
+  ];
+  if (!options.force) await assertSecondariesIdle(context, setup, paths);
+  const removed = await carryOutRemoval(context, setup, { name, removal }, options);
+  if (removed === undefined && reloaded.length === 0) return undefined;
+  const released = await releaseReloaded(context, setup, reloaded);
+  await removeChecks(context, setup, unit);
+  return unit !== undefined && reloaded.length > 0 && removed?.kind !== 'unit'
+    ? { kind: 'reloaded', unit, released }
+    : removed;
+}
+
+async function carryOutRemoval(
+  context: Context,
+  setup: AgentSetup,
+  { name, removal }: { readonly name: string; readonly removal: Removal | undefined },
+  options: RemoveOptions,
+): Promise<Removed | undefined> {
   switch (removal?.kind) {
     case 'unit':
       return disconnectUnit(context, setup, removal.connection, options);

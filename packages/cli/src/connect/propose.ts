@@ -1,4 +1,4 @@
-/** Plans a program for which the command has no flags, and finds out itself whether it needs a front. */
+/** Plans a program for which the command has no flags, and finds out itself whether it needs a front or a check. */
 
 import { formatFix } from '@rollcall/core/internal/fixes';
 import type { AgentSetup } from '../services/local-agent.ts';
@@ -7,6 +7,7 @@ import { planConnection } from './connect.ts';
 import { proposeFront } from './find/checks/propose-front.ts';
 import { fixOf } from './find/target.ts';
 import type { Plan, Request } from './plan/plan.ts';
+import { readCheckEntries } from './records/check-entries.ts';
 import { hasFront } from './records/connection.ts';
 
 /** Never proposes a wrapper, because that changes how the program runs. */
@@ -19,15 +20,16 @@ export async function proposeConnection(
   return withFrontIfChecking(context, await planConnection(context, setup, refusingWrapper(request)), mayAsk);
 }
 
-/** Plans again with a front if the program turns out to check a token. Throws `unit_check_unclear`. */
+/** Plans again with a front or a check if the program turns out to check a token. Throws `unit_check_unclear`. */
 export async function withFrontIfChecking(context: Context, plan: Plan, mayAsk: boolean): Promise<Plan> {
   if (plan.kind === 'files' || plan.kind === 'wrapper' || hasFront(plan.to)) return plan;
   const { setup, request, to, files } = plan;
+  if (readCheckEntries(setup).some(({ config }) => config.unit === to.unit)) return plan;
   const held = plan.all.filter(({ secret }) => to.secrets.includes(secret));
   const copies = files.flatMap((file) => file.copies);
-  const flags = await proposeFront(context, request.target, { held, copies }, { ...request.options, mayAsk });
-  if (flags === undefined) return plan;
-  return planConnection(context, setup, refusingWrapper({ ...request, target: { ...request.target, flags } }));
+  const proposal = await proposeFront(context, request.target, { held, copies }, { ...request.options, mayAsk });
+  if (proposal === undefined) return plan;
+  return planConnection(context, setup, refusingWrapper({ ...request, target: { ...request.target, ...proposal } }));
 }
 
 function refusingWrapper(request: Request): Request {

@@ -22,11 +22,16 @@ export function serviceFields(
 const RECHECK = 'This status changes after the agent’s next probe. To test a fix now, run `rollcall agent probe`.';
 
 function serviceCell(
-  { name, secret, url, passed, reports, problem }: ServiceStatus,
+  { name, secret, url, passed, reports, problem, check }: ServiceStatus,
   hasHeardFromHub: boolean,
   { style }: View,
 ): Cell {
   const tokens = describeProbe(passed, hasHeardFromHub);
+  if (check !== undefined) {
+    const result = check.coverage === 'health' && passed ? 'passes its health check' : tokens;
+    const text = `${printable(name)}: ${secret}, ${result}${problem === null ? '' : ` (${problem})`}`;
+    return { text, paint: problem !== null ? style.bad : passed ? style.good : style.warn };
+  }
   const usage = reports === null ? 'no usage yet' : reports ? 'reports its callers' : 'does NOT report its callers';
   const suffix = problem === null ? '' : ` (${problem})`;
   const text = `${printable(name)}: ${secret}, ${tokens}, ${usage}, at ${printable(url)}${suffix}`;

@@ -22,7 +22,7 @@ export interface ServiceCheck {
   readonly warnings: readonly string[];
 }
 
-interface Problem {
+export interface Problem {
   readonly code: string;
   readonly text: string;
   readonly hint: string;
@@ -92,7 +92,8 @@ function problemOfFile(file: TokenFileStatus, { host, held, hubReachable }: Agen
   return file.state === 'reloaded' && file.current !== false ? null : problemOf('token_file_missing');
 }
 
-function problemOf(code: string, detail?: string): Problem {
+/** Returns the text and the hint of an error code that the agent has reported. */
+export function problemOf(code: string, detail?: string): Problem {
   // A newer agent may have more codes.
   const { text, hint } = Object.hasOwn(errorTable, code)
     ? errorTable[code as ErrorCode]

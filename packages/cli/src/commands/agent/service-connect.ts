@@ -3,6 +3,7 @@
 import { resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { planConnection } from '../../connect/connect.ts';
+import { withReader } from '../../connect/find/ask-reader.ts';
 import type { Target } from '../../connect/find/target.ts';
 import type { Plan } from '../../connect/plan/plan.ts';
 import { withFrontIfChecking } from '../../connect/propose.ts';
@@ -48,22 +49,44 @@ const fileFlags = ['reload_unit', 'reload_pid_file', 'reload_command', 'restart_
   (key) => settingFlags[key] ?? [],
 );
 
+const restartUnitFlags = fileFlags.filter((option) => optionKeyOf(option) === 'restartUnit');
+const checkFlags: readonly VerbOptions[] = [
+  {
+    flags: '--check <command>',
+    description: 'shell command that exits with 0 if the server accepts the value in the file $SECRET_FILE',
+  },
+  {
+    flags: '--secondary <file-or-variable>',
+    description:
+      'with --check, where the server reads a second accepted token; for one setting with a list, write list:comma, list:space, list:json or list:lines',
+  },
+  {
+    flags: '--usage-metric <counter>',
+    description:
+      'with --secondary, its Prometheus counter of requests with that token: NAME{LABELS} or URL#NAME{LABELS}',
+  },
+];
+
 export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
-    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret. There, and on a terminal for a program without flags, it finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret. There, and on a terminal for a program without flags, it finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --check, each rotation tests the real server. If that server also has a --secondary, it accepts both versions itself, and is only reloaded. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect',
     'rollcall service connect web worker',
     'rollcall service connect mosquitto /etc/mosquitto/conf.d/bridge.conf',
     'rollcall service connect node-daemon /etc/node.env --listen :8080',
+    'rollcall service connect hostd /etc/fleet/token \\',
+    `    --check 'hostctl --token-file "$SECRET_FILE" ping' \\`,
+    '    --secondary /etc/fleet/token.secondary',
     'rollcall service connect web --hold :8000',
     'rollcall service connect compose:shop/web',
     'rollcall service connect /etc/cron.d/report',
     'rollcall service connect /etc/app/app.conf --reload-unit app.service',
   ],
   options: [
+    ...checkFlags,
     ...runFlags,
     onDemandOption,
     unwrapOption,
@@ -91,12 +114,15 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
       );
     if ((only === undefined || only.unit !== undefined) && context.io.configFiles.uid !== 0)
       throw usageError('only root can connect a unit', 'Repeat the command with sudo.');
+    if (options.check !== undefined && context.io.configFiles.uid !== 0)
+      throw usageError('only root can set a check', 'Repeat the command with sudo.');
     const setup = await readSetup(context, options);
     // Fails before any change if the agent is not running.
     await readStatus(context, setup.stateDir);
     // A script gets exactly what it names, and so does a person who has chosen flags.
     const findsChecks = mayAsk(context, options) && listOwnFlags(options).length === 0;
-    const propose = async (target: Target): Promise<Plan> => {
+    const propose = async (named: Target): Promise<Plan> => {
+      const target = findsChecks && context.io.configFiles.uid === 0 ? await withReader(context, setup, named) : named;
       const plan = await planConnection(context, setup, { target, options, runFlags: runVerb.options });
       return findsChecks ? withFrontIfChecking(context, plan, true) : plan;
     };
@@ -131,12 +157,18 @@ function listOwnFlags(options: ConnectOptions): VerbOptions[] {
 }
 
 function assertFlags(only: Target | undefined, options: ConnectOptions): void {
+  if (options.check?.trim() === '') throw usageError('--check needs a command');
+  if (options.check === undefined && (options.secondary ?? options.usageMetric) !== undefined)
+    throw usageError(
+      `${options.secondary === undefined ? '--usage-metric' : '--secondary'} requires --check`,
+      'Add a command that exits with 0 only if the server accepts the token in "$SECRET_FILE".',
+    );
   const [refused, because] =
     only === undefined
       ? [listOwnFlags(options), 'requires the name of one program']
       : only.unit === undefined
         ? [unitFlags, 'requires a unit']
-        : [fileFlags, 'is for files without a unit'];
+        : [options.check === undefined ? fileFlags : restartUnitFlags, 'is for files without a unit'];
   const stray = refused.find((option) => optionKeyOf(option) in options);
   if (stray !== undefined) throw usageError(`${stray.flags.split(' ')[0]} ${because}`);
 }

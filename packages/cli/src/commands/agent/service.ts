@@ -32,6 +32,7 @@ import {
 import { countRoles, proxyDirectoryOf } from '../../services/plan-service.ts';
 import { type ProxyName, proxyNames } from '../../services/proxies.ts';
 import { readRecord } from '../../services/proxy-record.ts';
+import { runChecks, selectChecks } from '../../services/run-checks.ts';
 import { parseSetting, readSettingFlags, settingFlags } from '../../services/settings.ts';
 import { defineVerb, type Noun, type VerbOptions } from '../../verb.ts';
 import { connectVerb } from './service-connect.ts';
@@ -160,7 +161,7 @@ const list = defineVerb<AgentChoice>({
   options: agentOptions,
   run: async (context, _args, options) => {
     const status = await readStatus(context, await findStateDir(context, options));
-    const services = sharedTokenFiles(status).map(({ name, secret, path, state, problem, units }) => {
+    const files = sharedTokenFiles(status).map(({ name, secret, path, state, problem, units }) => {
       const service = status.services?.find((one) => one.name === name);
       const isProven = service === undefined || (service.passed === true && service.reports === true);
       const ok = isProven && state === 'reloaded' && (problem ?? service?.problem ?? null) === null;
@@ -175,6 +176,11 @@ const list = defineVerb<AgentChoice>({
         retiredInnerVersion: service?.retiredInnerVersion,
       };
     });
+    const checks = selectChecks(status.services).map(({ name, secret, url, passed, problem }) => ({
+      ...{ name, secret, path: url, units: undefined, url, problem, retiredInnerVersion: undefined },
+      ok: passed === true && problem === null,
+    }));
+    const services = [...files, ...checks];
     const columns = ['NAME', 'SECRET', 'URL OR TOKEN FILE', 'STATUS'].map((title) => ({ title }));
     const rows = services.map(({ name, secret, path, units, url, ok, problem }) => ({
       cells: [units?.join(', ') ?? name, secret, url ?? path, problem ?? (ok ? 'ok' : 'unverified')],
@@ -194,7 +200,7 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
   usage: 'check [name]',
   summary: 'Test whether services are ready for a rotation',
   details:
-    'Exits 3 unless each service accepts the token, rejects a wrong one, and reports its callers. Also compares the lines for a proxy with its site.',
+    'Exits 3 unless each service accepts the token, rejects a wrong one, and reports its callers. Also compares the lines for a proxy with its site, and runs each command of `service connect --check` again.',
   examples: ['rollcall service check', 'rollcall service check api'],
   options: [timeoutOption, ...agentOptions],
   run: async (context, [name], options) => {
@@ -202,8 +208,12 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
     const stateDir = await findStateDir(context, options);
     const siteOf = await checkSites(context, options, name);
     const until = (one: Checked): boolean => one.check.ok || siteOf(one.check.name).problem !== null;
-    const checked = await checkServices(context, stateDir, { name, timeoutMs, until });
-    const services = checked.map(({ check: probed }) => {
+    const status = await readStatus(context, stateDir);
+    const commands = selectChecks(status.services, name);
+    const isOnlyCommand =
+      commands.length > 0 && sharedTokenFiles(status).every((file) => file.name !== (name ?? file.name));
+    const checked = isOnlyCommand ? [] : await checkServices(context, stateDir, { name, timeoutMs, until });
+    const ofFiles = checked.map(({ check: probed }) => {
       if (probed.url === null) return probed;
       const { problem, warnings } = siteOf(probed.name);
       return {
@@ -213,6 +223,7 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
         warnings: [...probed.warnings, ...warnings],
       };
     });
+    const services = [...ofFiles, ...(await runChecks(context, stateDir, commands))];
     const ok = services.every((one) => one.ok);
     return {
       json: { ok, services },

@@ -1,12 +1,15 @@
 /** Finds everything about a unit that a plan needs: its earlier connection, its secrets, and the files that have them. */
 
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
+import type { Secondary } from '@rollcall/core/internal/managed-files';
 import { type RunOptions, readSecrets } from '../../run/read-options.ts';
 import { assertAssigned } from '../../run/register.ts';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
+import { listReloadedChecks } from '../records/check-entries.ts';
 import { type Connection, readConnections } from '../records/connection.ts';
 import { readEarlierOptions } from '../records/earlier-options.ts';
+import { primaryFileOf } from '../records/managed-entries.ts';
 import { readHeldSecrets } from './held-secrets.ts';
 import type { Unit } from './read-unit.ts';
 import { type FoundFile, findFiles } from './unit-files.ts';
@@ -19,7 +22,23 @@ export type Options = RunOptions & {
   readonly dropOldKey?: boolean | undefined;
   readonly unwrap?: boolean | undefined;
   readonly onDemand?: boolean | undefined;
+  readonly reloadUnit?: string | undefined;
+  readonly reloadPidFile?: string | undefined;
+  readonly reloadCommand?: string | undefined;
+  readonly restartUnit?: string | undefined;
+  readonly check?: string | undefined;
+  readonly secondary?: string | undefined;
+  readonly usageMetric?: string | undefined;
+  /** No flag: the meaning of `--secondary` for the files of this program. */
+  readonly plannedSecondary?: PlannedSecondary | undefined;
 };
+
+/** The secondary that one secret of one managed file gets. */
+export interface PlannedSecondary {
+  readonly path: string;
+  readonly secret: string;
+  readonly secondary: Secondary;
+}
 
 export interface FoundUnit {
   readonly unit: Unit;
@@ -34,6 +53,8 @@ export interface FoundUnit {
   readonly all: readonly HeldSecret[];
   readonly held: readonly HeldSecret[];
   readonly sources: readonly FoundFile[];
+  /** The managed files from which it gets secrets by a reload. Those secrets are left out above. */
+  readonly reloadedFiles?: readonly string[];
 }
 
 /** `paths` are the files that the command names. A Compose service has its own `findSources`. */
@@ -55,9 +76,17 @@ export async function findUnit(
   const chosen = options.secret && readSecrets({ ...options, restart: true }).map(({ secret }) => secret);
   for (const secret of chosen ?? []) await assertAssigned(context, setup, secret);
   const all = await readHeldSecrets(context, setup);
-  const held = all.filter(({ secret }) => chosen?.includes(secret) ?? true);
+  const reloaded = listReloadedChecks(setup, unit.id, connections);
+  const isReloaded = (secret: string): boolean => reloaded.some((check) => check.secret === secret);
+  const held = all.filter(({ secret }) => (chosen?.includes(secret) ?? true) && !isReloaded(secret));
   // A file that an earlier command named must not go stale because this one only changes a flag.
   const earlier = from?.needs.filter((one) => one.includes('/')) ?? [];
-  const sources = await findSources(context, setup, unit, { given: paths, earlier }, held);
-  return { unit, options, connections, from, chosen, all, held, sources };
+  const reloadedFiles = reloaded.flatMap(({ tokenFiles }) => tokenFiles);
+  const planned = options.plannedSecondary?.secondary;
+  const isSecondary = (path: string): boolean =>
+    primaryFileOf(setup, path) !== path || (planned?.kind === 'file' && planned.path === path);
+  const sources = (await findSources(context, setup, unit, { given: paths, earlier }, held)).filter(
+    ({ path, secrets }) => !isSecondary(path) && (secrets.length > 0 || !reloadedFiles.includes(path)),
+  );
+  return { unit, options, connections, from, chosen, all, held, sources, reloadedFiles };
 }

@@ -21,6 +21,16 @@ export interface Flags extends Places {
   readonly sharePort?: true;
   readonly readyPath?: readonly string[];
   readonly reloadCommand?: string;
+  readonly check?: string;
+  readonly secondary?: string;
+  readonly usageMetric?: string;
+  readonly restart?: true;
+}
+
+/** The result of running a check with the current value and with a wrong one. */
+export interface TriedCheck {
+  /** The command also succeeds with a wrong value. */
+  readonly isHealthOnly: boolean;
 }
 
 export interface Target {
@@ -28,6 +38,8 @@ export interface Target {
   readonly unit: string | undefined;
   readonly paths: readonly string[];
   readonly flags?: Flags | undefined;
+  /** Set once the command of `--check` has been tried, so that planning again sends no further wrong value. */
+  readonly triedCheck?: TriedCheck | undefined;
 }
 
 const KINDS = ['header', 'basicUser', 'cookie', 'queryParameter', 'bodyField', 'hmacHeader'] as const;

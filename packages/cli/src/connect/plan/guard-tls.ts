@@ -45,7 +45,7 @@ export function tlsServerError(
   const command = formatFix(fixOf({ unit, paths }, choice));
   return new RollcallError('unit_serves_tls', {
     cause: `${unit} answers a TLS handshake at port ${port}`,
-    hint: `Run \`${command}\` on a terminal, without --listen or other flags. It asks for a command that tests the token.`,
+    hint: `Run \`${command}\` on a terminal, without --listen or other flags. It asks for a request that tests the token, and whether the server accepts a second one. In a script, use --check and --secondary.`,
   });
 }
 

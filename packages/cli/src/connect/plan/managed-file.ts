@@ -3,7 +3,7 @@
 import { resolve } from 'node:path';
 import type { Choices, HeldSecret, JudgedCopy, Proposal } from '@rollcall/agent/internal/managed-files';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { hasOnlyUsers, namesHash, valueIn } from '@rollcall/core/internal/managed-files';
+import { type Approval, hasOnlyUsers, namesHash, type Secondary, valueIn } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import { withApproval } from '@rollcall/protocol/internal/managed-files';
@@ -13,10 +13,11 @@ import { formatDropIn, validate } from '../../services/plan-service.ts';
 import type { Settings } from '../../services/settings.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context } from '../../verb.ts';
+import type { PlannedSecondary } from '../find/find-unit.ts';
 import { readHeldSecrets } from '../find/held-secrets.ts';
 import { realPathOf } from '../find/read-unit.ts';
 import { isSandboxed } from '../records/agent-sandbox.ts';
-import { entriesOf, entryNameOf } from '../records/managed-entries.ts';
+import { entriesOf, entryNameOf, withSecondary } from '../records/managed-entries.ts';
 
 export interface WantedFile extends Omit<Choices, 'former'> {
   readonly path: string;
@@ -25,6 +26,8 @@ export interface WantedFile extends Omit<Choices, 'former'> {
   readonly force?: boolean | undefined;
   /** How to reload its program. Without any, a file that is already managed keeps its own. */
   readonly settings?: Settings | undefined;
+  /** Without it, a file that is already managed keeps its own. */
+  readonly plannedSecondary?: PlannedSecondary | undefined;
 }
 
 export interface ManagedFilePlan {
@@ -43,6 +46,8 @@ export interface ManagedFilePlan {
   readonly question: string | undefined;
   /** What a person should know before agreeing. */
   readonly remarks: Readonly<Record<'maySkip' | 'changesPlaces' | 'isBehindLink' | 'restartsAgent', boolean>>;
+  /** The places of each secret that has any. */
+  readonly approvals: ReadonlyMap<string, Approval>;
   /** Only those that change. */
   readonly dropIns: readonly ConfigFile[];
 }
@@ -72,11 +77,16 @@ export async function planForSecrets(
     const entry = entriesOf(setup, path).find(({ secret }) => secret === one.secret);
     // Repeating a command raises no new question about a file that is already managed.
     const beside = entry && wanted.skip === undefined ? [] : wanted.beside;
-    const proposal = await inspectFile(path, one, {
-      ...wanted,
-      former: entry?.approval,
-      beside,
-    }).catch((error: unknown) => {
+    const assignment = { ...one.assignment, secondary: secondaryOf(setup, { ...wanted, path }, one.secret) };
+    const proposal = await inspectFile(
+      path,
+      { ...one, assignment },
+      {
+        ...wanted,
+        former: entry?.approval,
+        beside,
+      },
+    ).catch((error: unknown) => {
       throw isRollcallError(error) ? new RollcallError(error.code, { file: path, ...error.details }) : error;
     });
     if (proposal.copies.every(({ isComment }) => isComment)) continue;
@@ -118,6 +128,7 @@ export async function planForSecrets(
     copies: copies.map(({ secret, name, line, verdict }) => ({ secret, name, line, verdict })),
     withList: copies.flatMap(({ secret, verdict, isList }) => (verdict === 'place' && isList ? secret : [])),
     skipped: [...found.values()].flatMap(({ approval }) => approval.skipped),
+    approvals: new Map(placed.map(([secret, { approval }]) => [secret, approval])),
     dropIns,
     judged: copies,
     question,
@@ -128,6 +139,11 @@ export async function planForSecrets(
       restartsAgent: isSandboxed(setup, path),
     },
   };
+}
+
+function secondaryOf(setup: AgentSetup, { path, plannedSecondary }: WantedFile, secret: string): Secondary | undefined {
+  if (plannedSecondary?.path === path && plannedSecondary.secret === secret) return plannedSecondary.secondary;
+  return entriesOf(setup, path).find((entry) => entry.secret === secret)?.secondary;
 }
 
 function hasPlace({ copies }: Proposal): boolean {
@@ -204,24 +220,26 @@ export function assertChoicesUsed({ place = [], skip = [] }: Choices, plans: rea
 async function planDropIn(
   context: Context,
   setup: AgentSetup,
-  { path, settings = {}, place, skip }: WantedFile,
+  wanted: WantedFile,
   secret: string,
   { approval }: Proposal,
 ): Promise<ConfigFile[]> {
+  const { path, settings = {}, place, skip } = wanted;
+  const secondary = secondaryOf(setup, wanted, secret);
   const entry = entriesOf(setup, path).find((one) => one.secret === secret);
   const keepsSettings = entry !== undefined && Object.keys(settings).length === 0;
   // Repeating a command of 0.5.0 changes nothing, unless the agent needs a decision, or the file has a hash.
   const staysInferred =
     entry &&
     !approval.places.some(({ name }) => namesHash(name)) &&
-    (entry.approval ?? place ?? skip) === undefined &&
+    (entry.approval ?? place ?? skip ?? secondary) === undefined &&
     !(await needsDecision(context, setup, entry.name));
   if (staysInferred && keepsSettings) return [];
   const name = entry?.name ?? entryNameOf(path, secret);
   const { file, existing, others } = findDropIn(setup, name);
   const plain =
     keepsSettings && existing ? existing.text : formatDropIn({ ...settings, name, path, secret, in_place: true });
-  const text = staysInferred ? plain : withApproval(plain, approval);
+  const text = staysInferred ? plain : withApproval(withSecondary(plain, secondary), approval);
   validate(setup, others, { file, text });
   return text === existing?.text ? [] : [{ path: file, text }];
 }

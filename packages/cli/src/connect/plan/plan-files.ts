@@ -31,13 +31,15 @@ export interface FilesPlan {
   readonly replaced: readonly string[];
 }
 
+/** `reloadedUnit` is the unit that the reload in `options` is for, if `--reload-unit` does not name it. */
 export async function planFiles(
   context: Context,
   setup: AgentSetup,
   paths: readonly string[],
   options: Options,
+  reloadedUnit?: string,
 ): Promise<FilesPlan> {
-  const { secret: secrets, force, dropOldKey, place, skip, ...rest } = options;
+  const { secret: secrets, force, dropOldKey, place, skip, plannedSecondary, ...rest } = options;
   const given = readSettingFlags(rest, []);
   if (paths.some(isUnitFile) && given['reload_command'] === undefined)
     throw usageError(
@@ -49,7 +51,9 @@ export async function planFiles(
   const settings = daemon === undefined ? given : {};
   const plans: ManagedFilePlan[] = [];
   for (const path of paths)
-    plans.push(await planManagedFile(context, setup, { path, secrets, force, settings, place, skip }));
+    plans.push(
+      await planManagedFile(context, setup, { path, secrets, force, settings, place, skip, plannedSecondary }),
+    );
   assertChoicesUsed(options, plans);
   if (plans.some((plan) => plan.secrets.length === 0))
     throw usageError('--skip leaves a file without a place', 'Leave that file out.');
@@ -68,7 +72,8 @@ export async function planFiles(
   if (to !== undefined) assertValid(setup, to);
   const replaced = connections.filter(
     ({ unit, isByFile }) =>
-      Object.keys(settings).length > 0 && (unit === unitIdOf(String(settings['reload_unit'])) || (force && isByFile)),
+      Object.keys(settings).length > 0 &&
+      (unit === (reloadedUnit ?? unitIdOf(String(settings['reload_unit']))) || (force && isByFile)),
   );
   assertFrontsStay(
     replaced,

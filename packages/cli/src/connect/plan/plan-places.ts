@@ -16,13 +16,13 @@ export interface UnitSurvey extends FoundUnit {
 
 export async function planPlaces(context: Context, setup: AgentSetup, found: FoundUnit): Promise<UnitSurvey> {
   const { options, chosen, sources } = found;
-  const { force, place, skip } = options;
+  const { force, place, skip, plannedSecondary } = options;
   const plans: UnitFile[] = [];
   for (const { path, secrets, pairings, isUnitFile, isLoaded, isCurrent } of sources) {
     const file = await planManagedFile(context, setup, {
       path,
       secrets: secrets.length > 0 ? secrets : chosen,
-      ...{ force, place, skip, pairings },
+      ...{ force, place, skip, pairings, plannedSecondary },
       beside: sources.flatMap((other) => (other.path === path ? [] : [other.content])),
       ...(isUnitFile && OF_UNIT_FILE),
     });

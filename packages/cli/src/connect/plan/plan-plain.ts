@@ -28,6 +28,8 @@ export interface PlainPlan extends UnitSurvey {
   readonly mayProbe: boolean;
   /** A file has changed since the unit started. */
   readonly isStale: boolean;
+  /** The names of the processes that a restart kills besides the main one. */
+  readonly killedChildren?: readonly string[];
 }
 
 /** What a plan needs beyond the survey. */
@@ -69,6 +71,7 @@ export function planPlain(
   const [frontUnit, onDemand] = front ? [front.to.front, front.to.isOnDemand] : [earlier?.front, earlier?.onDemand];
   const config: UnitConfig = {
     ...{ unit: unit.id, name, files: paths },
+    ...(survey.reloadedFiles?.some((path) => paths.includes(path)) && { secrets }),
     ...(maxUnavailable && { maxUnavailable }),
     ...(startTimeout && { startTimeoutMs }),
     ...(reencrypt && verify && { reencrypt, verify }),
@@ -86,7 +89,9 @@ export function planPlain(
     stale && `to load ${stale.path}`,
     watched.length > 0 && `to see that it reads ${watched.join(' and ')}`,
   ];
-  const restart = needsRestart(unit.properties) ? reasons.find(Boolean) || undefined : undefined;
+  // The proof of a secondary restarts the unit itself, and shows more than this restart would.
+  const mayRestart = needsRestart(unit.properties) && (options.plannedSecondary === undefined || lines.length > 0);
+  const restart = mayRestart ? reasons.find(Boolean) || undefined : undefined;
   const mayProbe = !stale && files.length === 1 && secrets.join() === front?.to.check?.secret;
   const isStale = stale !== undefined;
   return { ...survey, kind: 'plain', to, lines, startTimeoutMs, front, watched, restart, mayProbe, isStale };

@@ -8,6 +8,7 @@ import type { Options } from '../find/find-unit.ts';
 import type { LateKey } from '../find/late-keys.ts';
 import type { Target } from '../find/target.ts';
 import type { ListLine } from './list-lines.ts';
+import type { CheckPlan } from './plan-check.ts';
 import { type ComposePlan, findDataRisk } from './plan-compose.ts';
 import type { FilesPlan } from './plan-files.ts';
 import type { PlainPlan } from './plan-plain.ts';
@@ -21,6 +22,13 @@ export interface Request {
   readonly runFlags: readonly VerbOptions[];
   /** Makes the plan refuse a wrapper, with this hint. */
   readonly ifWrapped?: string | undefined;
+  /** Set once the server has proven its secondary. */
+  readonly provenSecondary?: ProvenSecondary | undefined;
+}
+
+export interface ProvenSecondary {
+  /** The secondary was empty, and the server has rejected an empty token. */
+  readonly isEmptyWhenIdle: boolean;
 }
 
 export type UnitPlan = PlainPlan | ComposePlan | WrapperPlan;
@@ -31,9 +39,15 @@ export type Plan<Kind = UnitPlan | FilesPlan> = Kind & {
   readonly setup: AgentSetup;
   /** Found before the command asks, because the unit's files may change meanwhile. */
   readonly lateKeys?: readonly LateKey[];
+  readonly check?: CheckPlan;
 };
 
-export function changesAnything(plan: UnitPlan | FilesPlan): boolean {
+export function changesAnything(plan: (UnitPlan | FilesPlan) & { readonly check?: CheckPlan }): boolean {
+  return plan.check?.isChanged === true || changesProgram(plan);
+}
+
+/** Returns whether anything but the check changes. */
+export function changesProgram(plan: UnitPlan | FilesPlan): boolean {
   if (plan.files.some(({ dropIns }) => dropIns.length > 0) || plan.from?.text !== plan.to?.text) return true;
   if (plan.kind === 'files') return false;
   return plan.kind === 'wrapper' ? !plan.isApplied : plan.front !== undefined || plan.lines.length > 0;
@@ -41,7 +55,7 @@ export function changesAnything(plan: UnitPlan | FilesPlan): boolean {
 
 /** Whether connecting restarts the unit. `maybe`: not if a probe of its front shows that it has the token. */
 export function restartOf(plan: UnitPlan): 'yes' | 'maybe' | 'no' {
-  if (!changesAnything(plan)) return 'no';
+  if (!changesProgram(plan)) return 'no';
   if (plan.kind === 'wrapper') return needsRestart(plan.unit.properties) ? 'yes' : 'no';
   if (plan.restart === undefined) return 'no';
   return plan.mayProbe ? 'maybe' : 'yes';
@@ -54,7 +68,7 @@ export function linesOf(plan: UnitPlan): readonly ListLine[] {
 
 /** The error to throw unless a person has seen the plan. */
 export function riskOf(plan: UnitPlan | FilesPlan): RollcallError | undefined {
-  return plan.kind === 'compose' && changesAnything(plan) ? findDataRisk(plan) : undefined;
+  return plan.kind === 'compose' && changesProgram(plan) ? findDataRisk(plan) : undefined;
 }
 
 export function optionsOf({ options, target }: Request): Options {

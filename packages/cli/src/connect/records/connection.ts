@@ -159,7 +159,10 @@ export function unneeded(record: UnitRecord, remaining: readonly UnitRecord[]): 
 }
 
 /** Throws `config_invalid`, as the agent would. */
-export function assertValid({ main, stateDir, dropIns }: AgentSetup, { path, text }: Connection): void {
+export function assertValid(
+  { main, stateDir, dropIns }: AgentSetup,
+  { path, text }: Pick<Connection, 'path' | 'text'>,
+): void {
   readAgentConfig(main, {}, { state: stateDir }, [
     ...dropIns.filter(({ file }) => file !== path),
     { file: path, text },

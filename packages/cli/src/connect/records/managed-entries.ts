@@ -2,6 +2,8 @@
 
 import { hash } from 'node:crypto';
 import { basename } from 'node:path';
+import { formatSecondary, type Secondary } from '@rollcall/core/internal/managed-files';
+import { secondaryFileOf } from '@rollcall/protocol/internal/managed-files';
 import { type AgentSetup, tokenFilesOf } from '../../services/local-agent.ts';
 
 export function entriesOf(setup: AgentSetup, path: string): ReturnType<typeof tokenFilesOf> {
@@ -17,4 +19,21 @@ export function entryNameOf(path: string, secret: string): string {
 /** Whether the agent reloads or restarts something by a setting of this file. */
 export function hasReload(setup: AgentSetup, file: string): boolean {
   return tokenFilesOf(setup).some(({ path, reload }) => path === file && reload !== undefined);
+}
+
+/** Returns the primary file if `path` is the secondary of a managed file, and otherwise `path` itself. */
+export function primaryFileOf(setup: AgentSetup, path: string): string {
+  return tokenFilesOf(setup).find((one) => secondaryFileOf(one) === path)?.path ?? path;
+}
+
+/** Returns the text of a managed file's drop-in with these settings for its secondary. */
+export function withSecondary(text: string, secondary: Secondary | undefined): string {
+  if (secondary === undefined) return text;
+  const lines = [
+    `    secondary: ${JSON.stringify(formatSecondary(secondary))}\n`,
+    secondary.kind !== 'list' && secondary.isEmptyWhenIdle ? '    secondary_empty: true\n' : '',
+  ];
+  return text
+    .replaceAll(/^ {4}secondary(?:_empty)?: .*\n/gm, '')
+    .replace(/^ {4}in_place: true\n/m, (line) => line + lines.join(''));
 }

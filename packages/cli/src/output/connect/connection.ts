@@ -1,14 +1,18 @@
 /** The plan and the result of `service connect` for one program, as text and as JSON. */
 
+import { formatSecondary } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import type { Connected } from '../../connect/connect.ts';
-import { changesAnything, type Plan, restartOf } from '../../connect/plan/plan.ts';
+import { changesAnything, changesProgram, type Plan, restartOf } from '../../connect/plan/plan.ts';
+import type { CheckPlan } from '../../connect/plan/plan-check.ts';
 import type { FilesPlan } from '../../connect/plan/plan-files.ts';
 import { configOf } from '../../connect/records/connection.ts';
+import { unitIdOf } from '../../connect/records/unit-names.ts';
 import { type AgentChoice, choiceFlags } from '../../services/local-agent.ts';
 import type { Result } from '../../verb.ts';
 import type { View } from '../page.ts';
+import { withCheck } from './check.ts';
 import { describeComposeOutcome, describeComposePlan } from './compose.ts';
 import { describeManagedFile } from './managed-file.ts';
 import { type Description, wrapAll } from './parts.ts';
@@ -16,8 +20,13 @@ import { describePlainOutcome, describePlainPlan } from './plain.ts';
 import { describeLimits, describeWrapperOutcome, describeWrapperPlan } from './wrapper.ts';
 
 export function describePlan(plan: Plan, view: View): Description {
+  const program = describeProgram(plan, view);
+  return plan.check !== undefined && changesAnything(plan) ? withCheck(plan, plan.check, program, view) : program;
+}
+
+function describeProgram(plan: Plan, view: View): Description {
   if (plan.kind === 'files') return { lines: plan.files.flatMap(describeManagedFile) };
-  if (!changesAnything(plan)) return { lines: [] };
+  if (!changesProgram(plan)) return { lines: [] };
   if (plan.kind === 'wrapper') return describeWrapperPlan(plan, view);
   return plan.kind === 'compose' ? describeComposePlan(plan, view) : describePlainPlan(plan, view);
 }
@@ -26,7 +35,8 @@ export function describePlan(plan: Plan, view: View): Description {
 export function planJson(plan: Plan, hasRestarted?: boolean): object {
   const changed = changesAnything(plan);
   const files = plan.files.map(({ path, secrets, copies }) => ({ path, secrets, copies }));
-  if (plan.kind === 'files') return { changed, files };
+  const check = plan.check && { check: checkJson(plan.check) };
+  if (plan.kind === 'files') return { changed, files, ...check };
   const { unit, name, path: dropIn, secrets, isWrapped } = plan.to;
   const json = {
     unit,
@@ -38,8 +48,19 @@ export function planJson(plan: Plan, hasRestarted?: boolean): object {
     dropIn,
     secrets,
     files,
+    ...check,
   };
   return json;
+}
+
+function checkJson({ entry: { config }, secondary }: CheckPlan): object {
+  return {
+    name: config.name,
+    secret: config.secret,
+    verifiesVersions: config.healthOnly !== true,
+    secondary: secondary ? formatSecondary(secondary.secondary) : null,
+    usageMetric: config.usageMetric ?? null,
+  };
 }
 
 export function describeConnected(connected: Connected, view: View): Result {
@@ -67,6 +88,9 @@ export function describeConnected(connected: Connected, view: View): Result {
 }
 
 export function describeConnectedFiles({ files, request }: Plan<FilesPlan>): string[] {
+  const { unit } = request.target;
+  if (unit !== undefined)
+    return [`Connected ${printable(unitIdOf(unit))}.`, formatUndo(unitIdOf(unit), request.options)];
   return files.flatMap(({ path }) => [`Connected ${printable(path)}.`, formatUndo(path, request.options)]);
 }
 

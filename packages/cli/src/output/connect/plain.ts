@@ -12,6 +12,7 @@ import { hasFront } from '../../connect/records/connection.ts';
 import { choiceFlags } from '../../services/local-agent.ts';
 import type { Openers } from '../../setup/machine.ts';
 import type { View } from '../page.ts';
+import { describeKilledChildren } from './check.ts';
 import { describeBypass, describeFront } from './front.ts';
 import { describeManagedFile } from './managed-file.ts';
 import { type Description, type Report, wrapAll } from './parts.ts';
@@ -50,10 +51,16 @@ function describeListLine({ path, variable, secret }: ListLine): string {
   return printable(`Add ${variable} to ${path}, for the other version of ${secret}.`);
 }
 
-function formatPlainPlan({ unit, from, to, files, restart, mayProbe, options }: PlainPlan): string[] {
-  const mayReload = !hasFront(to) && unit.properties['CanReload'] === 'yes' && files.every(({ isLoaded }) => !isLoaded);
+function formatPlainPlan(plan: PlainPlan): string[] {
+  const { unit, from, to, files, restart, mayProbe, options, killedChildren = [] } = plan;
+  const mayReload =
+    !hasFront(to) &&
+    options.plannedSecondary === undefined &&
+    unit.properties['CanReload'] === 'yes' &&
+    files.every(({ isLoaded }) => !isLoaded);
   const paths = files.map(({ path }) => shellWord(path)).join(' ');
-  const reload = `rollcall service connect ${paths} --reload-unit ${shellWord(unit.id)}${choiceFlags(options)}`;
+  const check = options.check === undefined ? '' : ` --check ${shellWord(options.check)}`;
+  const reload = `rollcall service connect ${paths} --reload-unit ${shellWord(unit.id)}${check}${choiceFlags(options)}`;
   const ports = from?.ports.join(' and ');
   return [
     ...files.flatMap(describeManagedFile),
@@ -63,6 +70,7 @@ function formatPlainPlan({ unit, from, to, files, restart, mayProbe, options }: 
       ? []
       : [
           `At each rotation, systemd restarts ${unit.id} in its turn${options.listen && unit.properties['CanReload'] === 'yes' ? ', unless a probe proves that a reload is enough' : ''}.`,
+          ...describeKilledChildren(killedChildren),
         ]),
     ...(restart === undefined
       ? []

@@ -8,6 +8,15 @@ import { portsOf } from './front.ts';
 
 export function describeRemoved(name: string, removed: Removed, { width }: View): Result {
   if (removed.kind === 'unit') return describeUnit(removed, width);
+  if (removed.kind === 'reloaded') {
+    const { unit, released } = removed;
+    const text = [
+      `Disconnected ${unit}.`,
+      ...released.map(formatReleased),
+      'Rotations no longer reload or check the unit.',
+    ];
+    return { json: { name, changed: true, unit, restarted: false, released }, text };
+  }
   if (removed.kind === 'nothing')
     return { json: { name, changed: false }, text: [`${printable(name)} is not connected.`] };
   const text = removed.kind === 'front' ? `Removed ${removed.front.front}.` : formatReleased(removed.path);

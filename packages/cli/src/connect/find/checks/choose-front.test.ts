@@ -7,13 +7,21 @@ const SIGNING: Secret = { secret: 'signing', token: 'a-key', wrong: 'wrong', isK
 const orders: Get = async (path, headers) => (path !== '/orders' ? 404 : headers['X-Key'] === 'right' ? 200 : 401);
 
 function serverOf(get: Get, secrets = [API], ports = [8000]): Server {
-  return { name: 'shop.service', secrets, ports: ports.map((port) => ({ port, listen: `:${port}`, get })) };
+  return {
+    name: 'shop.service',
+    secrets,
+    ports: ports.map((port) => ({ port, listen: `:${port}`, get })),
+    tryCommand: async () => expect.unreachable(),
+  };
 }
 
 async function converse(server: Server, ...answers: string[]) {
   const questions: string[] = [];
-  const checks = await askForChecks(server, async (question) => answers[questions.push(question) - 1] ?? '');
-  return { questions, flags: flagsOf(checks, ['mail', ...server.secrets.map(({ secret }) => secret)]) };
+  const { fronts: checks, check } = await askForChecks(
+    server,
+    async (question) => answers[questions.push(question) - 1] ?? '',
+  );
+  return { questions, check, flags: flagsOf(checks, ['mail', ...server.secrets.map(({ secret }) => secret)]) };
 }
 
 it('proposes no front for a program that checks nothing', async () => {

@@ -1,19 +1,39 @@
-/** Decides whether a program needs a front, by asking its own ports, and else the operator. */
+/** Finds out how a server checks a secret, by asking its own ports, and else the operator. The result is a front, a check or both. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { type Flags, joinPlaces, type Places } from '../target.ts';
+import { type Flags, joinPlaces, type Places, type TriedCheck } from '../target.ts';
+import { toCheckCommand } from './curl-check.ts';
 import { type Candidate, type Check, findCheck, USUAL_PATHS } from './find-check.ts';
-import type { Port } from './http-ports.ts';
 import { type Example, readExample } from './read-example.ts';
+import type { Port } from './server-ports.ts';
 
 /** A key is never sent. Requests can only have its signature. */
 export type Secret = Candidate & { readonly isKey: boolean };
 
 export interface Server {
   readonly name: string;
+  /** The ports at which a front could read its requests. */
   readonly ports: readonly Port[];
+  /** Its ports with TLS or another protocol. */
+  readonly otherPorts?: readonly Pick<Port, 'port'>[];
   /** Those that it may check. */
   readonly secrets: readonly Secret[];
+  /** Returns the start of a URL for one of its ports, or by default for the first. Absent if its address can change. */
+  readonly originOf?: ((port?: number) => string) | undefined;
+  /** Runs a command as a check of this secret. Resolves to the problem if it fails with the current value. */
+  readonly tryCommand: (command: string, secret: string) => Promise<TriedCheck | string>;
+}
+
+/** A command that has succeeded with the current value of a secret. */
+export interface WorkingCommand extends TriedCheck {
+  readonly command: string;
+  readonly secret: string;
+}
+
+/** What the operator's answer has shown. Both parts are empty for a server that checks nothing. */
+export interface Answered {
+  readonly fronts: Checks;
+  readonly check?: WorkingCommand;
 }
 
 /** Each port at which the server checks the secret. */
@@ -22,10 +42,15 @@ export type Checks = readonly (Check & Pick<Port, 'listen'>)[];
 export type Ask = (question: string) => Promise<string>;
 
 const ATTEMPTS = 3;
+const NO_SECRET = 'No secret of the program fits that.';
+const HAS_METHOD = /\s(?:-[XdF]|--(?:request|data|json|form))/;
 const HOW = `If not, press Enter. If so, show a caller's request as a curl command, with
 TOKEN for the secret, JWT for one that it signs, or HMAC for a signed body:
   curl -H 'X-Key: TOKEN' /api/items
-Rollcall sends only GET to that path, so choose one that changes nothing.`;
+For another protocol, type a command that exits with 0 only if the server
+accepts the value in the file "$SECRET_FILE". Rollcall sends the request now and
+in each rotation, so choose one that changes nothing.`;
+const USES_VARIABLE = /\$\{?SECRET(?:_FILE)?\b/;
 
 export function searchChecks(server: Server, paths: readonly string[] = USUAL_PATHS, named?: Places): Promise<Checks> {
   const tokens = server.secrets.filter(({ isKey }) => !isKey);
@@ -38,20 +63,61 @@ export function searchChecks(server: Server, paths: readonly string[] = USUAL_PA
   );
 }
 
-/** Resolves to none if the operator says so. Throws `unit_check_unclear` after several answers that do not fit. */
-export async function askForChecks(server: Server, ask: Ask): Promise<Checks> {
+/** Asks how the server checks a secret. Throws `unit_check_unclear` after several answers that do not fit. */
+export async function askForChecks(server: Server, ask: Ask): Promise<Answered> {
   const names = server.secrets.map(({ secret }) => secret).join(' or ');
-  const ports = server.ports.map(({ port }) => port).join(' or ');
+  const ports = [...server.ports, ...(server.otherPorts ?? [])].map(({ port }) => port).join(' or ');
   let lead = `Does ${server.name} check ${names} in requests to port ${ports}?\n${HOW}`;
   for (let attempt = 1; ; attempt += 1) {
     const answer = (await ask(`${lead}\nRequest: `)).trim();
-    if (/^(?:|no?)$/i.test(answer)) return [];
-    const example = readExample(answer);
-    const result = typeof example === 'string' ? example : await follow(server, example, ask);
+    if (/^(?:|no?)$/i.test(answer)) return { fronts: [] };
+    const result = await followAnswer(server, answer, ask);
     if (typeof result !== 'string') return result;
     if (attempt === ATTEMPTS) throw new RollcallError('unit_check_unclear', { cause: result });
     lead = `${result} Try again, or press Enter if it checks nothing.`;
   }
+}
+
+/** Resolves to the problem if the answer does not fit. A front needs plain HTTP, so any other request becomes a check. */
+async function followAnswer(server: Server, answer: string, ask: Ask): Promise<Answered | string> {
+  if (USES_VARIABLE.test(answer)) return tryAsCheck(server, answer, ask);
+  const example = readExample(answer);
+  const isOtherPort = typeof example !== 'string' && server.otherPorts?.some(({ port }) => port === example.port);
+  if (server.ports.length === 0 || isOtherPort || /\bhttps:\/\//i.test(answer)) return tryExample(server, answer, ask);
+  if (typeof example === 'string') return example;
+  const fronts = await follow(server, example, ask);
+  if (typeof fronts !== 'string') return { fronts };
+  // Some servers check the token only for another method than GET.
+  const [port, ...more] = server.ports.filter((one) => one.port === (example.port ?? one.port));
+  if (!example.isProvable || !HAS_METHOD.test(answer) || port === undefined || more.length > 0) return fronts;
+  const tried = await tryExample(server, answer, ask);
+  if (typeof tried === 'string') return tried;
+  if (tried.check.isHealthOnly) return 'That request also succeeds with a wrong token.';
+  const { path, places } = example;
+  return { ...tried, fronts: [{ secret: tried.check.secret, path, places, listen: port.listen }] };
+}
+
+async function tryExample(server: Server, example: string, ask: Ask): Promise<Required<Answered> | string> {
+  if (server.originOf === undefined && !/\bhttps?:\/\//i.test(example))
+    return 'Write the whole URL, with the port that the service publishes on this host.';
+  const command = /^(?:curl\s|[-/:])/.test(example)
+    ? toCheckCommand(example, server.originOf ?? (() => ''))
+    : undefined;
+  if (command === undefined) return 'Write a curl command with TOKEN, or any command that reads "$SECRET_FILE".';
+  return tryAsCheck(server, command, ask);
+}
+
+async function tryAsCheck(server: Server, command: string, ask: Ask): Promise<Required<Answered> | string> {
+  const secret = await chooseSecret(server.secrets, ask);
+  if (secret === undefined) return NO_SECRET;
+  const tried = await server.tryCommand(command, secret);
+  return typeof tried === 'string' ? tried : { fronts: [], check: { ...tried, command, secret } };
+}
+
+async function chooseSecret(secrets: readonly Secret[], ask: Ask): Promise<string | undefined> {
+  const names = secrets.map(({ secret }) => secret);
+  const chosen = names.length > 1 ? (await ask(`Which secret is that, ${names.join(' or ')}? `)).trim() : names[0];
+  return names.find((name) => name === chosen);
 }
 
 /** Resolves to the problem if the example does not fit. */
@@ -81,9 +147,11 @@ async function follow(server: Server, { port, path, places, isProvable }: Exampl
   const [only, ...otherPorts] = ports;
   if (only === undefined || otherPorts.length > 0) return `Put the port before the path, as in :${only?.port}/api.`;
   const isSigned = (places.jwt ?? places.hmacHeader) !== undefined;
-  const names = server.secrets.flatMap(({ secret, isKey }) => (isSigned || !isKey ? secret : []));
-  const secret = names.length > 1 ? (await ask(`Which secret is that, ${names.join(' or ')}? `)).trim() : names[0];
-  if (secret === undefined || !names.includes(secret)) return 'No secret of the program fits that.';
+  const secret = await chooseSecret(
+    server.secrets.filter(({ isKey }) => isSigned || !isKey),
+    ask,
+  );
+  if (secret === undefined) return NO_SECRET;
   return [{ secret, path, places, listen: only.listen }];
 }
 

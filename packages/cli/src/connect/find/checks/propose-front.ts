@@ -1,42 +1,90 @@
-/** Proposes the flags of a front for a program on this host. */
+/** Proposes the flags of a front or a check for a server on this host. */
 
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { namesHash } from '@rollcall/core/internal/managed-files';
+import { isComposeUnit } from '@rollcall/core/internal/units';
 import { secretOf, withWrongSecret } from '@rollcall/core/issuers';
 import { printable } from '@rollcall/core/wording';
 import type { AgentChoice } from '../../../services/local-agent.ts';
 import type { Context } from '../../../verb.ts';
 import type { ManagedFilePlan } from '../../plan/managed-file.ts';
 import { type Flags, fixOf, nameOfTarget, type Target } from '../target.ts';
-import { askForChecks, flagsOf, type Secret, searchChecks } from './choose-front.ts';
-import { listHttpPorts } from './http-ports.ts';
+import { askForSecondary } from './ask-secondary.ts';
+import { askForChecks, flagsOf, type Secret, type Server, searchChecks } from './choose-front.ts';
+import { listServerPorts, originOf, type ServerPort } from './server-ports.ts';
+import { runnerOf, tryCheck } from './try-check.ts';
 
 type Copies = ManagedFilePlan['copies'];
 
+/** The flags for the server, and the result of its check if it gets one. */
+export type Proposal = Pick<Target, 'flags' | 'triedCheck'>;
+
 /**
  * `held` are the program's secrets, and `copies` their places in its files.
- * Resolves to `undefined` if it needs no front, and throws `unit_check_unclear` if only a person can tell.
+ * Resolves to `undefined` if it checks nothing, and throws `unit_check_unclear` if only an operator can tell.
  */
 export async function proposeFront(
   context: Context,
   program: Target,
   { held, copies }: { readonly held: readonly HeldSecret[]; readonly copies: Copies },
   options: AgentChoice & { readonly mayAsk: boolean },
-): Promise<Flags | undefined> {
+): Promise<Proposal | undefined> {
   const secrets = held.flatMap((one) => toCheckable(one, copies));
-  const ports = secrets.length > 0 ? await listHttpPorts(context, program) : [];
+  const found = secrets.length > 0 ? await listServerPorts(context, program) : [];
+  // Without HTTP, no request contains a key. A script gets no question about a protocol that Rollcall does not know.
+  const isAskedAbout = ({ protocol }: ServerPort): boolean =>
+    protocol === 'http' || (secrets.some(({ isKey }) => !isKey) && (options.mayAsk || protocol === 'tls'));
+  const ports = found.filter(isAskedAbout);
   if (ports.length === 0) return undefined;
-  const server = { name: printable(nameOfTarget(program)), ports, secrets };
+  const server = describeServer(context, program, { held, secrets, ports });
   const all = held.map(({ secret }) => secret);
-  const found = await searchChecks(server);
-  if (found.length > 0) return flagsOf(found, all);
-  if (options.mayAsk) return flagsOf(await askForChecks(server, (text) => context.io.stdin.ask(text)), all);
-  throw new RollcallError('unit_check_unclear', {
-    cause: `Rollcall has found no path at which it checks ${secrets.map(({ secret }) => secret).join(' or ')}`,
-    hint: `If it only sends that, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and answer one question.`,
-  });
+  const usual = flagsOf(await searchChecks(server), all);
+  if (usual !== undefined) return { flags: usual };
+  if (!options.mayAsk)
+    throw new RollcallError('unit_check_unclear', {
+      cause: `Rollcall has found no path at which it checks ${secrets.map(({ secret }) => secret).join(' or ')}`,
+      hint: `If it only sends that, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and answer its questions.`,
+    });
+  const { fronts, check } = await askForChecks(server, (text) => context.io.stdin.ask(text));
+  const front = flagsOf(fronts, all);
+  if (check === undefined) return front && { flags: front };
+  const { command, secret, isHealthOnly } = check;
+  const mayHaveSecondary = front === undefined && !isHealthOnly && !isComposeUnit(program.unit ?? '');
+  const flags: Flags = {
+    ...(all.length > 1 && { secret: [...new Set([secret, ...all])] }),
+    ...front,
+    check: command,
+    ...(mayHaveSecondary && (await askForSecondary(context, server.name, ports))),
+  };
+  return { flags, triedCheck: { isHealthOnly } };
+}
+
+function describeServer(
+  context: Context,
+  program: Target,
+  { held, secrets, ports }: { held: readonly HeldSecret[]; secrets: readonly Secret[]; ports: readonly ServerPort[] },
+): Server {
+  const web = ports.filter(({ protocol }) => protocol !== 'other');
+  const originAt = (wanted?: number): string =>
+    originOf(ports.find(({ port }) => port === wanted) ?? web[0] ?? (ports[0] as ServerPort));
+  return {
+    name: printable(nameOfTarget(program)),
+    secrets,
+    ports: ports.filter(({ protocol }) => protocol === 'http'),
+    otherPorts: ports.filter(({ protocol }) => protocol !== 'http'),
+    originOf: isComposeUnit(program.unit ?? '') ? undefined : originAt,
+    async tryCommand(command, name) {
+      const check = { command, ...(await runnerOf(context, program.unit, program.paths)) };
+      try {
+        return await tryCheck(context, check, held.find(({ secret }) => secret === name) as HeldSecret);
+      } catch (error) {
+        if (!isRollcallError(error, 'check_unusable')) throw error;
+        return `That failed with the current value: ${String(error.details['cause'])}.`;
+      }
+    },
+  };
 }
 
 /** No front helps with a login, or with a key that encrypts or has a list. */

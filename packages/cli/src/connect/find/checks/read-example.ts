@@ -1,4 +1,4 @@
-/** Reads where a request has a secret from a curl command, which is how manuals show it. Nothing here sends that request. */
+/** Reads where a request has a secret from a curl command, which is how manuals show it. */
 
 import { splitWords } from '@rollcall/core/internal/units';
 import { joinPlaces, type Places } from '../target.ts';
@@ -23,7 +23,7 @@ const IGNORED = /^(?:-[Xxo]|--(?:request|output|max-time))$/;
 
 /** Returns what is wrong with it, if it shows no request. That never repeats a part of `text`, which may have a real token. */
 export function readExample(text: string): Example | string {
-  const words = splitWords(text.replace(/^\s*(?:curl|GET)\s/, '')).flatMap(splitOption);
+  const words = splitCurl(text);
   const [spots, addresses]: [Spot[], string[]] = [[], []];
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     const read = READERS.find(([option]) => option.test(word))?.[1];
@@ -47,6 +47,11 @@ export function readExample(text: string): Example | string {
     ),
     isProvable: marked.every(([kind, , value]) => IN_HEAD.includes(kind) && markOf(value) === 'TOKEN'),
   };
+}
+
+/** Splits a curl command into its arguments, with each option apart from its value. */
+export function splitCurl(text: string): string[] {
+  return splitWords(text.replace(/^\s*(?:curl|GET)\s/, '')).flatMap(splitOption);
 }
 
 /** A program may log a URL, so the query is not among them. */

@@ -1,4 +1,4 @@
-/** Lists the ports at which a program speaks HTTP without TLS. */
+/** Lists the TCP ports of a program, and finds out which of them speak HTTP or TLS. */
 
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import type { Context } from '../../../verb.ts';
@@ -13,17 +13,24 @@ export interface Port {
   readonly get: Get;
 }
 
+export interface ServerPort extends Port {
+  /** The address that reaches it from this host. */
+  readonly host: string;
+  /** `http` also stands for a port that has not answered, because its server may only be slow. */
+  readonly protocol: 'http' | 'tls' | 'other';
+}
+
 const LOOPBACK_OF: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
 
-/** Only those at which nothing but the program listens, because they get the token. */
-export async function listHttpPorts(context: Context, { unit }: Target): Promise<Port[]> {
+/** Lists only the ports at which nothing but the program listens, because they get the token. */
+export async function listServerPorts(context: Context, { unit }: Pick<Target, 'unit'>): Promise<ServerPort[]> {
   if (unit === undefined) return [];
   const { machine } = context.io;
   const { ControlGroup = '', ContainerPID, ContainerAddress } = await readProperties(context, unit);
   const { listAddresses } = await import('@rollcall/agent/internal/units');
   const own = await listAddresses(ControlGroup);
   const ports = new Set(own.map((address) => Number(address.slice(address.lastIndexOf(':') + 1))));
-  const found: Port[] = [];
+  const found: ServerPort[] = [];
   for (const port of [...ports].sort((a, b) => a - b)) {
     const listeners = await machine.inspectPort(ControlGroup, port, ContainerPID);
     const addresses = listeners
@@ -34,14 +41,24 @@ export async function listHttpPorts(context: Context, { unit }: Target): Promise
     const [address = ''] = wide ? [wide] : addresses;
     const host = isComposeUnit(unit) ? wide && ContainerAddress : (LOOPBACK_OF[address] ?? address);
     if (!host || listeners.some((one) => !one.isOwn && (wide !== undefined || one.address === address))) continue;
-    // Many servers answer plain HTTP at a TLS port, with status 400.
-    if (await machine.speaksTls({ host, port })) continue;
     const ask = (path: string, headers = {}) => machine.askPort({ host, port, path, headers });
-    // A server that is silent may only be slow.
-    if (!['http', 'silent'].includes((await ask('/')).kind)) continue;
+    // Many servers answer plain HTTP at a TLS port, with status 400.
+    const isTls = await machine.speaksTls({ host, port });
+    const protocol = isTls ? 'tls' : ['http', 'silent'].includes((await ask('/')).kind) ? 'http' : 'other';
     const get: Get = (path, headers) =>
       ask(path, headers).then((one) => (one.kind === 'http' ? one.status : undefined));
-    found.push({ port, get, listen: `${wide ? '' : address.includes(':') ? `[${address}]` : address}:${port}` });
+    found.push({
+      port,
+      host,
+      protocol,
+      get,
+      listen: `${wide ? '' : address.includes(':') ? `[${address}]` : address}:${port}`,
+    });
   }
   return found;
+}
+
+/** Returns the start of a URL for that port, such as `https://127.0.0.1:7070`. */
+export function originOf({ host, port, protocol }: Pick<ServerPort, 'host' | 'port' | 'protocol'>): string {
+  return `${protocol === 'tls' ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}`;
 }

@@ -1,0 +1,161 @@
+/** Plans the secondary of a server: where its second token goes, and how the server loads it. Changes nothing. */
+
+import { basename, dirname, join, resolve } from 'node:path';
+import { RollcallError } from '@rollcall/core/errors';
+import { citeCommand } from '@rollcall/core/internal/fixes';
+import {
+  formatSecondary,
+  parseSecondary,
+  SECONDARY_FORMS,
+  type Secondary,
+} from '@rollcall/core/internal/managed-files';
+import { isJob } from '@rollcall/core/internal/units';
+import type { AgentSetup } from '../../services/local-agent.ts';
+import { usageError } from '../../usage-error.ts';
+import type { Context } from '../../verb.ts';
+import type { CheckSubject, Source } from '../find/checks/check-subject.ts';
+import type { Options, PlannedSecondary } from '../find/find-unit.ts';
+import { readIfFile, realPathOf } from '../find/read-unit.ts';
+import { entriesOf, primaryFileOf } from '../records/managed-entries.ts';
+import type { ManagedFilePlan } from './managed-file.ts';
+
+/** The proof that a server accepts a trial token from its secondary. */
+export interface SecondaryTrial extends PlannedSecondary {
+  /** The version in the primary file. */
+  readonly version: number;
+  /** The file that the trial writes: the secondary file, or else the primary. */
+  readonly trialPath: string;
+  readonly isEmptyNow: boolean;
+}
+
+export function refuseCheck(cause: string, hint: string): RollcallError {
+  return new RollcallError('check_unsupported', { cause, hint });
+}
+
+/** Returns the secondary that `--secondary` names, with its primary file. Throws if this program cannot have one. */
+export async function locateSecondary(
+  context: Context,
+  setup: AgentSetup,
+  subject: CheckSubject,
+  options: Options,
+): Promise<PlannedSecondary | undefined> {
+  if (options.secondary === undefined) return undefined;
+  const secondary = await readSecondaryFlag(context, options.secondary);
+  assertMayHaveSecondary(subject, options);
+  const { secret } = subject.held;
+  const { path } = choosePrimary(subject.sources, secondary);
+  const present = entriesOf(setup, path).find((entry) => entry.secret === secret)?.secondary;
+  if (present !== undefined && formatSecondary(present) !== formatSecondary(secondary))
+    throw refuseCheck(
+      `${path} already has the secondary ${formatSecondary(present)}`,
+      `Run ${citeCommand('service remove', subject.unitId ?? path)} first.`,
+    );
+  const isTaken = (file: string): boolean => entriesOf(setup, file).length > 0 || primaryFileOf(setup, file) !== file;
+  if (present === undefined && secondary.kind === 'file' && isTaken(secondary.path))
+    throw refuseCheck(
+      `${secondary.path} is connected already`,
+      `Run ${citeCommand('service remove', secondary.path)}, and repeat the command.`,
+    );
+  return { path, secret, secondary: present ?? secondary };
+}
+
+async function readSecondaryFlag(context: Context, text: string): Promise<Secondary> {
+  const isPath = text.includes('/') && !text.startsWith('list:');
+  const secondary = parseSecondary(isPath ? resolve(text) : text);
+  if (secondary === undefined) throw usageError(`--secondary must be ${SECONDARY_FORMS}`);
+  if (secondary.kind !== 'file') return secondary;
+  // The file need not exist yet.
+  const inRealFolder = join(await realPathOf(context, dirname(secondary.path)), basename(secondary.path));
+  return { kind: 'file', path: await realPathOf(context, inRealFolder) };
+}
+
+function assertMayHaveSecondary({ unitId, unit, connection, held }: CheckSubject, options: Options): void {
+  const { listen, to, restartUnit } = options;
+  const leaveOut = 'Leave out --secondary.';
+  const obstacles: [applies: boolean, cause: string, hint: string][] = [
+    [
+      held.assignment.isKey === true,
+      `${held.secret} is a key`,
+      'A key has a list instead: docs/guides/rotate-a-key.md.',
+    ],
+    [listen !== undefined, 'a server with a secondary needs no front', 'Leave out --listen.'],
+    [unitId?.startsWith('compose:') === true, 'a Compose service can have no secondary', leaveOut],
+    [unit !== undefined && isJob(unit.properties), 'a job accepts no requests', leaveOut],
+    [restartUnit !== undefined, '--restart-unit does not prove a restart', 'Name the unit itself, and add --restart.'],
+    [to !== undefined, 'a unit with a wrapper can have no secondary', 'Leave out --to.'],
+    [
+      connection?.isWrapped === true,
+      'a unit with a wrapper can have no secondary',
+      `Run ${citeCommand('service remove', unitId ?? '')} first.`,
+    ],
+  ];
+  const [, cause, hint = ''] = obstacles.find(([applies]) => applies) ?? [];
+  if (cause !== undefined) throw refuseCheck(cause, hint);
+}
+
+/** The primary of a variable is the file that mentions it. Otherwise it is the first file, which the command names first. */
+function choosePrimary(sources: readonly Source[], secondary: Secondary): Source {
+  const candidates = sources.filter(({ path, content }) =>
+    secondary.kind === 'variable'
+      ? content.includes(secondary.variable)
+      : !('path' in secondary && secondary.path === path),
+  );
+  if (candidates[0] !== undefined) return candidates[0];
+  if (secondary.kind !== 'variable' || sources.length === 0) throw new RollcallError('unit_secret_missing');
+  throw refuseCheck(
+    `no file with the token contains ${secondary.variable}`,
+    `Add that setting with an empty value to ${sources[0]?.path}, and repeat the command. Write a file with a slash, as in ./token.`,
+  );
+}
+
+/** Plans the trial. Throws `check_unsupported` if the secondary is in use, because the trial would displace its token. */
+export async function planTrial(
+  context: Context,
+  { held }: CheckSubject,
+  planned: PlannedSecondary,
+  files: readonly ManagedFilePlan[],
+): Promise<SecondaryTrial> {
+  const { path, secret, secondary } = planned;
+  const places = (files.find((file) => file.path === path)?.judged ?? []).filter(
+    (copy) => copy.secret === secret && copy.verdict === 'place' && !copy.isComment,
+  );
+  const primaries = places.filter(({ isList }) => !isList);
+  const version = held.versions.find(({ token }) => token === primaries[0]?.value.secret)?.version;
+  if (version === undefined) throw new RollcallError('managed_file_no_copy', { file: path });
+  const second = await readSecondToken(context, planned, places);
+  const isUnused = (token: string): boolean => {
+    const known = held.versions.find((one) => one.token === token)?.version;
+    return known === version || (known !== undefined && held.assignment.accept.every((one) => one.version !== known));
+  };
+  if (second !== '' && !isUnused(second))
+    throw refuseCheck(
+      'the secondary contains another token, which a caller may still use',
+      'Once no caller uses that token, empty the secondary, reload the server, and repeat the command.',
+    );
+  const trialPath = secondary.kind === 'file' ? secondary.path : path;
+  return { ...planned, version, trialPath, isEmptyNow: second === '' && secondary.kind !== 'list' };
+}
+
+/** Resolves to the token that the secondary contains now, or to an empty text. */
+async function readSecondToken(
+  context: Context,
+  { path, secondary }: PlannedSecondary,
+  places: ManagedFilePlan['judged'],
+): Promise<string> {
+  if (secondary.kind === 'file') return (await readIfFile(context, secondary.path)).toString().trim();
+  if (secondary.kind === 'variable') {
+    const variable = places.find(({ isList }) => isList);
+    if (variable !== undefined) return variable.opening ? '' : variable.value.secret;
+    throw refuseCheck(
+      `${secondary.variable} in ${path} is neither empty nor a version of the secret`,
+      'Give it an empty value or the current token, and repeat the command.',
+    );
+  }
+  const [list, ...others] = places.filter(({ name }) => name === (secondary.place ?? name));
+  if (list !== undefined && others.length === 0) return list.words[1]?.value.secret ?? '';
+  const names = [...new Set(places.map(({ name }) => name))].join(', ');
+  throw refuseCheck(
+    `${path} contains the token in these settings: ${names}`,
+    `Name the one setting that takes a list, as in --secondary list:${secondary.format}:NAME.`,
+  );
+}

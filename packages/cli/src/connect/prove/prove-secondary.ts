@@ -1,0 +1,148 @@
+/**
+ * Proves that a server accepts a second token from its secondary, and drops it again. The trial token is random, and the
+ * primary stays as it is, so the proof rejects no caller. It also proves the reload, and the usage metric.
+ */
+
+import type { RunCheck, TrialContents } from '@rollcall/agent/internal/checks';
+import { RollcallError } from '@rollcall/core/errors';
+import { generateLike } from '@rollcall/core/internal/declaring';
+import type { Approval } from '@rollcall/core/internal/managed-files';
+import type { Context } from '../../verb.ts';
+import { prepareCheck } from '../find/checks/try-check.ts';
+import { readIfFile } from '../find/read-unit.ts';
+import type { ProvenSecondary } from '../plan/plan.ts';
+import type { CheckPlan } from '../plan/plan-check.ts';
+import type { SecondaryTrial } from '../plan/plan-secondary.ts';
+import type { Load } from './load-files.ts';
+import { logOf } from './recover.ts';
+
+export interface TrialResult extends ProvenSecondary {
+  /** The server accepted an empty token while its secondary was empty. */
+  readonly acceptedEmptyToken: boolean;
+}
+
+/** A reload signal returns before the server has read its files. Each entry is one attempt. */
+const WAITS_MS = [1_000, 4_000];
+
+/** What the steps of one proof share. */
+interface Steps {
+  readonly context: Context;
+  readonly run: RunCheck;
+  readonly current: string;
+  /** Writes the file of the trial, and makes the server load it. Throws `secondary_unproven` if the load fails. */
+  readonly apply: (content: Buffer) => Promise<void>;
+}
+
+/**
+ * Leaves the secondary as the agent will keep it between rotations. After a failure, it restores the file, loads it
+ * again, and throws `secondary_unproven` or `usage_metric_unproven`. It throws `unit_down` if the server then fails.
+ */
+export async function proveSecondary(
+  context: Context,
+  check: CheckPlan & { readonly trial: SecondaryTrial },
+  approval: Approval,
+  load: Load,
+): Promise<TrialResult> {
+  const { makeFileLike, renderTrial } = await import('@rollcall/agent/internal/checks');
+  const { withFile } = await import('@rollcall/agent/internal/units');
+  const { subject, entry, trial } = check;
+  const { path, trialPath, version, secondary } = trial;
+  const current = subject.held.versions.find((one) => one.version === version)?.token ?? '';
+  const token = generateLike(current, context.io.random);
+  const primary = { path, content: await readIfFile(context, path), approval, version };
+  const contents = renderTrial(primary, subject.held.assignment, secondary, token);
+  const existed = await context.io.files.stat(trialPath).then(Boolean, () => false);
+  const original = await readIfFile(context, trialPath);
+  const write = async (content: Buffer): Promise<void> => {
+    if (!(await withFile(trialPath, (file) => file.replace(content)))) throw unproven(`${trialPath} changed meanwhile`);
+  };
+  const steps: Steps = {
+    ...{ context, current, run: await prepareCheck(context, entry.config, subject.held) },
+    async apply(content) {
+      await write(content);
+      const failure = await load();
+      if (failure !== undefined) throw unproven(failure);
+    },
+  };
+  if (secondary.kind === 'file') await makeFileLike(trialPath, path);
+  await withFile(trialPath, (file) => file.assertReplaceable(contents.withTrial.length));
+  try {
+    await steps.apply(contents.withTrial);
+    await expectAnswer(steps, token, 'accepted');
+    await proveMetric(steps, check, token);
+    return await endTrial(steps, contents, token, trial.isEmptyNow);
+  } catch (error) {
+    context.progress('That failed. Restoring the files.');
+    await (existed ? write(original) : context.io.configFiles.remove(trialPath));
+    const now = (await load()) ?? (await findOutage(steps));
+    if (now === undefined) throw error;
+    const cause = error instanceof RollcallError ? String(error.details['cause']) : 'an unexpected error';
+    throw new RollcallError('unit_down', { cause, now, ...(subject.unitId && { log: logOf(subject.unitId) }) });
+  }
+}
+
+function unproven(cause: string): RollcallError {
+  return new RollcallError('secondary_unproven', { cause });
+}
+
+/** Throws unless the server gives this answer to the trial token, while it keeps accepting the current one. */
+async function expectAnswer(steps: Steps, token: string, wanted: 'accepted' | 'rejected'): Promise<void> {
+  const { testValues } = await import('@rollcall/agent/internal/checks');
+  for (const waitMs of WAITS_MS) {
+    await steps.context.io.clock.sleep(waitMs);
+    const result = await testValues(steps.run, { references: [steps.current], values: [token] });
+    // The server may be rejecting every caller, so there is no second attempt.
+    if (result.kind === 'inconclusive') throw unproven(`the check failed with the current token: ${result.cause}`);
+    if (result[wanted].includes(token)) return;
+  }
+  throw unproven(
+    wanted === 'accepted' ? TRIAL_REJECTED : 'the server still accepted the trial token after its removal',
+  );
+}
+
+export const TRIAL_REJECTED = 'the server rejected the trial token';
+
+/** Nobody else knows the trial token, so the counter must rise with it, and must not rise with the current token. */
+async function proveMetric({ context, run, current }: Steps, { entry }: CheckPlan, token: string): Promise<void> {
+  const { metricsUrl, usageMetric } = entry.config;
+  if (metricsUrl === undefined || usageMetric === undefined) return;
+  const { calibrate, isSuccess, readMetric } = await import('@rollcall/agent/internal/checks');
+  const read = () => readMetric(metricsUrl, usageMetric);
+  const result = await calibrate({
+    clock: context.io.clock,
+    read,
+    useSecondary: async () => isSuccess(await run(token)),
+  });
+  if ('cause' in result) throw new RollcallError('usage_metric_unproven', result);
+  await run(current);
+  const after = await read();
+  if (after.kind === 'read' && after.value === result.baseline) return;
+  const cause = after.kind === 'failed' ? after.cause : 'the counter also rose with the primary token';
+  throw new RollcallError('usage_metric_unproven', { cause });
+}
+
+/** Only a secondary that was empty becomes empty again, so the test of an empty token opens nothing that was closed. */
+async function endTrial(steps: Steps, contents: TrialContents, token: string, wasEmpty: boolean): Promise<TrialResult> {
+  const { testValues } = await import('@rollcall/agent/internal/checks');
+  await steps.apply(wasEmpty ? contents.empty : contents.repeated);
+  await expectAnswer(steps, token, 'rejected');
+  if (!wasEmpty) return { isEmptyWhenIdle: false, acceptedEmptyToken: false };
+  const result = await testValues(steps.run, { references: [steps.current], values: [''] });
+  const answers: Record<'accepted' | 'rejected', readonly string[]> =
+    result.kind === 'answered' ? result : { accepted: [], rejected: [] };
+  if (answers.rejected.includes('')) return { isEmptyWhenIdle: true, acceptedEmptyToken: false };
+  await steps.apply(contents.repeated);
+  const outage = await findOutage(steps);
+  if (outage !== undefined) throw unproven(outage);
+  return { isEmptyWhenIdle: false, acceptedEmptyToken: answers.accepted.includes('') };
+}
+
+/** Resolves to the problem if the server does not accept the current token. */
+async function findOutage({ context, run, current }: Steps): Promise<string | undefined> {
+  const { isSuccess } = await import('@rollcall/agent/internal/checks');
+  for (const waitMs of WAITS_MS) {
+    await context.io.clock.sleep(waitMs);
+    if (isSuccess(await run(current))) return undefined;
+  }
+  return 'The check fails with the current token.';
+}

@@ -1,0 +1,127 @@
+/** What `service connect` says about a check, a secondary and a usage metric, before and after. */
+
+import { formatFix } from '@rollcall/core/internal/fixes';
+import { formatSecondary } from '@rollcall/core/internal/managed-files';
+import { countOf, printable } from '@rollcall/core/wording';
+import { fixOf } from '../../connect/find/target.ts';
+import type { Plan } from '../../connect/plan/plan.ts';
+import { type CheckPlan, NO_RELOAD } from '../../connect/plan/plan-check.ts';
+import type { SecondaryTrial } from '../../connect/plan/plan-secondary.ts';
+import type { TrialResult } from '../../connect/prove/prove-secondary.ts';
+import type { View } from '../page.ts';
+import { type Description, wrapAll } from './parts.ts';
+
+const HEALTH_ONLY =
+  'Warning: the check also succeeds with a wrong value. Rollcall keeps it as a health check, but it cannot verify a version.';
+const WRONG_VALUES =
+  'Each rotation sends two values that the server should reject: one before any caller switches, and the old version at the end.';
+
+/** Adds the check to the description of the program. */
+export function withCheck(plan: Plan, check: CheckPlan, program: Description, view: View): Description {
+  const { entry, trial, subject } = check;
+  const { secret, healthOnly, usageMetric, metricsUrl } = entry.config;
+  const name = subject.unitId ?? 'the server';
+  const lines = [
+    ...(trial === undefined ? [] : describeTrial(plan, name, trial)),
+    ...(healthOnly
+      ? [HEALTH_ONLY]
+      : [
+          `The check shows that the server accepts the current version of ${secret}, and rejects a wrong value.`,
+          WRONG_VALUES,
+        ]),
+    ...(usageMetric === undefined
+      ? []
+      : [`The quiet window waits until ${usageMetric} at ${metricsUrl} stops rising.`]),
+  ];
+  const verb = plan.kind === 'files' ? 'test' : 'restart';
+  return {
+    lines: [...program.lines, ...wrapAll(lines.map(printable), view)],
+    question: trial === undefined ? program.question : `Connect and ${verb} ${name}?`,
+  };
+}
+
+function describeTrial(plan: Plan, name: string, trial: SecondaryTrial): string[] {
+  const { secondary, trialPath, path } = trial;
+  const isSelfLoading = plan.kind === 'files' && String(plan.settings['reload_command']) === NO_RELOAD;
+  const load =
+    plan.kind !== 'files'
+      ? `restarts ${name} twice`
+      : isSelfLoading
+        ? `waits for ${name} to read it`
+        : `reloads ${name} twice`;
+  const location = {
+    file: `${trialPath}, which gets the owner and mode of ${path}`,
+    variable: formatSecondary(secondary),
+    list: 'the same setting, as a list',
+  }[secondary.kind];
+  return [
+    `During a rotation, the second accepted version goes into ${location}.`,
+    ...(plan.kind === 'files'
+      ? [`Rotations ${isSelfLoading ? 'do not reload or' : `reload ${name}, and never`} restart it.`]
+      : []),
+    `To prove that now, Rollcall puts a random trial token there, ${load}, and removes the token. The server should reject up to three more values.`,
+    ...(secondary.kind === 'list'
+      ? ['If the server cannot read this list, it rejects its callers until Rollcall restores the file.']
+      : []),
+  ];
+}
+
+/** Returns the results of the proof, and the warnings that remain. */
+export function describeCheckOutcome(
+  plan: Plan,
+  trial: TrialResult | undefined,
+): Record<'details' | 'warnings', string[]> {
+  const { check } = plan;
+  if (check === undefined) return { details: [], warnings: [] };
+  const { usageMetric, secret } = check.entry.config;
+  const idle = trial?.isEmptyWhenIdle ? 'is empty, because the server rejects an empty token' : 'repeats the primary';
+  const details = [
+    'The server accepted the trial token beside the current one, and rejected it after its removal.',
+    ...(usageMetric === undefined ? [] : ['The counter rose only with the trial token.']),
+    ...(check.secondary?.secondary.kind === 'list' ? [] : [`Between rotations, the secondary ${idle}.`]),
+  ];
+  const others = plan.kind === 'files' && check.subject.unit !== undefined ? listOtherSecrets(check, secret) : [];
+  const connectOthers = formatFix(
+    fixOf(
+      { unit: check.subject.unitId, paths: check.subject.otherSources.map(({ path }) => path) },
+      plan.request.options,
+    ),
+  );
+  return {
+    details: trial === undefined ? [] : details,
+    warnings: [
+      ...(trial?.acceptedEmptyToken
+        ? [
+            'Warning: the server accepted an EMPTY token while its secondary was empty. Anyone could have called it. Check its log.',
+          ]
+        : []),
+      ...(others.length > 0
+        ? [
+            printable(
+              `The reload is only for ${secret}. To restart the unit for ${others.join(' and ')}, run \`${connectOthers}\`.`,
+            ),
+          ]
+        : []),
+    ],
+  };
+}
+
+function listOtherSecrets({ subject }: CheckPlan, checked: string): string[] {
+  const all = subject.otherSources.flatMap(({ secrets }) => secrets);
+  return [...new Set(all)].filter((secret) => secret !== checked && !subject.connection?.secrets.includes(secret));
+}
+
+/** Returns the command that repeats an operator's answers in a script, as for the other hosts of the service. */
+export function describeScriptCommand({ request: { target, options } }: Plan): string[] {
+  if (target.flags?.check === undefined) return [];
+  return ['On other hosts, this command needs no answers:', printable(`  ${formatFix(fixOf(target, options))} --yes`)];
+}
+
+/** Says which processes a restart of the unit kills, if it has any besides its main one. */
+export function describeKilledChildren(names: readonly string[]): string[] {
+  const counts = [...Map.groupBy(names, String)].map(([name, { length }]) =>
+    length > 1 ? `${name} (${length})` : name,
+  );
+  const text = `Each restart also kills ${countOf(names.length, 'other process', 'other processes')} of the unit: ${counts.join(', ')}.`;
+  return names.length === 0 ? [] : [printable(text)];
+}
