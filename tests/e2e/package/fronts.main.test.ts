@@ -113,10 +113,12 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     // A handshake at a plain server is what a port scanner sends.
     expect([await askTlsServer(host, 'https'), await askTlsServer(host, 'http')]).toEqual(['000', '200']);
     await host.run('sleep 2; rollcall service check secure');
+    expect(await host.run(listen)).toContain('already connected');
 
     await setTls(host, true);
     expect(await askTlsServer(host, 'https')).toBe('000');
     await host.eventually(`rollcall service list | grep '^secure .*run_backend_tls'`);
+    expect(await host.run(`! ${listen} 2>&1`)).toContain('run_backend_tls');
     // A front that starts before a TLS server needs no caller to find that out.
     await host.run('systemctl restart rollcall-front-secure; rollcall rotation start secure --auto all');
     await host.eventually(

@@ -28,7 +28,7 @@ import { readProperties } from './find/unit-properties.ts';
 import { chooseWay } from './plan/choose-way.ts';
 import { guardPlainKeys } from './plan/guard-keys.ts';
 import { assertNotRotating } from './plan/guard-removal.ts';
-import { assertNoTlsServer } from './plan/guard-tls.ts';
+import { assertNoTlsBehindFront, assertNoTlsServer } from './plan/guard-tls.ts';
 import { assertOnDemand } from './plan/judge-on-demand.ts';
 import { planListLines } from './plan/list-lines.ts';
 import { changesProgram, linesOf, optionsOf, type Plan, type Request, restartOf, type UnitPlan } from './plan/plan.ts';
@@ -77,12 +77,14 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   if (isComposeUnit(id)) {
     const service = await findService(context, setup, { id, ...wanted });
     await assertNoTlsServer(context.io.machine, service, wanted.paths);
+    await assertNoTlsBehindFront(context, setup, service);
     return { ...(await withoutRunningFront(await planCompose(context, setup, service))), request, setup };
   }
   const unit = await readUnit(context, id);
   assertConnectable(unit);
   const found = await findUnit(context, setup, { unit, ...wanted });
   await assertNoTlsServer(context.io.machine, found, wanted.paths);
+  await assertNoTlsBehindFront(context, setup, found);
   const { sources, reloadedFiles = [] } = found;
   // The unit gets all its secrets by a reload, so there is nothing to restart it for.
   if (sources.length === 0 && reloadedFiles.length > 0)

@@ -5,11 +5,12 @@ import { RollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import { readListen } from '../../run/read-options.ts';
-import type { AgentChoice } from '../../services/local-agent.ts';
+import { type AgentChoice, type AgentSetup, readStatus } from '../../services/local-agent.ts';
 import type { Machine } from '../../setup/machine.ts';
+import type { Context } from '../../verb.ts';
 import type { FoundUnit } from '../find/find-unit.ts';
 import { fixOf } from '../find/target.ts';
-import { checksToken } from '../records/connection.ts';
+import { checksToken, hasFront } from '../records/connection.ts';
 import type { PortListener } from './judge-ports.ts';
 import { portOf } from './wrapper/plan-ports.ts';
 
@@ -33,6 +34,18 @@ export async function assertNoTlsServer(machine: Prober, subject: Subject, paths
     const results = await Promise.all(hosts.map((host) => machine.speaksTls({ host, port })));
     if (results.includes(true)) throw tlsServerError(id, paths, port, subject.options);
   }
+}
+
+/**
+ * Throws `run_backend_tls` if the command would keep a front with `--listen` that has found TLS at its server.
+ * That front answers a handshake in place of the server, so `assertNoTlsServer` cannot tell.
+ */
+export async function assertNoTlsBehindFront(context: Context, setup: AgentSetup, subject: Subject): Promise<void> {
+  const { from } = subject;
+  if (from === undefined || !hasFront(from) || listServerPorts(subject).length === 0) return;
+  const { tokenFiles = [] } = (await readStatus(context, setup.stateDir).catch(() => undefined)) ?? {};
+  const file = tokenFiles.find(({ name, problem }) => name === from.name && problem === 'run_backend_tls');
+  if (file !== undefined) throw new RollcallError('run_backend_tls', { cause: file.cause ?? from.unit });
 }
 
 /** Returns the refusal of `--listen` for a unit that serves TLS at `port`, with the command that connects it instead. */
