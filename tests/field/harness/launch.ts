@@ -28,7 +28,7 @@ export function catchInterrupts(): AbortSignal {
 export async function launch(script: string, args: readonly string[], signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return false;
   // Ctrl-C must reach only that process, which saves the journals before it stops the hosts.
-  const child = spawn('unshare', ['--net', '--mount', process.execPath, script, ...args], {
+  const child = spawn('unshare', ['--net', '--mount', process.execPath, ...process.execArgv, script, ...args], {
     stdio: 'inherit',
     detached: true,
   });
