@@ -74,7 +74,9 @@ function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, so
   const { values, earlier = [] } = sought;
   const [key, other] = values as [Value, Value?];
   const staysEmpty = other === undefined && sought.list?.isEmptyWhenIdle === true;
-  const changing = copies.filter(({ opening }) => other ?? !opening);
+  // An empty secondary could make the server accept an empty token. The empty list of a key stays as it is.
+  const fillsOpening = other !== undefined || (sought.list?.format === 'single' && !staysEmpty);
+  const changing = copies.filter(({ opening }) => fillsOpening || !opening);
   const hasEmptied = staysEmpty && changing.some(({ isList }) => isList);
   const next = rewrite(content, changing, sought, key, other);
   const plain = values.map(({ secret, user }) => ({ bytes: secret.length, digest: digestOf(secret), user }));

@@ -123,18 +123,24 @@ async function proveMetric({ context, run, current }: Steps, { entry }: CheckPla
 
 /** Only a secondary that was empty becomes empty again, so the test of an empty token opens nothing that was closed. */
 async function endTrial(steps: Steps, contents: TrialContents, token: string, wasEmpty: boolean): Promise<TrialResult> {
-  const { testValues } = await import('@rollcall/agent/internal/checks');
   await steps.apply(wasEmpty ? contents.empty : contents.repeated);
   await expectAnswer(steps, token, 'rejected');
   if (!wasEmpty) return { isEmptyWhenIdle: false, acceptedEmptyToken: false };
-  const result = await testValues(steps.run, { references: [steps.current], values: [''] });
-  const answers: Record<'accepted' | 'rejected', readonly string[]> =
-    result.kind === 'answered' ? result : { accepted: [], rejected: [] };
-  if (answers.rejected.includes('')) return { isEmptyWhenIdle: true, acceptedEmptyToken: false };
+  const answer = await askWithEmptyToken(steps);
+  if (answer === 'rejected') return { isEmptyWhenIdle: true, acceptedEmptyToken: false };
   await steps.apply(contents.repeated);
   const outage = await findOutage(steps);
   if (outage !== undefined) throw unproven(outage);
-  return { isEmptyWhenIdle: false, acceptedEmptyToken: answers.accepted.includes('') };
+  if (answer === 'accepted' && (await askWithEmptyToken(steps)) === 'accepted')
+    throw unproven('the check succeeds with an empty token, even while the secondary repeats the primary');
+  return { isEmptyWhenIdle: false, acceptedEmptyToken: answer === 'accepted' };
+}
+
+async function askWithEmptyToken({ run, current }: Steps): Promise<'accepted' | 'rejected' | 'inconclusive'> {
+  const { testValues } = await import('@rollcall/agent/internal/checks');
+  const result = await testValues(run, { references: [current], values: [''] });
+  if (result.kind === 'inconclusive') return 'inconclusive';
+  return result.accepted.includes('') ? 'accepted' : 'rejected';
 }
 
 /** Resolves to the problem if the server does not accept the current token. */

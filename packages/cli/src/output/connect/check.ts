@@ -13,6 +13,8 @@ import { type Description, wrapAll } from './parts.ts';
 
 const HEALTH_ONLY =
   'Warning: the check also succeeds with a wrong value. Rollcall keeps it as a health check, but it cannot verify a version.';
+const CALLERS_UNSEEN =
+  'Without --usage-metric, nothing shows who still sends the old version to this server. Rotations wait in observe until you accept the risk usage_unreported.';
 const WRONG_VALUES =
   'Each rotation sends two values that the server should reject: one before any caller switches, and the old version at the end.';
 
@@ -32,6 +34,7 @@ export function withCheck(plan: Plan, check: CheckPlan, program: Description, vi
     ...(usageMetric === undefined
       ? []
       : [`The quiet window waits until ${usageMetric} at ${metricsUrl} stops rising.`]),
+    ...(usageMetric === undefined && check.secondary !== undefined ? [CALLERS_UNSEEN] : []),
   ];
   const verb = plan.kind === 'files' ? 'test' : 'restart';
   return {
