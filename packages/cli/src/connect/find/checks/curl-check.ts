@@ -45,9 +45,15 @@ export function toCheckCommand(example: string, originOf: (port?: number) => str
   }
   if (settings.length === 0) return undefined;
   const literal = settings.map((line) => line.replaceAll(/[%\\]/g, '$&$&')).join('\\n');
-  const values = (literal.match(MARK) ?? []).map(() => '"$(cat "$SECRET_FILE")"').join(' ');
-  const format = shellWord(literal.replaceAll(MARK, '%s'));
-  return `printf ${format} ${values} | curl ${[...options, '-K', '-'].map(shellWord).join(' ')}`;
+  // A second line in a value from the hub would be another option for curl.
+  const values = (literal.match(MARK) ?? []).map(() => '"$(head -1 "$SECRET_FILE")"').join(' ');
+  const format = quote(literal.replaceAll(MARK, '%s'));
+  return `printf ${format} ${values} | curl ${[...options, '-K', '-'].map(quote).join(' ')}`;
+}
+
+/** Quotes a word for the shell. It uses double quotes, because the whole command is printed inside single quotes. */
+function quote(word: string): string {
+  return shellWord(word) === word ? word : `"${word.replaceAll(/["\\$`]/g, '\\$&')}"`;
 }
 
 /** Completes an address such as `/items` or `:8443/items`. */

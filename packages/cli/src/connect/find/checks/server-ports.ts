@@ -39,7 +39,10 @@ export async function listServerPorts(context: Context, { unit }: Pick<Target, '
       .sort();
     const wide = addresses.find((address) => address in LOOPBACK_OF);
     const [address = ''] = wide ? [wide] : addresses;
-    const host = isComposeUnit(unit) ? wide && ContainerAddress : (LOOPBACK_OF[address] ?? address);
+    // The printed command must also work on a host without IPv6.
+    const isDualStack = listeners.some((one) => one.address === wide && one.options?.takesBoth);
+    const local = LOOPBACK_OF[isDualStack ? '0.0.0.0' : address] ?? address;
+    const host = isComposeUnit(unit) ? wide && ContainerAddress : local;
     if (!host || listeners.some((one) => !one.isOwn && (wide !== undefined || one.address === address))) continue;
     const ask = (path: string, headers = {}) => machine.askPort({ host, port, path, headers });
     // Many servers answer plain HTTP at a TLS port, with status 400.
