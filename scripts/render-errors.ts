@@ -31,6 +31,7 @@ export const errorSources: readonly string[] = [
   'admission',
   'connect',
   'units',
+  'checks',
   'jwt',
   'services',
   'run',

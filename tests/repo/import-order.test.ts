@@ -26,7 +26,7 @@ const agentLayers = [
   ['adapters'],
   ['compose', 'doctor', 'startup', 'upgrade', 'webhook'],
   ['loop'],
-  ['adoption', 'issuers', 'kubernetes', 'logins', 'managed-files', 'run', 'services', 'stores', 'units'],
+  ['adoption', 'checks', 'issuers', 'kubernetes', 'logins', 'managed-files', 'run', 'services', 'stores', 'units'],
   ['hub'],
   ['clock', 'deliveries', 'host-keys', 'identities', 'listener', 'scan', 'token-files'],
   ['reports', 'state'],

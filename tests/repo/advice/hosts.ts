@@ -16,6 +16,7 @@ const commands = inFile('tests/e2e/connect/commands.main.test.ts', false);
 const proxies = inFile('tests/e2e/connect/advice.test.ts', true);
 const stores = inFile('tests/e2e/secret-stores.main.test.ts', true);
 const kubernetes = inFile('tests/e2e/kubernetes-secrets.main.test.ts', false);
+const checks = inFile('tests/e2e/package/checks.main.test.ts', false);
 const onKubelet = inFile('tests/e2e/kubernetes/cluster.test.ts', true);
 
 const rotation = inFile('tests/e2e/advice.test.ts', true)('the advice finishes a rotation, and refuses no request');
@@ -98,6 +99,8 @@ export const hosts: Ledger = {
   // Services and their probes
   no_service: rotation,
   probe_missing: probed,
+  one_version: checks('stops a rotation with one_version until it is connected with a secondary'),
+  old_version_counted: checks('keeps the old version while its counter rises, and while the counter cannot be read'),
   service_missing: hub('still blocks the rotation (%s)'),
   service_not_probed: service,
   service_unreachable: service,

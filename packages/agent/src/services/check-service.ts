@@ -1,6 +1,6 @@
 /**
- * Runs the check of one server, and reports it to the hub as a service. `plan-check.ts` decides what to send, and
- * `test-values.ts` what the results mean.
+ * Runs the check of one server, and reports it to the hub as a service. `checks/plan-check.ts` decides what to send, and
+ * `checks/test-values.ts` what the results mean.
  */
 import { hash } from 'node:crypto';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -9,17 +9,9 @@ import { generateLike } from '@rollcall/core/internal/declaring';
 import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
-import type { ProbeReport, ServiceReport, TokenFileConfig } from '@rollcall/protocol';
-import { type CheckConfig, checkNameOf } from '@rollcall/protocol/internal/checks';
-import { readTokens } from '../listener/acceptance.ts';
-import { createProbeMarks, NONCE_BYTES } from '../listener/probe-marks.ts';
-import { planProbe } from '../listener/probe-plan.ts';
-import { problemLine } from '../reports/problem-line.ts';
-import type { Service } from '../services/service.ts';
-import type { ServicePorts } from '../services/service-ports.ts';
-import { causeOf } from '../state/files-on-disk.ts';
-import type { TokenFileState } from '../state/token-file-state.ts';
-import type { CheckPorts } from './check-ports.ts';
+import type { ProbeReport, ServiceReport } from '@rollcall/protocol';
+import type { CheckPorts } from '../checks/check-ports.ts';
+import type { CheckedServer } from '../checks/checked-server.ts';
 import {
   beginFindings,
   type Findings,
@@ -30,18 +22,18 @@ import {
   retryDelayMs,
   type ServerTraits,
   type Versions,
-} from './plan-check.ts';
-import { readStoredCheck } from './stored-check.ts';
-import { isSuccess, type RunCheck, testValues } from './test-values.ts';
-import type { Count } from './usage-metric.ts';
-import { MetricWatch } from './watch-metric.ts';
-
-/** A check, with what the token files of the host say about its server. */
-export interface CheckedServer extends CheckConfig {
-  readonly hasSecondary: boolean;
-  /** A front accepts both versions for the server, and reports its callers. */
-  readonly isBehindFront: boolean;
-}
+} from '../checks/plan-check.ts';
+import { readStoredCheck } from '../checks/stored-check.ts';
+import { isSuccess, type RunCheck, testValues } from '../checks/test-values.ts';
+import type { Count } from '../checks/usage-metric.ts';
+import { MetricWatch } from '../checks/watch-metric.ts';
+import { readTokens } from '../listener/acceptance.ts';
+import { createProbeMarks, NONCE_BYTES } from '../listener/probe-marks.ts';
+import { planProbe } from '../listener/probe-plan.ts';
+import { problemLine } from '../reports/problem-line.ts';
+import { causeOf } from '../state/files-on-disk.ts';
+import type { Service } from './service.ts';
+import type { ServicePorts } from './service-ports.ts';
 
 type Ports = Pick<ServicePorts, 'clock' | 'random' | 'log' | 'tokenFiles'> & { readonly checks: CheckPorts };
 
@@ -65,15 +57,6 @@ interface Current {
 const RELOAD_MS = 1_000;
 /** Stands for the command in the agent's status. The command itself may contain another secret. */
 export const CHECK_URL = 'check';
-
-export function describeServer(check: CheckConfig, tokenFiles: readonly TokenFileConfig[]): CheckedServer {
-  const ofSecret = tokenFiles.filter(({ secret }) => secret === check.secret);
-  return {
-    ...check,
-    hasSecondary: ofSecret.some(({ path, secondary }) => secondary !== undefined && check.tokenFiles.includes(path)),
-    isBehindFront: ofSecret.some(({ name, run }) => run === 'proxy' && checkNameOf(name) === check.name),
-  };
-}
 
 /** `kept` is an earlier result of `encode`. `onReport` is called after each test. */
 export function createCheckService(
@@ -128,9 +111,7 @@ export function createCheckService(
 
   /** Returns whether the program has loaded the assignment. Before that, its answers would be about the last one. */
   function isLoaded({ assignment }: Current): boolean {
-    const isOwn = (file: TokenFileState): boolean =>
-      file.secret === secret && (config.tokenFiles.includes(file.path) || config.tokenFiles.includes(file.name));
-    const files = ports.tokenFiles?.().filter(isOwn) ?? [];
+    const files = config.fileNames.flatMap((file) => ports.tokenFiles?.(file).filter((one) => one.name === file) ?? []);
     return files.every(({ state, revision }) => state === 'reloaded' && revision === assignment.revision);
   }
 

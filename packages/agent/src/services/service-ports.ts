@@ -46,7 +46,7 @@ export interface ServicePorts {
   /** Absent if services have no real sockets. */
   readonly listConnections?: ListConnections;
   /** Absent if services get their tokens without token files. */
-  readonly tokenFiles?: ((name?: string) => readonly TokenFileState[]) | undefined;
+  readonly tokenFiles?: ((name: string) => readonly TokenFileState[]) | undefined;
   /** Absent if this agent runs no checks. */
   readonly checks?: CheckPorts;
 }

@@ -11,7 +11,7 @@ import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
 import type { AgentProbeAnswer, CoverageGap, ServiceReport, ServiceStatus, TokenReport } from '@rollcall/protocol';
 import { createCallerAddress } from '@rollcall/protocol/internal/network';
-import type { CheckedServer } from '../checks/check-service.ts';
+import type { CheckedServer } from '../checks/checked-server.ts';
 import { createProbeMarks, NONCE_BYTES, withoutMark } from '../listener/probe-marks.ts';
 import { probeResultOf } from '../listener/probe-plan.ts';
 import { createProbes, type ProbedVerifier } from '../listener/probes.ts';

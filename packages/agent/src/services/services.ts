@@ -18,11 +18,12 @@ import type {
 } from '@rollcall/protocol';
 import type { CheckConfig } from '@rollcall/protocol/internal/checks';
 import type { CheckPorts } from '../checks/check-ports.ts';
-import { CHECK_URL, createCheckService, describeServer } from '../checks/check-service.ts';
+import { describeServer } from '../checks/checked-server.ts';
 import { memoize } from '../reports/memoize.ts';
 import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
+import { CHECK_URL, createCheckService } from './check-service.ts';
 import { createProxyService } from './proxy-service.ts';
 import { createService, type ProbedService, type Service } from './service.ts';
 import type { ServicePorts, ServiceTokenFile } from './service-ports.ts';

@@ -4,7 +4,7 @@ import { formatFix } from '@rollcall/core/internal/fixes';
 import type { AgentSetup } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import { planConnection } from './connect.ts';
-import { proposeFront } from './find/checks/propose-front.ts';
+import { type AskForSecondary, proposeFront } from './find/checks/propose-front.ts';
 import { fixOf } from './find/target.ts';
 import type { Plan, Request } from './plan/plan.ts';
 import { readCheckEntries } from './records/check-entries.ts';
@@ -15,19 +15,23 @@ export async function proposeConnection(
   context: Context,
   setup: AgentSetup,
   request: Request,
-  mayAsk: boolean,
+  ask: AskForSecondary | undefined,
 ): Promise<Plan> {
-  return withFrontIfChecking(context, await planConnection(context, setup, refusingWrapper(request)), mayAsk);
+  return withFrontIfChecking(context, await planConnection(context, setup, refusingWrapper(request)), ask);
 }
 
 /** Plans again with a front or a check if the program turns out to check a token. Throws `unit_check_unclear`. */
-export async function withFrontIfChecking(context: Context, plan: Plan, mayAsk: boolean): Promise<Plan> {
+export async function withFrontIfChecking(
+  context: Context,
+  plan: Plan,
+  ask: AskForSecondary | undefined,
+): Promise<Plan> {
   if (plan.kind === 'files' || plan.kind === 'wrapper' || hasFront(plan.to)) return plan;
   const { setup, request, to, files } = plan;
   if (readCheckEntries(setup).some(({ config }) => config.unit === to.unit)) return plan;
   const held = plan.all.filter(({ secret }) => to.secrets.includes(secret));
   const copies = files.flatMap((file) => file.copies);
-  const proposal = await proposeFront(context, request.target, { held, copies }, { ...request.options, mayAsk });
+  const proposal = await proposeFront(context, request.target, { held, copies }, request.options, ask);
   if (proposal === undefined) return plan;
   return planConnection(context, setup, refusingWrapper({ ...request, target: { ...request.target, ...proposal } }));
 }

@@ -1,13 +1,13 @@
 /** Asks an operator which program reads a file, when nothing on the host shows it. */
 
 import { printable } from '@rollcall/core/wording';
-import { askToChoose } from '../../questions/ask.ts';
-import type { AgentSetup } from '../../services/local-agent.ts';
-import type { Context } from '../../verb.ts';
-import { entriesOf, primaryFileOf } from '../records/managed-entries.ts';
-import { unitIdOf } from '../records/unit-names.ts';
-import { realPathOf } from './read-unit.ts';
-import type { Target } from './target.ts';
+import { realPathOf } from '../connect/find/read-unit.ts';
+import type { Target } from '../connect/find/target.ts';
+import { entriesOf, primaryFileOf } from '../connect/records/managed-entries.ts';
+import { unitIdOf } from '../connect/records/unit-names.ts';
+import type { AgentSetup } from '../services/local-agent.ts';
+import type { Context } from '../verb.ts';
+import { askToChoose } from './ask.ts';
 
 const JOB = 'job';
 

@@ -2,12 +2,12 @@
 
 import { parseSecondary } from '@rollcall/core/internal/managed-files';
 import { parseMetricSelector } from '@rollcall/core/internal/metrics-text';
-import { wrap } from '../../../output/page.ts';
-import { askUntilValid, tell } from '../../../questions/ask.ts';
-import type { Context } from '../../../verb.ts';
-import type { Flags } from '../target.ts';
-import { findMetricsPages } from './metrics-page.ts';
-import type { ServerPort } from './server-ports.ts';
+import { findMetricsPages } from '../connect/find/checks/metrics-page.ts';
+import type { ServerPort } from '../connect/find/checks/server-ports.ts';
+import type { Flags } from '../connect/find/target.ts';
+import { wrap } from '../output/page.ts';
+import type { Context } from '../verb.ts';
+import { askUntilValid, tell } from './ask.ts';
 
 const NO = /^(?:|no?)$/i;
 

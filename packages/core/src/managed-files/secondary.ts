@@ -26,7 +26,7 @@ export interface ValueList {
   readonly isEmptyWhenIdle?: boolean | undefined;
 }
 
-export const SECONDARY_FORMS = `an absolute path, the name of a variable, or list:FORMAT with one of ${LIST_FORMATS.join(', ')}`;
+export const SECONDARY_FORMS: string = `an absolute path, the name of a variable, or list:FORMAT with one of ${LIST_FORMATS.join(', ')}`;
 
 /** Parses `/PATH`, `VARIABLE`, `list:FORMAT` or `list:FORMAT:PLACE`. Returns `undefined` for any other text. */
 export function parseSecondary(text: string): Secondary | undefined {

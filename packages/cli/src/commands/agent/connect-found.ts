@@ -9,6 +9,7 @@ import { fixOf } from '../../connect/find/target.ts';
 import type { Plan } from '../../connect/plan/plan.ts';
 import { proposeConnection } from '../../connect/propose.ts';
 import { formatNames, wrap } from '../../output/page.ts';
+import { askForSecondary } from '../../questions/secondary.ts';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { Context, Result, VerbOptions } from '../../verb.ts';
 import type { Outcome } from '../each-in-turn.ts';
@@ -24,8 +25,9 @@ export async function connectFound(
   const findings = await searchHost(context, setup);
   const { isComplete } = findings;
   const [prepared, refused]: [Plan[], Outcome[]] = [[], []];
+  const ask = mayAsk(context, options) ? askForSecondary : undefined;
   for (const target of findings.programs)
-    await proposeConnection(context, setup, { target, options, runFlags }, mayAsk(context, options)).then(
+    await proposeConnection(context, setup, { target, options, runFlags }, ask).then(
       (plan) => prepared.push(plan),
       (failure: unknown) => {
         if (!isRollcallError(failure)) throw failure;

@@ -3,11 +3,12 @@
 import { resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { planConnection } from '../../connect/connect.ts';
-import { withReader } from '../../connect/find/ask-reader.ts';
 import type { Target } from '../../connect/find/target.ts';
 import type { Plan } from '../../connect/plan/plan.ts';
 import { withFrontIfChecking } from '../../connect/propose.ts';
 import { isFileArgument } from '../../connect/records/unit-names.ts';
+import { withReader } from '../../questions/file-reader.ts';
+import { askForSecondary } from '../../questions/secondary.ts';
 import { readSetup, readStatus } from '../../services/local-agent.ts';
 import { settingFlags } from '../../services/settings.ts';
 import { usageError } from '../../usage-error.ts';
@@ -124,7 +125,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     const propose = async (named: Target): Promise<Plan> => {
       const target = findsChecks && context.io.configFiles.uid === 0 ? await withReader(context, setup, named) : named;
       const plan = await planConnection(context, setup, { target, options, runFlags: runVerb.options });
-      return findsChecks ? withFrontIfChecking(context, plan, true) : plan;
+      return findsChecks ? withFrontIfChecking(context, plan, askForSecondary) : plan;
     };
     if (only !== undefined) return connectOne(context, await propose(only), options);
     if (targets.length === 0) return connectFound(context, setup, options, runVerb.options);

@@ -11,12 +11,14 @@ import type { AgentChoice } from '../../../services/local-agent.ts';
 import type { Context } from '../../../verb.ts';
 import type { ManagedFilePlan } from '../../plan/managed-file.ts';
 import { type Flags, fixOf, nameOfTarget, type Target } from '../target.ts';
-import { askForSecondary } from './ask-secondary.ts';
 import { askForChecks, flagsOf, type Secret, type Server, searchChecks } from './choose-front.ts';
 import { listServerPorts, originOf, type ServerPort } from './server-ports.ts';
 import { runnerOf, tryCheck } from './try-check.ts';
 
 type Copies = ManagedFilePlan['copies'];
+
+/** Asks an operator for the secondary of a server. A command that may ask no questions has none. */
+export type AskForSecondary = (context: Context, name: string, ports: readonly ServerPort[]) => Promise<Flags>;
 
 /** The flags for the server, and the result of its check if it gets one. */
 export type Proposal = Pick<Target, 'flags' | 'triedCheck'>;
@@ -29,20 +31,22 @@ export async function proposeFront(
   context: Context,
   program: Target,
   { held, copies }: { readonly held: readonly HeldSecret[]; readonly copies: Copies },
-  options: AgentChoice & { readonly mayAsk: boolean },
+  options: AgentChoice,
+  askForSecondary: AskForSecondary | undefined,
 ): Promise<Proposal | undefined> {
   const secrets = held.flatMap((one) => toCheckable(one, copies));
   const found = secrets.length > 0 ? await listServerPorts(context, program) : [];
   // Without HTTP, no request contains a key. A script gets no question about a protocol that Rollcall does not know.
   const isAskedAbout = ({ protocol }: ServerPort): boolean =>
-    protocol === 'http' || (secrets.some(({ isKey }) => !isKey) && (options.mayAsk || protocol === 'tls'));
+    protocol === 'http' ||
+    (secrets.some(({ isKey }) => !isKey) && (askForSecondary !== undefined || protocol === 'tls'));
   const ports = found.filter(isAskedAbout);
   if (ports.length === 0) return undefined;
   const server = describeServer(context, program, { held, secrets, ports });
   const all = held.map(({ secret }) => secret);
   const usual = flagsOf(await searchChecks(server), all);
   if (usual !== undefined) return { flags: usual };
-  if (!options.mayAsk)
+  if (askForSecondary === undefined)
     throw new RollcallError('unit_check_unclear', {
       cause: `Rollcall has found no path at which it checks ${secrets.map(({ secret }) => secret).join(' or ')}`,
       hint: `If it only sends that, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and answer its questions.`,
