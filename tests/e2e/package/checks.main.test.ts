@@ -1,0 +1,194 @@
+/** Servers with `--check`, `--secondary` and `--usage-metric` under systemd. Each test asks the server itself for the result. */
+import { hash } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { waitUntil } from '../harness/wait-until.ts';
+import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
+import { linkReleaseFiles } from './release-files.ts';
+
+interface Deployment {
+  /** A quirk of `token-server.pl`. */
+  readonly quirk?: string;
+  /** The lines of its file after the token. */
+  readonly settings?: string;
+  /** The path that the check requests. */
+  readonly path?: string;
+}
+
+// Skipped without root, mmdebstrap and systemd-nspawn.
+describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, concurrent: true }, () => {
+  let dir: string;
+  let machine: Machine;
+  let nextPort = 7_100;
+  const eventually = (script: string): Promise<string> =>
+    waitUntil(script, async () => (await machine.run(script)) || 'yes', {
+      refusals: ['exited with'],
+      withinMs: 240_000,
+      everyMs: 2_000,
+    });
+
+  /** Starts a server as the user `app`, and imports its token as a secret with the name of the unit. */
+  async function deploy(name: string, { quirk = '', settings = 'SECOND=\n', path = '/' }: Deployment = {}) {
+    const port = nextPort++;
+    const file = `/etc/${name}.conf`;
+    const first = hash('sha256', name).slice(0, 40);
+    const url = `http://127.0.0.1:${port}`;
+    machine.write(file, `TOKEN=${first}\n${settings}`);
+    machine.write(
+      `/etc/systemd/system/${name}.service`,
+      `[Service]\nUser=app\nExecStart=perl /srv/token-server ${port} ${file} ${quirk}\nExecReload=sh -c 'kill -HUP $MAINPID'\n`,
+    );
+    await machine.run(`chown root:app ${file}; chmod 640 ${file}; systemctl start ${name}
+      rollcall secret import ${name} --env-file ${file} --variable TOKEN --format keep 2>&1
+      rollcall secret policy ${name} --unattended
+      rollcall rotation accept ${name} usage_unreported --for all --reason 'Some servers have no counter'`);
+    await eventually(`rollcall agent status | grep -w ${name}`);
+    const check = `id -un > /tmp/${name}.user; sed "s/^/X-Token: /" "$SECRET_FILE" | curl -fsS -H @- ${url}${path}`;
+    const status = `rollcall rotation status ${name}`;
+    return {
+      ...{ file, first, status },
+      connect: (flags: string) =>
+        machine.run(`rollcall service connect ${name} --check '${check}' --start-timeout 3s ${flags} 2>&1`),
+      ask: (token: string) => machine.run(`curl -so /dev/null -w '%{http_code}' -H 'X-Token: ${token}' ${url}`),
+      read: () => machine.run(`cat ${file}`),
+      current: () => machine.run(`sed -n 's/^TOKEN=//p' ${file}`),
+      processes: () => machine.run(`cat /sys/fs/cgroup/system.slice/${name}.service/cgroup.procs`),
+      countRejected: async () =>
+        Number(await machine.run(`journalctl --sync; journalctl -u ${name} -o cat | grep -c ^rejected || true`)),
+      start: () => machine.run(`rollcall rotation start ${name} --auto all`),
+      finished: () => eventually(`${status} | grep ': done'`),
+    };
+  }
+
+  beforeAll(async () => {
+    dir = mkdtempSync(join(tmpdir(), 'rollcall-'));
+    machine = await bootMachine(await bootstrapDebian('bookworm'), join(dir, 'web'));
+    await linkReleaseFiles(join(dir, 'web/root'));
+    machine.write('/srv/token-server', readFileSync(join(import.meta.dirname, 'token-server.pl')));
+    await machine.run(`apt-get install -y ./rollcall_*.deb; useradd --system app; chmod a+r /srv/token-server
+      printf 'heartbeat: 1s\\nquiet_window: 4s\\n' >> /etc/rollcall/hub.yaml
+      rollcall hub init --listen 127.0.0.1:7443 --start
+      rollcall host add web --token-out join-token; rollcall agent join < join-token
+      printf 'scan_paths: [/etc]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent`);
+  }, 1_200_000);
+  afterAll(async () => {
+    await machine.stop();
+    rmSync(dir, { recursive: true });
+  }, 300_000);
+
+  it('rotates by reloads, as its own user, and sees exactly two rejected values', async () => {
+    const server = await deploy('variable');
+    const processes = await server.processes();
+    expect(await server.connect('--secondary SECOND --yes')).toContain('never restart it');
+    const rejected = await server.countRejected();
+    await server.start();
+    await server.finished();
+    expect(await server.countRejected()).toBe(rejected + 2);
+    const current = await server.current();
+    await expect.poll(server.read).toBe(`TOKEN=${current}\nSECOND=`);
+    expect([await server.ask(server.first), await server.ask(current)]).toEqual(['401', '200']);
+    expect(await server.processes()).toBe(processes);
+    expect(await machine.run('cat /tmp/variable.user')).toBe('app');
+
+    await machine.run('rollcall service remove variable; ! rollcall service list | grep variable');
+    expect([await server.ask(current), await server.processes()]).toEqual(['200', processes]);
+  });
+
+  it('gets both versions in a setting that takes a list', async () => {
+    const server = await deploy('list', { settings: '' });
+    await server.connect('--secondary list:comma --yes');
+    await machine.run('rollcall rotation start list');
+    await eventually(`grep , ${server.file}`);
+    const [primary, second = ''] = (await server.current()).split(',');
+    await expect.poll(() => server.ask(second), { timeout: 60_000 }).toBe('200');
+    expect(primary).toBe(server.first);
+
+    await machine.run('rollcall rotation rollback list --reason test --yes');
+    await eventually(`${server.status} | grep 'rolled back'`);
+    expect([await server.ask(server.first), await server.ask(second)]).toEqual(['200', '401']);
+  });
+
+  it('repeats the primary in a secondary that would accept an empty token', async () => {
+    const server = await deploy('empty', { quirk: 'accepts-empty' });
+    expect(await server.ask('')).toBe('200');
+    await server.connect('--secondary SECOND --yes');
+    expect(await server.ask('')).toBe('401');
+    await server.start();
+    await server.finished();
+    const current = await server.current();
+    expect(await server.read()).toBe(`TOKEN=${current}\nSECOND=${current}`);
+    expect([await server.ask(''), await server.ask(server.first)]).toEqual(['401', '401']);
+  });
+
+  it.each(['ignores-reload', 'dies-at-reload'])('that %s is restored, and works with --restart', async (quirk) => {
+    const server = await deploy(quirk, { quirk });
+    const content = await server.read();
+    await expect(server.connect('--secondary SECOND --yes')).rejects.toThrow('secondary_unproven');
+    expect([await server.read(), await server.ask(server.first)]).toEqual([content, '200']);
+    await machine.run(`! rollcall agent status | grep ${server.file}`);
+
+    expect(await server.connect('--secondary SECOND --restart --dry-run')).toMatch(/kills.*sleep/s);
+    await server.connect('--secondary SECOND --restart --yes');
+    await server.start();
+    await server.finished();
+    expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual(['401', '200']);
+  });
+
+  it('keeps the old version while its counter rises, and while the counter cannot be read', async () => {
+    const server = await deploy('counted');
+    await server.connect('--secondary SECOND --usage-metric second_hits_total --yes');
+    await server.start();
+    const answers: string[] = [];
+    await waitUntil(
+      'the counter blocks the rotation',
+      async () => {
+        answers.push(await server.ask(server.first));
+        return (await machine.run(`${server.status} || true`)).includes('Its own counter');
+      },
+      { withinMs: 240_000, everyMs: 0 },
+    );
+    await machine.run(`touch ${server.file}.no-metrics`);
+    await eventually(`${server.status} | grep -i 'metric'`);
+    // More than two quiet windows.
+    await machine.run(`sleep 10; ${server.status} | grep ': observe'`);
+    expect(new Set([...answers, await server.ask(server.first)])).toEqual(new Set(['200']));
+
+    await machine.run(`rm ${server.file}.no-metrics`);
+    await server.finished();
+    expect(await server.ask(server.first)).toBe('401');
+  });
+
+  it('is only watched for its health if the command accepts any value', async () => {
+    const server = await deploy('health', { path: '/health', settings: '' });
+    await expect(server.connect('--secondary list:comma --yes')).rejects.toThrow('check_unsupported');
+    expect(await server.connect('--reload-unit health --yes')).toContain('cannot verify a version');
+    await server.start();
+    await eventually(`${server.status} --json | grep no_service`);
+    expect(await server.current()).toBe(server.first);
+  });
+
+  it('stops a rotation with one_version until it is connected with a secondary', async () => {
+    const server = await deploy('later');
+    await server.connect('--reload-unit later --yes');
+    await server.start();
+    await eventually(`${server.status} --json | grep one_version`);
+    await server.connect('--secondary SECOND --usage-metric second_hits_total --yes');
+    await server.finished();
+    expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual(['401', '200']);
+  });
+
+  it.each([
+    ['one', '', 'done', '401'],
+    ['stubborn', 'keeps-first', 'rolled back', '200'],
+  ])('%s with a single token %s ends as %s', async (name, quirk, ending, answerToFirst) => {
+    const server = await deploy(name, { quirk, settings: '' });
+    await server.connect(`--reload-unit ${name} --yes`);
+    await server.start();
+    await eventually(`${server.status} --json | grep one_version`);
+    await machine.run(`rollcall rotation accept ${name} one_version --for all --reason test`);
+    await eventually(`${server.status} | grep ': ${ending}'`);
+    expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual([answerToFirst, '200']);
+  });
+});
