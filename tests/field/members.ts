@@ -6,6 +6,7 @@ import { django } from './django/member.ts';
 import { etcd } from './etcd/member.ts';
 import { fernet } from './fernet/member.ts';
 import type { Member } from './harness/member.ts';
+import { hostDaemon } from './host-daemon/member.ts';
 import { influxdb } from './influxdb/member.ts';
 import { jupyter } from './jupyter/member.ts';
 import { meilisearch } from './meilisearch/member.ts';
@@ -13,11 +14,14 @@ import { nodeExporter } from './node-exporter/member.ts';
 import { serf } from './serf/member.ts';
 import { sessions } from './sessions/member.ts';
 import { stock } from './stock/member.ts';
+import { tokenList } from './token-list/member.ts';
 import { webhook } from './webhook/member.ts';
 
 /** By the names of their folders. */
 export const members: ReadonlyMap<string, Member> = new Map([
   ['django', django],
+  ['host-daemon', hostDaemon],
+  ['token-list', tokenList],
   ['adopt', adopt],
   ['compose', compose],
   ['sessions', sessions],

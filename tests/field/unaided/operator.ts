@@ -21,7 +21,10 @@ const ROTATION_MS = 900_000;
 /** A rotation can be blocked briefly, as between a write and the scan that follows it. */
 const STOPPED_MS = 60_000;
 /** It confirms a plan, and trusts its own agents. It accepts a risk only if the application's answers do. */
-const CONSENT: Answers = [[/(?:Connect|Import|Continue|Set up|Restart|Trust|Add them)[^?]*\? \[y\/N\] $/, 'y']];
+const CONSENT: Answers = [
+  [/(?:Connect|Import|Continue|Set up|Restart|Trust|Add them)[^?]*\? \[y\/N\] $/, 'y'],
+  [/cannot tell which program reads .*Choose \[1\]: $/, ''],
+];
 const PRINTED = /^(?:(?:\S.* o|O)n (.+):| +(rollcall [a-z][^`#]*?)(?: +# on (\S+))?)$/gm;
 
 /** Agrees to that risk when `rotation start` asks. */
@@ -40,7 +43,7 @@ export function signing(variable: string, lifetimeS: number): Answers {
 /** Resolves to the names of the rotated secrets. */
 export async function rotateUnaided(site: Site, application: Application): Promise<string[]> {
   const { source, declaration, during = (rotate) => rotate() } = application;
-  const operator = new Operator(site, [...(application.answers ?? []), ...CONSENT]);
+  const operator = new Operator(site, application.answers ?? []);
   const imported = await operator.type([site.control], `rollcall secret import ${source}`);
   await operator.follow(imported, 'agent issuer-setup');
   await site.control.run(`rm ${/file (\S+)/.exec(source)?.[1]}`);
@@ -66,7 +69,8 @@ export async function rotateUnaided(site: Site, application: Application): Promi
   return secrets;
 }
 
-class Operator {
+/** Types commands on terminals, and answers with `answers` or with its consent. */
+export class Operator {
   actions = 1;
   questions = 0;
   readonly #site: Site;
@@ -74,7 +78,7 @@ class Operator {
 
   constructor(site: Site, answers: Answers) {
     this.#site = site;
-    this.#answers = answers;
+    this.#answers = [...answers, ...CONSENT];
   }
 
   /** On all hosts at once. A command that only looks has status 3 if it finds something to do. */
