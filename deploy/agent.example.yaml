@@ -69,6 +69,8 @@ join: /etc/rollcall/join-token
 #  - name: web  # Name shown in the agent status.
 #    path: /etc/rollcall/token-files/web  # The agent makes this a symbolic link to a directory with the token in several formats: docs/reference/token-files.md.
 #    # in_place: true  # Set by `rollcall service connect`: path is a file of your own, in which the agent replaces only the secret: docs/reference/managed-files.md.
+#    # secondary: /etc/fleet/node-token.secondary  # Set by `rollcall service connect --secondary`: the file, variable or list from which the program reads a second accepted token: docs/reference/checks.md.
+#    # secondary_empty: true  # Between rotations, the secondary is empty instead of repeating the primary. The server must reject an empty token.
 #    # store: vault://secret/ci/fleet-token  # Instead of path: command, aws-sm://NAME_OR_ARN, gcp-sm://projects/PROJECT/secrets/NAME, kubernetes://NAMESPACE/NAME or vault://MOUNT/PATH. See docs/guides/secret-stores.md.
 #    # content: {API_TOKEN: send}  # With store: the file of a token directory that becomes the whole value, or a file for each key.
 #    # retire_versions: false  # Set it to false to leave earlier store versions as they are, for consumers that pin one. By default, the agent disables and destroys them with their token.
@@ -132,6 +134,18 @@ join: /etc/rollcall/join-token
 #    # verify: ./manage read-all  # Fails unless the key that it gets decrypts all data.
 #    # front: rollcall-front-web.service  # The unit of the front that `service connect` has set up with --listen or --hold.
 #    # on_demand: true  # The agent starts that front for each restart; `service connect` sets this with --on-demand.
+
+# Set by `rollcall service connect --check`: commands that test a secret against the real server. Reloaded on SIGHUP.
+#checks:
+#  - name: hostd-check  # The name of the service that the agent reports for this check.
+#    secret: fleet  # The secret to test.
+#    command: /usr/local/bin/log-in --password-file "$SECRET_FILE"  # A line for the shell that exits with 0 if the server accepts the value in the file $SECRET_FILE.
+#    token_files: [/etc/fleet/node-token]  # Paths or names of the token files that the program must have loaded before the command runs.
+#    unit: hostd.service  # The program that the check belongs to. The command runs as the user of this unit.
+#    # user: www-data  # Runs the command as this user instead.
+#    # health_only: true  # The command also succeeds with a wrong value, so it cannot verify a version.
+#    # metrics_url: https://127.0.0.1:7070/metrics  # The page of Prometheus metrics that contains usage_metric.
+#    # usage_metric: token_hits_total{kind="secondary"}  # The counter of the requests that used the secondary token.
 
 # Database logins and API keys that this agent creates, tests and disables for the fleet. Reloaded on SIGHUP.
 #issuers:
