@@ -49,7 +49,7 @@ interface Current {
   cause: string | undefined;
   /** When the last test ended, or when the program was last seen without this assignment. */
   idleSinceMs: number;
-  /** The run of the unit at the last test. */
+  /** The run of the unit at the last test, or when the agent first saw it. */
   unitRun: string | undefined;
 }
 
@@ -149,7 +149,9 @@ export function createCheckService(
     const isDue = delayMs !== undefined && clock.monotonic() >= state.idleSinceMs + Math.max(delayMs, RELOAD_MS);
     // An operator who restarts the program has probably repaired it.
     const run = await currentRun();
-    const hasRestarted = run !== '' && run !== (state.unitRun ?? run);
+    // A restart of the agent keeps the findings, but not the run that they are about.
+    state.unitRun ??= run;
+    const hasRestarted = run !== '' && run !== state.unitRun;
     if (hasRestarted) {
       state.findings = { ...state.findings, attempts: 0, result: 'pending' };
       state.unitRun = run;
