@@ -92,20 +92,31 @@ export function createCheckService(
     const earlier = current ?? stored;
     const isResumed = earlier?.findings.position === versions.position;
     const count = isResumed ? (current?.metric?.count ?? stored?.count) : undefined;
-    return {
+    const state: Current = {
       ...{ assignment, versions, values, run },
-      metric: watchMetric(run, values.get(other ?? 0), count),
+      metric: other === undefined ? undefined : watchMetric(() => useVersion(state, other), count),
       findings: beginFindings(earlier?.findings, versions),
       cause: isResumed ? earlier.cause : undefined,
       idleSinceMs: clock.monotonic(),
       unitRun: undefined,
     };
+    return state;
   }
 
-  function watchMetric(run: RunCheck, secondary: string | undefined, count?: Count): MetricWatch | undefined {
-    if (metricsUrl === undefined || usageMetric === undefined || secondary === undefined) return undefined;
+  /**
+   * Sends one request with an accepted version, and resolves to whether it succeeded. After a failure, the regular test
+   * takes over, because only that tells a rejection from an outage, and limits the failed logins.
+   */
+  async function useVersion(state: Current, version: number): Promise<boolean> {
+    const value = state.values.get(version);
+    if (value !== undefined && isSuccess(await state.run(value))) return true;
+    state.findings = { ...state.findings, accepts: [], attempts: 0, result: 'pending' };
+    return false;
+  }
+
+  function watchMetric(useSecondary: () => Promise<boolean>, count?: Count): MetricWatch | undefined {
+    if (metricsUrl === undefined || usageMetric === undefined) return undefined;
     const read = () => checks.readMetric(metricsUrl, usageMetric);
-    const useSecondary = async (): Promise<boolean> => isSuccess(await run(secondary));
     return new MetricWatch({ clock, random, currentRun, read, useSecondary }, count);
   }
 
