@@ -20,6 +20,7 @@ export interface FileAssignment extends Assignment {
 export interface FileContent {
   readonly content: Buffer;
   readonly uid: number;
+  readonly gid?: number;
   readonly mode?: number;
 }
 
@@ -55,12 +56,18 @@ export function findSecondaryProblem(
   known: { readonly values: readonly Value[]; readonly earlier: readonly Earlier[] },
 ): RollcallError | undefined {
   const refuse = (cause: string) => new RollcallError('managed_file_secondary_unusable', { cause: `${path} ${cause}` });
-  const extraReadBits = (secondary.mode ?? 0) & ~(primary.mode ?? 0) & 0o044;
   if (secondary.uid !== primary.uid && secondary.uid !== 0) return refuse('has another owner than the primary file');
-  if (extraReadBits !== 0) return refuse('is readable by more users than the primary file');
+  if (hasMoreReaders(secondary, primary)) return refuse('is readable by more users than the primary file');
   const token = secondary.content.toString().trim();
   const isKnown =
     known.values.some(({ secret }) => secret === token) ||
     known.earlier.some(({ digest }) => digest === digestOf(token));
   return token === '' || isKnown ? undefined : refuse('contains an unknown value');
+}
+
+/** Returns whether the mode and the group of `file` admit a reader that those of `model` do not. */
+function hasMoreReaders({ mode = 0, gid }: FileContent, model: FileContent): boolean {
+  const modelMode = model.mode ?? 0;
+  const admitsOtherGroup = (mode & 0o040) !== 0 && gid !== model.gid && (modelMode & 0o004) === 0;
+  return (mode & ~modelMode & 0o044) !== 0 || admitsOtherGroup;
 }

@@ -68,6 +68,7 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   return await use({
     content: buffer.subarray(0, bytesRead),
     uid: Number(stats.uid),
+    gid: Number(stats.gid),
     mode: Number(stats.mode),
     // A real rename would restart programs that watch the file, and detach it from containers that mount it.
     assertReplaceable: async (bytes) => {
