@@ -19,7 +19,9 @@ export function separatorAfter(lead: string, list: ValueList | undefined): strin
 /** Returns the text between two versions when the line of this value is repeated for the second one. */
 export function separatorOfLines(text: string, { from, to }: Span): string {
   const [rest = ''] = text.slice(to).split('\n', 1);
-  return `${rest}\n${leadOf(text, from).replace(/^\xef\xbb\xbf/, '')}`;
+  // The last line may have no line ending to repeat.
+  const newline = !text.includes('\n', to) && text.includes('\r\n') ? '\r\n' : '\n';
+  return `${rest}${newline}${leadOf(text, from).replace(/^\xef\xbb\xbf/, '')}`;
 }
 
 /** The quote with which this line begins its value, if any. */
