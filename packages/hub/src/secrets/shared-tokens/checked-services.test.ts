@@ -1,0 +1,235 @@
+/** Rotations of a shared token whose servers are tested by check commands, from the heartbeat to the phase. */
+
+import { encodeHex, utf8 } from '@rollcall/core/bytes';
+import { deriveProofKey } from '@rollcall/core/internal/proofs';
+import { tokenFileDigest } from '@rollcall/core/keys';
+import type { MasterValue } from '@rollcall/core/seal';
+import type { ServiceReport } from '@rollcall/protocol';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { joinNew, type TestHost } from '../../host.fixture.ts';
+import { createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
+import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
+import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
+import { showRotation } from '../../operations/rotate/show-rotation.ts';
+import { findRotation } from '../rotation/rotations.ts';
+
+const COUNTER = 'A'.repeat(22);
+const COUNTER_AFTER_RESET = `${'B'.repeat(21)}A`;
+const WINDOW_MS = 2 * MINUTE_MS;
+const heartbeatMs = 10_000;
+const WINDOW_ROUNDS = WINDOW_MS / heartbeatMs + 1;
+
+/** Returns what the agent of a host reports about its check. */
+type Server = (host: TestHost) => ServiceReport;
+
+let hub: TestHub;
+let hosts: TestHost[];
+
+beforeEach(async () => {
+  hub = await createTestHub({
+    settings: { quietWindowMs: WINDOW_MS, heartbeatMs },
+    ask: { replica: (token) => probeHub(hub, token) },
+  });
+  hosts = [await joinNew(hub, 'node-1')];
+});
+
+const phase = async () => (await findRotation(hub.db, hub.vault, 'fleet'))?.phase;
+const listed = (items: readonly { who: string; code: string }[]) => items.map(({ who, code }) => `${who} ${code}`);
+const blockers = async () => listed((await showRotation(hub, 'fleet')).blockers);
+const unverified = async () => listed((await showRotation(hub, 'fleet')).unverified ?? []);
+const sentVersions = () => hosts.map((host) => host.tokens.get('fleet')?.send);
+
+function assignedTo(host: TestHost) {
+  const { revision = 0, send = 0, accept = [], refuse = [] } = host.tokens.get('fleet') ?? {};
+  const accepted = accept.map(({ version }) => version);
+  const other = accepted.filter((version) => version !== send);
+  return { revision, send, accepted, other, retired: refuse.map(({ version }) => version) };
+}
+
+function answering(host: TestHost, check: string, accepts: number[], refuses: number[]): ServiceReport {
+  const { revision } = assignedTo(host);
+  const at = new Date(0).toISOString();
+  const probe = { secret: 'fleet', revision, accepts, refuses, randomRefused: check !== 'health', at };
+  return { name: 'check', secret: 'fleet', check, probe, usage: null };
+}
+
+/** A server with a secondary. `count` is `undefined` while the agent cannot read the counter. */
+function counting(count: number | undefined, counter = COUNTER): Server {
+  return (host) => {
+    const { accepted, other, retired } = assignedTo(host);
+    const uses = count === undefined ? [] : other.map((version) => ({ version, count }));
+    const usage = { secret: 'fleet', counter, uses, samples: [] };
+    return { ...answering(host, 'two_versions', accepted, retired), usage };
+  };
+}
+
+const quiet = counting(0);
+const untested: Server = (host) => ({ ...quiet(host), probe: null });
+const healthOnly: Server = (host) => answering(host, 'health', [], []);
+const oneVersion: Server = (host) => {
+  const { send, other, retired } = assignedTo(host);
+  return answering(host, 'one_version', [send], [...other.filter((version) => version > send), ...retired]);
+};
+
+/** A managed file that contains the version which the host sends. */
+function filesOf(host: TestHost) {
+  const { send: version, revision } = assignedTo(host);
+  if (version === 0) return [];
+  const master = host.assignment?.accept[0]?.value as MasterValue;
+  const key = deriveProofKey((purpose) => master.keys[purpose]?.reveal()) as Uint8Array;
+  const digest = encodeHex(tokenFileDigest(key, 'fleet', utf8(host.tokenText('fleet', version))));
+  return [
+    { name: 'token', secret: 'fleet', version, revision, digest, state: 'reloaded' as const, checksTokens: false },
+  ];
+}
+
+/** Runs the heartbeat of each host, and then the jobs of the hub. */
+async function rounds(times: number, server: Server): Promise<void> {
+  for (let round = 0; round < times; round += 1) {
+    await hub.wall.advance(heartbeatMs);
+    for (const host of hosts)
+      await host.heartbeat(hub, { body: { services: [server(host)], tokenFiles: filesOf(host) } });
+    do await observeRotations(hub, new AbortController().signal);
+    while (await stepRotations(hub));
+  }
+}
+
+async function start(server: Server): Promise<void> {
+  await importToken(hub);
+  await rounds(3, server);
+  await rotateSecret(hub, { secret: 'fleet', auto: 'to_disable', batch: 1 });
+}
+
+async function reachObserve(): Promise<void> {
+  await start(quiet);
+  await rounds(8, quiet);
+  expect(await phase()).toBe('observe');
+}
+
+describe('a server with a secondary and a counter', () => {
+  it('keeps the rotation in accept, switch and disable until its check has passed there', async () => {
+    const waiting = async () => [await phase(), await blockers()];
+    await start(quiet);
+    await rounds(6, untested);
+    expect(await waiting()).toEqual(['accept', ['node-1/check service_not_probed']]);
+    await rounds(6, (host) => (assignedTo(host).send === 1 ? quiet : untested)(host));
+    expect(await waiting()).toEqual(['switch', ['node-1/check service_not_probed']]);
+    await rounds(2 + WINDOW_ROUNDS, quiet);
+    expect([...(await waiting()), await unverified()]).toEqual(['observe', [], []]);
+    await advanceRotation(hub, 'fleet', 'observe', operator);
+    await rounds(4, (host) => ({ ...quiet(host), probe: answering(host, 'two_versions', [2, 1], []).probe }));
+    expect(await waiting()).toEqual(['disable', ['node-1/check version_accepted']]);
+    await rounds(3, quiet);
+    expect(await phase()).toBe('done');
+  });
+
+  it('blocks the rotation for a whole window after a counted request', async () => {
+    await reachObserve();
+    await rounds(WINDOW_ROUNDS, quiet);
+    expect(await blockers()).toEqual([]);
+    await rounds(WINDOW_ROUNDS - 1, counting(1));
+    expect(await blockers()).toEqual(['node-1/check old_version_counted']);
+    await rounds(1, counting(1));
+    expect(await blockers()).toEqual([]);
+  });
+
+  it('restarts the quiet window after a reset of its counter', async () => {
+    await reachObserve();
+    await rounds(WINDOW_ROUNDS, quiet);
+    await rounds(WINDOW_ROUNDS - 1, counting(0, COUNTER_AFTER_RESET));
+    expect(await blockers()).toEqual(['node-1/check quiet_window']);
+    await rounds(1, counting(0, COUNTER_AFTER_RESET));
+    expect(await blockers()).toEqual([]);
+  });
+
+  it('does not count the time without a reading as quiet', async () => {
+    await reachObserve();
+    await rounds(2 * WINDOW_ROUNDS, counting(undefined));
+    expect(await blockers()).toEqual(['node-1/check usage_unknown']);
+    await rounds(1, quiet);
+    expect(await blockers()).toEqual(['node-1/check quiet_window']);
+    await rounds(WINDOW_ROUNDS, quiet);
+    expect(await blockers()).toEqual([]);
+  });
+
+  it('keeps a rollback waiting for its check, and for the count of the new version', async () => {
+    await reachObserve();
+    await rollBackRotation(hub, 'fleet', 'not today', operator);
+    await rounds(4 + WINDOW_ROUNDS, untested);
+    expect([await phase(), await blockers()]).toEqual(['reverting', ['node-1/check service_not_probed']]);
+    await rounds(1, counting(1));
+    expect((await showRotation(hub, 'fleet')).blockers).toMatchObject([{ code: 'old_version_counted', version: 2 }]);
+    await rounds(WINDOW_ROUNDS, counting(1));
+    expect(await blockers()).toEqual([]);
+  });
+});
+
+describe('a server with one version', () => {
+  const acceptRisk = () => acceptUnverified(hub, 'fleet', { code: 'one_version', reason: 'at night' }, operator);
+
+  it('switches only after the operator has accepted the risk, and needs no counter', async () => {
+    await start(oneVersion);
+    await rounds(8, oneVersion);
+    expect([await phase(), await blockers(), await unverified()]).toEqual(['accept', [], ['node-1/check one_version']]);
+    await acceptRisk();
+    await rounds(8 + WINDOW_ROUNDS, oneVersion);
+    expect([await phase(), await blockers()]).toEqual(['observe', []]);
+  });
+
+  async function switchThreeHosts(afterSwitch: Server): Promise<Set<string>> {
+    hosts.push(await joinNew(hub, 'node-2'), await joinNew(hub, 'node-3'));
+    await start(oneVersion);
+    await rounds(3, oneVersion);
+    await acceptRisk();
+    const switched = new Set<string>();
+    await rounds(40, (host) => {
+      if (assignedTo(host).send === 1) return oneVersion(host);
+      switched.add(host.id);
+      return afterSwitch(host);
+    });
+    return switched;
+  }
+
+  it('switches on every host if each check passes', async () => {
+    await switchThreeHosts(oneVersion);
+    expect([await phase(), sentVersions()]).toEqual(['observe', [2, 2, 2]]);
+  });
+
+  it('returns the first host to the old version, and switches no other, if it rejects the new version', async () => {
+    const switched = await switchThreeHosts((host) => answering(host, 'one_version', [1], [2]));
+    expect([switched.size, sentVersions()]).toEqual([1, [1, 1, 1]]);
+    expect(await findRotation(hub.db, hub.vault, 'fleet')).toMatchObject({
+      phase: 'switch',
+      pausedBecause: { refusedBy: `${[...switched].join()}/check` },
+    });
+  });
+
+  it('switches no other host while its check is inconclusive', async () => {
+    const switched = await switchThreeHosts((host) => ({
+      ...oneVersion(host),
+      probe: null,
+      problem: 'check_inconclusive',
+    }));
+    expect([await phase(), switched.size]).toEqual(['switch', 1]);
+  });
+});
+
+describe('a health check', () => {
+  it('does not count as a service, and is not blamed for accepting a wrong value', async () => {
+    await start(healthOnly);
+    await rounds(8, healthOnly);
+    expect([await phase(), await blockers(), await unverified()]).toEqual(['accept', [], ['fleet no_service']]);
+  });
+
+  it('keeps the rotation in switch while it fails', async () => {
+    await start(healthOnly);
+    await rounds(3, healthOnly);
+    await acceptUnverified(hub, 'fleet', { code: 'no_service', reason: 'tested by hand' }, operator);
+    await rounds(8, (host) => ({ ...healthOnly(host), probe: null, problem: 'check_inconclusive' }));
+    expect([await phase(), await blockers()]).toEqual(['switch', ['node-1/check service_not_probed']]);
+    await rounds(2 + WINDOW_ROUNDS, healthOnly);
+    expect([await phase(), await blockers()]).toEqual(['observe', []]);
+  });
+});
