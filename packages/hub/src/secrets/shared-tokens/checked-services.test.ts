@@ -10,6 +10,7 @@ import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
+import { planRotation } from '../../operations/rotate/plan.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
@@ -217,7 +218,19 @@ describe('a server with one version', () => {
 });
 
 describe('a health check', () => {
-  it('does not count as a service, and is not blamed for accepting a wrong value', async () => {
+  it('is not blamed in the plan for succeeding with a wrong value', async () => {
+    const predicted = async (server: Server) => {
+      await rounds(3, server);
+      return listed((await planRotation(hub, 'fleet')).blockers);
+    };
+    await importToken(hub);
+    expect(await predicted(healthOnly)).toEqual([]);
+    expect(await predicted((host) => ({ ...healthOnly(host), check: 'one_version' }))).toEqual([
+      'node-1/check any_token_accepted',
+    ]);
+  });
+
+  it('does not count as a service', async () => {
     await start(healthOnly);
     await rounds(8, healthOnly);
     expect([await phase(), await blockers(), await unverified()]).toEqual(['accept', [], ['fleet no_service']]);
