@@ -7,6 +7,7 @@ import {
   type Earlier,
   findCopies,
   findEarlier,
+  isWritten,
   locate,
   outsideOf,
   rewrite,
@@ -74,9 +75,7 @@ function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, so
   const { values, earlier = [] } = sought;
   const [key, other] = values as [Value, Value?];
   const staysEmpty = other === undefined && sought.list?.isEmptyWhenIdle === true;
-  // An empty secondary could make the server accept an empty token. The empty list of a key stays as it is.
-  const fillsOpening = other !== undefined || (sought.list?.format === 'single' && !staysEmpty);
-  const changing = copies.filter(({ opening }) => fillsOpening || !opening);
+  const changing = copies.filter((copy) => isWritten(copy, sought.list, other));
   const hasEmptied = staysEmpty && changing.some(({ isList }) => isList);
   const next = rewrite(content, changing, sought, key, other);
   const plain = values.map(({ secret, user }) => ({ bytes: secret.length, digest: digestOf(secret), user }));

@@ -228,8 +228,7 @@ describe('a secondary variable', () => {
 
   it.each(files)('contains the other version, or else repeats the primary, with %s', async (_what, secondary, text) => {
     const file = manage(fill(text, 1), { secondary });
-    await file.after(1);
-    for (const versions of STEPS.slice(1)) {
+    for (const versions of STEPS) {
       const [send, other = send] = versions;
       expect(await file.after(...versions)).toEqual([fill(text, send, other)]);
     }

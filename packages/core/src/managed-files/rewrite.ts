@@ -66,9 +66,17 @@ export function rewrite(
   return applyEdits(
     content,
     copies
-      .filter(({ opening }) => other ?? !opening)
+      .filter((copy) => isWritten(copy, list, other))
       .flatMap((copy) => (copy.hash ? editHash(copy, next, hashes) : copy.isUser ? editUser(copy, next) : edit(copy))),
   );
+}
+
+/**
+ * Returns whether a rewrite changes this copy. Without a second version, the empty list of a key stays as it is. An empty
+ * secondary gets the primary, unless the server is known to reject an empty token.
+ */
+export function isWritten({ opening }: Copy, list: ValueList | undefined, other: Value | undefined): boolean {
+  return opening === undefined || other !== undefined || (list?.format === 'single' && !list.isEmptyWhenIdle);
 }
 
 /** Returns the values that belong at this copy, in their order. */
