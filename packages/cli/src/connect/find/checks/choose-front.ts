@@ -103,7 +103,8 @@ async function tryExample(server: Server, example: string, ask: Ask): Promise<Re
   const command = /^(?:curl\s|[-/:])/.test(example)
     ? toCheckCommand(example, server.originOf ?? (() => ''))
     : undefined;
-  if (command === undefined) return 'Write a curl command with TOKEN, or any command that reads "$SECRET_FILE".';
+  if (command === undefined)
+    return 'Write a curl command with TOKEN and one address, and without a pipe. Or write any command that reads "$SECRET_FILE".';
   return tryAsCheck(server, command, ask);
 }
 

@@ -41,6 +41,8 @@ const EXAMPLES: [string, object][] = [
   [`curl --header "Authorization: Bearer $TOKEN" /items`, { authorization: `Bearer ${SECRET}` }],
   [`curl -H 'X-TOKEN: \${TOKEN}' -H 'Accept: text/csv' /items`, { 'x-token': SECRET, accept: 'text/csv' }],
   ['curl -u admin:TOKEN /items', { authorization: `Basic ${btoa(`admin:${SECRET}`)}` }],
+  ['curl -u TOKEN: /items', { authorization: `Basic ${btoa(`${SECRET}:`)}` }],
+  [`curl -sSH 'X-Key: TOKEN' --fail-with-body --stderr /dev/null --url /items`, { url: '/items', 'x-key': SECRET }],
   ['curl -b session=TOKEN /items', { cookie: `session=${SECRET}` }],
   [`curl -XPUT -d '{"token":"TOKEN"}' /login`, { method: 'PUT', body: `{"token":"${SECRET}"}` }],
   [`curl -H 'X-Key: TOKEN' '/items?page=1&key=TOKEN'`, { 'x-key': SECRET, url: `/items?page=1&key=${SECRET}` }],
@@ -91,3 +93,18 @@ it.each(['curl /items', `curl -H 'X-TOKEN: abc' /items`, `curl -H 'X-Key: MY_TOK
     expect(toCheckCommand(example, () => 'http://127.0.0.1')).toBeUndefined();
   },
 );
+
+it.each(['| jq .ok', '&& echo', '/more'])(
+  'returns no command if %s follows, because curl would send the secret there',
+  (rest) => {
+    expect(toCheckCommand(`curl -H 'X-Key: TOKEN' /items ${rest}`, () => 'http://127.0.0.1')).toBeUndefined();
+  },
+);
+
+it('passes only the first line of a value to curl, so that a value cannot add an option', async () => {
+  const prefix = `printf 'first\\noutput = made\\n' > "$SECRET_FILE"; `;
+  expect(await send(`curl -H 'X-Key: TOKEN' /items`, { prefix })).toMatchObject({
+    requests: [{ 'x-key': 'first' }],
+    files: ['secret'],
+  });
+});

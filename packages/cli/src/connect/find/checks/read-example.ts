@@ -66,7 +66,8 @@ const READERS: readonly (readonly [option: RegExp, read: (value: string) => Spot
 ];
 
 function splitOption(word: string): string[] {
-  return /^(-[HubdFX])(.+)$/s.exec(word)?.slice(1) ?? [word];
+  const [, switches, option, value] = /^-([fgikLsSv]*)([HubdFX])(.*)$/s.exec(word) ?? [];
+  return option === undefined ? [word] : [switches && `-${switches}`, `-${option}`, value].flatMap((one) => one || []);
 }
 
 function readHeader(line: string): Spot[] {
