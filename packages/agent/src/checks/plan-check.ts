@@ -138,6 +138,11 @@ export function retryDelayMs(findings: Findings, versions: Versions, traits: Ser
   return RETRY_MS[attempts - 1] ?? LONGEST_RETRY_MS;
 }
 
+/** Allows one more test after a pause, and keeps the failure until then. A unit that keeps crashing therefore gets none. */
+export function withOneMoreAttempt(findings: Findings): Findings {
+  return { ...findings, attempts: MAX_ATTEMPTS - 1 };
+}
+
 /** Returns whether the hub gets the result. A server may still be loading its files, so a failure must occur twice. */
 export function isSettled({ result, attempts }: Findings): boolean {
   return result === 'passed' || attempts > 1;

@@ -5,12 +5,12 @@ import { FakeClock } from '@rollcall/core/testing';
 import type { ServiceReport, TokenFileConfig } from '@rollcall/protocol';
 import type { CheckConfig } from '@rollcall/protocol/internal/checks';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { CheckPorts } from '../checks/check-ports.ts';
+import { describeServer } from '../checks/checked-server.ts';
 import { seededRandom } from '../fleet.fixture.ts';
 import { dropOf, dropping, holding, tokenRevision, tokenText } from '../listener/listener.fixture.ts';
-import { createServices, type Services } from '../services/services.ts';
 import { tokenFileConfig } from '../token-files/token-file.fixture.ts';
-import type { CheckPorts } from './check-ports.ts';
-import { describeServer } from './check-service.ts';
+import { createServices, type Services } from './services.ts';
 
 const PATH = '/etc/hostd/token';
 const HEARTBEAT_MS = 10_000;
@@ -289,6 +289,16 @@ describe('a failed check', () => {
     expect(await host.wait(HOUR_MS)).toBe('');
     host.server.run = 'second';
     expect([await host.wait(), host.status()?.passed]).toEqual(['1 2', true]);
+  });
+
+  it('sends nothing more, and keeps reporting the failure, while the unit restarts in a loop', async () => {
+    const host = createHost(FILE_WITH_SECONDARY);
+    await host.enter(ACCEPT, [1], 120_000);
+    for (let run = 0; run < 20; run += 1) {
+      host.server.run = `crash ${run}`;
+      expect([await host.wait(5_000), host.status()?.problem]).toEqual(['', 'check_failed']);
+    }
+    expect(await host.wait(HOUR_MS)).toBe('1 !2 1');
   });
 
   it('reports an outage as inconclusive, retries ever more rarely, and passes afterwards', async () => {

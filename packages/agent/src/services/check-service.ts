@@ -22,6 +22,7 @@ import {
   retryDelayMs,
   type ServerTraits,
   type Versions,
+  withOneMoreAttempt,
 } from '../checks/plan-check.ts';
 import { readStoredCheck } from '../checks/stored-check.ts';
 import { isSuccess, type RunCheck, testValues } from '../checks/test-values.ts';
@@ -49,7 +50,7 @@ interface Current {
   cause: string | undefined;
   /** When the last test ended, or when the program was last seen without this assignment. */
   idleSinceMs: number;
-  /** The run of the unit at the last test, or when the agent first saw it. */
+  /** The run of the unit when the agent last looked. */
   unitRun: string | undefined;
 }
 
@@ -163,9 +164,9 @@ export function createCheckService(
     // A restart of the agent keeps the findings, but not the run that they are about.
     state.unitRun ??= run;
     const hasRestarted = run !== '' && run !== state.unitRun;
-    if (hasRestarted) {
-      state.findings = { ...state.findings, attempts: 0, result: 'pending' };
-      state.unitRun = run;
+    state.unitRun = run;
+    if (hasRestarted && isSettled(state.findings)) {
+      state.findings = withOneMoreAttempt(state.findings);
       state.idleSinceMs = clock.monotonic();
     } else if (isDue) await test(state);
   }
