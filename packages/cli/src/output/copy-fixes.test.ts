@@ -85,7 +85,7 @@ it.each<[object | undefined, RegExp, boolean | undefined]>([
   [service, /^Connect each program as root, on a terminal\.$/, true],
   [{ ...service, isAttached: true }, /^An attached .*`docker compose up -d`/, true],
   [job, /^Connect each program/, false],
-  [undefined, /^No running program reads/, true],
+  [undefined, /^Rollcall cannot tell which program reads/, true],
   [older, /too old .* Leave out --listen/, true],
   [{ ...older, kind: 'unwrappable' }, /upgrade the agent/, true],
   [daemon, /replace --listen with --hold/, true],

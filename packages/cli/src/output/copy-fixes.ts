@@ -26,7 +26,7 @@ type Uses = readonly [Use, ...Use[]];
 const CONNECT = 'Connect each program as root, on a terminal.';
 export const DETACH =
   'End that command, and run `docker compose up -d` instead. In a unit, also set Type=oneshot and RemainAfterExit=yes.';
-const UNREAD = 'No running program reads these files. Connect each that a job, a script or a stopped unit reads.';
+const UNREAD = 'Rollcall cannot tell which program reads these files. Connect each that is in use, on a terminal.';
 const UNPRINTABLE = 'The scan cannot print this name. Fill it in, and connect the program.';
 const IF_BINARY = 'Rollcall does not rewrite a binary file. Give its program the token in a text file or a variable.';
 const BY_FILE_KIND: ReadonlyMap<string, string> = new Map([

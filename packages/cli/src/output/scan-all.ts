@@ -93,13 +93,13 @@ export function formatScanOfAll(
     ),
     formatByHost('Run as root', connect, view),
     formatRows(
-      'FILE WITHOUT A RUNNING READER',
+      'FILE WITHOUT A KNOWN READER',
       rowsOf((one) => one.unread),
       view,
     ),
     unread.length > 0
       ? [
-          'PHP, scripts and jobs open their files only briefly.',
+          'Daemons, scripts and jobs may open their files only briefly.',
           ...formatByHost('For each that is in use, run as root', unread, view),
           'Delete or dismiss the others, such as backups.',
         ]

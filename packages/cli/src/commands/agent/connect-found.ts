@@ -63,7 +63,7 @@ function describeRest(
   const notes = [...(others.length > 0 ? [ofOthers] : []), ...(isComplete ? [] : ['The search is incomplete.'])];
   return [
     ...(unread.length > 0
-      ? ['No running program reads these files. Connect each that a job or script reads:', ...commands]
+      ? ['Rollcall cannot tell which program reads these files. Connect each that is in use:', ...commands]
       : []),
     ...(notes.length > 0 ? wrap(`${notes.join(' ')} On the hub, run \`rollcall secret scan\`.`, view.width) : []),
   ];
