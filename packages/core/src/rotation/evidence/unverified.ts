@@ -153,8 +153,13 @@ const warningReasons = {
     'The secret is older than Rollcall 0.3.0. To make such items stop rotations, set `unverified: stop` on the hub.',
 } as const;
 
-/** These items show that callers fail now, so they stop a rotation even where other items only warn. */
-const FAILING_CALLERS: ReadonlySet<string> = new Set(['callers_dropped', 'backend_tls', 'backend_not_http']);
+/** These items show that callers fail now or at the switch, so they stop a rotation even where other items only warn. */
+const FAILING_CALLERS: ReadonlySet<string> = new Set([
+  'callers_dropped',
+  'backend_tls',
+  'backend_not_http',
+  'one_version',
+]);
 
 export function markAccepted(
   items: readonly Item[],

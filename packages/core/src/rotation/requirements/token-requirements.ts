@@ -26,9 +26,12 @@ import type { Requirement, RequirementFactory } from './check-requirements.ts';
 /** Every verifier accepts both versions, and refuses a random value. */
 export function everyVerifierAcceptsBoth(rotation: Rotation, observations?: Observations): Requirement<Participant> {
   const both = everyVerifierProbed(rotation, { accepts: [rotation.from, rotation.to], refuses: [] });
-  // For a server with one version, the item `one_version` asks the operator instead.
-  const onlyOld = everyVerifierProbed(rotation, { accepts: [rotation.from], refuses: [] });
-  const findMissing = (one: Participant): Reason | null => (acceptsOneVersion(one) ? onlyOld : both).findMissing(one);
+  // For a server with one version, the item `one_version` asks the operator instead. They may have changed it already.
+  const findMissing = (one: Participant): Reason | null => {
+    if (!acceptsOneVersion(one)) return both.findMissing(one);
+    const version = one.probe?.accepts.includes(rotation.to) ? rotation.to : rotation.from;
+    return everyVerifierProbed(rotation, { accepts: [version], refuses: [] }).findMissing(one);
+  };
   return awaitingPods({ ...both, findMissing }, rotation.to, observations);
 }
 

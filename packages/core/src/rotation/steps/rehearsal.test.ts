@@ -111,6 +111,16 @@ describe('missing evidence in a rehearsal', () => {
     expect(step({ accepted: { reason: 'checked', by: 'ops', atMs: 0 } })).toEqual({ next: 'switch', findings: [] });
   });
 
+  it('rolls back before it switches a server with one version, even if an operator has accepted that', () => {
+    const oneVersion = { ...item, code: 'one_version' } as const;
+    const unverified = [{ ...oneVersion, accepted: { reason: 'at night', by: 'ops', atMs: 0 } }];
+    expect(decideRehearsalStep(observed('accept', null, { unverified }), { ...clock, nowMs: 0 })).toEqual({
+      next: 'withdrawing',
+      findings: [],
+      unverified: [oneVersion],
+    });
+  });
+
   it('does not count downtime as observed', () => {
     const step = (fromMs: number, nowMs: number) => {
       const participants = [

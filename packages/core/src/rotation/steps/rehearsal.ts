@@ -69,7 +69,7 @@ export function decideRehearsalStep(observed: ObservedRehearsal, clock: Rehearsa
   const { rotation, warnsBecause } = observed;
   const missed = rotation.phase === 'observe' ? findUnobserved(observed) : [];
   const items = [
-    ...(observed.unverified ?? []),
+    ...(observed.unverified ?? []).map(forRehearsal),
     ...markAccepted(missed, { acceptances: [], warnsBecause }, rotation.phaseStartedAtMs),
   ];
   // Callers are among the findings already.
@@ -80,6 +80,12 @@ export function decideRehearsalStep(observed: ObservedRehearsal, clock: Rehearsa
   const judged = unverified.length === 0 ? step : { ...step, next: rollback, unverified };
   const warnings = items.filter(({ isWarning }) => isWarning);
   return judged.next === rollback && warnings.length > 0 ? { ...judged, warnings } : judged;
+}
+
+/** An operator accepts the rejected requests of a server with one version for real rotations, not for a test. */
+function forRehearsal(item: Unverified): Unverified {
+  const { accepted: _accepted, ...unaccepted } = item;
+  return item.code === 'one_version' ? unaccepted : item;
 }
 
 function stepByBlockers(observed: ObservedRehearsal, clock: RehearsalClock): RehearsalStep | null {

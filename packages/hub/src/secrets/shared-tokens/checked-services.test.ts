@@ -179,6 +179,16 @@ describe('a server with one version', () => {
     expect([await phase(), await blockers()]).toEqual(['observe', []]);
   });
 
+  it('lets the hosts switch after the operator has given the server the new version', async () => {
+    const changed: Server = (host) => answering(host, 'one_version', [2], [1]);
+    await start(oneVersion);
+    await rounds(8, changed);
+    expect([await phase(), await blockers(), await unverified()]).toEqual(['accept', [], ['node-1/check one_version']]);
+    await acceptRisk();
+    await rounds(8, changed);
+    expect(sentVersions()).toEqual([2]);
+  });
+
   async function switchThreeHosts(afterSwitch: Server): Promise<Set<string>> {
     hosts.push(await joinNew(hub, 'node-2'), await joinNew(hub, 'node-3'));
     await start(oneVersion);
