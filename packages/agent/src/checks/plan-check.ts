@@ -79,8 +79,11 @@ export function beginFindings(earlier: Findings | undefined, { position, send, o
   };
 }
 
-/** Returns what the next test sends. It leaves out each version but `send` that already has the expected result. */
-export function planTest(findings: Findings, versions: Versions, traits: ServerTraits): PlannedTest {
+/**
+ * Returns what the next test sends. It leaves out each version but `send` that already has the expected result.
+ * `isAsked`: an operator has asked for this test, so it also shows that the server still rejects a value.
+ */
+export function planTest(findings: Findings, versions: Versions, traits: ServerTraits, isAsked = false): PlannedTest {
   const { send, other } = versions;
   if (traits.isHealthOnly) return { references: [send], versions: [send], needsWrongValue: false };
   // After the switch, a server would count a request with the old version as a use. Only a secondary makes that necessary.
@@ -92,7 +95,7 @@ export function planTest(findings: Findings, versions: Versions, traits: ServerT
   return {
     references: triesOthers ? [send, other ?? [], retired].flat() : [send],
     versions: [send, ...(asksOther ? [other] : []), ...retired],
-    needsWrongValue: isUncontrolled || findings.acceptsAnything,
+    needsWrongValue: isAsked || isUncontrolled || findings.acceptsAnything,
   };
 }
 
@@ -136,6 +139,20 @@ export function retryDelayMs(findings: Findings, versions: Versions, traits: Ser
   const causesFailedLogins = result === 'wrong' && listRequired(versions, traits).some((one) => refuses.includes(one));
   if (result === 'passed' || (causesFailedLogins && attempts >= MAX_ATTEMPTS)) return undefined;
   return RETRY_MS[attempts - 1] ?? LONGEST_RETRY_MS;
+}
+
+/**
+ * Returns the findings with which the test of an operator begins. It needs no second attempt, and includes one more of the
+ * versions that were retired before the check existed. It repeats a new version, unless a counter would count that.
+ */
+export function beginAskedTest(findings: Findings, { send, other }: Versions, isCounted: boolean): Findings {
+  const repeatsOther = other !== undefined && other > send && !isCounted;
+  return {
+    ...findings,
+    attempts: 1,
+    accepts: findings.accepts.filter((version) => !repeatsOther || version !== other),
+    untested: findings.untested.filter((version) => version !== Math.max(...findings.untested)),
+  };
 }
 
 /** Allows one more test after a pause, and keeps the failure until then. A unit that keeps crashing therefore gets none. */

@@ -12,7 +12,7 @@ export interface FileFacts extends Editions {
   readonly content: Buffer;
   readonly held: FileAssignment;
   /** Returns whether the secondary file contains what this holding needs. Absent if there is no such file. */
-  readonly hasSecondary?: ((holding: number, edition: Edition) => boolean) | undefined;
+  readonly isSecondaryCurrent?: ((holding: number, edition: Edition) => boolean) | undefined;
   readonly isConfirmed: boolean;
   /** The holding that the agent last left in the file. */
   readonly left: number | undefined;
@@ -42,7 +42,7 @@ export const RESTARTS_PER_HOUR = 3;
 export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   const { byHolding, held, left, restart } = facts;
   const inPrimary = [...byHolding].filter(([, { content }]) => content.equals(facts.content));
-  const present = inPrimary.filter((entry) => facts.hasSecondary?.(...entry) ?? true).map(([one]) => one);
+  const present = inPrimary.filter((entry) => facts.isSecondaryCurrent?.(...entry) ?? true).map(([one]) => one);
   const accepted = held.accept.map(({ version }) => version);
   // A restored hub or state may have lost the version that the fleet uses.
   const highest = Math.max(...accepted, highestKnownToHub(held, facts.isConfirmed));

@@ -74,12 +74,14 @@ export function factsOfSecondary(
   secondary: SecondaryFile,
   { blocker, error }: Editions,
   left: number | undefined,
-): Partial<Pick<FileFacts, 'hasSecondary' | 'blocker' | 'error'>> {
+): Partial<Pick<FileFacts, 'isSecondaryCurrent' | 'blocker' | 'error'>> {
   if (secondary.kind === 'none') return {};
   if (secondary.kind === 'usable')
-    return { hasSecondary: (holding, edition) => secondary.file.content.equals(secondary.contentOf(holding, edition)) };
+    return {
+      isSecondaryCurrent: (holding, edition) => secondary.file.content.equals(secondary.contentOf(holding, edition)),
+    };
   return {
-    hasSecondary: (holding) => holding === left,
+    isSecondaryCurrent: (holding) => holding === left,
     blocker: blocker ?? secondary.error,
     error: error ?? secondary.error,
   };

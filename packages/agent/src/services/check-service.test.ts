@@ -189,6 +189,26 @@ describe('the values that a check sends', () => {
     expect(await host.enterEach(tokenRevision(3, [2]), tokenRevision(4, [2]))).toEqual(['2 !1 2', '2']);
   });
 
+  it('cannot include a leaked version after a restart of the agent, so a server that accepted it does not pass', async () => {
+    const host = createHost(FILE_WITH_SECONDARY);
+    await host.enter(IDLE);
+    await host.enter(tokenRevision(2, [2]), [2, 1]);
+    await host.restartAgent();
+    await host.wait(HOUR_MS);
+    expect(await host.probe()).toMatchObject({
+      problem: 'check_inconclusive',
+      detail: expect.stringContaining('version 1'),
+    });
+  });
+
+  it('include a wrong value and the new version again when an operator asks', async () => {
+    const host = createHost(FILE_WITH_SECONDARY);
+    await host.enter(ACCEPT);
+    expect([await host.probe(), host.takeSent()]).toMatchObject([{ problem: null }, '1 2 !random 1']);
+    host.reload([1]);
+    expect([await host.probe(), host.takeSent()]).toMatchObject([{ problem: 'check_failed' }, '1 !2 1']);
+  });
+
   it('are only the current one for a health check', async () => {
     const host = createHost(PLAIN_FILE, { healthOnly: true });
     host.server.acceptsAnything = true;
@@ -413,7 +433,7 @@ describe('the usage metric', () => {
   it('stays at zero when an operator runs the check in the quiet window', async () => {
     const { host, counter } = await reachQuietWindow();
     expect(await host.probe()).toMatchObject({ problem: null, probes: [{ passed: true }] });
-    expect(await host.wait()).toBe('2');
+    expect(await host.wait()).toBe('2 !random 2');
     expect(host.report().usage).toMatchObject({ counter, uses: usesOfOld(0) });
   });
 

@@ -13,6 +13,7 @@ import type { ProbeReport, ServiceReport } from '@rollcall/protocol';
 import type { CheckPorts } from '../checks/check-ports.ts';
 import type { CheckedServer } from '../checks/checked-server.ts';
 import {
+  beginAskedTest,
   beginFindings,
   type Findings,
   isSettled,
@@ -25,7 +26,7 @@ import {
   withOneMoreAttempt,
 } from '../checks/plan-check.ts';
 import { readStoredCheck } from '../checks/stored-check.ts';
-import { isSuccess, type RunCheck, testValues } from '../checks/test-values.ts';
+import { isSuccess, type RunCheck, type TestResult, testValues } from '../checks/test-values.ts';
 import type { Count } from '../checks/usage-metric.ts';
 import { MetricWatch } from '../checks/watch-metric.ts';
 import { readTokens } from '../listener/acceptance.ts';
@@ -127,19 +128,27 @@ export function createCheckService(
     return files.every(({ state, revision }) => state === 'reloaded' && revision === assignment.revision);
   }
 
-  async function test(state: Current): Promise<void> {
+  async function test(state: Current, isAsked = false): Promise<void> {
     const { versions, values } = state;
-    const planned = planTest(state.findings, versions, traits);
+    const planned = planTest(state.findings, versions, traits, isAsked);
     const valuesOf = (some: readonly number[]): string[] => some.flatMap((version) => values.get(version) ?? []);
     const versionsOf = (some: readonly string[]): number[] =>
       [...values].flatMap(([version, value]) => (some.includes(value) ? version : []));
     const wrong = planned.needsWrongValue ? generateLike(values.get(versions.send) ?? '', random) : undefined;
     state.unitRun = await currentRun();
-    const result = await testValues(state.run, {
-      references: valuesOf(planned.references),
-      values: valuesOf(planned.versions),
-      wrong,
-    });
+    // The agent keeps a leaked version only in memory.
+    const lost = state.findings.accepts.find((version) => !values.has(version));
+    const result: TestResult =
+      lost === undefined
+        ? await testValues(state.run, {
+            references: valuesOf(planned.references),
+            values: valuesOf(planned.versions),
+            wrong,
+          })
+        : {
+            kind: 'inconclusive',
+            cause: `the server still accepted version ${lost}, which the agent can no longer test`,
+          };
     const tested = result.kind === 'answered' && {
       accepts: versionsOf(result.accepted),
       refuses: versionsOf(result.rejected),
@@ -262,9 +271,8 @@ export function createCheckService(
       if (state === undefined || !isLoaded(state))
         return { name, url: CHECK_URL, probes: [], problem: 'token_file_missing' };
       await exclusively(async () => {
-        // An operator waits for this result, so it needs no second attempt, and may try every version.
-        state.findings = { ...state.findings, attempts: 1 };
-        await test(state);
+        state.findings = beginAskedTest(state.findings, state.versions, state.metric !== undefined);
+        await test(state, true);
         state.metric?.retryNow();
         if (state.findings.result === 'passed') await state.metric?.step();
       });

@@ -52,7 +52,13 @@ export async function runCheck(check: CheckCommand, value: string, userAgent: st
       return await runSafeCommand(command, { ...limit, environment: { ...variables, PATH: SYSTEM_PATH } });
     await writePrivate(`${directory}/variables`, formatEnvironmentFile(variables));
     await chmod(directory, 0o711);
-    const settings = [...account.settings, `EnvironmentFile=${directory}/variables`];
+    const settings = [
+      ...account.settings,
+      `EnvironmentFile=${directory}/variables`,
+      // systemd cleans up even if this process is killed.
+      `TimeoutStartSec=${(2 * TIMEOUT_MS) / 1_000}`,
+      `ExecStopPost=+/bin/rm -rf ${directory}`,
+    ];
     return await runSideUnit(name, { command, settings }, limit);
   } catch (error) {
     return { kind: 'not_started', cause: error instanceof UnknownAccount ? error.message : causeOf(error) };

@@ -238,10 +238,14 @@ async function ask(
 /** A probe takes longer because it sends one request per version, and the other two wait for remote systems. */
 function timeoutMs(route: Route): number {
   if (route === routes.agentSearch) return limits.scanMs + limits.operatorCallMs;
-  return route === routes.agentLeave || route === routes.diagnoseAgent || route.path.startsWith(agentRoutes.probe.path)
+  if (route.path.startsWith(agentRoutes.probe.path)) return PROBE_MS;
+  return route === routes.agentLeave || route === routes.diagnoseAgent
     ? limits.operatorCallMs
     : limits.headersTimeoutMs;
 }
+
+/** The command of a check can time out with each version, and a test of the agent may still be running. */
+const PROBE_MS = 300_000;
 
 const ANSWER_MAX_BYTES = 67_108_864; // 64 MiB
 
