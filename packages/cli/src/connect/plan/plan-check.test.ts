@@ -1,6 +1,6 @@
 /** Plans `--check`, `--secondary` and `--usage-metric` with real files and a real state of the agent. Only systemd is a fake. */
 
-import { existsSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { createPersist, encodeDurableState, prepareDirectory, systemFiles } from '@rollcall/agent';
@@ -95,7 +95,8 @@ async function createHost(given: Case = {}) {
     const { tokenFiles, checks } = readAgentConfig(main, {}, {}, listDropIns());
     return { kind, ...check, tokenFiles, checks, written: [...written.values()].join('') };
   }
-  return { plan, path, secondPath };
+  const forgetCheck = () => written.delete([...written.keys()].find((file) => file.includes('hostd-check')) ?? '');
+  return { plan, path, secondPath, forgetCheck };
 }
 
 const plan = async (given: Case) => (await createHost(given)).plan();
@@ -104,7 +105,7 @@ const refusal = (code: string, text: string) => (error: unknown) =>
 
 describe('the settings of the agent', () => {
   it('get the secondary, the reload, the check and the counter, but not the token', async () => {
-    const { plan, path, secondPath } = await createHost();
+    const { plan, path, secondPath } = await createHost({ second: '' });
     const planned = await plan({ usageMetric: METRIC });
     expect(planned).toMatchObject({
       tokenFiles: [{ path, secondary: { kind: 'file', path: secondPath }, reload: { unit: 'hostd.service' } }],
@@ -170,6 +171,19 @@ describe('the choice between a reload and a restart', () => {
     await expect(plan({ restart: true })).rejects.toSatisfy(refusal('check_unsupported', 'connected with a reload'));
     expect((await plan({ secondary: undefined })).kind).toBe('files');
   });
+
+  it('keeps the reload of a file that gets its secondary later', async () => {
+    const { plan } = await createHost();
+    await plan({ secondary: undefined, reloadUnit: 'hostd' });
+    expect((await plan()).tokenFiles).toMatchObject([{ reload: { by: 'unit' }, secondary: { kind: 'file' } }]);
+  });
+
+  it('keeps the reload of a file whose check is gone, as after an interrupted command', async () => {
+    const { plan, forgetCheck } = await createHost();
+    await plan();
+    expect(forgetCheck()).toBe(true);
+    expect(await plan()).toMatchObject({ kind: 'files', tokenFiles: [{ reload: { unit: 'hostd.service' } }] });
+  });
 });
 
 describe('a refusal', () => {
@@ -195,6 +209,19 @@ describe('a refusal', () => {
   ])('says "%s" (%s)', async (text, code, refused, control) => {
     await expect(plan(refused)).rejects.toSatisfy(refusal(code, text));
     expect((await plan(control)).trial).toMatchObject({ version: 1 });
+  });
+
+  it('protects a file at which the secondary points, and one that is too large to read', async () => {
+    const { plan, path, secondPath } = await createHost();
+    writeFileSync(`${path}.other`, '');
+    symlinkSync(`${path}.other`, secondPath);
+    await expect(plan()).rejects.toSatisfy(refusal('check_unsupported', 'symbolic link'));
+    rmSync(secondPath);
+    writeFileSync(secondPath, Buffer.alloc(2_000_000));
+    await expect(plan()).rejects.toSatisfy(refusal('check_unsupported', 'no file with a token'));
+    rmSync(secondPath);
+    // The trial must not leave a file empty that was missing, because the server may then accept an empty token.
+    expect((await plan()).trial).toMatchObject({ isEmptyNow: false });
   });
 
   it('keeps a variable with another token as it is', async () => {

@@ -20,7 +20,7 @@ import type { Options, PlannedSecondary } from '../find/find-unit.ts';
 import { type CheckEntry, checkEntryOf, readCheckEntries } from '../records/check-entries.ts';
 import { assertValid } from '../records/connection.ts';
 import { entriesOf } from '../records/managed-entries.ts';
-import { serviceNameOf } from '../records/unit-names.ts';
+import { serviceNameOf, unitIdOf } from '../records/unit-names.ts';
 import type { Plan, Request } from './plan.ts';
 import { type FilesPlan, planFiles } from './plan-files.ts';
 import { locateSecondary, planTrial, refuseCheck, type SecondaryTrial } from './plan-secondary.ts';
@@ -66,7 +66,7 @@ export async function planChecked(
   const added = present === undefined ? named : undefined;
   const planned = added && { ...added, secondary: { ...added.secondary, ...given.provenSecondary } };
   const programOptions = { ...options, plannedSecondary: planned };
-  const reload = chooseReload(subject, options, added !== undefined);
+  const reload = chooseReload(setup, subject, options, added !== undefined);
   const plan: Plan =
     reload === undefined
       ? await planProgram({ ...request, options: programOptions })
@@ -111,6 +111,7 @@ function findPresentSecondary(
  * chooses a reload only for a new secondary, because only that lets it prove the reload without rejecting a caller.
  */
 function chooseReload(
+  setup: AgentSetup,
   { unitId, unit, connection, held, sources, earlier }: CheckSubject,
   options: Options,
   hasNewSecondary: boolean,
@@ -119,11 +120,17 @@ function chooseReload(
   const wantsRestart = Boolean(options.restart ?? options.listen ?? options.hold ?? options.restartUnit);
   if (hasReloadFlag && wantsRestart) throw usageError('a reload cannot be combined with --restart, --listen or --hold');
   const isRestarted = connection?.secrets.includes(held.secret) === true;
-  if (earlier?.unit !== undefined && !isRestarted) {
+  const entries = sources.flatMap(({ path }) => entriesOf(setup, path)).filter(({ secret }) => secret === held.secret);
+  const hasReload = entries.some(({ reload, secondary }) =>
+    reload?.by === 'unit'
+      ? unitIdOf(reload.unit) === unitId && !reload.restart
+      : reload !== undefined && secondary !== undefined,
+  );
+  if (unitId !== undefined && (earlier !== undefined || hasReload) && !isRestarted) {
     if (!wantsRestart) return {};
     throw refuseCheck(
       `${unitId} is connected with a reload`,
-      `Run ${citeCommand('service remove', earlier.unit)} first.`,
+      `Run ${citeCommand('service remove', earlier ? unitId : (entries[0]?.path ?? unitId))} first.`,
     );
   }
   if (hasReloadFlag) return {};

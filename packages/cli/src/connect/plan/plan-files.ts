@@ -11,7 +11,7 @@ import type { Options } from '../find/find-unit.ts';
 import { realPathOf } from '../find/read-unit.ts';
 import { readProperties } from '../find/unit-properties.ts';
 import { assertValid, type Connection, readConnections, withMoreFiles } from '../records/connection.ts';
-import { hasReload } from '../records/managed-entries.ts';
+import { hasReload, withoutSecondary } from '../records/managed-entries.ts';
 import { isUnitFile, unitIdOf } from '../records/unit-names.ts';
 import { guardFileKeys } from './guard-keys.ts';
 import { assertFrontsStay } from './guard-removal.ts';
@@ -62,7 +62,12 @@ export async function planFiles(
   const changes = dropIns.filter(
     ({ path, text }) => withoutApproval(formerOf(path)?.text ?? '') !== withoutApproval(text),
   );
-  if (!force && changes.some(({ path }) => readAgentConfig(formerOf(path), {}).tokenFiles?.[0]?.reload))
+  const replacesReload = changes.some(
+    ({ path, text }) =>
+      readAgentConfig(formerOf(path), {}).tokenFiles?.[0]?.reload !== undefined &&
+      withoutSecondary(withoutApproval(formerOf(path)?.text ?? '')) !== withoutSecondary(withoutApproval(text)),
+  );
+  if (!force && replacesReload)
     throw usageError(
       'the file already reloads or restarts a program, and can have only one such setting',
       'To replace it, add --force. For several programs, use one --reload-command.',

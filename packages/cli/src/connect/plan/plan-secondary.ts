@@ -66,7 +66,10 @@ async function readSecondaryFlag(context: Context, text: string): Promise<Second
   if (secondary.kind !== 'file') return secondary;
   // The file need not exist yet.
   const inRealFolder = join(await realPathOf(context, dirname(secondary.path)), basename(secondary.path));
-  return { kind: 'file', path: await realPathOf(context, inRealFolder) };
+  // The service's user could have pointed a link at any file, which would then get the owner of the primary.
+  if ((await realPathOf(context, inRealFolder)) !== inRealFolder)
+    throw refuseCheck(`${secondary.path} is a symbolic link`, 'Check where it points, and name that file instead.');
+  return { kind: 'file', path: inRealFolder };
 }
 
 function assertMayHaveSecondary({ unitId, unit, connection, held }: CheckSubject, options: Options): void {
@@ -127,7 +130,7 @@ export async function planTrial(
     const known = held.versions.find((one) => one.token === token)?.version;
     return known === version || (known !== undefined && held.assignment.accept.every((one) => one.version !== known));
   };
-  if (second !== '' && !isUnused(second))
+  if (second && !isUnused(second))
     throw refuseCheck(
       'the secondary contains another token, which a caller may still use',
       'Once no caller uses that token, empty the secondary, reload the server, and repeat the command.',
@@ -136,13 +139,13 @@ export async function planTrial(
   return { ...planned, version, trialPath, isEmptyNow: second === '' && secondary.kind !== 'list' };
 }
 
-/** Resolves to the token that the secondary contains now, or to an empty text. */
+/** Resolves to the token that the secondary contains now, to an empty text, or to `undefined` if its file is missing. */
 async function readSecondToken(
   context: Context,
   { path, secondary }: PlannedSecondary,
   places: ManagedFilePlan['judged'],
-): Promise<string> {
-  if (secondary.kind === 'file') return (await readIfFile(context, secondary.path)).toString().trim();
+): Promise<string | undefined> {
+  if (secondary.kind === 'file') return readSecondFile(context, secondary.path);
   if (secondary.kind === 'variable') {
     const variable = places.find(({ isList }) => isList);
     if (variable !== undefined) return variable.opening ? '' : variable.value.secret;
@@ -158,4 +161,12 @@ async function readSecondToken(
     `${path} contains the token in these settings: ${names}`,
     `Name the one setting that takes a list, as in --secondary list:${secondary.format}:NAME.`,
   );
+}
+
+async function readSecondFile(context: Context, path: string): Promise<string | undefined> {
+  const found = await context.io.files.stat(path).catch(() => undefined);
+  if (found === undefined) return undefined;
+  const content = await readIfFile(context, path);
+  if (found.kind === 'file' && content.length === found.size) return content.toString().trim();
+  throw refuseCheck(`${path} is no file with a token`, 'Name the file from which the server reads its second token.');
 }

@@ -33,7 +33,9 @@ export function withSecondary(text: string, secondary: Secondary | undefined): s
     `    secondary: ${JSON.stringify(formatSecondary(secondary))}\n`,
     secondary.kind !== 'list' && secondary.isEmptyWhenIdle ? '    secondary_empty: true\n' : '',
   ];
-  return text
-    .replaceAll(/^ {4}secondary(?:_empty)?: .*\n/gm, '')
-    .replace(/^ {4}in_place: true\n/m, (line) => line + lines.join(''));
+  return withoutSecondary(text).replace(/^ {4}in_place: true\n/m, (line) => line + lines.join(''));
+}
+
+export function withoutSecondary(text: string): string {
+  return text.replaceAll(/^ {4}secondary(?:_empty)?: .*\n/gm, '');
 }

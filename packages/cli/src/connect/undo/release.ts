@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { isRollcallError } from '@rollcall/core/errors';
+import { secondaryFileOf } from '@rollcall/protocol/internal/managed-files';
 import { loadAgent } from '../../optional-package.ts';
 import { deleteTokenFiles } from '../../run/delete-token-files.ts';
 import { removeService } from '../../services/change-service.ts';
@@ -67,7 +68,7 @@ export async function releaseFile(context: Context, given: AgentSetup, path: str
   const entries = named.length > 0 ? named : entriesOf(setup, await realPathOf(context, resolve(path)));
   for (const entry of entries) {
     await removeService(context, setup, entry.name);
-    await forbidWrites(context, setup, entry.path);
+    for (const file of [entry.path, secondaryFileOf(entry) ?? []].flat()) await forbidWrites(context, setup, file);
   }
   return entries.length > 0;
 }

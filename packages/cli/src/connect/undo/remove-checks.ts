@@ -27,13 +27,17 @@ export async function releaseReloaded(
   checks: readonly CheckConfig[],
 ): Promise<string[]> {
   const connections = await readConnections(context, await reread(context, setup));
+  const others = readCheckEntries(setup)
+    .map(({ config }) => config)
+    .filter(({ name }) => checks.every((check) => check.name !== name));
   const entries = checks
     .flatMap(({ tokenFiles, secret }) =>
       tokenFiles.flatMap((path) => entriesOf(setup, path)).filter((one) => one.secret === secret),
     )
     .filter(
       ({ path, secret }) => !connections.some(({ needs, secrets }) => needs.includes(path) && secrets.includes(secret)),
-    );
+    )
+    .filter(({ path, secret }) => !others.some((check) => check.secret === secret && check.tokenFiles.includes(path)));
   for (const entry of entries) {
     await removeService(context, setup, entry.name);
     const isStillManaged = entriesOf(await reread(context, setup), entry.path).length > 0;
