@@ -106,7 +106,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect(primary).toBe(server.first);
 
     await machine.run('rollcall rotation rollback list --reason test --yes');
-    await eventually(`${server.status} | grep 'rolled back'`);
+    await eventually(`${server.status} | grep rolled_back`);
     expect([await server.ask(server.first), await server.ask(second)]).toEqual(['200', '401']);
   });
 
@@ -180,15 +180,16 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
   });
 
   it.each([
-    ['one', '', 'done', '401'],
-    ['stubborn', 'keeps-first', 'rolled back', '200'],
-  ])('%s with a single token %s ends as %s', async (name, quirk, ending, answerToFirst) => {
+    ['gets the new version if it loads it', 'one', '', 'done', '401'],
+    ['returns to the old version if it rejects the new one', 'stubborn', 'keeps-first', 'switch is paused', '200'],
+  ])('and a single token %s', async (_behavior, name, quirk, ending, answerToFirst) => {
     const server = await deploy(name, { quirk, settings: '' });
     await server.connect(`--reload-unit ${name} --yes`);
     await server.start();
     await eventually(`${server.status} --json | grep one_version`);
     await machine.run(`rollcall rotation accept ${name} one_version --for all --reason test`);
     await eventually(`${server.status} | grep ': ${ending}'`);
-    expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual([answerToFirst, '200']);
+    await expect.poll(async () => server.ask(await server.current()), { timeout: 60_000 }).toBe('200');
+    expect(await server.ask(server.first)).toBe(answerToFirst);
   });
 });
