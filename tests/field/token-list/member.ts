@@ -28,8 +28,8 @@ export const tokenList: Member = {
     await control.run(`rollcall service connect ${CALLER_FILE} --reload-command /bin/true --yes`);
     for (const host of hosts) site.say(await host.run(`${readRecipe(RECIPE, 'sh').trim()} --yes 2>&1`));
     await control.run(readRecipe(RECIPE, 'sh', 1));
-    if (!isShort) await rollBack(site, SECRET);
     await rotateOnSchedules(site, [SECRET], isShort ? 1 : 3);
+    if (!isShort) await rollBack(site, SECRET);
 
     const statuses = control.read(CALLER_LOG).trim().split('\n');
     const requests = { failed: statuses.filter((status) => status !== '200').length, sent: statuses.length };
@@ -61,7 +61,7 @@ async function deploy(site: Site, token: string): Promise<void> {
   }
   control.write(CALLER_FILE, `${token}\n`);
   control.copy(join(FILES, 'call-edges'), '/usr/local/bin/call-edges');
-  await control.run(`chmod 600 ${CALLER_FILE}; systemd-run --unit call-edges call-edges 2>&1`);
+  await control.run(`chmod 600 ${CALLER_FILE}; systemd-run --unit call-edges /usr/local/bin/call-edges 2>&1`);
 }
 
 function listRuns(hosts: readonly Host[]): Promise<string[]> {
