@@ -121,6 +121,22 @@ it('keeps the old encryption key until the commands prove that no data needs it'
   await type('rollcall run --secret data-key -- ./manage read-all');
 });
 
+it('keeps the new key in a rollback from accept while data needs it', async () => {
+  const withReencrypt = (command: string) =>
+    deploy('data-key', '--reencrypt', command, '--verify', './manage read-all');
+  await withReencrypt('true');
+  await type('rollcall rotation start data-key');
+  await reaches('data-key', 'accept');
+  // Like a framework that encrypts with the last key of its list.
+  const writer = start('rollcall run --secret data-key -- sh -c', 'DATA_KEY=$OLD_DATA_KEY ./manage write');
+  expect((await writer.ended).code).toBe(0);
+  await type('rollcall rotation rollback data-key --reason test --yes');
+  await reaches('data-key', 'reverting old_key_needed');
+  await withReencrypt('./manage reencrypt');
+  await reaches('data-key', 'rolled_back');
+  await type('rollcall run --secret data-key -- ./manage read-all');
+});
+
 it('gives a job an old version only while that is enabled', async () => {
   await type(readArchive, 'run_version_missing');
   await type(enable);

@@ -2,6 +2,7 @@
  * The one rule for taking an encryption key from a program, and for destroying one on the hub. Commands whose purpose is
  * that loss do not ask, because they are a person's word: docs/reference/key-gate.md lists them.
  */
+import { isEndingPhase, type Phase, phases } from '../rotation/model/phases.ts';
 import type { Reencryption } from '../run/reencryption.ts';
 
 /** Whether stored data needs a secret. `likely`: it looks like a key, and has no declared use. */
@@ -39,4 +40,14 @@ export function mayLoseKey(need: DataNeed, loss: KeyLoss): boolean {
     case 'prune':
       return false;
   }
+}
+
+/**
+ * Whether a change of phase would take a version of a declared key from programs, although the phase that ends has not
+ * run their `--verify`. Even a version that no program was told to use needs that proof, because some frameworks encrypt
+ * with the last key of a list.
+ */
+export function skipsKeyGate(need: DataNeed, before: Phase, after: Phase): boolean {
+  const removesVersion = phases[after].verifierAccepts.length < phases[before].verifierAccepts.length;
+  return need === 'declared' && removesVersion && !isEndingPhase({ phase: before });
 }

@@ -1,6 +1,7 @@
 /** Decides when a rotation moves to its next phase or back, and excludes participants. */
 
 import { RollcallError } from '../../errors.ts';
+import { type DataNeed, skipsKeyGate } from '../../uses/key-gate.ts';
 import type { Caller } from '../evidence/callers.ts';
 import { isOnlySelfReported } from '../evidence/unverified.ts';
 import { rollbackPhase } from '../model/awaited-value.ts';
@@ -57,11 +58,13 @@ export function decideAdvance(
 
 /**
  * Starts a rollback, even while the rotation is paused. The master key cannot be rolled back: rotate it again instead.
+ * If stored data needs the secret, the rollback always starts in `reverting`, where programs re-encrypt and verify it.
  */
-export function decideRollback(rotation: Rotation, nowMs: number): Rotation {
+export function decideRollback(rotation: Rotation, nowMs: number, need: DataNeed = 'none'): Rotation {
   const back = findRollbackPhase(rotation);
   if (back === null) throw new RollcallError('no_rollback', { phase: rotation.phase });
-  return { ...rotation, phase: back, phaseStartedAtMs: nowMs, pausedBecause: null };
+  const phase = skipsKeyGate(need, rotation.phase, back) ? 'reverting' : back;
+  return { ...rotation, phase, phaseStartedAtMs: nowMs, pausedBecause: null };
 }
 
 function findRollbackPhase(rotation: Rotation): Phase | null {

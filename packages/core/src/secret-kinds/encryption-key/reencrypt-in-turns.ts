@@ -36,7 +36,9 @@ export function awaitReencryption(
 ): Blocker[] {
   const ofSecret = ofRetiring(rotation);
   const all = listReencrypters(participants, rotation.excluded);
-  if (all.length === 0) return [{ ...ofSecret, code: 'reencryption_missing' }];
+  // If the new version keeps the only program from starting, excluding that program is the only way to end the rollback.
+  const isWaived = rotation.phase === 'reverting' && listReencrypters(participants, []).length > 0;
+  if (all.length === 0 && !isWaived) return [{ ...ofSecret, code: 'reencryption_missing' }];
   return all
     .filter((one) => !hasFinished(one, progress))
     .map((one) => ({ ...ofSecret, who: one.host, tokenFile: one.tokenFile, ...whyUnfinished(one, progress) }));

@@ -1,7 +1,11 @@
-/** Keeps deadlines and overwrites from a secret that stored data needs, or may need. The rule is core's `key-gate.ts`. */
+/**
+ * Keeps deadlines, overwrites and unproven changes of phase from a secret that stored data needs, or may need. The rule is
+ * core's `key-gate.ts`.
+ */
 
+import assert from 'node:assert/strict';
 import { RollcallError } from '@rollcall/core/errors';
-import { mayLoseKey } from '@rollcall/core/internal/uses';
+import { mayLoseKey, skipsKeyGate } from '@rollcall/core/internal/uses';
 import { isRunning, type Rotation } from '@rollcall/core/rotation';
 import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Db } from '../../database/schema.ts';
@@ -21,6 +25,14 @@ export function withDataGuard(kind: RotationKind<TokenView>): RotationKind<Token
       const started = await kind.start(hub, tx, latest, await guardStart(hub, tx, latest, input));
       if (started.rotation.reason === input.reason) return started;
       return { ...started, details: { ...started.details, because: input.reason } };
+    },
+
+    enter(hub, tx, view, after) {
+      const { secret, phase, terms } = view.rotation;
+      // A key has a deadline only after a restore, if the trust record has one from before its use was declared.
+      const isAllowed = terms.deadlineMs !== null || !skipsKeyGate(dataNeedOf(hub, secret), phase, after.phase);
+      assert(isAllowed, `${secret} would lose a version from ${phase} to ${after.phase} without --verify`);
+      return kind.enter(hub, tx, view, after);
     },
 
     decideDeadline(hub, view, input) {

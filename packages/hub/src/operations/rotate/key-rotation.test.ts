@@ -1,18 +1,23 @@
 /** Keys at a real hub. The test plays two agents, each with one program. */
 
+import type { Phase } from '@rollcall/core/rotation';
 import type { CreateSecretBody, ServiceReport, TokenFileReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { addWebPool, EXPIRE_AFTER_MS, joinWith, recover, runFor } from '../../fleet/pools/pool.fixture.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
+import { readRotation } from '../../secrets/master-key/view.ts';
+import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import type { StartInput } from '../../secrets/rotation/kind.ts';
+import { commitChange } from '../../transactions/refresh.ts';
 import { containHost } from '../contain/contain-host.ts';
 import { continueCompromises } from '../contain/continue-compromises.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
 import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { destroyDisabledVersion, enableVersion } from '../manage-secrets/disabled-versions.ts';
 import { acceptUnverified } from './accept-unverified.ts';
-import { pauseRotation, resumeRotation } from './change-rotation.ts';
+import { excludeRotation, pauseRotation, resumeRotation } from './change-rotation.ts';
+import { kindOf } from './kind-of.ts';
 import { observeRotations } from './observe-rotations.ts';
 import { planRotation } from './plan.ts';
 import { probeHub, rotateSecret } from './rotation.fixture.ts';
@@ -96,6 +101,7 @@ async function create(declared: Partial<CreateSecretBody>): Promise<void> {
 
 const start = (terms: Partial<StartInput> = {}) => codeOf(rotateSecret(hub, { secret: 'key', auto: 'all', ...terms }));
 const states = () => hub.secrets.versions('key').map(({ state }) => state);
+const acceptedBy = ({ host }: Played) => host.tokens.get('key')?.accept.map(({ version }) => version);
 const SIGNS = { use: 'signs', lifetime: '2h', list: 'comma' } as const;
 const ENCRYPTS = { use: 'encrypts', list: 'comma' } as const;
 
@@ -155,6 +161,58 @@ describe('Readable keys', () => {
     const { order } = b;
     await rollBackRotation(hub, 'key', 'a test', operator);
     expect([await settle(), b.order === order]).toEqual(['rolled_back', false]);
+  });
+
+  it('keeps the new version in a rollback from accept until each program has verified its data without it', async () => {
+    await create(ENCRYPTS);
+    await start({ auto: 'off' });
+    expect(await settle()).toBe('accept');
+    b.result = 'incomplete';
+    await rollBackRotation(hub, 'key', 'a test', operator);
+    expect([await settle(), acceptedBy(a), acceptedBy(b)]).toEqual(['reverting, b old_key_needed', [2, 1], [2, 1]]);
+    b.result = 'passed';
+    expect([await settle(), acceptedBy(b)]).toEqual(['rolled_back', [1]]);
+  });
+
+  it('withdraws a signing key from accept at once', async () => {
+    await create(SIGNS);
+    await start({ auto: 'off' });
+    await settle();
+    await rollBackRotation(hub, 'key', 'a test', operator);
+    expect(await settle()).toBe('rolled_back');
+  });
+
+  it('ends a rollback without a proof only if the operator excludes the programs', async () => {
+    b.file = null;
+    await create(ENCRYPTS);
+    await start({ auto: 'off' });
+    a.file = { state: 'unreloaded' };
+    await settle();
+    await rollBackRotation(hub, 'key', 'the program does not start with the new key', operator);
+    expect(await settle()).toMatch(/^reverting, .*a token_file_not_reloaded/);
+    await excludeRotation(hub, 'key', { exclude: ['a'], reason: 'it never ran with the new key' }, operator);
+    expect([await settle(), acceptedBy(a)]).toEqual(['rolled_back', [1]]);
+  });
+
+  it('enters no phase that removes a version unless the phase before has run --verify', async () => {
+    await create(ENCRYPTS);
+    await start({ auto: 'off' });
+    const kind = kindOf('key');
+    const enter = (phase: Phase): Promise<void> =>
+      commitChange(hub, async (tx) => {
+        const view = await kind.view(hub, tx, await readRotation(hub, tx, 'key'));
+        await enterPhase(hub, tx, {
+          kind,
+          view,
+          after: { ...view.rotation, phase },
+          actor: operator,
+          because: 'a test',
+        });
+      });
+    for (const phase of ['withdrawing', 'rolled_back', 'disable', 'done'] as const)
+      await expect(enter(phase)).rejects.toThrow('without --verify');
+    await enter('reverting');
+    expect(hub.secrets.rotation('key')?.phase).toBe('reverting');
   });
 
   it('lets no deadline, leak or timer end a version that encrypts', async () => {

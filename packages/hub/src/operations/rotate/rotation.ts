@@ -32,6 +32,7 @@ import type { ObservedRotation, RotationKind, StartInput } from '../../secrets/r
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { recordRotation } from '../../secrets/rotation/write.ts';
 import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { assertMayOverwriteKey } from '../encryption-key/guard-data.ts';
@@ -155,7 +156,7 @@ export async function rollBackRotation(
   { overwrite = false } = {},
 ): Promise<void> {
   await act(hub, id, async (tx, kind, view) => {
-    const after = decideRollback(view.rotation, hub.clock.now());
+    const after = decideRollback(view.rotation, hub.clock.now(), dataNeedOf(hub, view.rotation.secret));
     if (after.lacksValue) return cancelRotation(hub, tx, view.rotation, actor, reason);
     assertMayReturnTo(after.from, hub.secrets.refused(after.secret));
     if (!overwrite) kind.assertMayRollBack?.(view);
