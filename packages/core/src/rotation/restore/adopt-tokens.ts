@@ -21,6 +21,8 @@ export interface TokenHolder {
   readonly sends?: number | null;
   /** The other offered version that it accepts. */
   readonly alsoAccepts?: number | null;
+  /** A newer version of an encryption key that the host has, and that the adoption would remove without a proof. */
+  readonly newerKey?: number | undefined;
 }
 
 export interface Adoption {
@@ -63,7 +65,16 @@ export function decideAdoption({ send, offered, highest, holders, rotations }: A
   const hosts = holders.filter(({ sends }) => sends === null).map(({ host }) => host);
   if (hosts.length > 0) throw mismatch('some hosts send another token', { hosts });
   if (!holders.some(({ sends }) => sends === send)) throw mismatch(`no host sends version ${send}`);
+  assertKeepsNewerKey(holders);
   return confirmations;
+}
+
+/** Throws `tokens_unconfirmed` if a lost rotation reached only some hosts, which may have the only copy of its key. */
+function assertKeepsNewerKey(holders: readonly TokenHolder[]): void {
+  const version = holders.find(({ newerKey }) => newerKey !== undefined)?.newerKey;
+  if (version === undefined) return;
+  const having = holders.map(({ host, newerKey = null }): TokenHolder => ({ host, alsoAccepts: newerKey }));
+  throw new RollcallError('tokens_unconfirmed', { ...confirmationOf(version, having) });
 }
 
 function confirmationOf(version: number, holders: readonly TokenHolder[]): Confirmation {

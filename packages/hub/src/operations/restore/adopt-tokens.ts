@@ -215,7 +215,11 @@ async function listHolders(
     const { id, incarnation } = entry;
     const tokens = returned.get(id);
     if (tokens !== undefined) {
-      holders.push({ host: id, ...matchReturned(tokens, offered) });
+      holders.push({
+        host: id,
+        ...matchReturned(tokens, offered),
+        newerKey: findNewerKey(hub, secret, tokens, offered),
+      });
       return;
     }
     const { file, master } =
@@ -231,6 +235,22 @@ async function listHolders(
     holders.push({ host: id, sends: match(file), alsoAccepts: file.alsoAccepts ? match(file.alsoAccepts) : null });
   });
   return holders;
+}
+
+/** Returns a version of an encryption key that is newer than all offered ones, unless the trust record shows that it has ended. */
+function findNewerKey(
+  hub: Using<'evidence'>,
+  secret: string,
+  { accept }: HostTokens,
+  offered: readonly VersionRecord[],
+): number | undefined {
+  if (!kindOfSecret(hub.secrets, secret).locksData) return undefined;
+  const newest = Math.max(...offered.map(({ version }) => version));
+  const hasEnded = (token: string): boolean => {
+    const recorded = hub.trust.record.versions.get(encodeHex(hub.vault.digest(utf8(token))));
+    return refusalAt(recorded, hub.clock.now()) !== null;
+  };
+  return accept.find(({ version, token }) => version > newest && !hasEnded(token))?.version;
 }
 
 function matchReturned({ send, accept }: HostTokens, offered: readonly VersionRecord[]): Omit<TokenHolder, 'host'> {

@@ -10,6 +10,7 @@ import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { setIssuer } from '../issued-login/set-issuer.ts';
 import { suspendHost } from '../manage-hosts/suspend-host.ts';
+import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { rollBackRotation } from '../rotate/rotation.ts';
 import { adoptFromHosts } from './adopt-tokens.ts';
@@ -63,6 +64,19 @@ it('leaves out a second token that only one host has', async () => {
   expect(await probeHub(hub, lost.token)).toBe('refused');
   expect(await adopt({ send: 3 })).toBe('done');
   expect([await probeHub(hub, lost.token), await probeHub(hub, forged.token)]).toEqual(['accepted', 'refused']);
+});
+
+it('takes no newer version of an encryption key from the only host that has it', async () => {
+  await declareSecret(hub, 'fleet', { use: 'encrypts', list: 'comma' }, operator);
+  const newer = { version: 4, token: 'the-key-of-a-rotation-that-reached-one-host' };
+  await give(a, { send: 3, accept: [newer, lost] });
+  for (const host of [b, c]) await give(host, honest);
+  await expect(adoptFromHosts(hub, 'fleet', {}, operator)).rejects.toMatchObject({
+    code: 'tokens_unconfirmed',
+    details: { version: 4, confirmed: ['a'], unconfirmed: ['b', 'c'] },
+  });
+  for (const host of ['b', 'c']) await suspendHost(hub, host, operator);
+  expect([await adopt(), new Set(hub.secrets.accepts('fleet'))]).toEqual(['done', new Set([3, 4])]);
 });
 
 it('names a host that sends another value under the same number', async () => {
