@@ -136,6 +136,7 @@ export const rotations: Ledger = {
     'packages/hub/src/operations/issued-login/enable-with-detour.long.test.ts',
     true,
   )('can be hastened as the status says'),
+  return_pending: wait,
   deadline_pending: atHub('deadline_pending: the deadline is moved'),
 
   issuer_gone: withIssuer('issuer_gone: a leak rotation continues when another agent takes over'),

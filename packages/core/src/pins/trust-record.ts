@@ -74,6 +74,8 @@ export interface RecordedVersion {
   readonly isLeaked?: true;
   /** The deadline of a planned rotation. It does not apply by itself, because hosts cannot switch during a restore. */
   readonly plannedDeadlineMs?: number;
+  /** The newest version from which a rollback has returned to this one. */
+  readonly rolledBackFrom?: number;
 }
 
 /** Changes in the database since the last record. */
@@ -247,7 +249,14 @@ function stricterVersion(before: RecordedVersion | undefined, later: RecordedVer
   const refused = before.refused === 'destroyed' ? before.refused : (later.refused ?? before.refused);
   const expiries = [before.expiresAtMs, later.expiresAtMs].filter((ms) => ms !== undefined);
   const leak = before.isLeaked && { isLeaked: before.isLeaked };
-  return { ...later, ...leak, refused, ...(expiries.length > 0 && { expiresAtMs: Math.min(...expiries) }) };
+  const rollback = before.rolledBackFrom !== undefined && { rolledBackFrom: before.rolledBackFrom };
+  return {
+    ...rollback,
+    ...later,
+    ...leak,
+    refused,
+    ...(expiries.length > 0 && { expiresAtMs: Math.min(...expiries) }),
+  };
 }
 
 /** Why the record refuses a version at `nowMs`; `null` if it does not. */

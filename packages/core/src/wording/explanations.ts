@@ -299,6 +299,10 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
     'The hub was restored, and hosts that joined the pool after the backup may still return.',
     'Wait until {until}. If all running hosts are back, run `rollcall pool expire {place}`.',
   ],
+  return_pending: [
+    'Callers still send the new version, because servers must accept {version} again first.',
+    'Wait: callers return by themselves once nothing else blocks the rollback.',
+  ],
   deadline_pending: [
     'The old version is accepted until {until}.',
     'Wait, or set an earlier deadline: `rollcall rotation set-deadline SECRET --until TIME`.',
@@ -339,5 +343,6 @@ export const periods: Readonly<Record<Exclude<TimedCode, 'reencryption_pending'>
   pool_hosts_returning: 'hosts that joined after the backup',
   signatures_valid: 'signatures to expire',
   deadline_pending: 'the deadline',
+  return_pending: 'servers to accept the old version again',
   old_certificates_valid: 'old certificates',
 };

@@ -25,6 +25,8 @@ export const kindsOfSecret = [
   'dismissed',
   /** Digests by which agents recognize its destroyed versions in a store. */
   'destroyed_tokens',
+  /** Which of its versions an evicted host or an attacker may know. */
+  'exposure',
   'issuer',
   /** For a key: since when nothing writes with its retiring version, and who may re-encrypt. */
   'key_ending',
@@ -60,6 +62,8 @@ export const kindsOfRotation = [
   'departed_hosts',
   /** The terms and the report of a rehearsal. */
   'rehearsal',
+  /** Present if it had finished before its rollback. */
+  'reopened',
 ] as const;
 
 export type KeyOfHub =

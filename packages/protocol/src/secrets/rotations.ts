@@ -189,7 +189,7 @@ export const rotationStatus = Type.Object({
       Type.Literal('ready'),
     ]),
   ),
-  /** What the state of the rotation allows, whatever the operator's role. Absent once the rotation has ended. */
+  /** What the state of the rotation allows, whatever the operator's role. Absent once the rotation has ended, unless it can still be rolled back. */
   actions: Type.Optional(Type.Object({ advance: Type.Boolean(), pause: Type.Boolean(), rollBack: Type.Boolean() })),
   /** Shared tokens only: token files without a probe, which are assumed to only send. */
   assumedSenders: Type.Optional(Type.Array(sentence(200))),

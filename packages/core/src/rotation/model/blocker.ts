@@ -128,6 +128,7 @@ export type BlockerCode =
   | 'pool_hosts_returning'
   // The rotation as a whole.
   | 'deadline_pending'
+  | 'return_pending'
   | 'empty_registry'
   | 'token_unassigned';
 
@@ -137,6 +138,7 @@ const waitsForTime = [
   'signatures_valid',
   'reencryption_pending',
   'deadline_pending',
+  'return_pending',
   'pool_hosts_returning',
   'old_certificates_valid',
 ] as const;

@@ -13,7 +13,7 @@ import { versionRulesOf } from '../model/version-rules.ts';
 import { assertReal, isRehearsal } from './rehearsal.ts';
 
 /**
- * Whether the phase ends without an operator. `disable` cannot be rolled back, so it only starts automatically with
+ * Whether the phase ends without an operator. `disable` can lock out callers, so it only starts automatically with
  * `--auto=all`. No version is disabled automatically on self-reported evidence alone.
  * `callersBehind`: callers whose latest request used the old version. Only an operator may lock them out.
  */

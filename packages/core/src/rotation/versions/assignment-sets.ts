@@ -5,6 +5,7 @@
 
 import { retiringVersion } from '../model/participant.ts';
 import { isRunning, type Phase, phases, type Rotation, type Side } from '../model/phases.ts';
+import { isReenabling } from '../model/reenabling.ts';
 import { versionRulesOf } from '../model/version-rules.ts';
 
 export interface AssignmentSets {
@@ -37,6 +38,7 @@ export function assignmentSets(
 ): AssignmentSets {
   if (rotation === null) return { accept: [currentVersion], send: currentVersion };
   if (!oldVerifies) return { accept: [rotation.to], send: rotation.to, ...refusal(rotation, rotation.from) };
+  if (isReenabling(rotation, currentVersion)) return { accept: [rotation.to, rotation.from], send: rotation.to };
   const { callerSends, verifierAccepts } = phases[rotation.phase];
   const side = host.switched ? callerSends.after : callerSends.before;
   const accept = rotation.secret === 'master' ? masterAccepts(rotation, side, verifierAccepts) : verifierAccepts;

@@ -96,7 +96,8 @@ export async function readVersions({ db, vault }: Tables, nowMs: number): Promis
       const { version, digest } = stored;
       const refused = whyRefused(stored, rotation, nowMs);
       const leak = rotation !== undefined && isLeaked(version, [rotation]) && ({ isLeaked: true } as const);
-      found.push({ secret, version, refused, ...leak, ...deadlineOf(stored, rotation), digest: hexOf(digest) });
+      const facts = { ...leak, ...deadlineOf(stored, rotation), ...rollbackOf(stored, rotation) };
+      found.push({ secret, version, refused, ...facts, digest: hexOf(digest) });
     }
   }
   const authorities = await awaitOrUnreadable(listAuthorities(db, vault));
@@ -158,6 +159,13 @@ function deadlineOf(
   const deadlineMs = deadlineInForce(rotation);
   if (deadlineMs === null) return {};
   return rotation.reason === 'leak' ? { expiresAtMs: deadlineMs } : { plannedDeadlineMs: deadlineMs };
+}
+
+function rollbackOf(
+  { version }: VersionRecord,
+  rotation: Rotation | undefined,
+): Pick<RecordedVersion, 'rolledBackFrom'> {
+  return rotation?.phase === 'reverting' && rotation.from === version ? { rolledBackFrom: rotation.to } : {};
 }
 
 function isRetired(version: number, { secret, phase, from, to, terms }: Rotation, nowMs: number): boolean {

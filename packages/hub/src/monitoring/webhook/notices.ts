@@ -25,6 +25,7 @@ import { currentExpiry } from '../../secrets/policy/declarations.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
 import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
+import { wasReopened } from '../../secrets/shared-tokens/reenabling.ts';
 import { listIssuerStates } from '../health/issuer-states.ts';
 import { nameSymptoms } from './name-symptoms.ts';
 
@@ -102,6 +103,9 @@ async function describeRotation(
   if (isRunning(rotation)) return [...cutOff, ...(await describeNeeds(hub, rotation))];
   // It has ended since it was listed, so only the next round knows whether a second leg follows.
   if (rotation.phase !== listed.phase) return cutOff;
+  // Its first end may have been announced already, under the usual key.
+  if (rotation.phase === 'rolled_back' && (await wasReopened(hub, rotation)))
+    return [{ ...describeEnd(rotation, false), key: `${rotation.id} ended again` }];
   // The second leg announces the end. After a leak the first leg does too, because it disables the leaked version.
   return hasWayBack && rotation.reason !== 'leak' ? cutOff : [...cutOff, describeEnd(rotation, hasWayBack)];
 }

@@ -14,6 +14,7 @@ import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import type { RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
+import { recordLeak } from '../../secrets/versions/exposures.ts';
 
 export function withDataGuard(kind: RotationKind<TokenView>): RotationKind<TokenView> {
   return {
@@ -24,6 +25,8 @@ export function withDataGuard(kind: RotationKind<TokenView>): RotationKind<Token
     async start(hub, tx, latest, input) {
       const started = await kind.start(hub, tx, latest, await guardStart(hub, tx, latest, input));
       if (started.rotation.reason === input.reason) return started;
+      // The stored rotation is a planned one, so it does not show the leak.
+      await recordLeak(hub, tx, input.secret, started.rotation.to - 1);
       return { ...started, details: { ...started.details, because: input.reason } };
     },
 

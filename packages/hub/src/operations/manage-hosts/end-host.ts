@@ -27,6 +27,7 @@ import { listTokensOf, removeParticipant } from '../../secrets/assignments/parti
 import { keepDependents } from '../../secrets/dependents/keep-dependents.ts';
 import { findRunning, updateRotation } from '../../secrets/rotation/rotations.ts';
 import { recordRotation } from '../../secrets/rotation/write.ts';
+import { recordEviction } from '../../secrets/versions/exposures.ts';
 import { heldSecrets, listMasterVersions } from '../../secrets/versions/master-versions.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
@@ -173,6 +174,7 @@ async function end(
     identities: null,
   };
   await updateHost(tx, hub.vault, ended);
+  if (ended.status === 'evicted') await recordEviction(hub, tx, id, tokens);
   // Removing a host that never joined only corrects the list of hosts.
   const onlyIfUsed = ended.status === 'removed';
   const joinTokens = await revokeTokenOfHost(hub, tx, id, actor, { onlyIfUsed });

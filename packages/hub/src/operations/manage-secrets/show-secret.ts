@@ -139,6 +139,8 @@ function deadlineOf({ secret, state }: VersionRecord, rotation: Rotation): numbe
 function stateOf({ secret, version, state }: VersionRecord, rotation: Rotation | undefined): VersionRecord['state'] {
   if (state === 'destroyed' || versionRulesOf(secret).hasGracePeriod || rotation === undefined || !isRunning(rotation))
     return state;
+  // Callers have not returned to the old version yet, so the stored states are right.
+  if (rotation.phase === 'reverting' && state === (version === rotation.to ? 'current' : 'next')) return state;
   const sent = phases[rotation.phase].callerSends.after === 'new' ? rotation.to : rotation.from;
   if (version === sent) return 'current';
   return rotation.phase === 'planned' || rotation.phase === 'accept' ? 'next' : 'previous';

@@ -1,9 +1,11 @@
 /** After a restore, moves rotations of shared tokens to where the trust record says they were. */
+import { hasLostRollback, reopen } from '@rollcall/core/internal/reopen';
 import { findLostDeadline } from '@rollcall/core/pins';
 import {
   isBeforeDisable,
   isRehearsal,
   isRunning,
+  type Phase,
   type RecordedPhase,
   type Rotation,
   recordedPhase,
@@ -12,14 +14,15 @@ import {
 } from '@rollcall/core/rotation';
 import type { RestoreAnswer } from '@rollcall/protocol';
 import type { Actor } from '../../audit/audit.ts';
-import { readVersions } from '../../continuity/trust-record/trust-seen.ts';
+import { hexOf, readVersions } from '../../continuity/trust-record/trust-seen.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { enterPhase } from '../../secrets/phases/enter-phase.ts';
-import { findRunning } from '../../secrets/rotation/rotations.ts';
-import { storeRotation } from '../../secrets/rotation/write.ts';
+import { findRotation, findRunning } from '../../secrets/rotation/rotations.ts';
+import { recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
+import { reenableOldVersion } from '../../secrets/shared-tokens/reenabling.ts';
 import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { refusedOf } from '../../secrets/versions/accepted-versions.ts';
 import { listTokenNames, listVersions, MASTER, writeVersion } from '../../secrets/versions/secrets.ts';
@@ -29,15 +32,24 @@ type Deps = Using<'evidence' | 'replicas'>;
 
 interface Comparison {
   readonly current: number | undefined;
+  /** Includes a finished rotation whose rollback the restore has lost, as it was when that rollback began. */
   readonly running: Rotation | undefined;
+  /** That finished rotation, as the database has it. */
+  readonly toReopen: Rotation | undefined;
   readonly revoked: readonly number[];
   readonly hasLostVersion: boolean;
   readonly phase: RecordedPhase | null;
 }
 
-async function compareWithRecord({ vault, trust }: Basics, db: Db, secret: string): Promise<Comparison> {
+async function compareWithRecord({ vault, trust, clock }: Basics, db: Db, secret: string): Promise<Comparison> {
   const versions = await listVersions(db, vault, secret);
-  const running = await findRunning(db, vault, secret);
+  const newest = await findRotation(db, vault, secret);
+  const old = versions.find(({ version, value }) => version === newest?.from && value !== undefined);
+  const recordedOld = old && trust.record.versions.get(hexOf(old.digest));
+  const toReopen = newest !== undefined && hasLostRollback(newest, recordedOld) ? newest : undefined;
+  // The hub does not know whom the lost rollback has excluded, so it waits for everyone.
+  const reopened = toReopen && reopen(toReopen, [], clock.now());
+  const running = reopened ?? (newest !== undefined && isRunning(newest) ? newest : undefined);
   const revoked = refusedOf(versions, trust);
   const highest = Math.max(...versions.map(({ version }) => version));
   const hasLostVersion = [...trust.record.versions.values()].some(
@@ -48,7 +60,7 @@ async function compareWithRecord({ vault, trust }: Basics, db: Db, secret: strin
   const expiring = versions.filter(({ version, digest }) => version === running?.to && trust.expiryOf(digest));
   const ended = [...revoked, ...expiring.map(({ version }) => version)];
   const phase = running === undefined ? null : recordedPhase(running, ended, hasLostVersion);
-  return { current, running, revoked, hasLostVersion, phase };
+  return { current, running, toReopen, revoked, hasLostVersion, phase };
 }
 
 /** What the hub or the operator must do about a version that the database accepts but the trust record rejects. */
@@ -110,7 +122,8 @@ export async function moveRestoredRotations(hub: Deps, actor: Actor): Promise<vo
 
 function moveRotation(hub: Deps, secret: string, actor: Actor): Promise<void> {
   return transact(hub.db, async (tx) => {
-    const { running, phase } = await compareWithRecord(hub, tx, secret);
+    const { running, toReopen, phase } = await compareWithRecord(hub, tx, secret);
+    if (running !== undefined && toReopen !== undefined) await repeatReopening(hub, tx, running, toReopen.phase, actor);
     if (running === undefined || phase === null || phase === running.phase) return;
     const after = { ...running, phase, phaseStartedAtMs: hub.clock.now(), pausedBecause: null };
     // This issues no assignments, so hosts keep their later tokens until the operator adopts them.
@@ -121,6 +134,13 @@ function moveRotation(hub: Deps, secret: string, actor: Actor): Promise<void> {
     const view = await tokenKind.view(hub, tx, running);
     await enterPhase(hub, tx, { kind: tokenKind, view, after, actor, because: 'restored' });
   });
+}
+
+/** Issues no assignments, because hosts may have returned to the old version already. */
+async function repeatReopening(hub: Basics, tx: Tx, reopened: Rotation, stored: Phase, actor: Actor): Promise<void> {
+  await storeRotation(hub, tx, reopened, stored);
+  await reenableOldVersion(hub, tx, reopened);
+  await recordRotation(hub, tx, reopened, actor, 'rotation.rolled_back', { out_of: stored, because: 'restored' });
 }
 
 /** Hosts may still send the new version of an ended rotation, if the trust record accepts that version for a while. */

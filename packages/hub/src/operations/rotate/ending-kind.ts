@@ -18,7 +18,7 @@ export function withEnding(kind: RotationKind<TokenView>): RotationKind<EndingVi
     async view(hub, db, rotation) {
       const view = await kind.view(hub, db, rotation);
       const { ending } = view.kind;
-      if (ending === undefined || !isEndingPhase(rotation)) return view;
+      if (ending === undefined || !isEndingPhase(rotation) || view.isReenabling) return view;
       const terms = hub.secrets.declaration(rotation.secret);
       const stored = await findEnding(hub, db, rotation);
       const facts = {

@@ -215,6 +215,49 @@ describe('Readable keys', () => {
     expect(hub.secrets.rotation('key')?.phase).toBe('reverting');
   });
 
+  it('rolls a finished rotation back once every program has the old key again, and verifies before it ends', async () => {
+    await create(ENCRYPTS);
+    await start({ exclude: ['b'] });
+    expect(await settle()).toBe('done');
+    [b.file, b.result] = [{ state: 'unreloaded', problem: 'reload_failed' }, 'incomplete'];
+    await rollBackRotation(hub, 'key', 'a test', operator);
+    expect(await settle()).toBe('reverting, b token_file_not_reloaded, key return_pending');
+    expect([a.host.tokens.get('key')?.send, acceptedBy(a)]).toEqual([2, [2, 1]]);
+    b.file = {};
+    expect([await settle(), a.host.tokens.get('key')?.send]).toEqual(['reverting, b old_key_needed', 1]);
+    b.result = 'passed';
+    expect([await settle(), states()]).toEqual(['rolled_back', ['current', 'disabled']]);
+  });
+
+  it('keeps the new signing key for its lifetime when a finished rotation is rolled back', async () => {
+    await create(SIGNS);
+    await start();
+    await settle();
+    await hub.wall.advance(2 * HOUR_MS);
+    expect(await settle()).toBe('done');
+    await rollBackRotation(hub, 'key', 'a test', operator);
+    expect([await settle(), acceptedBy(a)]).toEqual(['reverting, key signatures_valid', [2, 1]]);
+    await hub.wall.advance(2 * HOUR_MS);
+    expect([await settle(), acceptedBy(a)]).toEqual(['rolled_back', [1]]);
+  });
+
+  it.each(['this release', 'an earlier release'])(
+    'never returns to an encryption key whose leak %s has handled',
+    async (release) => {
+      await create(ENCRYPTS);
+      await start({ reason: 'leak', deadlineMs: hub.clock.now() + HOUR_MS });
+      expect(await settle()).toBe('done');
+      if (release === 'an earlier release') hub.tamper("delete from meta where key = 'exposure key'");
+      else expect((await showRotation(hub, 'key')).actions).toBeUndefined();
+      expect(await codeOf(rollBackRotation(hub, 'key', 'a test', operator))).toBe('version_leaked');
+      await start();
+      expect([await settle(), await codeOf(rollBackRotation(hub, 'key', 'a test', operator))]).toEqual([
+        'done',
+        'done',
+      ]);
+    },
+  );
+
   it('lets no deadline, leak or timer end a version that encrypts', async () => {
     await create(ENCRYPTS);
     const deadlineMs = hub.clock.now() + HOUR_MS;

@@ -7,7 +7,6 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import {
   advanceNeedsRecord,
-  assertMayOverwrite,
   assertMayReturnTo,
   decideRollback,
   isRunning,
@@ -17,13 +16,12 @@ import {
 } from '@rollcall/core/rotation';
 import type { Actor } from '../../audit/audit.ts';
 import { alignDeadline, assertNoLostLeak } from '../../continuity/lost-changes/lost-rotations.ts';
-import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Fence } from '../../continuity/replicas/replicas.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { hasSkippedJwtWait } from '../../legacy/jwt-wait.ts';
-import { describeAhead, listHostsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
+import { describeAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { assertSupported } from '../../secrets/kinds/read-kind.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
@@ -35,12 +33,13 @@ import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange, refresh } from '../../transactions/refresh.ts';
-import { assertMayOverwriteKey } from '../encryption-key/guard-data.ts';
 import { storeDeclaration } from '../manage-secrets/declare-secret.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { advance } from './find-step.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { forEachSecret, pollRunning } from './poll-running.ts';
+import { prepareRollback } from './prepare-rollback.ts';
+import { reopenRotation } from './reopen-rotation.ts';
 import { storeStep } from './store-step.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
@@ -140,14 +139,20 @@ export async function stepRotation(hub: Deps, secret: string, fence?: Fence): Pr
 export async function advanceRotation(hub: Deps, id: string, expected: Phase | undefined, actor: Actor): Promise<void> {
   if (advanceNeedsRecord(await readRotation(hub, hub.db, id))) await hub.trust.testWrite();
   try {
-    await act(hub, id, (tx, kind, view) => advance(hub, tx, kind, view, expected ?? view.rotation.phase, actor));
+    await act(hub, id, async (tx, rotation) => {
+      const [kind, view] = await viewRunning(hub, tx, rotation);
+      await advance(hub, tx, kind, view, expected ?? view.rotation.phase, actor);
+    });
   } catch (error) {
     const isLate = expected === 'accept' && isRollcallError(error, 'rotation_moved_on');
     if (!isLate || !(await hasSkippedJwtWait(hub, await readRotation(hub, hub.db, id)))) throw error;
   }
 }
 
-/** Callers go back to the old version first. Verifiers accept both until then. */
+/**
+ * Callers go back to the old version first. Verifiers accept both until then. If the rotation has finished, verifiers must
+ * accept the old version again before that.
+ */
 export async function rollBackRotation(
   hub: Deps,
   id: string,
@@ -155,16 +160,14 @@ export async function rollBackRotation(
   actor: Actor,
   { overwrite = false } = {},
 ): Promise<void> {
-  await act(hub, id, async (tx, kind, view) => {
-    const after = decideRollback(view.rotation, hub.clock.now(), dataNeedOf(hub, view.rotation.secret));
+  await act(hub, id, async (tx, rotation) => {
+    if (rotation.phase === 'done') return reopenRotation(hub, tx, rotation, { because: reason, actor, overwrite });
+    const [kind, view] = await viewRunning(hub, tx, rotation);
+    const after = decideRollback(view.rotation, hub.clock.now(), dataNeedOf(hub, rotation.secret));
     if (after.lacksValue) return cancelRotation(hub, tx, view.rotation, actor, reason);
     assertMayReturnTo(after.from, hub.secrets.refused(after.secret));
     if (!overwrite) kind.assertMayRollBack?.(view);
-    const ahead = (await listHostsAhead(hub)).get(after.secret) ?? [];
-    assertMayOverwriteKey(hub, after.secret, overwrite);
-    assertMayOverwrite(ahead, { reason: after.reason, overwrite });
-    await assertMayChange(hub, tx, after.secret, { exclude: after.excluded, overwrite });
-    await reserveLostNumbers(hub, tx, after.secret);
+    const ahead = await prepareRollback(hub, tx, after, overwrite);
     const details = describeAhead(ahead);
     const action = 'rotation.rolled_back';
     await enterPhase(hub, tx, { kind, view, after, actor, because: reason, action, details });
@@ -173,16 +176,14 @@ export async function rollBackRotation(
   });
 }
 
-async function act(
-  hub: Deps,
-  id: string,
-  decide: (tx: Tx, kind: RotationKind, view: ObservedRotation) => Promise<void>,
-): Promise<void> {
-  await commitChange(hub, async (tx) => {
-    const rotation = await readRotation(hub, tx, id);
-    if (!isRunning(rotation)) throw new RollcallError('rotation_moved_on', { phase: rotation.phase });
-    const kind = kindOf(rotation.secret);
-    await decide(tx, kind, await kind.view(hub, tx, rotation));
-  });
+async function act(hub: Deps, id: string, decide: (tx: Tx, rotation: Rotation) => Promise<void>): Promise<void> {
+  await commitChange(hub, async (tx) => decide(tx, await readRotation(hub, tx, id)));
   hub.nudgeRotation();
+}
+
+/** Throws `rotation_moved_on` if the rotation has ended. */
+async function viewRunning(hub: Deps, tx: Tx, rotation: Rotation): Promise<readonly [RotationKind, ObservedRotation]> {
+  if (!isRunning(rotation)) throw new RollcallError('rotation_moved_on', { phase: rotation.phase });
+  const kind = kindOf(rotation.secret);
+  return [kind, await kind.view(hub, tx, rotation)];
 }

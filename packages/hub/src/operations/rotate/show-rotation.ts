@@ -32,6 +32,7 @@ import { showDeclaration } from '../manage-secrets/show-declaration.ts';
 import { judgeRefused } from '../manage-secrets/show-secret.ts';
 import { hostsDeadlineWouldCutOff, kindOf } from './kind-of.ts';
 import { showRunPolicy } from './policy-kind.ts';
+import { showReopenAction } from './reopen-rotation.ts';
 
 export async function showRotation(
   hub: Using<'evidence' | 'replicas'>,
@@ -74,7 +75,7 @@ export async function showRotation(
     cutOff: await readCutOffOfLegs(hub, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
   };
-  if (!isRunning(view.rotation)) return status;
+  if (!isRunning(view.rotation)) return { ...status, ...(await showReopenAction(hub, view.rotation)) };
   return {
     ...status,
     verdict: judgePhase(view).verdict,

@@ -6,6 +6,7 @@
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { isRollcallError } from '@rollcall/core/errors';
 import { dateRefusal } from '@rollcall/core/internal/phase-evidence';
+import { isReenabling } from '@rollcall/core/internal/reopen';
 import { mayReturn } from '@rollcall/core/internal/return-hosts';
 import { encodeToken, verifierId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -28,13 +29,17 @@ import { listVerifiers } from './verifiers.ts';
 /** Phases that end only after probes have passed. */
 const probedPhases: ReadonlySet<Phase> = new Set(['accept', 'disable', 'withdrawing']);
 
+function awaitsProbes({ secrets }: Using<'evidence'>, rotation: Rotation): boolean {
+  return probedPhases.has(rotation.phase) || isReenabling(rotation, secrets.stateOf(rotation.secret).current);
+}
+
 /**
  * Passed probes are not repeated, and failed ones are retried with backoff. One call starts probes only for a limited time,
  * so that unresponsive verifiers delay the rotations of other secrets only briefly. While hosts can return, verifiers
  * without an agent are probed repeatedly, as agents do with theirs.
  */
 export async function probeVerifiers(hub: Using<'evidence'>, rotation: Rotation, signal: AbortSignal): Promise<void> {
-  if (!probedPhases.has(rotation.phase) && !mayReturn(rotation)) return;
+  if (!awaitsProbes(hub, rotation) && !mayReturn(rotation)) return;
   const urls = await urlTargets(hub, rotation);
   const targets = mayReturn(rotation)
     ? urls
@@ -62,13 +67,13 @@ export function mayNeedProbes(
   rotation: Rotation,
   verifiers: readonly { readonly name: string }[],
 ): boolean {
-  if (!mayReturn(rotation)) return probedPhases.has(rotation.phase);
+  if (!mayReturn(rotation)) return awaitsProbes(hub, rotation);
   const awaited = verifiers.map(({ name }) => verifierId(name)).filter((id) => !rotation.excluded.includes(id));
   return awaited.some((id) => isDue(hub, rotation, id, probedPhaseOf(rotation)));
 }
 
 export function hasPassedOwnProbe(hub: Using<'evidence'>, rotation: Rotation): boolean {
-  return !probedPhases.has(rotation.phase) || hasPassed(probeOfReplica(hub, rotation), rotation);
+  return !awaitsProbes(hub, rotation) || hasPassed(probeOfReplica(hub, rotation), rotation);
 }
 
 const PARALLEL_PROBES = 16;
@@ -210,6 +215,7 @@ async function readValues(hub: Basics, { secret, from, to }: Rotation): Promise<
 function hasPassed(found: Probe | null, { phase, from, to }: Rotation): boolean {
   if (found === null || !found.randomRefused) return false;
   if (phase === 'accept') return found.accepts.includes(from) && found.accepts.includes(to);
+  if (phase === 'reverting') return found.accepts.includes(from);
   const [accepted, rejected] = phase === 'disable' ? [to, from] : [from, to];
   return found.accepts.includes(accepted) && found.refuses.includes(rejected);
 }

@@ -86,8 +86,12 @@ export async function notePhaseEnd(
 }
 
 /** Ends a rotation or rehearsal at once. The caller must end its versions and issue new assignments. */
-export async function supersede(hub: Basics, tx: Tx, rotation: Rotation): Promise<Rotation> {
-  const phase = rotation.phase === 'disable' ? 'done' : 'rolled_back';
+export async function supersede(
+  hub: Basics,
+  tx: Tx,
+  rotation: Rotation,
+  phase: 'done' | 'rolled_back' = 'rolled_back',
+): Promise<Rotation> {
   const after: Rotation = { ...rotation, phase, phaseStartedAtMs: hub.clock.now(), pausedBecause: null };
   await storeRotation(hub, tx, after, rotation.phase);
   if (isRehearsal(rotation)) await notePhaseEnd(hub, tx, { rotation, participants: [] }, after, 'superseded');

@@ -4,6 +4,7 @@ import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { assertMayRepeat, awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { assertMayRecall } from '@rollcall/core/internal/recall';
+import { isReenabling } from '@rollcall/core/internal/reopen';
 import { limits } from '@rollcall/core/limits';
 import {
   assertMayOverwrite,
@@ -64,7 +65,9 @@ export async function checkTokenStart(
     kind.isCheckedElsewhere &&
     participants.some(({ switched }) => switched);
   const superseded = latest !== null && !isInUse && isSuperseded(latest, reason) ? latest : null;
-  const from = superseded?.phase === 'disable' ? superseded.to : current.version;
+  const keepsNewVersion =
+    superseded !== null && (superseded.phase === 'disable' || isReenabling(superseded, current.version));
+  const from = keepsNewVersion ? superseded.to : (superseded?.from ?? current.version);
   // A rotation that was canceled without a value keeps its number, because the numbers order the rotations.
   const taken = latest?.lacksValue ? latest.to - (isRepeated ? 1 : 0) : 0;
   const highest = Math.max(taken, ...versions.map(({ version }) => version));
@@ -82,7 +85,7 @@ export async function checkTokenStart(
   // If the trust record rejects the old version, all hosts have a later one, even those that have not reported it yet.
   const isLost = ahead.length === 0 && hub.secrets.refused(secret).includes(from);
   assertMayOverwrite(isLost ? hosts : ahead, input);
-  if (superseded !== null) assertMayRecall(superseded, rotation, participants, heartbeatMs);
+  if (superseded !== null && !keepsNewVersion) assertMayRecall(superseded, rotation, participants, heartbeatMs);
   return { rotation, superseded, isRepeated, current, enabled, hosts, ahead };
 }
 

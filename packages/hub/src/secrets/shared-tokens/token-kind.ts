@@ -59,6 +59,7 @@ import {
   writeVersion,
 } from '../versions/secrets.ts';
 import { assignableHostsOf, checkTokenStart } from './check-token-start.ts';
+import { findCallersReturnStep } from './reenabling.ts';
 import { findReturnStep, withRefusals } from './return-hosts.ts';
 import { type TokenView, viewToken } from './view-token.ts';
 
@@ -105,7 +106,8 @@ export const tokenKind: RotationKind<TokenView> = {
 
   view: async (hub, db, rotation) => withRefusals(await viewToken(hub, db, rotation)),
 
-  findOwnStep: findReturnStep,
+  findOwnStep: async (hub, tx, view) =>
+    view.isReenabling ? findCallersReturnStep(hub, tx, view) : findReturnStep(hub, tx, view),
 
   describeProgress,
 
@@ -207,8 +209,9 @@ async function shortenRecall(
 
 /** Ends `running`. If callers may still send its new version, `real` starts in the phase in which they return. */
 async function takeOver(hub: Using<'evidence'>, tx: Tx, running: Rotation, real: Rotation): Promise<Rotation> {
-  await endVersions(hub, tx, await supersede(hub, tx, running));
-  const enabledUntilMs = decideRecall(running, real, hub.settings.heartbeatMs);
+  const keepsNewVersion = real.from === running.to;
+  await endVersions(hub, tx, await supersede(hub, tx, running, keepsNewVersion ? 'done' : 'rolled_back'));
+  const enabledUntilMs = keepsNewVersion ? null : decideRecall(running, real, hub.settings.heartbeatMs);
   if (enabledUntilMs === null) return real;
   for (const version of await listVersions(tx, hub.vault, real.secret)) {
     if (version.version === running.to) await writeVersion(tx, hub.vault, { ...version, enabledUntilMs });

@@ -3,6 +3,7 @@
 import { findBlockersOf, withoutReturningCallers } from '@rollcall/core/internal/blockers';
 import { markLeaked } from '@rollcall/core/internal/leak-wording';
 import { findRecallBlockers } from '@rollcall/core/internal/recall';
+import { findReenablingBlockers, isReenabling } from '@rollcall/core/internal/reopen';
 import { judgeLostPods, withoutStalledWindows } from '@rollcall/core/internal/risks';
 import type { SecretKind } from '@rollcall/core/internal/secret-kinds';
 import { findUnverifiedOf, type TokenEvidence } from '@rollcall/core/internal/unverified';
@@ -43,11 +44,26 @@ export interface TokenView {
   readonly issuer?: IssuerRecord | undefined;
   /** Callers have yet to return from the version of a superseded rotation. */
   readonly isRecalling?: boolean;
+  /** A finished rotation is being rolled back, and callers wait until verifiers accept its old version again. */
+  readonly isReenabling?: boolean;
 }
 
 export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotation): Promise<TokenView> {
   const evidence = await readEvidence(hub, db, rotation.secret, rotation);
   const { kind, counterpart, participants, callersBehind, excused } = evidence;
+  if (rotation.phase === 'reverting' && isReenabling(rotation, await findCurrentVersion(hub, db, rotation.secret))) {
+    const blockers = findReenablingBlockers(kind, rotation, participants);
+    return {
+      kind,
+      counterpart,
+      rotation,
+      participants,
+      blockers,
+      unverified: [],
+      callersBehind: [],
+      isReenabling: true,
+    };
+  }
   const found =
     rotation.phase === 'planned'
       ? await blockersOfRecall(hub, db, rotation, evidence)
@@ -98,6 +114,10 @@ export async function readEvidence(
     ruleOf: (pool) => ruleOfPool(hub, pool),
     ...describeTurnover(hub, secret),
   };
+}
+
+async function findCurrentVersion({ vault }: Caches, db: Db, secret: string): Promise<number | undefined> {
+  return (await listVersions(db, vault, secret)).find(({ state }) => state === 'current')?.version;
 }
 
 async function blockersOfRecall(

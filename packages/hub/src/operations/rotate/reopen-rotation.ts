@@ -1,0 +1,99 @@
+/** `rotation rollback` for a rotation that has finished. The rules are in core's `reopen/reopen.ts`. */
+import assert from 'node:assert/strict';
+import { encodeHex } from '@rollcall/core/bytes';
+import { RollcallError } from '@rollcall/core/errors';
+import { assertCapable, whyUnsupported } from '@rollcall/core/internal/capabilities';
+import { decideReopen, type Exposure, type ReopenFacts, whyNotReopen } from '@rollcall/core/internal/reopen';
+import type { Rotation } from '@rollcall/core/rotation';
+import type { RotationStatus } from '@rollcall/protocol';
+import type { Actor } from '../../audit/audit.ts';
+import { findRecorded } from '../../continuity/lost-changes/lost-rotations.ts';
+import { writeLiftedBan } from '../../continuity/trust-changes/lifted-bans.ts';
+import type { Db, Tx } from '../../database/schema.ts';
+import { awaitOrUnreadable } from '../../database/trust-row.ts';
+import { compromises } from '../../fleet/hosts/compromises.ts';
+import type { Caches, Using } from '../../hub.ts';
+import { listAuditedExposures } from '../../legacy/old-exposures.ts';
+import { describeAhead } from '../../secrets/assignments/hosts-ahead.ts';
+import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
+import { readCredentialKind } from '../../secrets/kinds/read-kind.ts';
+import { enterPhase } from '../../secrets/phases/enter-phase.ts';
+import { findRotation } from '../../secrets/rotation/rotations.ts';
+import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
+import { reenableOldVersion } from '../../secrets/shared-tokens/reenabling.ts';
+import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
+import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
+import { findExposure } from '../../secrets/versions/exposures.ts';
+import { readSuspectBelow } from '../../secrets/versions/lost-history.ts';
+import { listVersions } from '../../secrets/versions/secrets.ts';
+import { prepareRollback } from './prepare-rollback.ts';
+
+/** Moves a finished rotation to `reverting`, and tells verifiers to accept its old version again. Call it last in its transaction. */
+export async function reopenRotation(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  rotation: Rotation,
+  { because, actor, overwrite }: { readonly because: string; readonly actor: Actor; readonly overwrite: boolean },
+): Promise<void> {
+  const { secret, from } = rotation;
+  const facts = await readFacts(hub, tx, rotation);
+  const old = (await listVersions(tx, hub.vault, secret)).find(({ version }) => version === from);
+  const audited = old === undefined ? [] : await listAuditedExposures(tx, rotation, old.createdAtMs);
+  const refusal = whyNotReopen(rotation, { ...facts, exposures: [...facts.exposures, ...audited] }, hub.clock.now());
+  if (refusal !== undefined) throw refusal;
+  assert(old !== undefined);
+  assertCapable(facts.kind, 'roll_back', secret);
+
+  const view = await viewToken(hub, tx, rotation);
+  const after = decideReopen(rotation, view.kind, view.participants, hub.clock.now());
+  const ahead = await prepareRollback(hub, tx, after, overwrite);
+  await reenableOldVersion(hub, tx, after);
+  const details = { ...describeAhead(ahead), stillExcluded: after.excluded };
+  await enterPhase(hub, tx, { kind: tokenKind, view, after, actor, because, action: 'rotation.rolled_back', details });
+  // The trust record rejects the old version until the commit, so `enterPhase` has left it out of the assignments.
+  await issueAssignments(hub, tx, secret, assignableHostsOf(view.participants), { enables: from, always: true });
+  await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest: encodeHex(old.digest) });
+}
+
+/** For `rotation status`: offers the rollback of a finished rotation if the hub would allow it. */
+export async function showReopenAction(hub: Caches, rotation: Rotation): Promise<Pick<RotationStatus, 'actions'>> {
+  if (rotation.phase !== 'done') return {};
+  // Leaves out the audit log, which is too slow to search for each status.
+  const facts = await awaitOrUnreadable(readFacts(hub, hub.db, rotation));
+  const isAllowed =
+    facts !== 'unreadable' &&
+    whyUnsupported(facts.kind, 'roll_back') === undefined &&
+    whyNotReopen(rotation, facts, hub.clock.now()) === undefined;
+  return isAllowed ? { actions: { advance: false, pause: false, rollBack: true } } : {};
+}
+
+async function readFacts(hub: Caches, db: Db, { id, secret, from }: Rotation): Promise<ReopenFacts> {
+  const recorded = findRecorded(hub, secret, from);
+  return {
+    kind: await readCredentialKind(hub, db, secret),
+    hasIssuer: hub.secrets.isIssued(secret),
+    newestId: (await findRotation(db, hub.vault, secret))?.id ?? id,
+    versions: await listVersions(db, hub.vault, secret),
+    isOldDestroyed: recorded?.refused === 'destroyed',
+    oldExpires: hub.secrets.declaration(secret).expiries?.[from],
+    exposures: [
+      ...(recorded?.isLeaked ? [{ cause: 'leak', upTo: from } as const] : []),
+      ...(await listExposures(hub, db, secret)),
+    ],
+  };
+}
+
+/** Throws `store_unreadable`, because a damaged row may be the one that forbids the rollback. */
+async function listExposures({ vault }: Caches, db: Db, secret: string): Promise<Exposure[]> {
+  const stored = await findExposure(db, vault, secret);
+  // A compromised host may also know the secrets of the pools that it could join.
+  const ofCompromises = (await compromises.list(db, vault)).flatMap(([host, compromise]): Exposure[] => {
+    if (compromise === 'unreadable')
+      throw new RollcallError('store_unreadable', { table: 'meta', row: `compromise ${host}` });
+    return compromise.items.flatMap((item) =>
+      item.kind === 'secret' && item.name === secret ? [{ cause: 'eviction', host, upTo: item.upTo }] : [],
+    );
+  });
+  const suspectBelow = await readSuspectBelow(db, vault, secret);
+  return [...(stored ? [stored] : []), ...ofCompromises, { cause: 'lost_history', upTo: suspectBelow - 1 }];
+}
