@@ -3,7 +3,7 @@ import { findGaps } from './find-gaps.ts';
 import { type ItemRow, joinAlike } from './phase-evidence.ts';
 import { type LogRecord, numberOf, readEvidence, textOf, textOrNull, textsOf } from './read-record.ts';
 import { type Act, type Leg, REPORT_FORMAT, type Risk, type RotationReport } from './report.ts';
-import { findEnd, type RecordSelection } from './select-records.ts';
+import { findEnd, type RecordSelection, sinceReopening } from './select-records.ts';
 
 const STEPS: ReadonlySet<string> = new Set(['rotation.advanced', 'rotation.rolled_back', 'rotation.superseded']);
 /** Other sections of the report show these. */
@@ -51,9 +51,10 @@ function deriveLeg(start: LogRecord, records: readonly LogRecord[]): Leg {
     phases: own
       .filter((record, at) => record.action !== 'rotation.refusal_seen' && (at === 0 || 'out_of' in record.details))
       .map((record) => ({ ...actOf(record), phase: textOf(record.details['phase']), because: becauseOf(record) })),
-    usage: findUsage(steps),
-    refusals: findRefusals(own),
-    search: findSearch(steps),
+    // Once the old version is in use again, the evidence that it had ended proves nothing.
+    usage: findUsage(sinceReopening(steps)),
+    refusals: findRefusals(sinceReopening(own)),
+    search: findSearch(sinceReopening(steps)),
     risks: listRisks(steps),
     exclusions: listExclusions(own),
     ...(departed !== undefined && departed.count > 0 && { departed }),

@@ -4,6 +4,7 @@ import { nameOf } from '../wording/problems.ts';
 import { type Group, groupOf } from './phase-evidence.ts';
 import { type LogRecord, readEvidence, textOf, textsOf } from './read-record.ts';
 import type { Gap, Leg } from './report.ts';
+import { isReopening } from './select-records.ts';
 
 type Facts = Omit<Leg, 'notProven'>;
 
@@ -29,6 +30,7 @@ export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
   const codes = [...new Set(leg.risks.map(({ code }) => code))];
   return [
     ...gap(leg.outcome !== 'completed', leg.outcome, OUTCOMES[leg.outcome]),
+    ...gap(steps.some(isReopening), 'reopened', 'The rotation had finished, and an operator later rolled it back.'),
     ...gap(
       has('version.enabled'),
       'enabled_again',

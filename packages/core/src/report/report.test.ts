@@ -37,6 +37,15 @@ const shrunk = proven.with(-1, step('disable', 'done', evidence([], { ...absent,
 const web = { names: ['web-1'], count: 1 };
 const search = { hosts: 2, unassigned: 1, processesOff: web, processesLimited: { ...web, names: ['web-2'] } };
 const narrow = proven.with(3, step('observe', 'disable', evidence([], { search })));
+const reopened = [
+  ...proven,
+  entry('rolled_back', { out_of: 'done', phase: 'reverting', because: 'outage', ...evidence() }, { actor: ana }),
+];
+const rolledBack = [
+  ...reopened,
+  step('reverting', 'withdrawing', evidence()),
+  step('withdrawing', 'rolled_back', evidence()),
+];
 const cases: [string, readonly object[], string][] = [
   ['proven', proven, 'completed: '],
   ['eventful', eventful, 'completed: excluded risks refusal_unseen copies_remained'],
@@ -70,6 +79,14 @@ it.each(cases)('says what is not proven if the rotation is %s', (_name, log, exp
     ({ outcome, notProven }) => `${outcome}: ${notProven.map(({ code }) => code).join(' ')}`,
   );
   expect(legs.join('; ')).toBe(expected);
+});
+
+it.each([
+  [reopened, `running: running reopened ${unrecorded}`],
+  [rolledBack, 'canceled: canceled reopened'],
+])('no longer calls a rotation completed once it is rolled back after its end (%#)', (log, expected) => {
+  const [leg] = reportOf(log).legs;
+  expect(`${leg?.outcome}: ${leg?.notProven.map(({ code }) => code).join(' ')}`).toBe(expected);
 });
 
 it('names who started each leg, and who answered for each risk', () => {

@@ -85,9 +85,19 @@ function isAboutSecretOf(leg: Leg, { action, target, details }: LogRecord): bool
 
 /** A superseded rotation of the master key has no last record. The start of the next rotation ends it. */
 export function findEnd(leg: readonly LogRecord[]): LogRecord | undefined {
-  return leg.find(({ action, target, details }) =>
+  return sinceReopening(leg).find(({ action, target, details }) =>
     target === leg[0]?.target
       ? ['done', 'rolled_back'].includes(textOf(details['phase']))
       : action === 'rotation.started',
   );
+}
+
+/** Whether this record starts the rollback of a rotation that had already disabled its old version. */
+export function isReopening({ action, details }: LogRecord): boolean {
+  return action === 'rotation.rolled_back' && ['disable', 'done'].includes(textOf(details['out_of']));
+}
+
+/** The records from the start of that rollback on, or all records if there was none. */
+export function sinceReopening(records: readonly LogRecord[]): readonly LogRecord[] {
+  return records.slice(Math.max(0, records.findLastIndex(isReopening)));
 }
