@@ -97,6 +97,7 @@ export const cases: Readonly<Record<Capability, Case>> = {
       await credential.advanceTo('rolled_back');
       await credential.expectWorks(old, true);
       await credential.expectSettled();
+      await rollBackAfterEnd(credential);
     },
     async refused(credential, code) {
       if (whyNotRotated(credential)) return expectNoStart(credential, code);
@@ -104,6 +105,7 @@ export const cases: Readonly<Record<Capability, Case>> = {
       await credential.advanceTo('observe');
       await expectRefused(credential, code, `rotations/${credential.secret}/rollback`, { reason: 'a program broke' });
       await credential.advanceTo('done');
+      await expectRefused(credential, code, `rotations/${credential.secret}/rollback`, { reason: 'a program broke' });
       await credential.expectSettled();
     },
   },
@@ -213,6 +215,25 @@ export const cases: Readonly<Record<Capability, Case>> = {
 /** Checks the refusal without waiting: `done` must not come before it. */
 export async function expectReplaced(credential: Credential, old: string): Promise<void> {
   await credential.expectWorks(old, false);
+  await credential.expectSettled();
+}
+
+/** Only a secret without an issuer returns to the old version of a finished rotation. */
+async function rollBackAfterEnd(credential: Credential): Promise<void> {
+  const { secret, driver, kind } = credential;
+  // An auth method is disabled only once, and later cases need that rotation.
+  if (kind.declaredAs === 'auth_method') return;
+  const old = await credential.outgoing();
+  await credential.rotate();
+  await expectReplaced(credential, old);
+  const body = { reason: 'a server lacks the new version' };
+  if (driver.issuer || kind.declaredAs === 'authority') {
+    const code = kind.declaredAs === 'issued_by_hand' ? 'version_revoked' : 'no_rollback';
+    return expectRefused(credential, code, `rotations/${secret}/rollback`, body);
+  }
+  await credential.steer('rollback', body);
+  await credential.advanceTo('rolled_back');
+  await credential.expectWorks(old, true);
   await credential.expectSettled();
 }
 

@@ -1,6 +1,7 @@
 /** Formats a rotation's progress, blockers and next step. */
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { AUTHORITY, isRehearsal, type Phase, phases } from '@rollcall/core/rotation';
@@ -87,7 +88,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
   const { rotation } = status;
   return [
     ...wrap(headlineOf(status), view.width).map(view.style.bold),
-    ...formatFields([...fields, ...formatIssuerProgress(status), ...reportField(rotation)], view),
+    ...formatFields([...fields, ...formatIssuerProgress(status), ...reportField(rotation), ...undoField(status)], view),
     ...formatHostsAhead(rotation.secret, status, view),
     ...(isAdvancing(rotation.phase) ? formatLikelyKey(rotation.secret, status, view) : []),
     ...formatVerdict(status, view, detail),
@@ -120,6 +121,12 @@ export function formatEarlierDeadline(rotation: RotationRow, view: View): readon
 function reportField(rotation: RotationRow): Field[] {
   if (!isEnded(rotation.phase) || isRehearsal(rotation)) return [];
   return [['report', `\`rollcall rotation report ${rotation.id} > report.html\``]];
+}
+
+/** The hub offers this only if it would allow the rollback. */
+function undoField({ rotation, actions }: RotationStatus): Field[] {
+  if (rotation.phase !== 'done' || actions?.rollBack !== true) return [];
+  return [['to undo', citeCommand('rotation rollback', printable(rotation.secret), '--reason', 'TEXT')]];
 }
 
 const ROLLBACK_PHASES: readonly Phase[] = ['reverting', 'withdrawing', 'rolled_back'];
@@ -288,6 +295,8 @@ function formatWindow(status: RotationStatus, view: View): string {
   if (rotation.phase === 'planned' && issuer?.requestedAt !== undefined && verifyUntil !== null)
     return `${rotation.from} is accepted until ${formatInstant(verifyUntil, view.nowMs)}, or longer if the new version is late`;
   if (isRefusedAtIssuer(status)) return `${rotation.from} was refused in the issuer’s test`;
+  if (status.blockers.some(({ code }) => code === 'return_pending'))
+    return `${rotation.from} is being enabled again, and callers still send ${rotation.to}`;
   if (ROLLBACK_PHASES.includes(rotation.phase)) return `${rotation.from} stays accepted`;
   if (issuer === undefined && status.expires !== undefined)
     return `${rotation.from} works until you revoke it at its vendor`;

@@ -119,6 +119,12 @@ export function rollBack({ rotation, progress }: RotationStatus): Action<'rollBa
     question: `Roll back ${titleOf(rotation)}?`,
     effects: (
       <p>
+        {rotation.phase === 'done' && (
+          <>
+            Verifiers first accept {oldOf(rotation)} again. If another system has issued it, it must still be valid
+            there.{' '}
+          </>
+        )}
         All callers return to {oldOf(rotation)}, including {counted(progress.switched, 'host')} that the hub has
         switched. Then the hub discards the new version. A program with a manual copy of it will be rejected.
       </p>

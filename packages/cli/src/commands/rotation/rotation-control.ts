@@ -74,9 +74,9 @@ interface RollbackOptions {
 
 export const rollback: Verb = defineVerb<RollbackOptions>({
   usage: 'rollback <rotation>',
-  summary: 'Undo a running rotation',
+  summary: 'Undo a rotation that is running or has finished',
   details:
-    'Possible only before the disable phase, and only if the rotation has no deadline. You cannot roll back a rotation of the master key.',
+    'Callers return to the old version, and then servers reject the new one. If the rotation has finished, servers first accept the old version again. That works for the latest rotation of a secret without an issuer, while the hub keeps the old version, and unless that version has leaked or a host that had it was evicted. You cannot roll back a rotation that has a deadline or is in the disable phase, or a rotation of the master key.',
   examples: ["rollcall rotation rollback fleet-token --reason 'breaks the deploy job'"],
   options: [
     { flags: '--reason <text>', description: 'reason for the audit log', required: true },
@@ -84,7 +84,10 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
     yesOption,
   ],
   run: async (context, [id = ''], options) => {
-    await context.confirm(`Roll ${id} back to its old version? This discards the new version.`, options);
+    await context.confirm(
+      `Roll ${id} back to its old version? This discards the new version. If you have revoked the old version in another system, requests will fail.`,
+      options,
+    );
     return withBlockers(context, id, async () => {
       const { reason, overwrite } = options;
       const body = { reason, ...(overwrite === undefined ? {} : { overwrite }) };
