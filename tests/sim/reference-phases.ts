@@ -38,7 +38,9 @@ export function referenceSets(snapshot: StoreSnapshot, secret: string, hasEnded:
   }
   const { from_version, to_version, phase } = rotation;
   if (hasEnded) return { accepts: [to_version], sends: [to_version] };
-  const { accepts, sends } = phases[phase] as Row;
+  // Callers stay on the new version of a finished rotation until verifiers accept the old one again.
+  const isReenabling = phase === 'reverting' && snapshot.currentTokens.get(secret) === to_version;
+  const { accepts, sends } = phases[isReenabling ? 'observe' : phase] as Row;
   const numbers = (sides: readonly Side[]) => sides.map((side) => (side === 'old' ? from_version : to_version));
   // Callers may still send the version of a superseded rotation.
   const handedOver = phase === 'planned' ? (enabledOf(snapshot, secret)?.version ?? []) : [];
@@ -57,4 +59,11 @@ export function sidesOf({ phase, from_version, to_version }: RotationRow): {
 } {
   const isBack = phase === 'reverting' || phase === 'withdrawing' || phase === 'rolled_back';
   return isBack ? { goes: to_version, stays: from_version } : { goes: from_version, stays: to_version };
+}
+
+/** The rotation of this secret, if it had disabled its old version before this commit, and is now being rolled back. */
+export function reopenedIn(before: StoreSnapshot, after: StoreSnapshot, secret: string): RotationRow | undefined {
+  const [was, is] = [before.tokenRotations.get(secret), after.tokenRotations.get(secret)];
+  const hadDisabled = was?.phase === 'done' || was?.phase === 'disable';
+  return hadDisabled && is?.id === was.id && sidesOf(is).stays === is.from_version ? is : undefined;
 }

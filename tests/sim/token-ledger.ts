@@ -3,6 +3,7 @@ import { type Exemptions, hasApplied } from './exemptions.ts';
 import { LostHistory } from './lost-history.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
 import { isOver, type RotationRow, type StoreSnapshot, type TokenAssignmentRow } from './machines/store-snapshot.ts';
+import { reopenedIn } from './reference-phases.ts';
 
 /** The name of the hub as a verifier. */
 export const HUB = 'hub';
@@ -151,6 +152,7 @@ export class TokenLedger {
         (phase === 'disable' && version === from_version) || (phase === 'withdrawing' && version === to_version);
       if (isRetiring || state === 'destroyed' || (state === 'disabled' && untilMs === null)) this.revoked.add(text);
       else if (untilMs !== null && untilMs !== former?.enabled_until) this.revoked.delete(text);
+      else if (reopenedIn(before, snapshot, secret)?.from_version === version) this.revoked.delete(text);
     }
   }
 

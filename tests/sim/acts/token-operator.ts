@@ -157,6 +157,11 @@ const acts: readonly TokenAct[] = [
     perform: ({ secret }, hub) => rotations.rollBack(hub, secret, 'it was too early', operator),
   },
   {
+    name: 'token rotation undo',
+    weight: ({ world, secret }) => if_(world.snapshot.tokenRotations.get(secret)?.phase === 'done', 16),
+    perform: ({ secret }, hub) => rotations.rollBack(hub, secret, 'a server lacks the new version', operator),
+  },
+  {
     name: ADOPT,
     weight: (at) => if_(hostsAhead(at).length > 0, 8),
     perform: (at, hub) => adoptFromOneOf(at.world, hub, at.secret, hostsAhead(at)),

@@ -35,6 +35,15 @@ export const tokenBugs: readonly Bug[] = [
     breaks: 'containment',
   },
   {
+    name: 'callers-return-first',
+    description: 'the rollback of a finished rotation moves callers before verifiers accept the old version again',
+    file: 'core/dist/rotation/reopen/find-blockers.js',
+    from: "blockers.every(({ code }) => code === 'return_pending')",
+    to: "(blockers.every(({ code }) => code === 'return_pending') || BUG())",
+    breaks: 'containment',
+    script: 'token-undo',
+  },
+  {
     name: 'unreachable-is-no-verifier',
     description: 'callers switch although outbound-only verifiers were not tested',
     file: 'core/dist/rotation/requirements/token-requirements.js',

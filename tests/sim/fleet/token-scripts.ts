@@ -77,6 +77,48 @@ export const tokenScripts: readonly Script<World>[] = [
     events: ['token phase: withdrawing', 'a host sent a wrong proof'],
   },
   {
+    name: 'token-undo',
+    knobs: MILD,
+    choices: { tokens: QUICK, reason: 'planned', auto: 'off' },
+    cues: [
+      settled,
+      start,
+      advanceUntil('a token was rotated: planned'),
+      tokenCommand('token rotation undo', 'a finished rotation was reopened'),
+      tokenCommand('restart the hub', 'the hub was stopped cleanly'),
+      advanceUntil('token phase: rolled_back'),
+    ],
+  },
+  {
+    // Ends early, so that the seed's faults and commands meet the first step of the rollback.
+    name: 'token-undo-faults',
+    knobs: MILD,
+    choices: { tokens: QUICK, reason: 'planned', auto: 'off' },
+    cues: [
+      settled,
+      start,
+      advanceUntil('a token was rotated: planned'),
+      cutOff('agent-1'),
+      tokenCommand('token rotation undo', 'a finished rotation was reopened'),
+      reconnect,
+    ],
+  },
+  {
+    name: 'token-undo-restore',
+    knobs: MILD,
+    choices: { tokens: { ...QUICK, hasFiles: true }, reason: 'planned', auto: 'off' },
+    cues: [
+      settled,
+      start,
+      advanceUntil('a token was rotated: planned'),
+      { act: backUp, until: ({ backup }) => backup !== undefined },
+      tokenCommand('token rotation undo', 'a finished rotation was reopened'),
+      settled,
+      { act: restore },
+      command('hub accept-restore'),
+    ],
+  },
+  {
     name: 'token-leak',
     knobs: MILD,
     choices: { tokens: QUICK, reason: 'leak', auto: 'all' },

@@ -76,7 +76,9 @@ export async function rotateWithFaults(site: Site, writings: Writings, forMs: nu
 }
 
 function act(site: Site, secret: string): void {
-  if (!isRotating(site, secret)) rotate(site, secret);
+  const hasFinished = site.world.snapshot.tokenRotations.get(secret)?.phase === 'done';
+  if (hasFinished && site.world.dice.chance(0.3)) rollBack(site, secret);
+  else if (!isRotating(site, secret)) rotate(site, secret);
   else if (site.world.dice.chance(0.2)) rollBack(site, secret);
 }
 
@@ -91,9 +93,10 @@ export function rotate(site: Site, secret: string, wanted?: 'planned' | 'leak'):
 }
 
 export function rollBack(site: Site, secret: string): void {
-  const hasWritten = site.world.snapshot.tokenRotations.get(secret)?.phase === 'observe';
+  const phase = site.world.snapshot.tokenRotations.get(secret)?.phase;
   command(site, `roll back ${secret}`, async (hub) => {
     await rotations.rollBack(hub, secret, 'not today', operator);
-    if (hasWritten) site.world.coverage.note(`${secret} was rolled back after its switch`);
+    if (phase === 'observe') site.world.coverage.note(`${secret} was rolled back after its switch`);
+    if (phase === 'done') site.world.coverage.note(`${secret} was rolled back after its end`);
   });
 }

@@ -17,6 +17,18 @@ function rollBackAfterSwitch(secret: string): Cue<Site> {
   };
 }
 
+function reach(secret: string, ...phases: readonly string[]): Cue<Site> {
+  return { until: ({ world }) => phases.includes(world.snapshot.tokenRotations.get(secret)?.phase ?? '') };
+}
+
+function rollBackAfterEnd(secret: string): Cue<Site> {
+  return {
+    until: `${secret} was rolled back after its end`,
+    when: ({ world }) => world.snapshot.tokenRotations.get(secret)?.phase === 'done',
+    act: (site) => rollBack(site, secret),
+  };
+}
+
 export const keyScripts: readonly Script<Site>[] = [
   {
     name: 'rollbacks',
@@ -25,6 +37,18 @@ export const keyScripts: readonly Script<Site>[] = [
       begin(SIGNS, 'planned'),
       rollBackAfterSwitch(ENCRYPTS),
       rollBackAfterSwitch(SIGNS),
+    ],
+  },
+  {
+    name: 'late-rollbacks',
+    choices: { reencryptions: ['succeeded'] },
+    cues: [
+      begin(ENCRYPTS, 'planned'),
+      begin(SIGNS, 'planned'),
+      reach(ENCRYPTS, 'observe'),
+      reach(ENCRYPTS, 'disable', 'done'),
+      rollBackAfterEnd(ENCRYPTS),
+      rollBackAfterEnd(SIGNS),
     ],
   },
   {
