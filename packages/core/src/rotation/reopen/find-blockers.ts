@@ -1,5 +1,6 @@
 /** What the rollback of a finished rotation waits for before callers return to the old version. */
 import type { KindProfile } from '../../secret-kinds/profile.ts';
+import { acceptsOneVersion } from '../evidence/checked-services.ts';
 import type { Blocker } from '../model/blocker.ts';
 import type { Participant, TokenFileState } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
@@ -15,12 +16,10 @@ export function findReenablingBlockers(
   participants: readonly Participant[],
 ): readonly Blocker[] {
   const { secret, from, phaseStartedAtMs } = rotation;
-  // A verifier that never learned the new version may be the reason for the rollback, so only the old version is tested.
-  const everyVerifierAcceptsOld = everyVerifierAcceptsBoth({ ...rotation, to: from });
   // Every holder of a key reads what the others write.
   const reloaded = isSent ? everyPossibleVerifierReloaded(rotation) : everyTokenFileReloaded(rotation);
   return sortBlockers([
-    ...checkRequirements(rotation, participants, [everyVerifierAcceptsOld, reloaded]),
+    ...checkRequirements(rotation, participants, [everyVerifierAcceptsOld(rotation), reloaded]),
     { who: secret, code: 'return_pending', version: from, sinceMs: phaseStartedAtMs },
   ]);
 }
@@ -28,6 +27,22 @@ export function findReenablingBlockers(
 /** Whether callers may return now. */
 export function mayCallersReturn({ pausedBecause }: Rotation, blockers: readonly Blocker[]): boolean {
   return pausedBecause === null && blockers.every(({ code }) => code === 'return_pending');
+}
+
+/** Tests only the old version, because a verifier that never learned the new one may be the reason for the rollback. */
+function everyVerifierAcceptsOld(rotation: Rotation): Requirement<Participant> {
+  const { from } = rotation;
+  const probed = everyVerifierAcceptsBoth({ ...rotation, to: from });
+  return {
+    ...probed,
+    findMissing: (verifier) => {
+      // Such a server gets the old version only when its host returns.
+      if (acceptsOneVersion(verifier)) return null;
+      // A check sends the older of two versions only to a server with a secondary, so a missing result is no rejection.
+      const hasCheckPassed = verifier.check !== undefined && verifier.probe?.refuses.includes(from) === false;
+      return hasCheckPassed ? null : probed.findMissing(verifier);
+    },
+  };
 }
 
 /**
@@ -40,7 +55,7 @@ function everyPossibleVerifierReloaded(rotation: Rotation): Requirement<Particip
     ...reloaded,
     findMissing: (host) => {
       const isAwaited = (file: TokenFileState): boolean =>
-        file.checksTokens !== false || (host.fresh && !hasFailed(file));
+        file.checksTokens !== false || file.hasSecondary === true || (host.fresh && !hasFailed(file));
       return reloaded.findMissing({ ...host, tokenFiles: host.tokenFiles?.filter(isAwaited) ?? null });
     },
   };

@@ -1,7 +1,7 @@
 /** The rollback of a finished rotation. Two hosts each run a service that their agents probe. */
 import { copyFileSync, rmSync } from 'node:fs';
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
-import type { CreateSecretBody, ServiceReport, TokenFileReport } from '@rollcall/protocol';
+import type { CreateSecretBody, ProbeReport, ServiceReport, TokenFileReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
@@ -32,10 +32,11 @@ let hub: TestHub;
 let hosts: TestHost[];
 /** The versions that a service or the verifier URL accepts, whatever its host is told. */
 let stuck: Record<string, number[]>;
+let changes: Record<string, (probe: ProbeReport) => Partial<ServiceReport>>;
 let files: Record<string, Partial<TokenFileReport>>;
 
 beforeEach(async () => {
-  [stuck, files] = [{}, {}];
+  [stuck, changes, files] = [{}, {}, {}];
   hub = await createTestHub({
     settings: { quietWindowMs: 5 * heartbeatMs, heartbeatMs },
     ask: { replica: (token) => probeHub(hub, token), url: async (_, token) => askBilling(token) },
@@ -57,7 +58,7 @@ function reportOf(host: TestHost): { services: ServiceReport[]; tokenFiles: Toke
   const usage = { secret: 'fleet', counter: 'A'.repeat(22), uses, samples: [] };
   const file = { name: 'job', secret: 'fleet', version: send, revision, digest: null, state: 'reloaded' } as const;
   return {
-    services: [{ name: 'api', secret: 'fleet', probe, usage }],
+    services: [{ name: 'api', secret: 'fleet', probe, usage, ...changes[host.id]?.(probe) }],
     tokenFiles: host.id in files ? [{ ...file, checksTokens: false, ...files[host.id] }] : [],
   };
 }
@@ -155,6 +156,20 @@ describe('the rollback of a finished rotation', () => {
     await rounds(8);
     expect(sends()).toEqual([1, 1]);
   });
+
+  it.each([
+    ['one_version', [1], 1],
+    ['two_versions', [], 1],
+    ['two_versions', [1], 2],
+  ] as const)(
+    'lets a check that covers %s and rejects %j leave callers on version %i',
+    async (check, refuses, sent) => {
+      changes = { b: (probe) => ({ check, probe: { ...probe, accepts: [2], refuses: [...refuses] } }) };
+      await rollBack();
+      await rounds(3);
+      expect(sends()).toEqual([sent, sent]);
+    },
+  );
 
   it('waits for a failed program only if that program checks the token', async () => {
     files = { a: { state: 'unreloaded', problem: 'reload_failed', checksTokens: true } };
