@@ -11,7 +11,7 @@ import { linkReleaseFiles } from '../release-files.ts';
 export const CONNECT = 'rollcall service connect --start-timeout 3s --yes';
 export const first = (name: string): string => hash('sha256', name).slice(0, 40);
 
-const DISK = { packages: ['docker.io', 'busybox-static', 'iptables'], condaPackages: ['docker-compose=5.5.1'] };
+export const DISK = { packages: ['docker.io', 'busybox-static', 'iptables'], condaPackages: ['docker-compose=5.5.1'] };
 const HEALTH = {
   test: ['CMD', '/busybox', 'wget', '-qO-', 'http://127.0.0.1:8000/health'],
   ...{ interval: '2s', retries: 3, start_period: '10s', timeout: '10s' },

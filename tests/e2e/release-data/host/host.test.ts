@@ -1,20 +1,14 @@
 /** A host of an earlier release boots with today's code, and finishes its rotations. `set-up.sh` says what runs on it. */
-import { copyFileSync, cpSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { copyFileSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { mainFile, root } from '../../harness/child.ts';
 import { releasesSince } from '../../harness/previous-release.ts';
 import { sleep } from '../../harness/wait-until.ts';
 import { canBootMachines } from '../../package/machines.ts';
 import { advanceTo, askHub, bootHost, type Host, type HostFacts, hostArchiveOf, LIST_TURNS, phases } from './host.ts';
+import { CODE, installToday } from './install-today.ts';
 
 const WAIT = { timeout: 90_000, interval: 500 };
-const CODE = '/usr/lib/rollcall';
-/** The clock must continue where the release stopped, and the real executable ignores `NODE_OPTIONS`. */
-const LAUNCHER = `#!/bin/sh
-export CLOCK_SHIFT=${CODE}/shift NODE_OPTIONS='--import ${CODE}/shifted-clock.mjs'
-exec ${CODE}/node -- ${CODE}/main.js "$@"
-`;
 const LIST_SETUP = 'cat /etc/systemd/system/*.service.d/*; stat -c "%n %U:%G %a" /srv/*';
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
@@ -136,16 +130,3 @@ describe.skipIf(!canBootMachines).each(releasesSince('0.5.0').slice(0, 1))(
     });
   },
 );
-
-async function installToday(host: Host): Promise<void> {
-  const code = join(host.disk, CODE);
-  cpSync(dirname(mainFile), code, { recursive: true });
-  copyFileSync(process.execPath, join(code, 'node'));
-  copyFileSync(join(root, 'tests/e2e/harness/shifted-clock.mjs'), join(code, 'shifted-clock.mjs'));
-  cpSync(join(root, 'deploy'), join(code, 'deploy'), { recursive: true });
-  host.write('/usr/bin/rollcall', LAUNCHER);
-  await host.run(`chmod -R a+rX ${CODE}; chmod 755 /usr/bin/rollcall; cd ${CODE}/deploy
-    cp systemd/*.service /usr/lib/systemd/system; cp systemd/tmpfiles.conf /usr/lib/tmpfiles.d/rollcall.conf
-    for name in hub agent; do install -D $name.example.yaml /usr/share/rollcall/$name.yaml; done
-    sh debian/postinst configure`);
-}

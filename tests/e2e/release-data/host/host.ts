@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';
 import { django } from '../../../field/django/member.ts';
-import { prepareImage } from '../../../field/harness/image.ts';
+import { type Disk, prepareImage } from '../../../field/harness/image.ts';
 import { NotYet, waitUntil } from '../../harness/wait-until.ts';
 import { bootMachine, type Machine } from '../../package/machines.ts';
 import { archiveOf } from '../archive.ts';
@@ -39,12 +39,15 @@ export function hostArchiveOf(commit: string): string {
   return archiveOf(commit).replace(/\.tar\.gz$/, '.host.tar.gz');
 }
 
-/** The field suite has already built a disk with PostgreSQL. */
-export async function bootHost(cleanup: AsyncDisposableStack): Promise<Host> {
+/** The field suite has already built the default disk, which has PostgreSQL. */
+export async function bootHost(
+  cleanup: AsyncDisposableStack,
+  software: Disk = { packages: django.packages },
+): Promise<Host> {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-'));
   cleanup.defer(() => rmSync(dir, { recursive: true }));
   const disk = join(dir, 'control');
-  const machine = await bootMachine(await prepareImage({ packages: django.packages }), disk);
+  const machine = await bootMachine(await prepareImage(software), disk);
   cleanup.defer(() => machine.stop());
   machine.write('/etc/hosts', '127.0.0.1 localhost control\n');
   return { ...machine, disk };
