@@ -2,6 +2,7 @@
 #
 #   secrets  what to rotate
 #   units    what to restart at the end
+#   deploy   optional: what the guide does on each other host before the import
 #   on_hub   the setup on `control`
 #   on_host  the setup on each other host, or on `control` if there is none
 #   call     uses the program. It runs throughout the upgrade and the rotation, and must never fail
@@ -9,6 +10,7 @@
 
 # A script can replace this with what the guide does after a rotation.
 afterwards() { :; }
+deploy() { :; }
 
 here=/usr/share/released
 field=$here/tests/field
@@ -37,6 +39,24 @@ user_and_unit() {
   useradd --system --create-home --home-dir "/var/lib/$1" "$1"
   unit "$1" "User=$1" 'WorkingDirectory=~'
 }
+
+# `start_as_user NAME COMMAND` is for a program whose package has neither a user nor a unit.
+start_as_user() {
+  user_and_unit "$1"
+  echo "ExecStart=$2" >> "/etc/systemd/system/$1.service"
+  systemctl start "$1"
+}
+
+# `has_front UNIT...` fails if a unit has a wrapper, or no running front.
+has_front() (
+  for name; do
+    systemctl is-active "rollcall-front-$name"
+    if systemctl show -p ExecStart "$name" | grep rollcall; then exit 1; fi
+  done
+)
+
+# `on_terminal COMMAND [QUESTION ANSWER]...` is for a command whose questions have no flags. It also confirms each plan.
+on_terminal() { python3 "$here/terminal.py" "$@" '\[y/N\] $' y; }
 
 # Like `systemctl edit UNIT` with the text on standard input, and a restart.
 edit() {

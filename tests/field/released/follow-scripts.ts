@@ -35,6 +35,7 @@ export async function followScripts(site: Site, plan: Scripts): Promise<void> {
   const setups = scripts.flatMap((script) => (hosts.length > 0 ? hosts : [control]).map((host) => ({ script, host })));
   const secrets = new Set<string>();
   for (const script of scripts) {
+    await Promise.all(hosts.map((host) => host.run(within(script, 'deploy'))));
     const names = await control.run(within(script, 'on_hub >&2; echo "$secrets"'));
     for (const name of names.split(' ')) secrets.add(name);
     const own = setups.filter((setup) => setup.script === script);
@@ -50,7 +51,7 @@ export async function followScripts(site: Site, plan: Scripts): Promise<void> {
     await untilRotated(site, [...secrets]);
   });
   for (const setup of setups) site.report(await judge(site, setup, 'has only the new version', 'verify'));
-  // An upgrade leaves the wrappers of the release running, so only now does today's code read their command lines.
+  // An upgrade leaves the wrappers and fronts of the release running, so only now does today's code read their settings.
   const restart = 'systemctl restart $units; eventually call; verify; afterwards';
   for (const setup of setups) site.report(await judge(site, setup, 'also after a restart', restart));
 }
@@ -61,7 +62,7 @@ async function copyScripts({ control, hosts }: Site, { release, folder }: Script
   const from = join(import.meta.dirname, release.name, folder);
   for (const host of [control, ...hosts]) {
     host.copy(from, DIR);
-    host.copy(join(import.meta.dirname, 'common.sh'), `${DIR}/common.sh`);
+    for (const name of ['common.sh', 'terminal.py']) host.copy(join(import.meta.dirname, name), `${DIR}/${name}`);
     host.write(`${DIR}/programs.tar`, programs);
     await host.run(`cd ${DIR}; tar -xf programs.tar; chmod -R a+rX,go-w .`);
   }

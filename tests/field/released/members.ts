@@ -1,11 +1,11 @@
 /** The recipes of each release as members, such as `0.5.0-guides-upgraded`. The scripts of a folder share their hosts. */
 import { releases } from '../../e2e/harness/previous-release.ts';
-import { firstOf } from '../../e2e/harness/sweep.ts';
+import { sweepsAll } from '../../e2e/harness/sweep.ts';
 import { django } from '../django/member.ts';
 import type { Member } from '../harness/member.ts';
 import { followScripts } from './follow-scripts.ts';
 
-type Machines = Pick<Member, 'packages' | 'condaPackages' | 'hosts'>;
+type Machines = Pick<Member, 'packages' | 'condaPackages' | 'plainFolders' | 'hosts'>;
 
 /** CI has this disk already. */
 const basic: Machines = { packages: django.packages, hosts: [] };
@@ -28,6 +28,27 @@ const folders: Readonly<Record<string, Readonly<Record<string, Machines>>>> = {
     django: { ...basic, condaPackages: ['django=4.2', 'python=3.11', 'pyyaml'], hosts: ['web-1', 'web-2', 'web-3'] },
     gitea: { ...complete, condaPackages: ['gitea=1.25.5'], hosts: ['git-1', 'monitor-1'] },
   },
+  '0.6.0': {
+    guides: basic,
+    tutorial: { ...basic, hosts: ['web-1', 'web-2'] },
+    flags: { packages: ['postfix'], hosts: [] },
+    programs: { ...complete, condaPackages: ['meilisearch=1.5.1'] },
+    django: { ...basic, condaPackages: ['django=4.2', 'python=3.11', 'pyyaml'], hosts: ['web-1', 'web-2', 'web-3'] },
+    compose: {
+      packages: ['docker.io', 'iptables', 'postgresql'],
+      condaPackages: [
+        'docker-compose',
+        'wagtail=7.3',
+        'django-tasks=0.11',
+        'gunicorn',
+        'psycopg2',
+        'dj-database-url',
+        'python=3.12',
+      ],
+      plainFolders: ['/var/lib/docker'],
+      hosts: ['web-1', 'web-2'],
+    },
+  },
 };
 
 /** The newest release comes first. */
@@ -46,5 +67,7 @@ export const releasedMembers: ReadonlyMap<string, Member> = new Map(
   ),
 );
 
-/** A sweep, whose sample is the first folder on both kinds of host. */
-export const testedReleasedMembers: readonly (readonly [string, Member])[] = firstOf([...releasedMembers], 2);
+/** A sweep, whose sample is the folder `guides` of each release, on both kinds of host. */
+export const testedReleasedMembers: readonly (readonly [string, Member])[] = [...releasedMembers].filter(
+  ([name]) => sweepsAll || name.includes('-guides-'),
+);
