@@ -100,8 +100,8 @@ export const keyBugs: readonly Bug[] = [
     name: 'file-omits-the-other-key',
     description: 'a managed file gets only the key to encrypt with',
     file: 'agent/dist/managed-files/plan-file.js',
-    from: 'holdingOf(send, list &&',
-    to: 'holdingOf(send, BUG() ? undefined : list &&',
+    from: 'holdingOf(send, listOf(held) &&',
+    to: 'holdingOf(send, BUG() ? undefined : listOf(held) &&',
     ...inCommands,
   },
 ];
