@@ -51,6 +51,8 @@ describe('the blockers of a checked server', () => {
     ['accept', 'has one version, and rejects the new one', { ...oneVersion, ...answers([1], [2]) }, 'none'],
     ['accept', 'has one version, which is the new one already', { ...oneVersion, ...answers([2], [1]) }, 'none'],
     ['accept', 'has one version, and rejects both', { ...oneVersion, ...answers([], [1, 2]) }, 'version_rejected'],
+    ['accept', 'is a vendor, and rejects the new version', { ...oneVersion, check: 'vendor', ...answers([1], [2]) }, 'version_rejected'],
+    ['accept', 'is a vendor, and accepts only the new version', { ...oneVersion, check: 'vendor', ...answers([2], [1]) }, 'none'],
     ['accept', 'has one version, and no result yet', { ...oneVersion, ...untested }, 'service_not_probed'],
     ['accept', 'rejects the new version through its front', { ...front, ...answers([1], [2]) }, 'version_rejected'],
     ['accept', 'has only a health check', health, 'none'],
@@ -126,6 +128,7 @@ describe('the unverified items of a checked server', () => {
     ['two versions', twoVersions, []],
     ['a front', front, []],
     ['one version', oneVersion, ['a/check one_version']],
+    ['one version at a vendor', { ...oneVersion, check: 'vendor' }, []],
     ['only a health check', health, ['api no_service']],
   ])('with %s', (_what, changes, expected) => {
     expect([itemsIn('accept', changes), itemsIn('observe', changes)]).toEqual([expected, expected]);
@@ -164,7 +167,7 @@ describe('the batch after the first host', () => {
   function plan(changes: Changes, afterMs: number, excluded: readonly string[] = []): string {
     const waiting = Array.from({ length: 11 }, (_, at) => [
       participant(`h${at}`, unswitched),
-      service(`h${at}/check`, { ...oneVersion, ...unswitched, ...answers([1], [2]) }),
+      service(`h${at}/check`, { ...twoVersions, ...unswitched }),
     ]);
     const first = [participant('a', { tokenFiles: [file], assignedAtMs: now }), service('a/check', changes)];
     const rotation = tokenRotation('switch', {
@@ -176,20 +179,20 @@ describe('the batch after the first host', () => {
   }
 
   it.each<[string, string, Changes, number]>([
-    ['has size 2', 'a passed check', { ...oneVersion, ...answers([2]) }, 0],
+    ['has size 2', 'a passed check', { ...twoVersions, ...answers([2]) }, 0],
     ['has size 2', 'a passed health check', health, 0],
-    ['waits', 'a check that has run for a minute', { ...oneVersion, ...untested }, 60_000],
-    ['has size 1', 'a result that never comes', { ...oneVersion, ...untested }, DAY_MS],
-    ['waits', 'a rejected new version', { ...oneVersion, ...answers([1], [2]) }, DAY_MS],
+    ['waits', 'a check that has run for a minute', { ...twoVersions, ...untested }, 60_000],
+    ['has size 1', 'a result that never comes', { ...twoVersions, ...untested }, DAY_MS],
+    ['waits', 'a rejected new version', { ...twoVersions, ...answers([1], [2]) }, DAY_MS],
     ['waits', 'an inconclusive check', { ...twoVersions, ...inconclusive }, DAY_MS],
     ['waits', 'a failed health check', { ...health, ...inconclusive }, DAY_MS],
-    ['has size 2', 'a check that was removed', { ...oneVersion, ...inconclusive, isGone: true }, 0],
+    ['has size 2', 'a check that was removed', { ...twoVersions, ...inconclusive, isGone: true }, 0],
   ])('%s after %s', (expected, _what, changes, afterMs) => {
     expect(plan(changes, afterMs)).toBe(expected);
   });
 
   it('ignores a failed check that the operator has excluded', () => {
-    expect(plan({ ...oneVersion, ...answers([1], [2]) }, 0, ['a/check'])).toBe('has size 2');
+    expect(plan({ ...twoVersions, ...answers([1], [2]) }, 0, ['a/check'])).toBe('has size 2');
   });
 });
 

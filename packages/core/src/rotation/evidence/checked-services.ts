@@ -6,6 +6,8 @@
  * - `one_version`: the server has not shown that. It may learn the new version only when its host switches.
  * - `front`: a front accepts both versions for the server, and reports its callers as a service of its own.
  * - `health`: the command also succeeds with a wrong value, so it verifies no version.
+ *
+ * For a vendor's key, the hub treats `one_version` as `vendor`: only the operator can give that server a version.
  */
 import type { Reason } from '../model/blocker.ts';
 import type { Participant } from '../model/participant.ts';
@@ -17,12 +19,21 @@ export function isHealthCheck({ check }: Checked): boolean {
 }
 
 export function acceptsOneVersion({ check }: Checked): boolean {
-  return check === 'one_version';
+  return check === 'one_version' || check === 'vendor';
+}
+
+export function isOfVendor({ check }: Checked): boolean {
+  return check === 'vendor';
+}
+
+/** Returns what the hub takes a reported check to cover. */
+export function coverageOf(reported: string, isFromVendor: boolean): string {
+  return isFromVendor && reported === 'one_version' ? 'vendor' : reported;
 }
 
 /** Returns whether the quiet window needs a count of this verifier's callers. */
-export function needsUsage({ check }: Checked): boolean {
-  return check !== 'one_version' && check !== 'front' && check !== 'health';
+export function needsUsage(verifier: Checked): boolean {
+  return !acceptsOneVersion(verifier) && !isHealthCheck(verifier) && verifier.check !== 'front';
 }
 
 /** Returns why the check has not shown that its server accepts `version`, or `null` if it has. */

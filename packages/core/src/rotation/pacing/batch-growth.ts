@@ -3,7 +3,7 @@
 import { limits } from '../../limits.ts';
 import { staleAfterMs } from '../../liveness/index.ts';
 import { isStartFailure } from '../../run/judge-processes.ts';
-import { findCheckFailure } from '../evidence/checked-services.ts';
+import { acceptsOneVersion, findCheckFailure } from '../evidence/checked-services.ts';
 import { hostOfParticipant } from '../evidence/turnover.ts';
 import { isExcluded, type Participant, serviceId } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
@@ -60,6 +60,9 @@ export function planGrowth(
     isSettling ||= host.fresh && (isBroken || (elapsedMs >= 0 && (hasFailed ? elapsedMs < heartbeatMs : isPending)));
   }
   if (rotation.terms.batch !== GROWING_BATCH) return { batch: rotation.terms.batch, isSettling };
+  // Such a server rejects the callers that have the other version, so batches would only prolong its outage.
+  if ([...checks.values()].flat().some(acceptsOneVersion))
+    return { batch: Math.max(1, hosts.length), restarting: findRestarting(participants) };
   const batch = grownBatch(provenAtMs.filter((atMs) => atMs < failedAtMs).length, hosts.length);
   return { batch, isSettling, restarting: findRestarting(participants) };
 }

@@ -2,7 +2,7 @@
 
 import { isStartFailure } from '../../run/judge-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
-import { acceptsOneVersion, findCheckFailure, needsUsage } from '../evidence/checked-services.ts';
+import { acceptsOneVersion, findCheckFailure, isOfVendor, needsUsage } from '../evidence/checked-services.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
 import { findCopy, findScanGap, scanDueMs } from '../evidence/host-scan.ts';
 import { awaitsReaders, readersDueMs } from '../evidence/reader-items.ts';
@@ -29,7 +29,8 @@ export function everyVerifierAcceptsBoth(rotation: Rotation, observations?: Obse
   // For a server with one version, the item `one_version` asks the operator instead. They may have changed it already.
   const findMissing = (one: Participant): Reason | null => {
     if (!acceptsOneVersion(one)) return both.findMissing(one);
-    const version = one.probe?.accepts.includes(rotation.to) ? rotation.to : rotation.from;
+    // A vendor's server does not get the new version at the switch, so it must accept that version now.
+    const version = isOfVendor(one) || one.probe?.accepts.includes(rotation.to) ? rotation.to : rotation.from;
     return everyVerifierProbed(rotation, { accepts: [version], refuses: [] }).findMissing(one);
   };
   return awaitingPods({ ...both, findMissing }, rotation.to, observations);

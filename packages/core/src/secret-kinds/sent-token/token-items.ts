@@ -2,7 +2,7 @@
 import { POOL_PREFIX } from '../../keys/participant.ts';
 import { findBlindSpot } from '../../rotation/evidence/accepted-blockers.ts';
 import type { Caller } from '../../rotation/evidence/callers.ts';
-import { acceptsOneVersion, isHealthCheck } from '../../rotation/evidence/checked-services.ts';
+import { acceptsOneVersion, isHealthCheck, isOfVendor } from '../../rotation/evidence/checked-services.ts';
 import { ofUntestedLogin } from '../../rotation/evidence/login-items.ts';
 import { describeRule } from '../../rotation/evidence/orphan-items.ts';
 import { findRiskIn, type RiskEvidence } from '../../rotation/evidence/risks.ts';
@@ -45,7 +45,8 @@ export function findTokenItems(
         ...ofGaps(participant.id, participant.gaps).filter(({ code }) => code === 'login_unproven'),
         ...ofUntestedLogin(participant),
       );
-    if (claim !== 'ended' && acceptsOneVersion(participant)) items.push({ who: participant.id, code: 'one_version' });
+    if (claim !== 'ended' && acceptsOneVersion(participant) && !isOfVendor(participant))
+      items.push({ who: participant.id, code: 'one_version' });
     if (claim !== 'ended') items.push(...ofSender(claim, participant, services));
   }
   if (claim !== 'unused') return items;

@@ -3,6 +3,7 @@
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { deriveProofKey } from '@rollcall/core/internal/proofs';
 import { tokenFileDigest } from '@rollcall/core/keys';
+import { GROWING_BATCH } from '@rollcall/core/rotation';
 import type { MasterValue } from '@rollcall/core/seal';
 import type { ServiceReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
@@ -82,7 +83,16 @@ function filesOf(host: TestHost) {
   const key = deriveProofKey((purpose) => master.keys[purpose]?.reveal()) as Uint8Array;
   const digest = encodeHex(tokenFileDigest(key, 'fleet', utf8(host.tokenText('fleet', version))));
   return [
-    { name: 'token', secret: 'fleet', version, revision, digest, state: 'reloaded' as const, checksTokens: false },
+    {
+      name: 'token',
+      secret: 'fleet',
+      version,
+      revision,
+      digest,
+      state: 'reloaded' as const,
+      checksTokens: false,
+      restartsAtSwitch: false,
+    },
   ];
 }
 
@@ -202,6 +212,17 @@ describe('a server with one version', () => {
     });
     return switched;
   }
+
+  it('switches all hosts without waiting for their checks, unless the operator has chosen a batch', async () => {
+    hosts.push(await joinNew(hub, 'node-2'), await joinNew(hub, 'node-3'));
+    await importToken(hub);
+    await rounds(3, oneVersion);
+    await rotateSecret(hub, { secret: 'fleet', auto: 'to_disable', batch: GROWING_BATCH });
+    await rounds(3, oneVersion);
+    await acceptRisk();
+    await rounds(5, (host) => (assignedTo(host).send === 1 ? oneVersion(host) : { ...oneVersion(host), probe: null }));
+    expect([await phase(), sentVersions()]).toEqual(['switch', [2, 2, 2]]);
+  });
 
   it('switches on every host if each check passes', async () => {
     await switchThreeHosts(oneVersion);

@@ -3,7 +3,7 @@
  * itself. Nothing is filtered by status or age here (the whole registry guarantee).
  */
 
-import { isHealthCheck, needsUsage } from '@rollcall/core/internal/phase-evidence';
+import { coverageOf, isHealthCheck, needsUsage } from '@rollcall/core/internal/phase-evidence';
 import type { Instance } from '@rollcall/core/internal/restarts';
 import { verifierId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -189,6 +189,7 @@ function toService(
 ): Participant {
   const { name, secret, probe, problem, reportsUsage, isGone, isCloned, callersBehind } = service;
   const id = serviceId(host.id, name);
+  const isFromVendor = service.check !== undefined && hub.secrets.declaration(secret).expiries !== undefined;
   return withLiveEvidence({
     ...host,
     id,
@@ -205,7 +206,7 @@ function toService(
     probeError: undefined,
     ...(problem === null ? {} : { problem }),
     ...(needsUsage(service) && { reportsUsage }),
-    ...(service.check !== undefined && { check: service.check }),
+    ...(service.check !== undefined && { check: coverageOf(service.check, isFromVendor) }),
     gaps: service.gaps,
     wrapper: service.wrapper,
     readEvidence: () =>
