@@ -91,7 +91,7 @@ export function planTest(findings: Findings, versions: Versions, traits: ServerT
   const retired = listUnconfirmed(findings, versions);
   const isUncontrolled = other !== undefined && findings.controlledVersion !== Math.max(send, other);
   // If the server rejects `send`, another version tells that from an outage. A passed test needs no such proof.
-  const triesOthers = findings.result !== 'passed' && findings.attempts < MAX_ATTEMPTS;
+  const triesOthers = isAsked || (findings.result !== 'passed' && findings.attempts < MAX_ATTEMPTS);
   return {
     references: triesOthers ? [send, other ?? [], retired].flat() : [send],
     versions: [send, ...(asksOther ? [other] : []), ...retired],
@@ -132,6 +132,9 @@ export function recordTest(
   return { ...next, result: hasPassed ? 'passed' : 'wrong' };
 }
 
+/** The pause after a restart of the unit, before one more test. A unit that keeps crashing therefore gets none. */
+export const AFTER_RESTART_MS = 15_000;
+
 /** Returns the pause before the next test, or `undefined` if none follows by itself. */
 export function retryDelayMs(findings: Findings, versions: Versions, traits: ServerTraits): number | undefined {
   const { result, attempts, refuses } = findings;
@@ -142,27 +145,30 @@ export function retryDelayMs(findings: Findings, versions: Versions, traits: Ser
 }
 
 /**
- * Returns the findings with which the test of an operator begins. It needs no second attempt, and includes one more of the
+ * Returns the findings with which the test of an operator begins. It needs no further attempt, and includes one more of the
  * versions that were retired before the check existed. It repeats a new version, unless a counter would count that.
  */
 export function beginAskedTest(findings: Findings, { send, other }: Versions, isCounted: boolean): Findings {
   const repeatsOther = other !== undefined && other > send && !isCounted;
   return {
     ...findings,
-    attempts: 1,
+    attempts: MAX_ATTEMPTS - 1,
     accepts: findings.accepts.filter((version) => !repeatsOther || version !== other),
     untested: findings.untested.filter((version) => version !== Math.max(...findings.untested)),
   };
 }
 
-/** Allows one more test after a pause, and keeps the failure until then. A unit that keeps crashing therefore gets none. */
-export function withOneMoreAttempt(findings: Findings): Findings {
-  return { ...findings, attempts: MAX_ATTEMPTS - 1 };
-}
-
-/** Returns whether the hub gets the result. A server may still be loading its files, so a failure must occur twice. */
-export function isSettled({ result, attempts }: Findings): boolean {
-  return result === 'passed' || attempts > 1;
+/**
+ * Returns whether the hub gets the result. A server may still be loading its files, so a failure must occur twice. A server
+ * with one version may be switching on another host, so its rejection of the new version must last for all attempts.
+ */
+export function isSettled(
+  { result, attempts, refuses }: Findings,
+  { send, other }: Versions,
+  traits: ServerTraits,
+): boolean {
+  const mayBeSwitching = !traits.hasSecondary && other !== undefined && other < send && refuses.includes(send);
+  return result === 'passed' || attempts >= (mayBeSwitching ? MAX_ATTEMPTS : 2);
 }
 
 /** Returns the versions that the server must accept. */

@@ -201,6 +201,22 @@ describe('the values that a check sends', () => {
     });
   });
 
+  it('include the new version when an operator asks, if the server has lost the one that passed', async () => {
+    const host = createHost(PLAIN_FILE);
+    await host.enter(ACCEPT, [1]);
+    host.reload([2]);
+    expect(await host.probe()).toMatchObject({ problem: 'check_failed', probes: [{ accepts: [2], refuses: [1] }] });
+  });
+
+  it('are sent three times before a server with one version is reported to reject the new one', async () => {
+    const host = createHost(PLAIN_FILE);
+    await host.enter(ACCEPT, [1]);
+    await host.enter(SWITCH, [1], 10_000);
+    expect(host.report().probe).toBeNull();
+    await host.wait();
+    expect(host.report().probe).toMatchObject({ accepts: [1], refuses: [2] });
+  });
+
   it('include a wrong value and the new version again when an operator asks', async () => {
     const host = createHost(FILE_WITH_SECONDARY);
     await host.enter(ACCEPT);

@@ -13,6 +13,7 @@ import type { ProbeReport, ServiceReport } from '@rollcall/protocol';
 import type { CheckPorts } from '../checks/check-ports.ts';
 import type { CheckedServer } from '../checks/checked-server.ts';
 import {
+  AFTER_RESTART_MS,
   beginAskedTest,
   beginFindings,
   type Findings,
@@ -23,7 +24,6 @@ import {
   retryDelayMs,
   type ServerTraits,
   type Versions,
-  withOneMoreAttempt,
 } from '../checks/plan-check.ts';
 import { readStoredCheck } from '../checks/stored-check.ts';
 import { isSuccess, type RunCheck, type TestResult, testValues } from '../checks/test-values.ts';
@@ -53,6 +53,8 @@ interface Current {
   idleSinceMs: number;
   /** The run of the unit when the agent last looked. */
   unitRun: string | undefined;
+  /** When the unit restarted after a failed test. */
+  restartedAtMs?: number | undefined;
 }
 
 /** A reload signal returns before the program has read its files. */
@@ -136,6 +138,7 @@ export function createCheckService(
       [...values].flatMap(([version, value]) => (some.includes(value) ? version : []));
     const wrong = planned.needsWrongValue ? generateLike(values.get(versions.send) ?? '', random) : undefined;
     state.unitRun = await currentRun();
+    state.restartedAtMs = undefined;
     // The agent keeps a leaked version only in memory.
     const lost = state.findings.accepts.find((version) => !values.has(version));
     const result: TestResult =
@@ -166,18 +169,18 @@ export function createCheckService(
 
   async function work(state: Current): Promise<void> {
     if (state.findings.result === 'passed') return state.metric?.step();
-    const delayMs = retryDelayMs(state.findings, state.versions, traits);
-    const isDue = delayMs !== undefined && clock.monotonic() >= state.idleSinceMs + Math.max(delayMs, RELOAD_MS);
     // An operator who restarts the program has probably repaired it.
     const run = await currentRun();
     // A restart of the agent keeps the findings, but not the run that they are about.
-    state.unitRun ??= run;
-    const hasRestarted = run !== '' && run !== state.unitRun;
+    const hasRestarted = run !== '' && run !== (state.unitRun ?? run);
     state.unitRun = run;
-    if (hasRestarted && isSettled(state.findings)) {
-      state.findings = withOneMoreAttempt(state.findings);
-      state.idleSinceMs = clock.monotonic();
-    } else if (isDue) await test(state);
+    if (hasRestarted && hasResult(state)) state.restartedAtMs = clock.monotonic();
+    const delayMs = retryDelayMs(state.findings, state.versions, traits) ?? Number.POSITIVE_INFINITY;
+    const dueAtMs =
+      state.restartedAtMs === undefined
+        ? state.idleSinceMs + Math.max(delayMs, RELOAD_MS)
+        : state.restartedAtMs + AFTER_RESTART_MS;
+    if (clock.monotonic() >= dueAtMs) await test(state);
   }
 
   /** Runs one task at a time, so that the server never sees two tests at once. */
@@ -193,8 +196,13 @@ export function createCheckService(
     return started;
   }
 
-  function probeOf({ assignment, findings }: Current): ProbeReport | null {
-    if (!isSettled(findings) || findings.result === 'inconclusive') return null;
+  function hasResult({ findings, versions }: Current): boolean {
+    return isSettled(findings, versions, traits);
+  }
+
+  function probeOf(state: Current): ProbeReport | null {
+    const { assignment, findings } = state;
+    if (!hasResult(state) || findings.result === 'inconclusive') return null;
     return {
       secret,
       revision: assignment.revision,
@@ -205,9 +213,10 @@ export function createCheckService(
     };
   }
 
-  function problemOf({ findings, cause, metric }: Current): { code: ErrorCode; detail: string } | undefined {
+  function problemOf(state: Current): { code: ErrorCode; detail: string } | undefined {
+    const { findings, cause, metric } = state;
     if (metric?.problem !== undefined) return { code: 'usage_metric_unusable', detail: metric.problem };
-    if (!isSettled(findings) || findings.result === 'passed') return undefined;
+    if (!hasResult(state) || findings.result === 'passed') return undefined;
     if (findings.result === 'inconclusive') return { code: 'check_inconclusive', detail: cause ?? 'no result' };
     return { code: 'check_failed', detail: describeAnswers(findings) };
   }
@@ -260,7 +269,7 @@ export function createCheckService(
         secret,
         url: CHECK_URL,
         check: { ...(unit && { unit }), coverage: coverageOf(current?.findings ?? { acceptsBoth: false }) },
-        passed: current && isSettled(current.findings) ? current.findings.result === 'passed' : null,
+        passed: current && hasResult(current) ? current.findings.result === 'passed' : null,
         reports: usageMetric !== undefined && problem?.code !== 'usage_metric_unusable',
         problem: problem?.code ?? null,
         ...(problem && { detail: problem.detail }),
