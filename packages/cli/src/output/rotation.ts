@@ -149,6 +149,9 @@ function windowField(status: RotationStatus, view: View): Field {
   return [isDisabling(status.rotation) ? 'auth method' : 'old version', formatWindow(status, view)];
 }
 
+/** The agent does not repeat a check by itself. */
+const CHECK_AGAIN = '. After you have changed the server, run `rollcall service check` on that host.';
+
 /** Who is left behind, and why the rotation is paused. */
 function formatExceptions(status: RotationStatus, view: View): Field[] {
   const { excluded, pausedBecause, secret } = status.rotation;
@@ -161,7 +164,7 @@ function formatExceptions(status: RotationStatus, view: View): Field[] {
     [
       '',
       'refusedBy' in pausedBecause
-        ? 'continues by itself once the new version is accepted there again'
+        ? `continues by itself once the new version is accepted there again${pausedBecause.refusedBy.endsWith('-check') ? CHECK_AGAIN : ''}`
         : `to continue: \`rollcall rotation resume ${printable(secret)}\``,
     ],
   ];

@@ -52,13 +52,14 @@ describe('the status of a rotation with services', () => {
       { who: 'web-4/api', code: 'version_accepted', since, version: 1 },
       { who: 'web-5', code: 'version_accepted', since, version: 1 },
     ];
-    expect(formatRotation({ ...observing, blockers }, view).slice(-17)).toEqual([
+    expect(formatRotation({ ...observing, blockers }, view).slice(-18)).toEqual([
       'To fix:',
       '  api on web-1',
       '    The service accepts this token, but does not report who uses it.',
-      '    Connect it (docs/guides/connect-a-service.md). If it is connected, read the',
-      '    agent’s log and check that its state directory is writable. Or continue',
-      '    without it: `rollcall rotation exclude fleet-token web-1/api --reason TEXT`.',
+      '    Connect it with a front or with --usage-metric',
+      '    (docs/guides/connect-a-service.md). If it is connected, read the agent’s log',
+      '    and check that its state directory is writable. Or continue without it:',
+      '    `rollcall rotation exclude fleet-token web-1/api --reason TEXT`.',
       '  api on web-2',
       '    The service accepts any token.',
       '    Make it check the token, or use a probe URL that requires one.',

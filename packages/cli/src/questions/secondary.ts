@@ -19,7 +19,8 @@ export async function askForSecondary(context: Context, name: string, ports: rea
     ...wrap(lead, context.view.width),
     '  /etc/app/token.secondary  a file that contains only the token',
     '  SECONDARY_TOKEN           a variable or setting in the file of the first token',
-    '  list:comma                the same setting as a list: comma, space, json or lines',
+    '  list:comma                the same setting as a list: comma, space or json',
+    '  list:lines                the same line once for each token',
   ]);
   const secondary = await askUntilValid(context, 'Secondary: ', 'Type one of those forms, or press Enter.', (answer) =>
     NO.test(answer) ? '' : parseSecondary(answer) && answer,

@@ -6,6 +6,9 @@ import { problemOf, type ServiceCheck } from './judge-service.ts';
 
 type Probed = NonNullable<AgentProbeAnswer['services']>[number];
 
+/** A restarted program must stay up for 30 seconds. */
+const LOAD_MS = 45_000;
+
 /** Returns the checks that `name` selects, by their own name or that of their unit. Without a name, it returns all. */
 export function selectChecks(services: readonly ServiceStatus[] = [], name?: string): ServiceStatus[] {
   const isNamed = (one: ServiceStatus): boolean =>
@@ -23,7 +26,13 @@ export async function runChecks(
   const { tokens = [] } = await agent.readAgentStatus(stateDir);
   const results: ServiceCheck[] = [];
   for (const service of checks) {
-    const { services: [probed] = [] } = await agent.probeAgent(stateDir, service.name);
+    const probe = async (): Promise<Probed | undefined> =>
+      (await agent.probeAgent(stateDir, service.name)).services?.[0];
+    const endMs = io.clock.monotonic() + LOAD_MS;
+    let probed = await probe();
+    // The agent sends nothing while the program is still loading a new version.
+    while (probed?.problem === 'token_file_missing' && io.clock.monotonic() < endMs)
+      probed = await io.clock.sleep(1_000).then(probe);
     results.push(evaluateCheck(service, probed, tokens.find(({ secret }) => secret === service.secret)?.accepts ?? []));
   }
   return results;

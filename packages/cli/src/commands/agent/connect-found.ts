@@ -39,7 +39,9 @@ export async function connectFound(
     refused.push({ name, failure: new RollcallError('copies_found', { hint }) });
   }
   const result = await connectSeveral(context, prepared, refused, options);
-  const rest = describeRest(context, findings, isComplete, options);
+  const planned = new Set(prepared.flatMap(({ files }) => files.map(({ path }) => path)));
+  const others = findings.others.filter((copy) => copy.pid !== undefined || !planned.has(copy.place));
+  const rest = describeRest(context, { ...findings, others }, isComplete, options);
   const none = isComplete ? 'Each program that the search finds is connected.' : 'The search has found no program.';
   return {
     ...(!isComplete && { failure: new RollcallError('scan_incomplete') }),

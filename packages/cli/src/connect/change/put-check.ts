@@ -6,7 +6,9 @@ import { type AgentSetup, readStatus } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
 import type { CheckEntry } from '../records/check-entries.ts';
 
-/** Writes the drop-in, and reloads the agent. After a failure, the former drop-in returns. */
+const FIRST_TEST_MS = 15_000;
+
+/** Writes the drop-in, reloads the agent, and waits briefly for its first test. After a failure, the former drop-in returns. */
 export async function putCheck(context: Context, { stateDir }: AgentSetup, entry: CheckEntry): Promise<void> {
   const { configFiles } = context.io;
   const former = await configFiles.read(entry.path);
@@ -21,5 +23,11 @@ export async function putCheck(context: Context, { stateDir }: AgentSetup, entry
     await (former ? configFiles.put(former) : configFiles.remove(entry.path));
     await agent.reloadAgent(stateDir).catch(() => undefined);
     throw error;
+  }
+  // The result prompts a heartbeat, so that the operator's next command on the hub knows about the check.
+  const { clock } = context.io;
+  for (const endMs = clock.monotonic() + FIRST_TEST_MS; clock.monotonic() < endMs; await clock.sleep(250)) {
+    const { services = [] } = await readStatus(context, stateDir);
+    if (services.find(({ name }) => name === entry.config.name)?.passed !== null) return;
   }
 }

@@ -17,23 +17,13 @@ import { findMetricsPages } from '../find/checks/metrics-page.ts';
 import { listServerPorts } from '../find/checks/server-ports.ts';
 import { runnerOf, tryCheck } from '../find/checks/try-check.ts';
 import type { Options, PlannedSecondary } from '../find/find-unit.ts';
-import { type CheckEntry, checkEntryOf, readCheckEntries } from '../records/check-entries.ts';
+import { checkEntryOf, readCheckEntries } from '../records/check-entries.ts';
 import { assertValid } from '../records/connection.ts';
 import { entriesOf } from '../records/managed-entries.ts';
 import { serviceNameOf, unitIdOf } from '../records/unit-names.ts';
-import type { Plan, Request } from './plan.ts';
+import type { CheckPlan, Plan, Request } from './plan.ts';
 import { type FilesPlan, planFiles } from './plan-files.ts';
-import { locateSecondary, planTrial, refuseCheck, type SecondaryTrial } from './plan-secondary.ts';
-
-export interface CheckPlan {
-  readonly subject: CheckSubject;
-  readonly entry: CheckEntry;
-  readonly isChanged: boolean;
-  /** The secondary of the server, whether this command or an earlier one has set it. */
-  readonly secondary: PlannedSecondary | undefined;
-  /** Set if the server has yet to prove its secondary. */
-  readonly trial: SecondaryTrial | undefined;
-}
+import { locateSecondary, planTrial, refuseCheck } from './plan-secondary.ts';
 
 /** The program rereads its file by itself, or reads it for each request. */
 export const NO_RELOAD = '/bin/true';

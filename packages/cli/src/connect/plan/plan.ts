@@ -4,14 +4,16 @@ import type { RollcallError } from '@rollcall/core/errors';
 import { needsRestart } from '@rollcall/core/internal/units';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { VerbOptions } from '../../verb.ts';
-import type { Options } from '../find/find-unit.ts';
+import type { CheckSubject } from '../find/checks/check-subject.ts';
+import type { Options, PlannedSecondary } from '../find/find-unit.ts';
 import type { LateKey } from '../find/late-keys.ts';
 import type { Target } from '../find/target.ts';
+import type { CheckEntry } from '../records/check-entries.ts';
 import type { ListLine } from './list-lines.ts';
-import type { CheckPlan } from './plan-check.ts';
 import { type ComposePlan, findDataRisk } from './plan-compose.ts';
 import type { FilesPlan } from './plan-files.ts';
 import type { PlainPlan } from './plan-plain.ts';
+import type { SecondaryTrial } from './plan-secondary.ts';
 import type { WrapperPlan } from './wrapper/plan-wrapper.ts';
 
 export interface Request {
@@ -29,6 +31,16 @@ export interface Request {
 export interface ProvenSecondary {
   /** The secondary was empty, and the server has rejected an empty token. */
   readonly isEmptyWhenIdle: boolean;
+}
+
+export interface CheckPlan {
+  readonly subject: CheckSubject;
+  readonly entry: CheckEntry;
+  readonly isChanged: boolean;
+  /** The secondary of the server, whether this command or an earlier one has set it. */
+  readonly secondary: PlannedSecondary | undefined;
+  /** Set if the server has yet to prove its secondary. */
+  readonly trial: SecondaryTrial | undefined;
 }
 
 export type UnitPlan = PlainPlan | ComposePlan | WrapperPlan;

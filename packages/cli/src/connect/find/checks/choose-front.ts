@@ -99,7 +99,7 @@ async function followAnswer(server: Server, answer: string, ask: Ask): Promise<A
 
 async function tryExample(server: Server, example: string, ask: Ask): Promise<Required<Answered> | string> {
   if (server.originOf === undefined && !/\bhttps?:\/\//i.test(example))
-    return 'Write the whole URL, with the port that the service publishes on this host.';
+    return 'Write the whole URL, with the port that reaches the service from this host. Or write any command that reads "$SECRET_FILE".';
   const command = /^(?:curl\s|[-/:])/.test(example)
     ? toCheckCommand(example, server.originOf ?? (() => ''))
     : undefined;

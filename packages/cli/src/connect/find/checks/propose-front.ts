@@ -12,7 +12,7 @@ import type { Context } from '../../../verb.ts';
 import type { ManagedFilePlan } from '../../plan/managed-file.ts';
 import { type Flags, fixOf, nameOfTarget, type Target } from '../target.ts';
 import { askForChecks, flagsOf, type Secret, type Server, searchChecks } from './choose-front.ts';
-import { listServerPorts, originOf, type ServerPort } from './server-ports.ts';
+import { listServerPorts, listUdpPorts, originOf, type ServerPort } from './server-ports.ts';
 import { runnerOf, tryCheck } from './try-check.ts';
 
 type Copies = ManagedFilePlan['copies'];
@@ -41,8 +41,10 @@ export async function proposeFront(
     protocol === 'http' ||
     (secrets.some(({ isKey }) => !isKey) && (askForSecondary !== undefined || protocol === 'tls'));
   const ports = found.filter(isAskedAbout);
-  if (ports.length === 0) return undefined;
-  const server = describeServer(context, program, { held, secrets, ports });
+  const mayAskAboutUdp = askForSecondary !== undefined && secrets.some(({ isKey }) => !isKey);
+  const udpPorts = mayAskAboutUdp ? await listUdpPorts(context, program) : [];
+  if (ports.length + udpPorts.length === 0) return undefined;
+  const server = describeServer(context, program, { held, secrets, ports, udpPorts });
   const all = held.map(({ secret }) => secret);
   const usual = flagsOf(await searchChecks(server), all);
   if (usual !== undefined) return { flags: usual };
@@ -65,11 +67,14 @@ export async function proposeFront(
   return { flags, triedCheck: { isHealthOnly } };
 }
 
-function describeServer(
-  context: Context,
-  program: Target,
-  { held, secrets, ports }: { held: readonly HeldSecret[]; secrets: readonly Secret[]; ports: readonly ServerPort[] },
-): Server {
+interface Findings {
+  readonly held: readonly HeldSecret[];
+  readonly secrets: readonly Secret[];
+  readonly ports: readonly ServerPort[];
+  readonly udpPorts: readonly number[];
+}
+
+function describeServer(context: Context, program: Target, { held, secrets, ports, udpPorts }: Findings): Server {
   const web = ports.filter(({ protocol }) => protocol !== 'other');
   const originAt = (wanted?: number): string =>
     originOf(ports.find(({ port }) => port === wanted) ?? web[0] ?? (ports[0] as ServerPort));
@@ -77,8 +82,11 @@ function describeServer(
     name: printable(nameOfTarget(program)),
     secrets,
     ports: ports.filter(({ protocol }) => protocol === 'http'),
-    otherPorts: ports.filter(({ protocol }) => protocol !== 'http'),
-    originOf: isComposeUnit(program.unit ?? '') ? undefined : originAt,
+    otherPorts: [
+      ...ports.filter(({ protocol }) => protocol !== 'http'),
+      ...udpPorts.filter((port) => ports.every((one) => one.port !== port)).map((port) => ({ port })),
+    ],
+    originOf: isComposeUnit(program.unit ?? '') || ports.length === 0 ? undefined : originAt,
     async tryCommand(command, name) {
       const check = { command, ...(await runnerOf(context, program.unit, program.paths)) };
       try {

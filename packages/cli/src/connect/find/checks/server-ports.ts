@@ -20,6 +20,7 @@ export interface ServerPort extends Port {
   readonly protocol: 'http' | 'tls' | 'other';
 }
 
+const FIRST_CLIENT_PORT = 32_768;
 const LOOPBACK_OF: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
 
 /** Lists only the ports at which nothing but the program listens, because they get the token. */
@@ -59,6 +60,13 @@ export async function listServerPorts(context: Context, { unit }: Pick<Target, '
     });
   }
   return found;
+}
+
+/** Lists the UDP ports at which a unit serves. A client's own ports are above that range. */
+export async function listUdpPorts({ io }: Context, { unit }: Pick<Target, 'unit'>): Promise<number[]> {
+  if (unit === undefined || isComposeUnit(unit)) return [];
+  const { udp } = await io.machine.socketsOf(unit, []);
+  return [...new Set(udp.map(({ port }) => port))].filter((port) => port < FIRST_CLIENT_PORT).sort((a, b) => a - b);
 }
 
 /** Returns the start of a URL for that port, such as `https://127.0.0.1:7070`. */
