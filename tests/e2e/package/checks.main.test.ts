@@ -48,7 +48,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     const check = `id -un > /tmp/${name}.user; sed "s/^/X-Token: /" "$SECRET_FILE" | curl -fsS -H @- ${url}${path}`;
     const status = `rollcall rotation status ${name}`;
     return {
-      ...{ file, first, status },
+      ...{ file, first, status, url },
       connect: (flags: string) =>
         machine.run(`rollcall service connect ${name} --check '${check}' --start-timeout 3s ${flags} 2>&1`),
       ask: (token: string) => machine.run(`curl -so /dev/null -w '%{http_code}' -H 'X-Token: ${token}' ${url}`),
@@ -167,6 +167,23 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     await server.start();
     await eventually(`${server.status} --json | grep no_service`);
     expect(await server.current()).toBe(server.first);
+  });
+
+  it('of a vendor gets no caller with a value that it rejects, and none is kept from a value that it accepts', async () => {
+    const server = await deploy('vendor', { settings: '' });
+    const next = hash('sha256', 'the next key').slice(0, 40);
+    const check = `sed "s/^/X-Token: /" "$SECRET_FILE" | curl -fsS -H @- ${server.url}`;
+    await machine.run(`umask 077; cp ${server.file} /etc/client.env; mv ${server.file} /srv/vendor.conf; ln -s /srv/vendor.conf ${server.file}
+      echo ${next} > next-key; rollcall secret declare vendor --format none --expires 2100-01-01
+      rollcall service connect /etc/client.env --check '${check}' --yes
+      rollcall rotation start vendor --value-file next-key --auto all`);
+    await eventually(`${server.status} | grep 'rejects version 2'`);
+    expect(await machine.run('cat /etc/client.env')).toBe(`TOKEN=${server.first}`);
+
+    await machine.run(`echo TOKEN=${next} > /srv/vendor.conf; systemctl reload vendor; sleep 1
+      rollcall service check client-env-check || true`);
+    await eventually(`grep ${next} /etc/client.env`);
+    expect(await server.ask(next)).toBe('200');
   });
 
   it('stops a rotation with one_version until it is connected with a secondary', async () => {
