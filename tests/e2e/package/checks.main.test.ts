@@ -28,6 +28,8 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
       withinMs: 240_000,
       everyMs: 2_000,
     });
+  const untilAccepted = (ask: () => Promise<string>): Promise<unknown> =>
+    waitUntil('the server accepts the value', async () => (await ask()) === '200', { withinMs: 60_000, everyMs: 500 });
 
   /** Starts a server as the user `app`, and imports its token as a secret with the name of the unit. */
   async function deploy(name: string, { quirk = '', settings = 'SECOND=\n', path = '/' }: Deployment = {}) {
@@ -87,7 +89,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     await server.finished();
     expect(await server.countRejected()).toBe(rejected + 2);
     const current = await server.current();
-    await expect.poll(server.read).toBe(`TOKEN=${current}\nSECOND=`);
+    expect(await server.read()).toBe(`TOKEN=${current}\nSECOND=`);
     expect([await server.ask(server.first), await server.ask(current)]).toEqual(['401', '200']);
     expect(await server.processes()).toBe(processes);
     expect(await machine.run('cat /tmp/variable.user')).toBe('app');
@@ -102,7 +104,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     await machine.run('rollcall rotation start list');
     await eventually(`grep , ${server.file}`);
     const [primary, second = ''] = (await server.current()).split(',');
-    await expect.poll(() => server.ask(second), { timeout: 60_000 }).toBe('200');
+    await untilAccepted(() => server.ask(second));
     expect(primary).toBe(server.first);
 
     await machine.run('rollcall rotation rollback list --reason test --yes');
@@ -206,7 +208,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     await eventually(`${server.status} --json | grep one_version`);
     await machine.run(`rollcall rotation accept ${name} one_version --for all --reason test`);
     await eventually(`${server.status} | grep ': ${ending}'`);
-    await expect.poll(async () => server.ask(await server.current()), { timeout: 60_000 }).toBe('200');
+    await untilAccepted(async () => server.ask(await server.current()));
     expect(await server.ask(server.first)).toBe(answerToFirst);
   });
 });
