@@ -252,7 +252,8 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
         update(config, files, 'later'),
       ).catch(failureOf);
       const { problem, cause = problem } = found;
-      const [gaps, inFile] = [listGaps(path), describeContent(heldFor(config))];
+      const gaps = listGaps(path);
+      const inFile = describeContent(heldFor(config));
       const status: TokenFileState = {
         ...{ name, path, secret, inPlace: true, state: 'unwritten', version: null, live: null },
         revision: holding.assignments.get(secret)?.revision ?? null,

@@ -27,8 +27,10 @@ const shorten = (text: string) => text.replaceAll(/token-of-version-(\d)-{5}/g, 
 function manage(text: string, { secondary = '', isEmptyWhenIdle = false } = {}) {
   const directory = fs.realpathSync(fs.mkdtempSync(`${tmpdir()}/rollcall-secondary-`));
   onTestFinished(() => fs.rmSync(directory, { recursive: true }));
-  const [folder, state] = [`${directory}/app`, `${directory}/state`];
-  const [path, secondPath] = [`${folder}/primary`, `${folder}/secondary`];
+  const folder = `${directory}/app`;
+  const state = `${directory}/state`;
+  const path = `${folder}/primary`;
+  const secondPath = `${folder}/secondary`;
   for (const one of [folder, state]) fs.mkdirSync(one, 0o700);
   fs.writeFileSync(path, expand(text), { mode: 0o640 });
   if (secondary === '') fs.writeFileSync(secondPath, '', { mode: 0o640 });

@@ -5,7 +5,9 @@ import { createNodeIo } from './node-io.ts';
 /** Asks a question on a terminal, and types the keys once the question has appeared. */
 function answer(keys: string, isHidden: boolean): Promise<string> {
   const terminal = () => Object.assign(new PassThrough(), { isTTY: true });
-  const [stdin, stdout, stderr] = [terminal(), terminal(), terminal()];
+  const stdin = terminal();
+  const stdout = terminal();
+  const stderr = terminal();
   stderr.once('data', () => setImmediate(() => stdin.write(keys)));
   const io = createNodeIo({ stdin, stdout, stderr, env: {} } as never, {} as never);
   return io.stdin.ask('Request: ', { isHidden });

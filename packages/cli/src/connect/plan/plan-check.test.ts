@@ -57,7 +57,9 @@ async function writeState(directory: string, changes: Partial<Assignment> = {}):
 async function createHost(given: Case = {}) {
   const home = realpathSync(mkdtempSync(`${tmpdir()}/rollcall-plan-check-`));
   onTestFinished(() => rmSync(home, { recursive: true }));
-  const [path, secondPath, stateDir] = [`${home}/token`, `${home}/token.old`, `${home}/state`];
+  const path = `${home}/token`;
+  const secondPath = `${home}/token.old`;
+  const stateDir = `${home}/state`;
   writeFileSync(path, given.primary ?? `${TOKEN}\n`, { mode: 0o600 });
   if (given.second !== undefined) writeFileSync(secondPath, given.second, { mode: 0o600 });
   await writeState(stateDir, given.held);

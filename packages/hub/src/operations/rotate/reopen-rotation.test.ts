@@ -377,7 +377,8 @@ describe('a refused rollback of a finished rotation', () => {
 
   it('concerns any rotation but the latest', async () => {
     await create();
-    const [first, second] = [await rotate(), await rotate()];
+    const first = await rotate();
+    const second = await rotate();
     expect([await rollBack(first), await rollBack(second)]).toEqual(['no_rollback', 'done']);
   });
 

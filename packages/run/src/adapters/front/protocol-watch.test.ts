@@ -127,7 +127,8 @@ it('reports a server that stops answering HTTP behind its front, until that chan
 
 it.each([false, true])('reports a TLS server at its start (the front has a certificate: %s)', async (hasTls) => {
   const plan = { tls: hasTls ? createCertificate() : undefined };
-  const [secure, plain] = [await startBehindFront('tls', plan), await startBehindFront('http', plan)];
+  const secure = await startBehindFront('tls', plan);
+  const plain = await startBehindFront('http', plan);
   await Promise.all([secure.serve(OLD), plain.serve(OLD)]);
   expect([secure.claimed(), plain.claimed()]).toEqual([['tls'], []]);
 });

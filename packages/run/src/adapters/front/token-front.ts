@@ -229,7 +229,8 @@ export class TokenFront implements Front {
 
   #createWatch({ readyPath = '/' }: Port, at: number): ProtocolWatch {
     const lastReady: WatchedServer['lastReady'] = () => {
-      const [last, to] = [this.#last, this.#last?.ports[at]?.to];
+      const last = this.#last;
+      const to = this.#last?.ports[at]?.to;
       return last && to && { to, ways: this.#proxy.search.present(last.token) };
     };
     return new ProtocolWatch({ readyPath, terminatesTls: this.#plan.tls !== undefined, lastReady });
