@@ -4,7 +4,7 @@ import { stripVTControlCharacters } from 'node:util';
 import type { Host } from './hosts.ts';
 import type { Site } from './site.ts';
 
-/** What to type at a question. The first that matches applies. It sees the output since the last answer, on one line. */
+/** What to type at a question. The first that matches applies. It sees the output since the last answer, on one line. `$1` types its group. */
 export type Answers = readonly (readonly [question: RegExp, answer: string])[];
 
 export interface Typed {
@@ -30,7 +30,8 @@ export async function typeOnTerminal(site: Site, host: Host, command: string, an
     if (status !== '') return status;
     if (output.length <= answered || !PROMPT.test(output)) return false;
     const question = output.slice(answered).replaceAll(/\s+/g, ' ');
-    const answer = answers.find(([pattern]) => pattern.test(question))?.[1];
+    const [pattern, reply] = answers.find(([one]) => one.test(question)) ?? [];
+    const answer = reply === '$1' ? pattern?.exec(question)?.[1] : reply;
     if (answer === undefined) throw new Error(`The operator cannot answer \`${command}\`:\n${output}`);
     [answered, questions] = [output.length, questions + 1];
     host.write(`${base}.in`, `${answer}\n`);

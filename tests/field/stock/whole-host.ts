@@ -1,7 +1,7 @@
 /** The secrets of all programs in one file, for an operator without a recipe. */
 import { sleep } from '../../e2e/harness/wait-until.ts';
 import type { Site } from '../harness/site.ts';
-import { accepting, rotateUnaided } from '../unaided/operator.ts';
+import { rotateUnaided, SKIPPING_TEST } from '../unaided/operator.ts';
 import type { Bench, Program } from './program.ts';
 
 /** Resolves to the names of the secrets. */
@@ -27,7 +27,7 @@ export function rotateWholeHost(
       [/Does dovecot.*Request: $/, 'curl -u doveadm:TOKEN localhost:8082/doveadm/v1'],
       [/Does pdns.*Request: $/, "curl -H 'X-API-Key: TOKEN' http://127.0.0.1:8081/api/v1/servers"],
       [/Request: $/, ''],
-      accepting('no_service'),
+      SKIPPING_TEST,
     ],
     async during(rotate) {
       const rotating = rotate();

@@ -32,6 +32,9 @@ export function accepting(code: string): Answers[number] {
   return [new RegExp(`would stop for ${code}:.*Accept this risk[^?]*\\? \\[y/N\\] $`), 'y'];
 }
 
+/** Agrees to rotate each secret that no server would test. */
+export const SKIPPING_TEST: Answers[number] = [/To rotate without a test.* type (\S+): $/, '$1'];
+
 /** Declares a variable as a signing key. */
 export function signing(variable: string, lifetimeS: number): Answers {
   return [

@@ -69,11 +69,12 @@ const risk = { code: 'no_service', who: ['all'], inAdvance: true };
 
 it.each([
   [
-    ['y', 'y'],
+    ['y', 'api'],
     [trust, risk],
   ],
   [['y', 'n'], [trust]],
-  [['', 'yes'], [risk]],
+  [['', 'api'], [risk]],
+  [['', 'y', 'yes', ''], []],
   [['', ''], []],
 ])('stores only what the answers %j agree to, and starts', async (typed, changes) => {
   const run = await start(open, typed);
@@ -82,7 +83,7 @@ it.each([
 
 it('warns of a vendor’s key, and offers no caller that would be cut off', async () => {
   const { stderr } = await start(planOf([item('no_service'), item('caller_unseen', 'caller:ci')]), ['n']);
-  expect(stderr).toMatch(/requests\s+will\s+fail.*a\s+vendor.*will stop until you fix this:.*caller_unseen/s);
+  expect(stderr).toMatch(/requests\s+will\s+fail.*A\s+vendor.*will stop until you fix this:.*caller_unseen/s);
 });
 
 it('names what needs a fix, without a question', async () => {

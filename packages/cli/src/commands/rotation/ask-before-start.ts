@@ -7,14 +7,14 @@ import { type PlanAnswer, routes } from '@rollcall/protocol';
 import { searchHosts } from '../../hub/search-hosts.ts';
 import { firstOf, indented, wrap } from '../../output/page.ts';
 import { formatProblems } from '../../output/problems.ts';
-import { askYesOrNo, tell } from '../../questions/ask.ts';
+import { askUntilValid, askYesOrNo, tell } from '../../questions/ask.ts';
 import type { Context } from '../../verb.ts';
 import { foreseeStops, type Offer } from './foreseen-stops.ts';
 
 const REASON = 'Answered at the start of a rotation';
 const CAUTIONS: Readonly<Record<string, string>> = {
   no_service:
-    'A server that knows one version refuses its callers until both have switched, so requests will fail meanwhile. Say no if a vendor checks one of these, because it cannot know a generated value.',
+    'Nothing would test this rotation. If a server knows one version, requests will fail until it and its callers have switched, and for good if it never gets the new one. To get a test, press Enter, and connect that server with `rollcall service connect` on its host. If it has no agent, add --check to one of its clients. A vendor cannot know a generated value.',
   one_version:
     'Requests to this server will fail until it and its callers have all switched. If its check then shows that it rejects the new version, all hosts return to the old one.',
   list_missing:
@@ -42,7 +42,10 @@ export async function askBeforeStart(
   if (selfReported.length > 0 && (await askToTrustAgents(context, selfReported)))
     plans = await readPlans(context, secrets);
   const { offers, toFix } = foreseeStops(plans, excluded);
-  for (const offer of offers) await askToAccept(context, offer);
+  for (const offer of offers) {
+    if (offer.code !== 'no_service') await askToAccept(context, offer);
+    else for (const one of offer.secrets) await askToSkipTest(context, one);
+  }
   for (const { secret, items } of toFix) {
     const causes = groupBlockers(items).map((cause) => ({ ...cause, label: cause.code }));
     tell(context, ['', `${secret} will stop until you fix this:`, ...formatProblems(causes, secret, view)]);
@@ -78,7 +81,26 @@ async function askToTrustAgents(context: Context, secrets: readonly string[]): P
   return true;
 }
 
-async function askToAccept(context: Context, { code, secrets }: Offer): Promise<void> {
+async function askToAccept(context: Context, offer: Offer): Promise<void> {
+  explain(context, offer);
+  if (await askYesOrNo(context, 'Accept this risk, also for later rotations and hosts?')) await accept(context, offer);
+}
+
+/** Accepts `no_service` for one secret, and only if the operator types its name. A rotation without a test can lock callers out. */
+async function askToSkipTest(context: Context, untested: Offer['secrets'][number]): Promise<void> {
+  const { secret } = untested;
+  const offer = { code: 'no_service', secrets: [untested] };
+  explain(context, offer);
+  const isAccepted = await askUntilValid(
+    context,
+    `To rotate without a test, now and later, type ${secret}: `,
+    'Type the name of the secret, or press Enter to connect its server first.',
+    (answer) => (answer === secret ? true : /^(?:|no?)$/i.test(answer) ? false : undefined),
+  );
+  if (isAccepted) await accept(context, offer);
+}
+
+function explain(context: Context, { code, secrets }: Offer): void {
   const { view } = context;
   const sentences = secrets.flatMap(({ secret, items }) =>
     groupBlockers(items).map((cause) => fillIn(templatesOf(cause)[0] ?? code, cause, secret, view.nowMs)),
@@ -89,7 +111,9 @@ async function askToAccept(context: Context, { code, secrets }: Offer): Promise<
     ...firstOf([...new Set(sentences)], (sentence) => indented(sentence, view, 2)),
     ...(code in CAUTIONS ? indented(CAUTIONS[code] ?? '', view, 2) : []),
   ]);
-  if (!(await askYesOrNo(context, 'Accept this risk, also for later rotations and hosts?'))) return;
+}
+
+async function accept(context: Context, { code, secrets }: Offer): Promise<void> {
   for (const { secret: name, scopes } of secrets) {
     const body = { code, who: [...scopes], inAdvance: true, reason: REASON };
     await context.hub().call(routes.acceptUnverified, { params: { name }, body });
