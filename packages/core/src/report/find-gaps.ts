@@ -1,7 +1,7 @@
 /** What the records of a rotation do not prove. A fact that is missing always counts as such a gap. */
 import { countOf } from '../wording/phrases.ts';
 import { nameOf } from '../wording/problems.ts';
-import { type Group, groupOf } from './phase-evidence.ts';
+import { type Group, groupOf, type RefusalRow } from './phase-evidence.ts';
 import { type LogRecord, readEvidence, textOf, textsOf } from './read-record.ts';
 import type { Gap, Leg } from './report.ts';
 import { isReopening } from './select-records.ts';
@@ -63,6 +63,23 @@ export function listGroup({ names, count }: Group): string {
   return names.map(nameOf).join(', ') + (count > names.length ? ` and ${count - names.length} more` : '');
 }
 
+/** Whether a phase waited for its evidence. The observe phase of the master key always ends by its deadline or by an operator. */
+export function isRegularEnd(isMasterKey: boolean, phase: string, because: string): boolean {
+  return ['no_blockers', 'unverified', 'value_created'].includes(because) || (isMasterKey && phase === 'observe');
+}
+
+/** Returns the verifiers that no test has shown to accept the new version and refuse the old one. */
+export function findUnrefused(rows: readonly RefusalRow[]): Group {
+  const open = rows.filter(({ result }) => result !== 'refused');
+  const { names } = groupOf(open.flatMap((row) => row.names));
+  return { names, count: open.reduce((sum, row) => sum + row.count, 0) };
+}
+
+/** Whether the rows include a service, an issuer or an outside verifier. The hub and the listeners of agents do not count. */
+export function hasTestedService(rows: readonly RefusalRow[]): boolean {
+  return rows.some((row) => row.names.some((name) => /\/|^issuer:|^verifier:/.test(name)));
+}
+
 function gap(applies: boolean, code: string, text: string): Gap[] {
   return applies ? [{ code, text }] : [];
 }
@@ -71,9 +88,7 @@ function gapsOfStep({ kind }: Facts, step: LogRecord): Gap[] {
   const [phase, because] = [textOf(step.details['out_of']), textOf(step.details['because'])];
   const { items, refusals, search } = readEvidence(step) ?? {};
   const omitted = (items?.omitted ?? 0) + (refusals?.omitted ?? 0) + (search?.findings.omitted ?? 0);
-  // The observe phase of the master key always ends by its deadline or by an operator.
-  const isRegular =
-    ['no_blockers', 'unverified', 'value_created'].includes(because) || (kind === 'master_key' && phase === 'observe');
+  const isRegular = isRegularEnd(kind === 'master_key', phase, because);
   return [
     ...gap(
       step.action === 'rotation.advanced' && !isRegular && items !== undefined,
@@ -95,10 +110,8 @@ function gapsOfRefusals({ refusals, outcome }: Facts): Gap[] {
       'refusals_not_recorded',
       'No record shows that services refuse the old version.',
     );
-  const open = refusals.rows.filter(({ result }) => result !== 'refused');
-  const { names } = groupOf(open.flatMap((row) => row.names));
-  const count = open.reduce((sum, row) => sum + row.count, 0);
-  const hasService = refusals.rows.some((row) => row.names.some((name) => /\/|^issuer:|^verifier:/.test(name)));
+  const { names, count } = findUnrefused(refusals.rows);
+  const hasService = hasTestedService(refusals.rows);
   return [
     ...gap(
       count > 0,

@@ -1,0 +1,156 @@
+/**
+ * Decides whether a finished rotation is verified. It reads the evidence that the audit log gets at the end of each phase,
+ * so its reasons have the codes of the gaps in the rotation's report.
+ */
+import type { Phase, Rotation } from '../rotation/model/phases.ts';
+import { findUnrefused, hasTestedService, isRegularEnd } from './find-gaps.ts';
+import { type Bounded, type Group, groupOf, type PhaseEvidence, type RefusalRow } from './phase-evidence.ts';
+import type { Leg } from './report.ts';
+
+/** The part of a phase's evidence that the decision needs. The hub keeps it until the rotation ends. */
+export interface PhaseEnd {
+  readonly phase: Phase;
+  readonly next: Phase;
+  /** Why the phase ended, as in its audit record. */
+  readonly because: string;
+  /** The unverified items that the phase passed. */
+  readonly risks: Bounded<Group & { readonly code: string }>;
+  readonly refusals: Bounded<RefusalRow> | null;
+  readonly evicted: Group;
+}
+
+export interface FinishedRotation extends Pick<Rotation, 'reason' | 'excluded'> {
+  /** Servers test a `token`, which includes a login. A `key` signs or encrypts. Agents and the hub use the other kinds. */
+  readonly kind: 'token' | 'key' | Exclude<Leg['kind'], 'secret'>;
+  /** In order. `null` stands for phases whose record is damaged. */
+  readonly phases: readonly (PhaseEnd | null)[];
+  readonly cutOff: readonly string[];
+  /** Whether its deadline had passed when it finished. */
+  readonly isPastDeadline: boolean;
+  /** For the way back to a database's original login: the reasons of the first leg, which disabled the old password. */
+  readonly inherited?: readonly VerificationGap[];
+}
+
+/** One reason why a rotation is not verified. The hub stores these, so a later release must still read them. */
+export type VerificationGap =
+  | { readonly code: 'not_recorded' | 'rows_omitted' | 'no_service' }
+  | { readonly code: 'phase_forced'; readonly phase: Phase; readonly because: string }
+  | { readonly code: 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off'; readonly who: Group }
+  | { readonly code: 'risks'; readonly risk: string; readonly who: Group };
+
+export const NOT_RECORDED: readonly VerificationGap[] = [{ code: 'not_recorded' }];
+
+/** Risks that hide or harm callers, and leave the tests of servers intact. A code that is in no list counts against a rotation. */
+const ABOUT_CALLERS: ReadonlySet<string> = new Set([
+  'caller_ambiguous',
+  'caller_not_switched',
+  'caller_unseen',
+  'callers_dropped',
+  'callers_forgotten',
+  'edit_pending',
+  'hosts_vanished',
+  'log_lost',
+  'log_truncated',
+  'login_untested',
+  'logins_forgotten',
+  'logins_unlogged',
+  'logins_unseen',
+  // Callers fail during the switch, but the check tests both versions afterward.
+  'one_version',
+  'pods_lost',
+  'pooler_unseen',
+  'requests_unread',
+  'token_misplaced',
+  'usage_incomplete',
+  'usage_unreported',
+  'usage_unsupported',
+]);
+
+/** A connection that outlasts the old version belongs to a caller. After a leak, that caller may be the attacker. */
+const ABOUT_CONNECTIONS: ReadonlySet<string> = new Set(['connections_open', 'connections_unknown', 'sessions_unseen']);
+
+/** Places in which a copy may remain. Tested servers reject a copy of a token, but nothing rejects a copy of a key. */
+const ABOUT_COPIES: ReadonlySet<string> = new Set([
+  'link_unfinished',
+  'more_gaps',
+  'mount_skipped',
+  'mounts_hidden',
+  'namespace_empty',
+  'nothing_searched',
+  'path_hidden',
+  'path_missing',
+  'path_unreadable',
+  'process_missing',
+  'processes_hidden',
+  'token_not_held',
+]);
+
+export function toPhaseEnd(step: Pick<PhaseEnd, 'phase' | 'next' | 'because'>, evidence: PhaseEvidence): PhaseEnd {
+  const { items, refusals, evicted } = evidence;
+  // Only a forced end passes a blocker, and that is a reason of its own.
+  const rows = items.rows
+    .filter(({ state }) => state !== 'blocker')
+    .map(({ code, names, count }) => ({ code, names, count }));
+  return { ...step, risks: { rows, omitted: items.omitted }, refusals, evicted };
+}
+
+/** Returns the reasons why a rotation that has reached `done` is not verified. It is verified if there are none. */
+export function findVerificationGaps(rotation: FinishedRotation): VerificationGap[] {
+  const phases = rotation.phases.filter((one) => one !== null);
+  // The last two phases count. A risk of an earlier phase either appears in them again, or was fixed.
+  const beforeDisable = phases.findLast(({ next }) => next === 'disable');
+  const last = phases.findLast(({ next }) => next === 'done');
+  const decisive = [beforeDisable, last].filter((one) => one !== undefined);
+  const hasServers = rotation.kind === 'token' || rotation.kind === 'key';
+  const isRecorded = decisive.length === 2 && phases.length === rotation.phases.length;
+  const refusals = last?.refusals ?? null;
+  const isUntested = rotation.kind === 'token' && refusals !== null && !hasTestedService(refusals.rows);
+  const isCut = decisive.some((one) => one.risks.omitted + (one.refusals?.omitted ?? 0) > 0);
+  const gaps: VerificationGap[] = [
+    ...(isRecorded && (refusals !== null || !hasServers) ? [] : NOT_RECORDED),
+    ...(isUntested ? [{ code: 'no_service' } as const] : []),
+    ...listForced(rotation, phases),
+    ...about('cut_off', groupOf(rotation.cutOff)),
+    ...about('excluded', groupOf(rotation.excluded.filter((name) => !name.startsWith('caller:')))),
+    ...about('evicted', last?.evicted ?? groupOf([])),
+    ...about('refusal_unseen', findUnrefused(refusals?.rows ?? [])),
+    ...listRisks(rotation, decisive, isUntested),
+    ...(isCut ? [{ code: 'rows_omitted' } as const] : []),
+    ...(rotation.inherited ?? []),
+  ];
+  return [...new Map(gaps.map((gap) => [JSON.stringify(gap), gap])).values()];
+}
+
+function about(code: 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off', who: Group): VerificationGap[] {
+  return who.count === 0 ? [] : [{ code, who }];
+}
+
+function listForced(
+  { kind, reason, isPastDeadline }: FinishedRotation,
+  phases: readonly PhaseEnd[],
+): VerificationGap[] {
+  const forced = phases
+    .filter(({ phase, because }) => !isRegularEnd(kind === 'master_key', phase, because))
+    .map(({ phase, because }): VerificationGap => ({ code: 'phase_forced', phase, because }));
+  // After the deadline of a leak, the disable phase waits for no host. The tests of a token show who has not confirmed,
+  // but a program may still have the old version of a key unnoticed.
+  const isCutShort = reason === 'leak' && isPastDeadline && kind === 'key';
+  return isCutShort && forced.length === 0 ? [{ code: 'phase_forced', phase: 'disable', because: 'deadline' }] : forced;
+}
+
+/** `isUntested`: the reason `no_service` is listed already, and the items that say the same would repeat it. */
+function listRisks(rotation: FinishedRotation, phases: readonly PhaseEnd[], isUntested: boolean): VerificationGap[] {
+  const rows = phases
+    .flatMap(({ risks }) => risks.rows)
+    .filter(({ code }) => weakensProof(code, rotation) && !(isUntested && ['no_service', 'no_program'].includes(code)));
+  return [...Map.groupBy(rows, ({ code }) => code)].map(([risk, same]) => {
+    const { names, count } = groupOf(same.flatMap((row) => row.names));
+    // Rows can overlap, and list only their first names, so this count is a lower bound.
+    return { code: 'risks', risk, who: { names, count: Math.max(count, ...same.map((row) => row.count)) } };
+  });
+}
+
+function weakensProof(code: string, { kind, reason }: FinishedRotation): boolean {
+  if (ABOUT_CONNECTIONS.has(code)) return reason === 'leak';
+  return ABOUT_COPIES.has(code) ? kind === 'key' : !ABOUT_CALLERS.has(code);
+}
