@@ -60,10 +60,14 @@ export const kindsOfRotation = [
   'cut_off',
   /** The pool hosts that left or expired while it ran. */
   'departed_hosts',
+  /** The evidence of its phases so far, until it ends. */
+  'phase_ends',
   /** The terms and the report of a rehearsal. */
   'rehearsal',
   /** Present if it had finished before its rollback. */
   'reopened',
+  /** Once it is done: the reasons why it is not verified, if any. */
+  'verification',
 ] as const;
 
 export type KeyOfHub =

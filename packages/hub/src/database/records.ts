@@ -22,8 +22,8 @@ export interface KeyedRecord<Value> {
   delete(tx: Tx, id: string): Promise<void>;
   /** Sorted. Includes the ids of damaged rows. */
   listIds(db: Db): Promise<string[]>;
-  /** All values with one statement, sorted by id. */
-  list(db: Db, vault: Vault): Promise<(readonly [id: string, value: Readable<Value>])[]>;
+  /** All values, or those of `ids`, with one statement and sorted by id. */
+  list(db: Db, vault: Vault, ids?: readonly string[]): Promise<(readonly [id: string, value: Readable<Value>])[]>;
 }
 
 export function hubRecord<Value>(key: KeyOfHub): HubRecord<Value> {
@@ -39,8 +39,11 @@ export function keyedRecord<Value>(kind: KeyedKind): KeyedRecord<Value> {
     find: async (db, vault, id) => decode<Value>(await findMeta(db, vault, `${kind} ${id}`)),
     write: (db, vault, id, value) => writeMeta(db, vault, `${kind} ${id}`, JSON.stringify(value)),
     delete: (tx, id) => deleteMeta(tx, `${kind} ${id}`),
-    async list(db, vault) {
-      const rows = await db.selectFrom('meta').selectAll().where('key', 'like', `${kind} %`).orderBy('key').execute();
+    async list(db, vault, ids) {
+      if (ids?.length === 0) return [];
+      const all = db.selectFrom('meta').selectAll().orderBy('key');
+      const keys = ids?.map((id) => `${kind} ${id}`);
+      const rows = await (keys ? all.where('key', 'in', keys) : all.where('key', 'like', `${kind} %`)).execute();
       const open = (row: MetaTable) => JSON.parse(openRow<MetaTable>(vault, 'meta', row).value) as Value;
       return rows.map((row) => [row.key.slice(kind.length + 1), readOrUnreadable(() => open(row))]);
     },

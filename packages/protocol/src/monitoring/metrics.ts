@@ -324,6 +324,11 @@ export const metricTable = {
     help: '1 if `rollcall secret list` calls the secret overdue: its scheduled rotation is late, or it is older than its period and no rotation is replacing it.',
     labels: { secret },
   },
+  rollcall_rotation_verified: {
+    type: 'gauge',
+    help: '1 if the rotation that created the current version is verified, and 0 if it is not; `rollcall secret list` says why. Absent if no finished rotation created that version.',
+    labels: { secret },
+  },
   rollcall_rotation_observed_windows: {
     type: 'gauge',
     help: 'Time that the running rotation has spent in the phase observe, in whole quiet windows; 0 in other phases.',

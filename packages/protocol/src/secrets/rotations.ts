@@ -34,6 +34,13 @@ export const phase = Type.Union([
   Type.Literal('rolled_back'),
 ]);
 
+/** Whether tests have shown that a finished rotation worked. */
+export const verification = Type.Object({
+  verified: Type.Boolean(),
+  /** Empty if it is verified. docs/reference/evidence.md lists the codes, and a later release may add some. */
+  reasons: Type.Array(Type.Object({ code: word(), text: sentence(), nextStep: Type.Optional(sentence()) })),
+});
+
 export const reason = Type.Union([Type.Literal('planned'), Type.Literal('leak')]);
 
 /** How far the rotation advances automatically. */
@@ -253,6 +260,8 @@ export const rotationStatus = Type.Object({
   verifyUntil: nullable(time()),
   /** The trust record rejects the old version, whatever the phase and the deadline. */
   oldRevoked: Type.Optional(Type.Boolean()),
+  /** Only in the phase `done`, and not from a hub before 0.7.0. */
+  verification: Type.Optional(verification),
   /** Shared tokens only: callers rejected for sending the version that this rotation disabled, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
   /** Absent if no host has reverted. */
@@ -288,7 +297,15 @@ export const startRotationAnswer = Type.Object({
 });
 export type StartRotationAnswer = Static<typeof startRotationAnswer>;
 
-export const listRotationsAnswer = Type.Object({ rotations: Type.Array(rotationRow) });
+export const listRotationsAnswer = Type.Object({
+  rotations: Type.Array(
+    Type.Object({
+      ...rotationRow.properties,
+      /** Only in the phase `done`. The status of the rotation has the reasons. */
+      verified: Type.Optional(Type.Boolean()),
+    }),
+  ),
+});
 
 export const startRotationBody = Type.Object({
   secret: rotated(),

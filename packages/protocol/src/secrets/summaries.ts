@@ -5,7 +5,7 @@ import { count } from '../heartbeat/heartbeat.ts';
 import { nullable } from '../schema/nullable.ts';
 import { name, sentence, time, word } from '../schema/text-kinds.ts';
 import { declaration } from './declaration.ts';
-import { phase } from './rotations.ts';
+import { phase, verification } from './rotations.ts';
 
 const secretSummary = Type.Object({
   name: name(),
@@ -22,6 +22,8 @@ const secretSummary = Type.Object({
   /** `every` is `null` with a cron expression, and `due` if the schedule is damaged. */
   schedule: nullable(Type.Object({ every: nullable(sentence(40)), due: nullable(time()) })),
   running: nullable(Type.Object({ id: word(), phase, reason: word(), isPaused: Type.Boolean() })),
+  /** Of the finished rotation that created the current version. Absent if there is none. */
+  verification: Type.Optional(Type.Object({ rotation: word(), ...verification.properties })),
   /** The outcome of `rotation plan`. One request plans for a limited time, and leaves the rest `unplanned`. */
   readiness: Type.Enum(readinesses),
   /** The code of the first item that would refuse, block or stop the rotation. */

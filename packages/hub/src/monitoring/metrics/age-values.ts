@@ -6,6 +6,7 @@ import { isRehearsal } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
 import type { Caches } from '../../hub.ts';
 import { listSchedules } from '../../operations/schedule/schedules.ts';
+import { listVerifications } from '../../secrets/phases/verification.ts';
 import { currentExpiry } from '../../secrets/policy/declarations.ts';
 import { quietWindowOf } from '../../secrets/policy/policy.ts';
 import { listTokenNames, MASTER } from '../../secrets/versions/secrets.ts';
@@ -13,11 +14,12 @@ import type { Count } from './rotation-values.ts';
 
 type Name =
   | `rollcall_secret_${'age_seconds' | 'expiry_timestamp_seconds' | 'period_seconds' | 'overdue'}`
-  | `rollcall_rotation_${'overdue' | 'observed_windows'}`;
+  | `rollcall_rotation_${'overdue' | 'observed_windows' | 'verified'}`;
 
 export async function ageValues(hub: Caches): Promise<Record<Name, Count[]>> {
   const { secrets, clock } = hub;
   const schedules = new Map(await listSchedules(hub, 'rotation'));
+  const verifications = await listVerifications(hub);
   const rows = [MASTER, ...(await listTokenNames(hub.db))].map((secret) => {
     const found = schedules.get(secret);
     const every = found === 'unreadable' ? undefined : found?.schedule.every;
@@ -42,6 +44,7 @@ export async function ageValues(hub: Caches): Promise<Record<Name, Count[]>> {
     rollcall_secret_period_seconds: known(({ periodMs }) => periodMs && periodMs / 1_000),
     rollcall_secret_overdue: known(({ age }) => age?.isOverdue),
     rollcall_rotation_overdue: known(({ isRunLate }) => isRunLate),
+    rollcall_rotation_verified: known(({ secret }) => verifications.get(secret)?.verified),
     rollcall_rotation_observed_windows: known(({ secret, rotation }) => {
       if (secret === MASTER) return undefined;
       if (rotation?.phase !== 'observe' || isRehearsal(rotation)) return 0;

@@ -271,6 +271,7 @@ const unreadableRegistry = {
   rollcall_secret_expiry_timestamp_seconds: [],
   rollcall_secret_period_seconds: [],
   rollcall_secret_overdue: [],
+  rollcall_rotation_verified: [],
   rollcall_rotation_observed_windows: [],
   rollcall_old_version_uses: [],
   rollcall_old_version_last_use_timestamp_seconds: [],

@@ -14,6 +14,7 @@ import { type JudgedSchedule, listSchedules } from '../../operations/schedule/sc
 import { listFaults } from '../../secrets/dependents/list-faults.ts';
 import { type IssuerRecord, listIssuers } from '../../secrets/issued-login/issuer-record.ts';
 import { kindOfToken } from '../../secrets/kinds/read-kind.ts';
+import { listVerifications } from '../../secrets/phases/verification.ts';
 import { toDeclaration } from '../../secrets/policy/declarations.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
 import { listRunning } from '../../secrets/rotation/rotations.ts';
@@ -30,12 +31,14 @@ export async function readSummaries(hub: Using<'evidence' | 'replicas'>): Promis
   // The cache does not follow a pause.
   const runs = await listRunning(hub.db, hub.vault);
   const generated = await listGenerated(hub.db);
+  const verifications = await listVerifications(hub);
   const needs = await listNeeds(hub);
   const summaries = (await listSecretNames(hub.db)).map((name): SecretSummary => {
     const { owner = null, isUnreadable } = policyOf(hub, name);
     const isDamaged = runs.get(name) === 'unreadable' || hub.secrets.unreadable().includes(name);
     const running = showRunning(runs.get(name));
     const texts = (needs.get(name) ?? []).map(({ text }) => ({ text }));
+    const verification = verifications.get(name);
     return {
       name,
       kind: showKind(hub, name, issuers.get(name)),
@@ -43,6 +46,7 @@ export async function readSummaries(hub: Using<'evidence' | 'replicas'>): Promis
       owner,
       ...showTimes(hub, name, schedules.get(name), generated.has(name)),
       running,
+      ...(verification && { verification }),
       readiness: running === null ? 'unplanned' : 'running',
       plannedAt: null,
       needs: isDamaged || isUnreadable ? [DAMAGED, ...texts] : texts,

@@ -10,6 +10,7 @@ import { citeCommand } from '@rollcall/core/internal/fixes';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
 import { listFixes } from '@rollcall/core/internal/next-steps';
+import { describeVerification, type VerificationGap } from '@rollcall/core/internal/verification';
 import { type Attention, findAttention, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import { countOf } from '@rollcall/core/wording';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
@@ -21,6 +22,7 @@ import { readRecent } from '../../operations/rotate/read-recent.ts';
 import { listRotationRows } from '../../operations/schedule/calendar.ts';
 import { findIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { readCutOff } from '../../secrets/phases/enter-phase.ts';
+import { readGaps } from '../../secrets/phases/verification.ts';
 import { currentExpiry } from '../../secrets/policy/declarations.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
 import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
@@ -107,7 +109,9 @@ async function describeRotation(
   if (rotation.phase === 'rolled_back' && (await wasReopened(hub, rotation)))
     return [{ ...describeEnd(rotation, false), key: `${rotation.id} ended again` }];
   // The second leg announces the end. After a leak the first leg does too, because it disables the leaked version.
-  return hasWayBack && rotation.reason !== 'leak' ? cutOff : [...cutOff, describeEnd(rotation, hasWayBack)];
+  if (hasWayBack && rotation.reason !== 'leak') return cutOff;
+  const end = describeEnd(rotation, hasWayBack);
+  return [...cutOff, rotation.phase === 'done' ? withVerification(end, await readGaps(hub, hub.db, rotation.id)) : end];
 }
 
 function describeCutOff(rotation: Rotation, hosts: readonly string[]): Notice[] {
@@ -122,6 +126,14 @@ function describeEnd(rotation: Rotation, hasWayBack: boolean): Notice {
   const done = hasWayBack ? 'has disabled the leaked version. Programs then return to the original login' : 'is done';
   const text = `${titleOf(rotation)} ${rotation.phase === 'done' ? done : 'was rolled back'}.`;
   return { key: `${rotation.id} ended`, type: 'rotation.ended', text, data: dataOf(rotation) };
+}
+
+/** The text has only the first reason, because a chat message must stay short. */
+function withVerification(end: Notice, gaps: readonly VerificationGap[]): Notice {
+  const [first] = describeVerification(gaps, (word) => toNames([word])).reasons;
+  const result = first === undefined ? 'It is verified.' : `It is not verified. ${first.text}`;
+  const verification = describeVerification(gaps.slice(0, LISTED_ITEMS));
+  return { ...end, text: `${end.text} ${result}`, data: { ...end.data, verification } };
 }
 
 /** One reason why a running rotation needs a person. */

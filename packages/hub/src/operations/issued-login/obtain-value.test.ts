@@ -116,6 +116,12 @@ async function reach(phase: Phase): Promise<void> {
   expect(rotation.phase, JSON.stringify([blockers, unverified])).toBe(phase);
 }
 
+it('is verified by the login test of its issuer', async () => {
+  await start();
+  await reach('done');
+  expect((await status()).verification).toEqual({ verified: true, reasons: [] });
+});
+
 it('notifies of refused logins after the rotation is done, and counts each once', async () => {
   await start();
   await reach('done');
@@ -527,6 +533,17 @@ describe('the way back to the original login', () => {
     await start({ auto });
     await reach('accept');
     expect(orders.findLast(({ request }) => request !== null)?.returns).toBe(true);
+  });
+
+  it.each([
+    [false, []],
+    [true, ['not_recorded']],
+  ])('is verified only together with its first leg (record lost: %s)', async (isLost, codes) => {
+    await start();
+    await reachWayBack();
+    if (isLost) hub.tamper("delete from meta where key like 'verification %'");
+    await reach('done');
+    expect((await status()).verification?.reasons.map(({ code }) => code)).toEqual(codes);
   });
 
   it('announces no end for a first leg that ends while the notices are read', async () => {

@@ -16,7 +16,7 @@ import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './c
 import { observeRotations } from './observe-rotations.ts';
 import { importToken, OLD_TOKEN, rotateSecret } from './rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from './rotation.ts';
-import { showRotation } from './show-rotation.ts';
+import { listRotationsWithResults, showRotation } from './show-rotation.ts';
 
 const AUTH_METHOD = 'auth-method:shared-token';
 let hub: TestHub;
@@ -111,6 +111,7 @@ describe('disabling shared tokens', () => {
     await step();
     expect([await phase(), asked]).toEqual(['done', ['caller', 'probe']]);
     expect((await listAuthMethodRows(hub)).authMethods[0]).toMatchObject({ accepted: false, decidedFor: 'fleet' });
+    expect(await listRotationsWithResults(hub)).toMatchObject([{ verified: true }]);
     expect(await codeOf(old.heartbeat(hub))).toBe('done');
     expect((await auditOf(hub)).filter((line) => line.startsWith('rotation.'))).toHaveLength(5);
   });

@@ -390,10 +390,12 @@ describe('a server', () => {
     await hub.wall.advance(2 * DAY_MS);
     expect(await settle(serving('outdated'))).toBe('switch, web-1 old_certificate_served');
     expect(await settle(serving('current'))).toBe('done');
+    expect((await showRotation(hub, 'authority')).verification).toEqual({ verified: true, reasons: [] });
   });
 
   it('without a probe is only listed by default', async () => {
     expect(await settle(serving('unprobed'))).toBe(`done, ${UNPROBED}`);
+    expect((await showRotation(hub, 'authority')).verification?.reasons).toMatchObject([{ code: 'risks' }]);
   });
 
   it('stops a strict hub until it has a new agent and a probe', async () => {

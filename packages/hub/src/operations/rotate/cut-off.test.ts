@@ -59,6 +59,7 @@ describe('a deadline', () => {
     await pass(shortestMs / 1_000, hosts, canary);
     expect(await acceptedHosts()).toEqual(['b', 'c', 'd']);
     expect(await showRotation(hub, 'master')).toMatchObject({ rotation: { phase: 'done' }, cutOff: ['a'] });
+    expect((await showRotation(hub, 'master')).verification?.reasons.map(({ code }) => code)).toContain('cut_off');
   });
 
   it('cannot be shortened to 11 s unless all hosts that have not switched are excluded', async () => {

@@ -21,7 +21,7 @@ import { kindOf } from './kind-of.ts';
 import { observeRotations } from './observe-rotations.ts';
 import { planRotation } from './plan.ts';
 import { probeHub, rotateSecret } from './rotation.fixture.ts';
-import { rollBackRotation, stepRotations } from './rotation.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from './rotation.ts';
 import { showRotation } from './show-rotation.ts';
 
 interface Played {
@@ -283,12 +283,56 @@ describe('Readable keys', () => {
   });
 });
 
+it.each([
+  ['every program has re-encrypted its data', {}, []],
+  ['a host is excluded', { exclude: ['b'] }, ['excluded']],
+])('says whether an encryption key is verified if %s', async (_name, terms, codes) => {
+  await create(ENCRYPTS);
+  await start(terms);
+  expect(await settle()).toBe('done');
+  expect((await showRotation(hub, 'key')).verification?.reasons.map(({ code }) => code)).toEqual(codes);
+});
+
+it.each([
+  [true, []],
+  [false, [{ code: 'risks', text: 'The rotation continued with the risk list_missing for run on b.' }]],
+])('verifies a signing key only if every program has its list (%s)', async (hasList, reasons) => {
+  b.file = { hasList };
+  await create(SIGNS);
+  await acceptUnverified(
+    hub,
+    'key',
+    { code: 'list_missing', reason: 'a test', inAdvance: true, who: ['all'] },
+    operator,
+  );
+  await start();
+  await settle();
+  await hub.wall.advance(2 * HOUR_MS);
+  expect(await settle()).toBe('done');
+  expect((await showRotation(hub, 'key')).verification).toMatchObject({ verified: hasList, reasons });
+});
+
+it('does not verify a leaked signing key if its deadline passes while a program still has it', async () => {
+  await create(SIGNS);
+  await start({ reason: 'leak', deadlineMs: hub.clock.now() + 3 * HOUR_MS, auto: 'to_disable' });
+  await settle();
+  await hub.wall.advance(2 * HOUR_MS);
+  expect(await settle()).toBe('observe');
+  await advanceRotation(hub, 'key', 'observe', operator);
+  b.file = { state: 'unreloaded', problem: 'reload_failed' };
+  expect(await settle()).toBe('disable, b token_file_not_reloaded');
+  await hub.wall.advance(HOUR_MS);
+  expect(await settle()).toBe('done');
+  expect((await showRotation(hub, 'key')).verification?.reasons).toMatchObject([{ code: 'phase_forced' }]);
+});
+
 it('ends a leaked signing key at its deadline, before the lifetime', async () => {
   await create(SIGNS);
   await start({ reason: 'leak', deadlineMs: hub.clock.now() + HOUR_MS });
   expect(await settle()).toBe('observe, key signatures_valid');
   await hub.wall.advance(HOUR_MS);
   expect([await settle(), states()]).toEqual(['done', ['destroyed', 'current']]);
+  expect((await showRotation(hub, 'key')).verification?.reasons).toMatchObject([{ code: 'phase_forced' }]);
 });
 
 it('rotates no encryption key without a list', async () => {

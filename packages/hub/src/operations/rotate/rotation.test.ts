@@ -73,6 +73,7 @@ describe('a rotation of the master key', () => {
     await heartbeatAll();
     await runUntil('done');
     expect(fleet.map(({ assignment }) => assignment?.accept.map(({ version }) => version))).toEqual([[2], [2], [2]]);
+    expect((await showRotation(hub, 'master')).verification).toEqual({ verified: true, reasons: [] });
     // The hub rejects the old version, but keeps its value until it is retired.
     expect(await states()).toEqual(['1 previous', '2 current']);
     await retireRotation(hub, 'master', { now: false, exclude: [] }, operator);

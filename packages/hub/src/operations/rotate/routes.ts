@@ -9,7 +9,6 @@ import { describeWithoutMessage } from '../../http/errors.ts';
 import type { Using } from '../../hub.ts';
 import { awaitAdoption } from '../../secrets/adoption/await-adoption.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
-import { listRotations } from '../../secrets/rotation/rotations.ts';
 import { awaitCheck, awaitValue } from '../issued-login/steps/await-issuer.ts';
 import { showAccessToSecret } from '../show-access/open-access.ts';
 import { acceptUnverified } from './accept-unverified.ts';
@@ -17,7 +16,7 @@ import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './c
 import { planRotation, showStop } from './plan.ts';
 import { retireDependents } from './retire-dependents.ts';
 import { advanceRotation, rollBackRotation, startRotation, stepRotation } from './rotation.ts';
-import { showRotation, toRotationRow } from './show-rotation.ts';
+import { listRotationsWithResults, showRotation } from './show-rotation.ts';
 
 export function registerRotationRoutes(
   on: OperatorRegister,
@@ -32,7 +31,7 @@ export function registerRotationRoutes(
     return planRotation(hub, name);
   });
   on(routes.retireDependents, ({ name, body, actor }) => retireDependents(hub, name, body, actor));
-  on(routes.listRotations, async () => ({ rotations: (await listRotations(hub.db, hub.vault)).map(toRotationRow) }));
+  on(routes.listRotations, async () => ({ rotations: await listRotationsWithResults(hub) }));
   on(routes.showRotation, async ({ name, query }) =>
     showRotation(hub, name, Number(query.perKind ?? Number.POSITIVE_INFINITY)),
   );

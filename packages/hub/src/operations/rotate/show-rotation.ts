@@ -21,7 +21,8 @@ import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
 import { reportedStores } from '../../secrets/dependents/reported.ts';
 import { readRotation, viewRegistry } from '../../secrets/master-key/view.ts';
-import { findRunning } from '../../secrets/rotation/rotations.ts';
+import { listVerified, showVerification } from '../../secrets/phases/verification.ts';
+import { findRunning, listRotations } from '../../secrets/rotation/rotations.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
@@ -72,6 +73,7 @@ export async function showRotation(
     ...(view.rotation.phase === 'observe' && (await showUnassigned(hub, rotation.secret))),
     verifyUntil: toTimeOrNull(kind.deadline(view)),
     ...(hub.secrets.refused(rotation.secret).includes(rotation.from) && { oldRevoked: true }),
+    ...(await showVerification(hub, view.rotation)),
     cutOff: await readCutOffOfLegs(hub, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
   };
@@ -148,6 +150,16 @@ export async function showReadiness(hub: Using<'evidence'>, checks: readonly Hub
     previousVerifiesUntil: toTimeOrNull(previousVerifiesUntilMs),
     problems: problems.map((problem) => ({ ...problem, hosts: [...problem.hosts] })),
   };
+}
+
+/** For `rotation list`, newest first. */
+export async function listRotationsWithResults(hub: Basics): Promise<(RotationRow & { verified?: boolean })[]> {
+  const rotations = await listRotations(hub.db, hub.vault);
+  const verified = await listVerified(hub, rotations);
+  return rotations.map((one) => ({
+    ...toRotationRow(one),
+    ...(one.phase === 'done' && { verified: verified.has(one.id) }),
+  }));
 }
 
 export function toRotationRow(rotation: Rotation): RotationRow {

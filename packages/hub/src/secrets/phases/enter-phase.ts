@@ -1,16 +1,26 @@
 /** Ends a phase of any kind of rotation, and records what the hub knew at that time. */
 
 import { type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
-import { assertReal, isRehearsal, judgePhase, type Rotation, type Unverified } from '@rollcall/core/rotation';
+import { toPhaseEnd } from '@rollcall/core/internal/verification';
+import {
+  AUTHORITY,
+  assertReal,
+  isRehearsal,
+  judgePhase,
+  type Rotation,
+  type Unverified,
+} from '@rollcall/core/rotation';
 import type { Actor } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
+import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
 import { quietWindowOf } from '../policy/policy.ts';
 import type { AuditDetails, ObservedRotation, RotationKind } from '../rotation/kind.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
 import { kindOfSecret } from '../versions/live-kind.ts';
 import { readDeparted } from './departed-hosts.ts';
+import { recordPhaseEnd } from './verification.ts';
 
 const cutOffHosts = keyedRecord<string[]>('cut_off');
 
@@ -38,6 +48,7 @@ export async function enterPhase<View extends ObservedRotation>(
   const cutOff = after.phase === 'disable' ? await recordCutOff(hub, tx, change) : [];
   await kind.enter(hub, tx, view, after);
   await hub.clock.save(tx);
+  const evidence = isRehearsal(after) ? undefined : summarizePhase(view, await readContext(hub, tx, after));
   await recordRotation(hub, tx, after, actor, action, {
     ...change.details,
     out_of: phase,
@@ -45,8 +56,25 @@ export async function enterPhase<View extends ObservedRotation>(
     notProven: kind.hostsBehind(view),
     ...(cutOff.length === 0 ? {} : { cutOff }),
     ...describeUnverified(view),
-    ...(!isRehearsal(after) && { evidence: summarizePhase(view, await readContext(hub, tx, after)) }),
+    ...(evidence && { evidence }),
   });
+  if (evidence === undefined) return;
+  const end = toPhaseEnd({ phase, next: after.phase, because }, evidence);
+  await recordPhaseEnd(hub, tx, after, end, () => readLeftBehind(hub, tx, change));
+}
+
+/** Returns the hosts that the rotation has locked out, and the participants for which it did not wait. */
+async function readLeftBehind<View extends ObservedRotation>(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  { kind, view, after }: PhaseChange<View>,
+): Promise<{ cutOff: readonly string[]; excluded: readonly string[] }> {
+  const cutOff = await awaitOrUnreadable(readCutOff(hub, tx, after));
+  const asleep = after.secret === AUTHORITY ? (kind.describeProgress(view, hub).asleep ?? []) : [];
+  return {
+    cutOff: cutOff === 'unreadable' ? ['an unknown number of hosts'] : cutOff,
+    excluded: [...after.excluded, ...asleep],
+  };
 }
 
 async function readContext(hub: Using<'evidence'>, tx: Tx, rotation: Rotation): Promise<PhaseContext> {

@@ -79,6 +79,18 @@ export async function listCompleted(db: Db, vault: Vault, secret: string, most: 
   return rows.map((row) => readOrUnreadable(() => decode(vault, row))).filter((one) => one !== 'unreadable');
 }
 
+/** For each secret, the rotation that created its current version, if that rotation is done. Omits damaged rows. */
+export async function listCompletedForCurrent(db: Db, vault: Vault): Promise<Rotation[]> {
+  const rows = await db
+    .selectFrom('secret_versions as v')
+    .innerJoin('rotations as r', (on) => on.onRef('r.secret', '=', 'v.secret').onRef('r.to_version', '=', 'v.version'))
+    .selectAll('r')
+    .where('v.state', '=', 'current')
+    .where('r.phase', '=', 'done')
+    .execute();
+  return rows.map((row) => readOrUnreadable(() => decode(vault, row))).filter((one) => one !== 'unreadable');
+}
+
 /** All rotations of one secret. Throws `store_unreadable` for a damaged row. */
 export async function listRotationsOf(db: Db, vault: Vault, secret: string): Promise<Rotation[]> {
   const rows = await db.selectFrom('rotations').selectAll().where('secret', '=', secret).execute();

@@ -2,19 +2,25 @@
 
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { deriveProofKey } from '@rollcall/core/internal/proofs';
+import { deriveReport, RecordSelection } from '@rollcall/core/internal/report';
 import { tokenFileDigest } from '@rollcall/core/keys';
 import { GROWING_BATCH } from '@rollcall/core/rotation';
 import type { MasterValue } from '@rollcall/core/seal';
 import type { ServiceReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { listAudit } from '../../audit/audit.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
+import { scrape } from '../../monitoring/metrics/metrics.fixture.ts';
+import { readSummaries } from '../../monitoring/summaries/read-summaries.ts';
+import { listNotices } from '../../monitoring/webhook/notices.ts';
 import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
+import { excludeRotation } from '../../operations/rotate/change-rotation.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { planRotation } from '../../operations/rotate/plan.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
-import { showRotation } from '../../operations/rotate/show-rotation.ts';
+import { listRotationsWithResults, showRotation } from '../../operations/rotate/show-rotation.ts';
 import { findRotation } from '../rotation/rotations.ts';
 
 const COUNTER = 'A'.repeat(22);
@@ -275,5 +281,131 @@ describe('a health check', () => {
     expect([await phase(), await blockers()]).toEqual(['switch', ['node-1/check service_not_probed']]);
     await rounds(2 + WINDOW_ROUNDS, healthOnly);
     expect([await phase(), await blockers()]).toEqual(['observe', []]);
+  });
+});
+
+describe('a finished rotation', () => {
+  const accept = (code: string) => acceptUnverified(hub, 'fleet', { code, reason: 'a test' }, operator);
+
+  async function finish(server: Server): Promise<void> {
+    await rounds(10 + WINDOW_ROUNDS, server);
+    if ((await phase()) === 'observe') await advanceRotation(hub, 'fleet', 'observe', operator);
+    await rounds(4, server);
+    expect(await phase()).toBe('done');
+  }
+
+  /** Returns the codes of the reasons, after checking that every place shows the same result. */
+  async function reasons(): Promise<string[] | undefined> {
+    const { rotation, verification } = await showRotation(hub, 'fleet');
+    const summary = (await readSummaries(hub)).find(({ name }) => name === 'fleet');
+    const notice = (await listNotices(hub, 0)).find(({ type }) => type === 'rotation.ended');
+    const metric = (await scrape(hub)).value('rollcall_rotation_verified{secret="fleet"}');
+    expect(summary?.verification).toEqual(verification && { rotation: rotation.id, ...verification });
+    expect(notice?.data['verification']).toEqual(verification);
+    expect(metric).toBe(verification && Number(verification.verified));
+    expect((await listRotationsWithResults(hub))[0]?.verified).toBe(verification?.verified);
+    return verification?.reasons.map(({ code }) => code);
+  }
+
+  async function expectReasons(...codes: string[]): Promise<void> {
+    expect(await reasons()).toEqual(codes);
+    const selection = new RecordSelection((await showRotation(hub, 'fleet')).rotation.id);
+    for (const record of await listAudit(hub.db, 0, 500)) selection.add(record);
+    const gaps = deriveReport(selection, 'test')?.legs[0]?.notProven.map(({ code }) => code);
+    expect(gaps).toEqual(expect.arrayContaining(codes));
+  }
+
+  const announced = async () => (await listNotices(hub, 0)).find(({ type }) => type === 'rotation.ended')?.text;
+
+  it('is verified if its check has passed, also after a restart of the hub', async () => {
+    await reachObserve();
+    expect(await reasons()).toBeUndefined();
+    hub = await hub.restart();
+    await finish(quiet);
+    hub = await hub.restart();
+    await expectReasons();
+    expect(await announced()).toBe('The rotation of fleet is done. It is verified.');
+  });
+
+  it('is not verified by a health check', async () => {
+    await start(healthOnly);
+    await rounds(3, healthOnly);
+    await accept('no_service');
+    await finish(healthOnly);
+    await expectReasons('no_service');
+    expect(await announced()).toMatch(/^The rotation of fleet is done\. It is not verified\. No server was tested/);
+  });
+
+  it('is verified if the accepted risk concerns only callers', async () => {
+    const uncounted: Server = (host) => ({ ...quiet(host), usage: null });
+    await start(uncounted);
+    const risk = { code: 'usage_unreported', reason: 'a test', inAdvance: true, who: ['all'] };
+    await acceptUnverified(hub, 'fleet', risk, operator);
+    await finish(uncounted);
+    await expectReasons();
+  });
+
+  it('is verified by a server with one version', async () => {
+    await start(oneVersion);
+    await rounds(3, oneVersion);
+    await accept('one_version');
+    await finish(oneVersion);
+    await expectReasons();
+  });
+
+  it.each([
+    [false, []],
+    [true, ['excluded', 'refusal_unseen']],
+  ])('needs the test of a second server (excluded: %s)', async (isExcluded, codes) => {
+    hosts.push(await joinNew(hub, 'node-2'));
+    await reachObserve();
+    if (isExcluded) {
+      hosts.pop();
+      await excludeRotation(hub, 'fleet', { exclude: ['node-2'], reason: 'offline' }, operator);
+    }
+    await finish(quiet);
+    await expectReasons(...codes);
+    if (isExcluded) expect(await announced()).toContain('did not wait for `node-2`.');
+  });
+
+  it.each([
+    [false, []],
+    [true, ['phase_forced', 'refusal_unseen']],
+  ])('after a leak is verified unless its deadline ends a phase (late: %s)', async (isLate, codes) => {
+    await importToken(hub);
+    await rounds(3, quiet);
+    const deadlineMs = hub.clock.now() + 10 * MINUTE_MS;
+    await rotateSecret(hub, { secret: 'fleet', reason: 'leak', deadlineMs, auto: 'to_disable' });
+    if (isLate) await rounds((10 * MINUTE_MS) / heartbeatMs, quiet);
+    await finish(quiet);
+    await expectReasons(...codes);
+  });
+
+  it.each([
+    ['an earlier release has finished it', "delete from meta where key like 'verification %'"],
+    ['its result is damaged', "update meta set value = '{\"gaps\":[] }' where key like 'verification %'"],
+  ])('is not verified if %s', async (_name, statement) => {
+    await reachObserve();
+    await finish(quiet);
+    hub.tamper(statement);
+    expect(await reasons()).toEqual(['not_recorded']);
+  });
+
+  it('ends, but is not verified, if the record of its earlier phases is damaged', async () => {
+    await reachObserve();
+    hub.tamper("update meta set value = '[]' where key like 'phase_ends %'");
+    await finish(quiet);
+    expect(await reasons()).toEqual(['not_recorded']);
+  });
+
+  it('has no result once it is rolled back', async () => {
+    await reachObserve();
+    await finish(quiet);
+    await rollBackRotation(hub, 'fleet', 'a test', operator);
+    expect(await reasons()).toBeUndefined();
+    await rounds(10 + WINDOW_ROUNDS, quiet);
+    await advanceRotation(hub, 'fleet', 'reverting', operator);
+    await rounds(4, quiet);
+    expect([await phase(), await reasons()]).toEqual(['rolled_back', undefined]);
   });
 });
