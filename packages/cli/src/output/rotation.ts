@@ -88,7 +88,16 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
   const { rotation } = status;
   return [
     ...wrap(headlineOf(status), view.width).map(view.style.bold),
-    ...formatFields([...fields, ...formatIssuerProgress(status), ...reportField(rotation), ...undoField(status)], view),
+    ...formatFields(
+      [
+        ...verificationFields(status, view),
+        ...fields,
+        ...formatIssuerProgress(status),
+        ...reportField(rotation),
+        ...undoField(status),
+      ],
+      view,
+    ),
     ...formatHostsAhead(rotation.secret, status, view),
     ...(isAdvancing(rotation.phase) ? formatLikelyKey(rotation.secret, status, view) : []),
     ...formatVerdict(status, view, detail),
@@ -116,6 +125,18 @@ export function formatEarlierDeadline(rotation: RotationRow, view: View): readon
   const isDue = deadline !== null && Date.parse(deadline) - view.nowMs < TIME_TO_TYPE_MS;
   const advice = isDue ? undefined : describeEarlierDeadline(rotation);
   return advice === undefined ? [] : wrap(advice, view.width);
+}
+
+/** A hub before 0.7.0 does not say whether a rotation is verified. */
+function verificationFields({ verification }: RotationStatus, { style }: View): Field[] {
+  if (verification === undefined) return [];
+  if (verification.verified) return [['result', 'verified']];
+  return [
+    ['result', { text: 'not verified', paint: style.warn }],
+    ...verification.reasons.map(
+      ({ text, nextStep }): Field => ['', printable(nextStep ? `${text} ${nextStep}` : text)],
+    ),
+  ];
 }
 
 function reportField(rotation: RotationRow): Field[] {

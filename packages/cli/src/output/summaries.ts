@@ -6,7 +6,7 @@ import {
   describeSummary,
   summarizeDeclaration,
 } from '@rollcall/core/internal/summary';
-import { countOf } from '@rollcall/core/wording';
+import { countOf, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import { indented, type View, wrap } from './page.ts';
@@ -33,7 +33,8 @@ export function formatSummaries(summaries: readonly SecretSummary[], view: View)
       below: [
         ...(declared === '' ? [] : indented(declared, view, 2)),
         ...(isWide ? [] : [`  rotation now: ${readiness}`]),
-        ...warningsOf(summary)
+        ...(summary.verification?.verified ? ['  last rotation: verified'] : []),
+        ...[...describeUnverified(summary), ...warningsOf(summary)]
           .flatMap((text) => indented(text, view, 2))
           .map(view.style.warn),
       ],
@@ -53,11 +54,13 @@ export function formatExtendedVersions(
 ): string[] {
   const byName = new Map(summaries.map((summary) => [summary.name, summary]));
   const hasDeclared = summaries.some((summary) => summarizeDeclaration(summary) !== '');
+  const hasResult = summaries.some(({ verification }) => verification !== undefined);
   const extend = (summary: SecretSummary): Cell[] => [
     ...cellsOf(summary, view),
     describeSummary(summary, view.nowMs).readiness,
     formatAttention(summary),
     ...(hasDeclared ? [summarizeDeclaration(summary) || '-'] : []),
+    ...(hasResult ? [formatResult(summary)] : []),
   ];
   const rows = secrets.flatMap(({ name, versions }) =>
     versions.map((version) => {
@@ -66,7 +69,14 @@ export function formatExtendedVersions(
     }),
   );
   return formatTable(
-    [...versionColumns, ...columns, READINESS, { title: 'ATTENTION' }, ...(hasDeclared ? [{ title: 'DECLARED' }] : [])],
+    [
+      ...versionColumns,
+      ...columns,
+      READINESS,
+      { title: 'ATTENTION' },
+      ...(hasDeclared ? [{ title: 'DECLARED' }] : []),
+      ...(hasResult ? [{ title: 'LAST ROTATION' }] : []),
+    ],
     rows,
     Infinity,
   );
@@ -75,6 +85,20 @@ export function formatExtendedVersions(
 function cellsOf(summary: SecretSummary, view: View): Cell[] {
   const { kind, age, limit, next } = describeSummary(summary, view.nowMs);
   return [kind, summary.owner ?? '-', age + limit, next];
+}
+
+/** Shows the first reason. The status of the rotation has the others, and the next steps. */
+function describeUnverified({ verification }: SecretSummary): string[] {
+  if (verification === undefined || verification.verified) return [];
+  const { reasons, rotation } = verification;
+  const reason = printable(reasons[0]?.text ?? '');
+  return [`last rotation: not verified. ${reason} See ${citeCommand('rotation status', rotation)}.`];
+}
+
+function formatResult({ verification }: SecretSummary): string {
+  if (verification === undefined) return '-';
+  const codes = new Set(verification.reasons.map(({ code }) => code));
+  return verification.verified ? 'verified' : `not verified (${[...codes].join(', ')})`;
 }
 
 function warningsOf(summary: SecretSummary): string[] {

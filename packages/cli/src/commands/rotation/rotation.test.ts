@@ -630,3 +630,27 @@ it('rollcall rotation rollback exits 3 until all hosts have reported after a res
   const run = await transcript(['rotation', 'rollback', 'fleet', '--reason', 'test', '--yes'], { answers });
   expect(run).toMatchObject({ exit: 3, stderr: expect.stringContaining('hosts_unreported') });
 });
+
+describe.each(['status', 'watch'])('rollcall rotation %s of a finished rotation', (verb) => {
+  const reasons = [{ code: 'no_service', text: 'No server was tested.', nextStep: 'Connect it.' }];
+  const run = (showRotation: RotationStatus, ...flags: string[]) =>
+    transcript(['rotation', verb, 'master', ...flags], { answers: { showRotation } });
+
+  it('says that it is verified, below the usual headline', async () => {
+    const { exit, stdout } = await run({ ...done, verification: { verified: true, reasons: [] } });
+    expect(exit).toBe(0);
+    expect(stdout).toMatch(/^master 3 → 4: done\n {2}result +verified$/m);
+  });
+
+  it('says why it is not verified, and keeps its exit code', async () => {
+    const status = { ...done, verification: { verified: false, reasons } };
+    const { exit, stdout } = await run(status);
+    expect(exit).toBe(0);
+    expect(stdout).toMatch(/^master 3 → 4: done\n {2}result +not verified\n +No server was tested\. Connect it\.$/m);
+    expect((await run(status, '--json')).json).toMatchObject({ verification: { verified: false, reasons } });
+  });
+
+  it('claims nothing for an older hub', async () => {
+    expect((await run(done)).stdout).not.toContain('verified');
+  });
+});

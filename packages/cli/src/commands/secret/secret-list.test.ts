@@ -66,3 +66,19 @@ it('names the database of a login, and the obstacle in a pipe', async () => {
   const { stdout } = await transcript(words, { answers: { listSecrets, listSummaries } });
   expect(stdout).toMatch(/PostgreSQL login .* version rejected \(see rotation plan\)$/m);
 });
+
+it.each([
+  [[], 'last rotation: verified\n', 'verified'],
+  [
+    [{ code: 'no_service', text: 'No server was tested.' }],
+    'last rotation: not verified. No server was tested. See\n  `rollcall rotation status r-1`.\n',
+    'not verified (no_service)',
+  ],
+])('says whether the last rotation is verified: %j', async (reasons, line, cell) => {
+  const verification = { rotation: 'r-1', verified: reasons.length === 0, reasons };
+  const extended = { listSecrets, listSummaries: { summaries: [{ ...summary, verification }] } };
+  expect((await transcript([...words, '--no-color'], { answers: extended, terminal: [] })).stdout).toContain(line);
+  const piped = (await transcript(words, { answers: extended })).stdout.split('\n');
+  expect(piped[0]).toMatch(/ATTENTION +LAST ROTATION$/);
+  expect(piped.filter((row) => row.endsWith(`  ${cell}`))).toHaveLength(1);
+});
