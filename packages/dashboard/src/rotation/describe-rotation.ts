@@ -91,5 +91,13 @@ export function stateOf(status: RotationStatus): readonly [Tone, string] {
   if (unconfirmed !== undefined) return ['bad', 'Not confirmed by all hosts'];
   if (judgePhase(status).unverified.length > 0) return ['warn', 'Ended, but unverified'];
   if (status.innerTokens?.some(({ isRetired }) => isRetired)) return ['warn', 'Ended, but an inner token remains'];
-  return rotation.phase === 'done' ? ['good', 'Done'] : ['neutral', 'Rolled back'];
+  if (rotation.phase !== 'done') return ['neutral', 'Rolled back'];
+  return [status.verification?.verified ? 'good' : 'warn', 'Done'];
+}
+
+/** For the list of earlier rotations, which has no room for reasons. */
+export function resultOf({ phase, verified }: { phase: string; verified?: boolean }): readonly [Tone, string] {
+  if (phase !== 'done') return ['neutral', 'Rolled back'];
+  if (verified === undefined) return ['neutral', 'Done'];
+  return verified ? ['good', 'Done, verified'] : ['warn', 'Done, not verified'];
 }

@@ -8,7 +8,7 @@ import { Loaded } from '../ui/loaded.tsx';
 import { Page } from '../ui/page.tsx';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
-import { isRunning, titleOf } from './describe-rotation.ts';
+import { isRunning, resultOf, titleOf } from './describe-rotation.ts';
 import { Issuers } from './issuers.tsx';
 import { RefusedCallers } from './refused-callers.tsx';
 import { RunningRotations } from './running-rotations.tsx';
@@ -46,11 +46,14 @@ function EndedRotations({ rotations }: { readonly rotations: readonly RotationRo
         keyOf={({ id }) => id}
         columns={{
           Rotation: (rotation) => <a href={links.rotation(rotation.id)}>{titleOf(rotation)}</a>,
-          Result: ({ phase }) => (
-            <Badge tone={phase === 'done' ? 'good' : 'neutral'} isPlain>
-              {phase === 'done' ? 'Done' : 'Rolled back'}
-            </Badge>
-          ),
+          Result: (rotation) => {
+            const [tone, result] = resultOf(rotation);
+            return (
+              <Badge tone={tone} isPlain>
+                {result}
+              </Badge>
+            );
+          },
           Reason: ({ reason }) => reason,
           Excluded: ({ excluded }) => excluded.length,
           Started: ({ startedAt }) => <Age time={startedAt} />,

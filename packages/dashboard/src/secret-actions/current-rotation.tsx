@@ -8,6 +8,7 @@ import { fewBlockers } from '../rotation/group-blockers.ts';
 import { LeftBehind } from '../rotation/left-behind.tsx';
 import { NextStep, ReportHint } from '../rotation/next-step.tsx';
 import { Timeline } from '../rotation/timeline.tsx';
+import { VerificationNotice } from '../rotation/verification-notice.tsx';
 import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
 import { Card } from '../ui/card.tsx';
@@ -73,6 +74,7 @@ function Rotation({ status }: { readonly status: RotationStatus }) {
           <Blockers status={status} list="unverified" prefix="Unverified: " most={LISTED_BLOCKERS} rest={rest} />
         </>
       )}
+      <VerificationNotice status={status} />
       <ReportHint rotation={rotation} />
     </Card>
   );

@@ -4,7 +4,7 @@ import type { ComponentChildren, JSX } from 'preact';
 import { links } from '../app/address.ts';
 import { useNowMs } from '../app/live.tsx';
 import { Untrusted } from '../ui/prose.tsx';
-import { SecretAge, SecretNeeds, SecretReadiness } from './summary-cells.tsx';
+import { SecretAge, SecretNeeds, SecretReadiness, SecretVerification } from './summary-cells.tsx';
 
 const columns = Object.entries<(summary: SecretSummary, nowMs: number) => ComponentChildren>({
   Secret: ({ name }) => <a href={links.secret(name)}>{name}</a>,
@@ -19,7 +19,12 @@ const columns = Object.entries<(summary: SecretSummary, nowMs: number) => Compon
     </>
   ),
   Owner: ({ owner }) => (owner === null ? <span class="muted">none</span> : <Untrusted text={owner} />),
-  Age: (summary) => <SecretAge summary={summary} />,
+  Age: (summary) => (
+    <>
+      <SecretAge summary={summary} />
+      <SecretVerification summary={summary} />
+    </>
+  ),
   'Next rotation': (summary, nowMs) => (
     <span class={summary.schedule === null ? 'muted' : ''}>{describeSummary(summary, nowMs).next}</span>
   ),

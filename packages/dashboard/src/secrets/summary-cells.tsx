@@ -3,6 +3,7 @@ import { describeSummary, type Readiness } from '@rollcall/core/internal/summary
 import { printable } from '@rollcall/core/wording';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import type { JSX } from 'preact';
+import { links } from '../app/address.ts';
 import { useLostAtMs, useNowMs } from '../app/live.tsx';
 import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
@@ -37,6 +38,21 @@ export function SecretAge({ summary }: Props): JSX.Element {
       <span title={hint}>{words.age}</span>
       <span class="muted">{words.limit}</span> {overdue && <Badge tone="warn">Overdue</Badge>}
     </>
+  );
+}
+
+/** Links to the rotation that created the current version. Its page has all reasons. */
+export function SecretVerification({ summary: { verification } }: Props): JSX.Element | null {
+  if (verification === undefined) return null;
+  const { rotation, verified, reasons } = verification;
+  return (
+    <div>
+      <a href={links.rotation(rotation)} title={reasons[0] && printable(reasons[0].text)}>
+        <Badge tone={verified ? 'good' : 'warn'} isPlain>
+          {verified ? 'verified' : 'not verified'}
+        </Badge>
+      </a>
+    </div>
   );
 }
 
