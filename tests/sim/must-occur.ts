@@ -347,6 +347,14 @@ export const mustOccur: Readonly<Record<string, MustOccur>> = {
     minSeeds: 12,
     events: ['a rotation finished', 'only an awaited caller held a rotation', 'a weekly job was fixed'],
   },
+  verified: {
+    minSeeds: 6,
+    events: [
+      'verified: every host is online',
+      'not verified: a client is offline',
+      'not verified: a server is offline',
+    ],
+  },
   wakeups: withWakeups,
   turnover: withTurnover,
   restores: withRestores,

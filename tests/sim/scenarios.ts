@@ -10,6 +10,7 @@ import { fleetScripts } from './fleet/scripts.ts';
 import { runHiddenCallers } from './hidden-callers/scenario.ts';
 import { hiddenCallerScripts } from './hidden-callers/scripts.ts';
 import { runUnattended } from './hidden-callers/unattended.ts';
+import { runVerified } from './hidden-callers/verified.ts';
 import type { InitialHub } from './init-hub.ts';
 import { runIssued } from './issuers/scenario.ts';
 import { issuerScripts } from './issuers/scripts.ts';
@@ -54,6 +55,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     runHiddenCallers(seed, hub, { maxInterval: 0.5, isWorstCase: true }, script),
   ),
   unattended: define(runUnattended),
+  verified: define(runVerified),
   wakeups: define(runWakeups),
   turnover: define(runTurnover, turnoverScripts),
   restores: define(runRestores, restoreScripts),

@@ -26,6 +26,8 @@ export const ceilings: Readonly<Record<string, Ceilings>> = {
     'token convergence': 70,
     'trust before signing': 10,
   },
+  // Two of three seeds exclude one of the two hosts.
+  verified: { containment: 45 },
   restores: { calls: 45, containment: 15, convergence: 0, 'proof by use': 10, 'token convergence': 35 },
   'lost-leak': { calls: 55, containment: 15, convergence: 0, 'proof by use': 0, 'token convergence': 0 },
   issuers: { 'calls to the vendor': 5 },

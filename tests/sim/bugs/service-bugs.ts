@@ -37,6 +37,15 @@ export const serviceBugs: readonly Bug[] = [
     ...hiddenCaller,
   },
   {
+    name: 'excluded-is-verified',
+    description: 'a rotation counts as verified although it has left a client with the old version',
+    file: 'core/dist/report/verification.js',
+    from: "!name.startsWith('caller:')",
+    to: "!name.startsWith('caller:') && !BUG()",
+    scenario: 'verified',
+    breaks: 'verified',
+  },
+  {
     name: 'rhythm-is-forgotten',
     description: 'an unattended rotation does not wait for a job that last ran before its start',
     file: 'core/dist/rotation/callers/settle.js',

@@ -18,6 +18,10 @@ it('ends unattended rotations without refusing a known caller', TIMEOUT, () => {
   expectTwoRotationsPerSeed(expectScenarioToPass('unattended', { sweep: 12 }));
 });
 
+it('reports a rotation as verified only if every server accepts every client', TIMEOUT, () => {
+  expectScenarioToPass('verified', { sweep: 12 });
+});
+
 it('fails if callers pause for longer than the quiet window', TIMEOUT, () => {
   expectControlToFail('rare-callers', /was cut off unannounced/);
 });

@@ -77,10 +77,12 @@ export function createWorld(
   return new World(dice, withScript(knobs, script), initialHub, tokens);
 }
 
-export async function setUp(world: World, usedBy = ['all']): Promise<void> {
+/** Each host runs a service, except for `clients`. */
+export async function setUp(world: World, usedBy = ['all'], clients: readonly string[] = []): Promise<void> {
   const { dice, scheduler } = world;
   const machines = HOSTS.map((host) => world.addMachine(host, host));
   for (const [index, machine] of machines.entries()) {
+    if (clients.includes(machine.name)) continue;
     const integration = world.knobs.choices.integrations?.[index] ?? dice.pick(integrations);
     machine.service = new Service(integration, scheduler, machine.clock);
   }
