@@ -114,6 +114,7 @@ describe.skipIf(chromiumPath === undefined)('a new user (needs chromium on the P
       withinMs: PATIENTLY.timeout,
     });
     await page.getByRole('region', { name: 'Rotation to version 2' }).getByText('Done', { exact: true }).waitFor();
+    await page.getByText('This rotation is verified').waitFor();
     expect((await readRotation(fleet)).rotation).toMatchObject({ phase: 'done', excluded: [] });
     expect([await api.call(worker.tokenToSend(), JOB), await api.call(OLD_TOKEN, 'curl/8')]).toEqual([200, 401]);
     const { stdout } = await fleet.rollcall('rotation', 'report', SECRET);

@@ -92,6 +92,11 @@ describe.skipIf(chromiumPath === undefined)('the person on call (needs chromium 
 
     await confirm(await openDialog(page, 'Disable version 1'));
     await page.getByText('Done', { exact: true }).waitFor();
+    await page
+      .locator('.notice', { hasText: 'This rotation is not verified' })
+      .getByText('No server was tested')
+      .waitFor();
+    expect(await findBarriers(page)).toEqual([]);
     expect((await readRotation(fleet)).rotation.phase).toBe('done');
   });
 
