@@ -17,6 +17,8 @@ export async function buildDashboard(outDir = 'dist'): Promise<Rolldown.Rolldown
       // The first versions with `light-dark()` and `AbortSignal.any`.
       target: ['chrome123', 'firefox124', 'safari17.5'],
       modulePreload: { polyfill: false },
+      // The styles of the charts and the map are small, and compress better together with the others.
+      cssCodeSplit: false,
       // The content security policy forbids `data:` URLs.
       assetsInlineLimit: 0,
     },
