@@ -137,7 +137,7 @@ function sourcesKey() {
 function sourceFiles() {
   const top = readdirSync(root).filter((name) => /^(tsconfig.*|package)\.json$/.test(name));
   const files = top.map((name) => join(root, name));
-  for (const folder of ['packages', 'bench', 'integrations/typescript']) walk(join(root, folder), files);
+  for (const folder of ['packages', 'bench', 'tests/sim', 'integrations/typescript']) walk(join(root, folder), files);
   return files.sort();
 }
 
