@@ -36,9 +36,12 @@ export const hostsHaveTimeToSwitch: Check = {
       const endsMs = nowMs + (verify_until ?? 0) - hubNowMs;
       const former = known.get(version);
       const isSame = former !== undefined && equalBytes(former.master, master);
+      // After one change of the time, `endsMs` is only a lower bound, so a second change needs the stored deadline.
+      const isRunning =
+        (former?.endsMs ?? 0) > nowMs || (before.masterVersions.get(version)?.verify_until ?? 0) > hubNowMs;
       if (!isSame) known.set(version, { master, sinceMs: nowMs, endsMs, mayEndNow: false });
       // A deadline that has passed stays passed, so only a running one gives hosts new time.
-      else if (isTimeChanged && former.endsMs > nowMs)
+      else if (isTimeChanged && isRunning)
         known.set(version, { master, sinceMs: nowMs, endsMs: nowMs, mayEndNow: isLeaked(after, version) });
       else if (before.masterVersions.get(version)?.verify_until !== verify_until)
         known.set(version, { ...former, endsMs });

@@ -16,7 +16,10 @@ const lastReading = new WeakMap<Hub, { readonly nowMs: number; readonly epoch: n
 const rewoundEpochs = new WeakMap<World, readonly number[]>();
 /** Hubs that have just committed `hub accept-time`. */
 const accepting = new WeakSet<Hub>();
-/** The epoch in which a hub stored an earlier time and moved its deadlines. That time applies from the next epoch. */
+/**
+ * The epoch that each replica was in when one of them stored an earlier time and moved the deadlines. Until its next epoch, a
+ * replica still has the later time and the deadlines that belong to it.
+ */
 const settingBack = new WeakMap<Hub, number>();
 /** When each master key expired, by version and value. */
 const ended = new WeakMap<World, Map<string, number>>();
@@ -53,7 +56,8 @@ const hubTimeNeverGoesBack: Check = {
     if (hub !== undefined && isAccepted && after.timesAccepted > before.timesAccepted)
       rewoundEpochs.set(world, [...(rewoundEpochs.get(world) ?? []), hub.epoch + 1]);
     const isBack = after.clockFloorMs < before.clockFloorMs;
-    if (isBack && hub !== undefined && after.timesAccepted > before.timesAccepted) settingBack.set(hub, hub.epoch);
+    if (isBack && after.timesAccepted > before.timesAccepted)
+      for (const { hub: replica } of world.replicas) if (replica !== undefined) settingBack.set(replica, replica.epoch);
     assertThat(!isBack || isAccepted, 'hub clock', () => `the floor of hub time went back to ${after.clockFloorMs}`);
   },
 };

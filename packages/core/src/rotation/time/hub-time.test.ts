@@ -235,6 +235,8 @@ describe('clockTransitions', () => {
   const corrected = read(wrong, { wallMs: correctedMs, monotonicMs: 0 });
   const timeAt = (nowMs: number) => ({ nowMs, aheadMs: 0, monotonicMs: 7 });
   const accepted = accept(corrected, timeAt(correctedMs));
+  const running = start({ floorMs, rewinds: 1 }, { wallMs: floorMs, monotonicMs: 0 });
+  const rewound = follow(running, { floorMs: floorMs - 120_000, rewinds: 2 });
 
   it.each([
     ['a correction waits', corrected, { time: { nowMs: floorMs }, hasMissedDowntime: true, correctedMs }],
@@ -253,7 +255,17 @@ describe('clockTransitions', () => {
     [
       'a rewind is followed',
       follow(corrected, { floorMs: 5, rewinds: 2 }),
-      { time: { nowMs: 5 }, rewinds: 2, hasMissedDowntime: false, correctedMs: 0 },
+      { time: { nowMs: 5 }, rewinds: 2, correctedMs: 0 },
+    ],
+    [
+      'after a rewind, a replica with the same time needs no correction',
+      read(rewound, { wallMs: floorMs - 120_000, monotonicMs: 0 }),
+      { time: { nowMs: floorMs - 120_000, aheadMs: 0 }, hasMissedDowntime: false },
+    ],
+    [
+      'after a rewind, a replica whose clock is still ahead waits until it has moved the deadlines',
+      read(rewound, { wallMs: floorMs, monotonicMs: 0 }),
+      { time: { nowMs: floorMs - 120_000, aheadMs: 120_000 }, hasMissedDowntime: true },
     ],
   ])('%s', (_name, state, expected) => {
     expect(state).toMatchObject(expected);

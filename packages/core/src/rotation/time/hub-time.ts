@@ -33,7 +33,10 @@ export interface ClockState {
   /** The next start continues at this time or later. */
   readonly savedMs: number;
   readonly savedMonotonic: number;
-  /** Holds only once for each start. Otherwise, a wall clock that keeps jumping could postpone a deadline forever. */
+  /**
+   * Whether the hub must move its deadlines before it catches up with its wall clock. This holds only once for each start
+   * or rewind. Otherwise, a wall clock that keeps jumping could postpone a deadline forever.
+   */
   readonly hasMissedDowntime: boolean;
   /** The latest time that a corrected wall clock has shown. The clock can go wrong again before the hub catches up. */
   readonly correctedMs: number;
@@ -65,9 +68,11 @@ export const clockTransitions = {
   follow(state: ClockState, stored: StoredTime): ClockState {
     if (!supersedesTime(stored, { floorMs: state.time.nowMs, rewinds: state.rewinds })) return state;
     const time = { ...state.time, nowMs: stored.floorMs };
-    // The replica that stored the jump has moved the deadlines.
-    const hasMissedDowntime = state.hasMissedDowntime && !isTimeJump(state.time, time);
-    const correctedMs = stored.rewinds > state.rewinds ? 0 : state.correctedMs;
+    const isRewound = stored.rewinds > state.rewinds;
+    // The replica that stored a jump has moved the deadlines to its own time. After a rewind, this replica's wall clock
+    // may still be ahead of that time, so it must move the deadlines again before it catches up.
+    const hasMissedDowntime = isRewound || (state.hasMissedDowntime && !isTimeJump(state.time, time));
+    const correctedMs = isRewound ? 0 : state.correctedMs;
     return { ...state, time, rewinds: stored.rewinds, savedMs: stored.floorMs, hasMissedDowntime, correctedMs };
   },
 
