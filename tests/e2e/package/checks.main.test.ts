@@ -188,6 +188,21 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect(await server.ask(next)).toBe('200');
   });
 
+  it('that answers only POST rotates behind a front that sends that method', async () => {
+    const server = await deploy('inbox', { quirk: 'post-only', settings: '' });
+    const post = (token: string) =>
+      machine.run(`curl -so /dev/null -w '%{http_code}' -X POST -H 'X-Token: ${token}' ${server.url}`);
+    const check = `sed "s/^/X-Token: /" "$SECRET_FILE" | curl -fsS -X POST -H @- ${server.url}`;
+    const connect = (readyPath: string) =>
+      machine.run(`rollcall service connect inbox --listen ${new URL(server.url).host} --header X-Token --share-port \\
+        --ready-path '${readyPath}' --check '${check}' --start-timeout 3s --yes 2>&1`);
+    await expect(connect('/')).rejects.toThrow('run_port_unguarded');
+    await connect('POST /');
+    await server.start();
+    await server.finished();
+    expect([await post(server.first), await post(await server.current())]).toEqual(['401', '200']);
+  });
+
   it('stops a rotation with one_version until it is connected with a secondary', async () => {
     const server = await deploy('later');
     await server.connect('--reload-unit later --yes');

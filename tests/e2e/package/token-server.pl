@@ -24,6 +24,7 @@ sub answer {
     my ($request) = @_;
     return -e "$path.no-metrics" ? 503 : (200, "second_hits_total $secondary_hits\n") if $request =~ m{^GET /metrics};
     return 200 if $request =~ m{^GET /health};
+    return 405 if $quirk eq 'post-only' && $request !~ /^POST /;
     my $token = $request =~ /^X-Token: (\S+)/mi ? $1 : '';
     my $is_primary = grep { $_ eq $token } @primary;
     my $is_secondary = !$is_primary && grep { $_ eq $token } @secondary;

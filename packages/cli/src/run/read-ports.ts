@@ -1,5 +1,6 @@
 /** Checks the flags of `rollcall run` that describe its ports, and where requests have the secret. */
 import { resolve } from 'node:path';
+import { parseReadyRequest } from '@rollcall/core/internal/run';
 import type { Address, Places, Port, PortPlan, ProxyPlan } from '@rollcall/run/internal/launch';
 import { usageError } from '../usage-error.ts';
 import { check, DEFAULTS, type RunOptions, readAddress, readListen, readTimeout } from './read-options.ts';
@@ -80,7 +81,7 @@ function readPorts(flag: string, addresses: readonly string[], options: RunOptio
       `${flag} and --to are the same address`,
       'Move the program to another port, and name that in --to.',
     );
-  for (const path of readyPaths) if (path !== undefined) checkPath(path.replace('?', ''));
+  for (const path of readyPaths) if (path !== undefined) checkPath(parseReadyRequest(path).path.replace('?', ''));
   if (!/^\d{1,6}$/.test(holdLimit)) throw usageError('--hold-limit must be a whole number below a million');
   const byAddress = new Map(
     listens.map((listen, at) => [`${listen.host} ${listen.port}`, { listen, to: tos[at], readyPath: readyPaths[at] }]),

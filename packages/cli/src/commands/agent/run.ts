@@ -94,7 +94,7 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     { flags: '--exempt-path <path...>', description: 'exact path that needs no token' },
     {
       flags: '--ready-path <path>',
-      description: 'harmless path that shows that the program has started (default: / with --listen)',
+      description: "harmless path that shows that the program has started, or 'POST /PATH' (default: / with --listen)",
       repeats: true,
     },
     { flags: '--trusted-proxy <network...>', description: 'proxy whose X-Forwarded-For names the caller' },

@@ -120,6 +120,19 @@ it.each([
   expect([await serve(OLD, false), await serve(OLD)]).toEqual([readiness.replace('unguarded', 'waiting'), readiness]);
 });
 
+it.each([
+  ['/report', 'unguarded'],
+  ['POST /report', 'ready'],
+])('with --ready-path %s, takes a program that answers only POST as %s', async (readyPath, readiness) => {
+  const port = await reservePort();
+  await listen(port.to, ({ method, url, headers: { authorization } }, response) => {
+    const isKnown = method === 'POST' && url === '/report';
+    response.writeHead(isKnown ? (authorization?.endsWith(OLD.token) ? 200 : 401) : 405).end();
+  });
+  const { serve } = await startFront({ ports: [{ ...port, readyPath }], sharesPort: true });
+  expect(await serve(OLD)).toBe(readiness);
+});
+
 it('stops sharing the port of a program that no longer checks its token', async () => {
   const { program, restart, statusWith } = await start();
   program.isOpen = true;

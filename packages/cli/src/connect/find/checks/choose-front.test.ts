@@ -104,7 +104,7 @@ it('proposes a front and a check for a server that checks the token only in a PO
   const example = `curl -X POST -H 'X-Key: TOKEN' :8000/jobs`;
   const { check, flags } = await converse(checkedServer(PLAIN_PORT).server, example);
   expect(check?.command).toContain('-X POST http://127.0.0.1:8000/jobs');
-  expect(flags).toMatchObject({ listen: [':8000'], header: ['X-Key'] });
+  expect(flags).toMatchObject({ listen: [':8000'], header: ['X-Key'], readyPath: ['POST /jobs'] });
   const open = await converse(checkedServer(PLAIN_PORT, { isHealthOnly: true }).server, example);
   expect([open.check, open.flags]).toEqual([undefined, undefined]);
   expect(open.questions[1]).toContain('also succeeds with a wrong token');

@@ -1,6 +1,7 @@
 /** Finds out how a server checks a secret, by asking its own ports, and else the operator. The result is a front, a check or both. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { READY_METHODS } from '@rollcall/core/internal/run';
 import { type Flags, joinPlaces, type Places, type TriedCheck } from '../target.ts';
 import { toCheckCommand } from './curl-check.ts';
 import { type Candidate, type Check, findCheck, USUAL_PATHS } from './find-check.ts';
@@ -43,7 +44,6 @@ export type Ask = (question: string) => Promise<string>;
 
 const ATTEMPTS = 3;
 const NO_SECRET = 'No secret of the program fits that.';
-const HAS_METHOD = /\s(?:-[XdF]|--(?:request|data|json|form))/;
 const HOW = `If not, press Enter. If so, show a caller's request as a curl command, with
 TOKEN for the secret, JWT for one that it signs, or HMAC for a signed body:
   curl -H 'X-Key: TOKEN' /api/items
@@ -89,12 +89,13 @@ async function followAnswer(server: Server, answer: string, ask: Ask): Promise<A
   if (typeof fronts !== 'string') return { fronts };
   // Some servers check the token only for another method than GET.
   const [port, ...more] = server.ports.filter((one) => one.port === (example.port ?? one.port));
-  if (!example.isProvable || !HAS_METHOD.test(answer) || port === undefined || more.length > 0) return fronts;
+  const hasOtherMethod = example.isProvable && READY_METHODS.includes(example.method);
+  if (!hasOtherMethod || port === undefined || more.length > 0) return fronts;
   const tried = await tryExample(server, answer, ask);
   if (typeof tried === 'string') return tried;
   if (tried.check.isHealthOnly) return 'That request also succeeds with a wrong token.';
-  const { path, places } = example;
-  return { ...tried, fronts: [{ secret: tried.check.secret, path, places, listen: port.listen }] };
+  const path = `${example.method} ${example.path}`;
+  return { ...tried, fronts: [{ secret: tried.check.secret, path, places: example.places, listen: port.listen }] };
 }
 
 async function tryExample(server: Server, example: string, ask: Ask): Promise<Required<Answered> | string> {

@@ -7,6 +7,8 @@ it.each([
     `curl -s -X GET 'http://localhost:7700/keys?limit=1' -H "Authorization: Bearer $TOKEN"`,
     { port: 7700, path: '/keys?limit=1', places: { header: ['Authorization'] }, isProvable: true },
   ],
+  [`curl -XPUT -H 'X-Key: TOKEN' -d a=b /jobs`, { method: 'PUT', path: '/jobs', isProvable: true }],
+  [`curl -H 'X-Key: TOKEN' --json '{}' /jobs`, { method: 'POST', path: '/jobs' }],
   ['curl -uadmin:TOKEN :8080/v1', { port: 8080, places: { basicUser: ['admin'] }, isProvable: true }],
   [`curl -H 'Cookie: a=b; key=TOKEN' [::1]:81`, { port: 81, path: '/', places: { cookie: ['key'] } }],
   ['/lab?token=TOKEN&a=b', { path: '/lab?a=b', places: { queryParameter: ['token'] }, isProvable: false }],

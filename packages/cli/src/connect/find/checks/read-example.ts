@@ -5,6 +5,7 @@ import { joinPlaces, type Places } from '../target.ts';
 
 export interface Example {
   readonly port: number | undefined;
+  readonly method: string;
   /** Without a parameter that has the secret. */
   readonly path: string;
   /** Empty if the example is only a path. */
@@ -20,6 +21,7 @@ type Spot = readonly [kind: Kind, name: string, text: string];
 const MARK = /\$?\{?\b(TOKEN|JWT|HMAC)\b\}?["']?$/;
 const ADDRESS = /^(?:(?:http:\/\/)?(?:[\w.-]*|\[[\da-f:]+\])(?::(\d+))?)(\/[!-~]*)?$/i;
 const IGNORED = /^(?:-[Xxo]|--(?:request|output|max-time))$/;
+const BODY = /^(?:-[dF]|--(?:data[\w-]*|json|form))$/;
 
 /** Returns what is wrong with it, if it shows no request. That never repeats a part of `text`, which may have a real token. */
 export function readExample(text: string): Example | string {
@@ -41,12 +43,20 @@ export function readExample(text: string): Example | string {
   const rest = query.split('&').filter((pair) => pair !== '' && !MARK.test(pair));
   return {
     port: port === undefined ? undefined : Number(port),
+    method: methodOf(splitCurl(text)),
     path: rest.length > 0 ? `${path}?${rest.join('&')}` : path,
     places: joinPlaces(
       marked.map(([kind, name, value]) => ({ [kind]: [name], ...(markOf(value) === 'JWT' && { jwt: true }) })),
     ),
     isProvable: marked.every(([kind, , value]) => IN_HEAD.includes(kind) && markOf(value) === 'TOKEN'),
   };
+}
+
+/** Returns the method that curl would use with these arguments. */
+function methodOf(words: readonly string[]): string {
+  const at = words.findLastIndex((word) => word === '-X' || word === '--request');
+  const implied = words.some((word) => BODY.test(word)) ? 'POST' : 'GET';
+  return (at < 0 ? undefined : words[at + 1]?.toUpperCase()) ?? implied;
 }
 
 /** Splits a curl command into its arguments, with each option apart from its value. */
@@ -62,7 +72,7 @@ const READERS: readonly (readonly [option: RegExp, read: (value: string) => Spot
   [/^(?:-u|--user)$/, (value) => [['basicUser', ...halves(value, ':')]]],
   [/^(?:-b|--cookie)$/, (value) => pairsOf('cookie', value, ';')],
   [/^--oauth2-bearer$/, (value) => [['header', 'Authorization', value]]],
-  [/^(?:-[dF]|--(?:data[\w-]*|json|form))$/, readBody],
+  [BODY, readBody],
 ];
 
 function splitOption(word: string): string[] {

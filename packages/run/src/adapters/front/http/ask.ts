@@ -1,6 +1,7 @@
 /** Sends a request of the wrapper's own to the program. Each function resolves to the status, or `undefined` without an answer. */
 import { request } from 'node:http';
 import { connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2';
+import { parseReadyRequest } from '@rollcall/core/internal/run';
 import { exchange } from '@rollcall/platforms/internal/exchange';
 import type { Presentation } from '../../../places/place.ts';
 import { type Address, hostOf } from '../../../plan.ts';
@@ -9,6 +10,7 @@ import { dial } from '../../system/dial.ts';
 
 export interface Question extends Presentation {
   readonly to: Address;
+  /** The value of `--ready-path`, which may begin with a method. */
   readonly path: string;
   readonly timeoutMs: number;
 }
@@ -26,6 +28,7 @@ export function askHttp1(question: Question): Promise<number | undefined> {
   // The body is read after the exchange has ended, so the request needs the signal too.
   const sent = request({
     createConnection: () => dial(to),
+    method: parseReadyRequest(question.path).method,
     path: urlOf(question),
     signal,
     headers,
@@ -36,7 +39,7 @@ export function askHttp1(question: Question): Promise<number | undefined> {
 
 /** Where a GET fails, the path may be a method of gRPC. */
 export async function askHttp2(question: Question): Promise<number | undefined> {
-  const got = await askOnNewSession(question, {});
+  const got = await askOnNewSession(question, { ':method': parseReadyRequest(question.path).method });
   if (got === undefined || (got.status < 400 && !got.isGrpc)) return got?.status;
   const called = await askOnNewSession(question, GRPC_CALL, EMPTY_MESSAGE);
   return (called?.isGrpc === false ? got : called)?.status;
@@ -74,7 +77,8 @@ function askOnNewSession(
   });
 }
 
-function urlOf({ path, query }: Question): string {
+function urlOf({ path: value, query }: Question): string {
+  const { path } = parseReadyRequest(value);
   return query === undefined ? path : `${path}${path.includes('?') ? '&' : '?'}${query}`;
 }
 
