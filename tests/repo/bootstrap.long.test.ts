@@ -67,6 +67,7 @@ describe('bootstrap', () => {
   it.each<[string, () => void, readonly string[]]>([
     ['a source', () => write('packages/a/src/a.ts', 'export const a = 1;'), [BUILD]],
     ['a new source', () => write('packages/a/src/b.ts', ''), [BUILD]],
+    ['the simulator', () => write('tests/sim/main.ts', ''), [BUILD]],
     ['a compiler option', () => write('tsconfig.base.json', '{}'), [BUILD]],
     ['a test', () => write('packages/a/src/a.test.ts', ''), []],
     ['a document', () => write('docs/a.md', ''), []],
