@@ -8,7 +8,7 @@ import { type Findings, type FoundProgram, groupFindings } from '../connect/find
 import { fixOf, nameOfTarget } from '../connect/find/target.ts';
 import { DETACH } from './copy-fixes.ts';
 import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
-import { isCompleteScan, isOpen } from './scan.ts';
+import { describeMissedCallers, hasMissedCaller, isCompleteScan, isOpen } from './scan.ts';
 import { formatTable } from './table.ts';
 
 export interface HostFindings extends Findings {
@@ -78,8 +78,9 @@ export function formatScanOfAll(
   const rowsOf = (pick: (findings: Findings) => readonly FoundProgram[]): Row[] =>
     hosts.flatMap((one) => pick(one).map((program) => ({ ...program, host: one.host, name: nameOfTarget(program) })));
   const searched = countOf(new Set(answers.flatMap((one) => one.hosts.map(({ host }) => host))).size, 'host');
+  const mayHaveCopies = incomplete.length > 0 || answers.some(hasMissedCaller);
   const finding =
-    hosts.length > 0 ? 'Found copies to fix.' : incomplete.length > 0 ? 'There may be copies.' : 'No copies to fix.';
+    hosts.length > 0 ? 'Found copies to fix.' : mayHaveCopies ? 'There may be copies.' : 'No copies to fix.';
   const paragraphs = [
     [view.style.bold(`Asked ${searched} to search for ${countOf(answers.length, 'secret')}. ${finding}`)],
     formatRows(
@@ -105,6 +106,7 @@ export function formatScanOfAll(
         ]
       : [],
     formatRows('OTHER COPY', others, view),
+    ...answers.flatMap((one) => describeMissedCallers(one).map((text) => indented(`${one.secret}: ${text}`, view, 0))),
     incomplete.length > 0 ? indented(`The search is incomplete for ${formatNames(incomplete)}.`, view, 0) : [],
     answers.some(({ unassignedHosts }) => unassignedHosts)
       ? indented('Each host was searched only for the secrets that are assigned to it.', view, 0)

@@ -26,3 +26,17 @@ it('offers to dismiss each Helm revision, but not the copy of a workload', () =>
   );
   expect(lines.join()).toContain('secretKeyRef');
 });
+
+it('does not say that there are no copies while a server sees a caller that no copy explains', () => {
+  const searched = { searchedAt: '2026-11-29T12:00:00Z', isComplete: true, more: 0, unread: 0, skipped: [] };
+  const format = (copies: object[], ...callers: (string | null)[]) => {
+    const unconnectedCallers = callers.map((host) => ({ host, address: '192.0.2.9', userAgent: 'pg_dump' }));
+    const hosts = [{ host: 'batch', copies, ...searched }];
+    const answer = { secret: 'db', stayingVersion: null, hosts, unconnectedCallers } as unknown as ScanAnswer;
+    return formatScan(answer, { width: 400, style: plainStyle, nowMs: 0 }).join('\n');
+  };
+  expect(format([])).toContain('No copies of db to fix');
+  expect(format([], 'batch')).toMatch(/^Found no copy of db, but.*pg_dump on batch/s);
+  expect(format([], null)).toMatch(/^No copies of db to fix.*pg_dump at 192\.0\.2\.9/s);
+  expect(format([{ place: '/root/.pgpass', version: 1, dismissed: null }], 'batch')).not.toContain('pg_dump');
+});

@@ -5,7 +5,7 @@ import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/unit
 import { DEPLOYED_FIX, isHelmHistory } from '@rollcall/core/internal/workloads';
 import { limits } from '@rollcall/core/limits';
 import { findScanGap } from '@rollcall/core/rotation';
-import { countOf, printable } from '@rollcall/core/wording';
+import { countOf, describeUnconnectedCallers, printable } from '@rollcall/core/wording';
 import { type ScanAnswer, shellWord } from '@rollcall/protocol';
 import { listSteps, type Step } from './copy-fixes.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
@@ -81,12 +81,29 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
           'If nothing uses a copy, dismiss it:',
           `  ${formatCommand('secret dismiss', secret, example, '--reason', 'TEXT')}`,
         ]),
+    ...describeMissedCallers(answer).flatMap((text) => ['', ...indented(text, view, 0)]),
     ...formatInnerTokens(secret, answer.innerTokens, view),
     ...formatGaps(answer, view),
     ...formatSkipped(answer, view),
     ...notesOn(hosts).flatMap((note) => ['', ...indented(note, view, 0)]),
     ...formatUnassigned(secret, answer.unassignedHosts, view),
   ];
+}
+
+/** Returns the callers on hosts where nothing is connected, unless the search has found a copy there that explains them. */
+function listMissedCallers(answer: ScanAnswer): NonNullable<ScanAnswer['unconnectedCallers']> {
+  const withCopies = answer.hosts.filter(({ copies }) => copies.some((copy) => isOpen(copy, answer)));
+  return (answer.unconnectedCallers ?? []).filter((caller) => !withCopies.some(({ host }) => host === caller.host));
+}
+
+/** Returns whether a server has seen a caller on a known host where the search has found nothing. */
+export function hasMissedCaller(answer: ScanAnswer): boolean {
+  return listMissedCallers(answer).some(({ host }) => host !== null);
+}
+
+/** Returns the sentences about the callers that the search does not explain. */
+export function describeMissedCallers(answer: ScanAnswer): string[] {
+  return describeUnconnectedCallers(listMissedCallers(answer), formatNames);
 }
 
 function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy: Copy }[]): string {
@@ -99,6 +116,7 @@ function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy
     return isCompleteScan(answer) ? finding : `${finding} There may be more: ${extent}`;
   }
   if (!isCompleteScan(answer)) return `There may be copies of ${secret}: ${extent}`;
+  if (hasMissedCaller(answer)) return `Found no copy of ${secret}, but it has callers that are not connected.`;
   const isNarrowed = hosts.some(({ covered }) => covered?.processScope !== undefined);
   return `No copies of ${secret} to fix on ${countOf(hosts.length, 'searched host')}${isNarrowed ? ', except maybe in processes' : ''}.`;
 }

@@ -5,5 +5,6 @@ export * from '../rotation/callers/pod-directory.ts';
 export { PodNames } from '../rotation/callers/pod-names.ts';
 export { OVER_A_MONTH_MS, type Timing } from '../rotation/callers/rhythm.ts';
 export * from '../rotation/callers/settle.ts';
+export { findUnconnectedCallers } from '../rotation/callers/unconnected.ts';
 export * from '../rotation/evidence/caller-list.ts';
 export { refusedCallerRule } from '../rotation/evidence/refused-callers.ts';

@@ -14,6 +14,7 @@ import { describeRefusals, describeRestart, type PlannedRestart } from './plan-r
 import { printable } from './printable.ts';
 import { nameOf, type Problem } from './problems.ts';
 import { readinessWords } from './summary.ts';
+import { describeUnconnectedCallers, type ShownCaller } from './unconnected-callers.ts';
 
 /** `planAnswer` in protocol describes the fields. */
 export interface Plan {
@@ -33,6 +34,7 @@ export interface Plan {
   readonly senders: readonly string[];
   readonly assumedSenders: readonly string[];
   readonly callers: readonly { readonly userAgent: string; readonly address: string }[];
+  readonly unconnectedCallers?: readonly ShownCaller[];
   readonly reencrypts?: readonly string[];
   readonly restarts?: readonly PlannedRestart[];
   readonly blockers: readonly { readonly code: string }[];
@@ -104,6 +106,7 @@ export function describePlan(
   ] as const;
   const fields = [
     ...(isOnlyHeld(plan) ? holders : roles),
+    ...labeled('warning', describeUnconnectedCallers(plan.unconnectedCallers ?? [], formatNames)),
     ['re-encrypts', plan.reencrypts?.length ? `only the data of ${list(plan.reencrypts)}` : ''],
     ...labeled('restarts', restarts.flatMap(describeRestart)),
     ...labeled('refused', isFleetToken(plan) ? describeRefusals(restarts, plan.duration.switchMs) : []),

@@ -7,6 +7,7 @@ import { issuerRow } from '../heartbeat/issuer-messages.ts';
 import { digits, name, rotated, sentence, word } from '../schema/text-kinds.ts';
 import { formatRisk, likelyUse } from './declaration.ts';
 import { acceptance, blocker, unverifiedRow } from './rotations.ts';
+import { unconnectedCallers } from './unconnected-callers.ts';
 
 const names = () => Type.Array(sentence(200));
 
@@ -44,6 +45,7 @@ export const planAnswer = Type.Object({
   assumedSenders: names(),
   /** Programs that services have reported, newest first. */
   callers: Type.Array(Type.Required(Type.Pick(blocker, ['address', 'userAgent', 'at']))),
+  unconnectedCallers,
   /** Processes with the token and an open port, from each host's last scan. Absent before the first scan. */
   listeningProcesses: Type.Optional(
     Type.Array(

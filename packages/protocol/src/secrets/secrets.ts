@@ -22,6 +22,7 @@ import {
   word,
 } from '../schema/text-kinds.ts';
 import { declaration, formatRisk, likelyUse } from './declaration.ts';
+import { unconnectedCallers } from './unconnected-callers.ts';
 
 const versionRow = Type.Object({
   version: count(1),
@@ -238,6 +239,7 @@ export const scanAnswer = Type.Object({
     }),
   ),
   innerTokens,
+  unconnectedCallers,
   /** Active hosts that cannot search because the token is not assigned to them. Absent if there are none. */
   unassignedHosts: Type.Optional(count(1)),
 });

@@ -9,6 +9,7 @@ import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { observeRotations } from '../rotate/observe-rotations.ts';
+import { planRotation } from '../rotate/plan.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { advanceRotation, stepRotations } from '../rotate/rotation.ts';
 import { showRotation } from '../rotate/show-rotation.ts';
@@ -51,6 +52,15 @@ async function reachObserve(): Promise<void> {
   expect((await showRotation(hub, 'fleet')).rotation.phase).toBe('observe');
   await hub.wall.advance(2_000);
 }
+
+it('names a caller on a host where nothing is connected in the scan and the plan', async () => {
+  await hosts[1]?.heartbeat(hub, { from: '192.0.2.7', body: { seesUnits: true } });
+  const read = async () => [await showScan(hub, 'fleet'), await planRotation(hub, 'fleet')];
+  for (const answer of await read()) expect(answer).not.toHaveProperty('unconnectedCallers');
+  const caller = { address: '192.0.2.7', userAgent: 'report' };
+  hub.callers.note('fleet', { ...caller, host: null, version: 1, verifier: 'a/api', atMs: hub.clock.now() });
+  for (const answer of await read()) expect(answer.unconnectedCallers).toMatchObject([{ ...caller, host: 'b' }]);
+});
 
 describe('a rotation', () => {
   it('does not wait for a hash, which the scan lists', async () => {

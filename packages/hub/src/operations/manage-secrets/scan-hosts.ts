@@ -27,6 +27,7 @@ import {
   suspicionOf,
 } from '../../secrets/scans/dismissed-copies.ts';
 import { reloadScanRequests } from '../../secrets/scans/request-scans.ts';
+import { showUnconnectedCallers } from '../../secrets/shared-tokens/caller-hosts.ts';
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
 import { hasOldSetup } from '../../secrets/shared-tokens/strictness.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
@@ -66,6 +67,7 @@ export async function showScan(hub: Using<'evidence'>, secret: string): Promise<
       return entry === undefined ? [] : [describeHost(hub, entry, { isOnline: fresh, isLenient }, secret, dismissed)];
     }),
     ...(await showInnerTokens(hub, secret)),
+    ...(await showUnconnectedCallers(hub, secret, hosts)),
     ...(await showUnassigned(hub, secret)),
   };
 }

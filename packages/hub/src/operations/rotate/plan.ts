@@ -35,6 +35,7 @@ import { listAcceptances } from '../../secrets/rotation/acceptances.ts';
 import type { Prediction } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { findDismissed, listDismissed } from '../../secrets/scans/dismissed-copies.ts';
+import { showUnconnectedCallers } from '../../secrets/shared-tokens/caller-hosts.ts';
 import { readEvidence, type TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
@@ -153,6 +154,7 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     ...(wrapped.length > 0 && { wrapped }),
     ...kindFields,
     callers: newest.map(({ address, userAgent, atMs }) => ({ address, userAgent, at: toTime(atMs) })),
+    ...(await showUnconnectedCallers(hub, secret, evidence.participants)),
     ...(await findListeningProcesses(hub, secret, evidence.participants)),
     ...(restarts.length > 0 && { restarts }),
     ...predictEnd(hub, secret, evidence),

@@ -1,7 +1,10 @@
 /** Attributes a caller to the only host that sends its heartbeats from the caller's address. */
-import { type Caller, type Rotation, reporterOf, retiringVersion } from '@rollcall/core/rotation';
+import { findUnconnectedCallers } from '@rollcall/core/internal/callers';
+import { type Caller, type Participant, type Rotation, reporterOf, retiringVersion } from '@rollcall/core/rotation';
+import type { ScanAnswer } from '@rollcall/protocol';
 import type { Tx } from '../../database/schema.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
+import { toTime } from '../../http/to-time.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { listTokensOf } from '../assignments/participants.ts';
 
@@ -12,6 +15,18 @@ export function withHosts(hub: Caches, callers: readonly Caller[]): readonly Cal
     const place = hosts.get(plain(caller.address));
     return place === undefined ? caller : { ...caller, place };
   });
+}
+
+/** Returns the field of the scan and the plan that lists the callers on hosts where nothing is connected. */
+export async function showUnconnectedCallers(
+  hub: Using<'evidence'>,
+  secret: string,
+  participants: readonly Participant[],
+): Promise<Pick<ScanAnswer, 'unconnectedCallers'>> {
+  const recent = withHosts(hub, await hub.callers.recent(hub.db, secret));
+  const found = findUnconnectedCallers(recent, participants, hub.secrets.accepts(secret));
+  const unconnectedCallers = found.map(({ atMs, ...caller }) => ({ ...caller, at: toTime(atMs) }));
+  return found.length === 0 ? {} : { unconnectedCallers };
 }
 
 /** For `CallerTerms`. A call from a loopback address came from the host of its verifier. */
