@@ -11,12 +11,12 @@ const staysListed = 'This stays listed until the rotation ends, so check the job
 export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   no_service: [
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',
-    'If your own server checks it, run {next} on a terminal of its host. A vendor cannot know a generated value, so for its key run `rollcall secret declare SECRET --expires never`.',
+    'If your own server checks it, run {next} on a terminal of its host. If that finds nothing to connect, test the server from a client’s host with `rollcall service connect UNIT --check COMMAND`. A vendor cannot know a generated value, so for its key run `rollcall secret declare SECRET --expires never`.',
     connectStep(),
   ],
   one_version: [
     'Its check has not shown that the server accepts both versions. With only one, it rejects each caller that switches before or after it.',
-    'If the server can accept a second token, connect it with --secondary. If Rollcall does not manage the server, give it the new version yourself, run {next} on {host}, and advance at once.',
+    'If the server can accept a second token, connect it with --secondary. If Rollcall does not manage the server, give it the new version yourself, run {next} on {host}, and advance at once. If the server never gets the new version, its callers fail for about a minute, until hosts return to the old one.',
     SERVICE_CHECK,
   ],
   probe_missing: [
