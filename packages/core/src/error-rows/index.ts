@@ -14,6 +14,7 @@ import { kmsRows } from './kms.ts';
 import { kubernetesRows } from './kubernetes.ts';
 import { managedFileRows } from './managed-files.ts';
 import { operatorRows } from './operators.ts';
+import { pauseRows } from './pauses.ts';
 import { poolRows } from './pools.ts';
 import { requestRows } from './requests.ts';
 import { rotationRows } from './rotation.ts';
@@ -42,6 +43,7 @@ type Rows = typeof requestRows &
   typeof identityRows &
   typeof storeRows &
   typeof managedFileRows &
+  typeof pauseRows &
   typeof kubernetesRows &
   typeof adoptionRows &
   typeof admissionRows &
@@ -69,6 +71,7 @@ export const rows: Rows = {
   ...identityRows,
   ...storeRows,
   ...managedFileRows,
+  ...pauseRows,
   ...kubernetesRows,
   ...adoptionRows,
   ...admissionRows,

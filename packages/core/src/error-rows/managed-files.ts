@@ -11,5 +11,5 @@ export const managedFileRows = {
   managed_file_agent_too_old: [409, 3, 'The running agent is too old to leave a copy out, or to renew a hash. Nothing has changed.', 'Restart the agent with this release, as with `systemctl restart rollcall-agent`, and repeat the command.'],
   managed_file_in_use: [409, 3, 'A running `rollcall run` would not follow the new places of this file. Nothing has changed.', 'Stop that program, repeat the command, and start the program. `systemctl status PID` names its unit.'],
   managed_file_tracked: [409, 3, 'Git tracks this file, so a commit would publish each new version, and a checkout would bring back an old one.', 'Take the file out of git, or repeat the command with --force.'],
-  managed_file_reverted: [409, 3, 'Another tool has written an old version back into a managed file.', '`rollcall service list` names the file. Make Ansible, Puppet or whatever writes it leave the lines of the secret alone. This ends a day after its last write.'],
+  managed_file_reverted: [409, 3, 'Another tool has written an old version back into a managed file.', '`rollcall service list` names the file. Make Ansible, Puppet or whatever writes it leave the lines of the secret alone. This ends a day after its last write. To keep a manual edit, first run `rollcall service pause FILE`.'],
 } as const;

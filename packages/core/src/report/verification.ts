@@ -25,6 +25,8 @@ export interface FinishedRotation extends Pick<Rotation, 'reason' | 'excluded'> 
   /** In order. `null` stands for phases whose record is damaged. */
   readonly phases: readonly (PhaseEnd | null)[];
   readonly cutOff: readonly string[];
+  /** The programs that were paused at any time during the rotation, as `HOST/NAME`. */
+  readonly paused?: readonly string[];
   /** Whether its deadline had passed when it finished. */
   readonly isPastDeadline: boolean;
   /** For the way back to a database's original login: the reasons of the first leg, which disabled the old password. */
@@ -35,7 +37,7 @@ export interface FinishedRotation extends Pick<Rotation, 'reason' | 'excluded'> 
 export type VerificationGap =
   | { readonly code: 'not_recorded' | 'rows_omitted' | 'no_service' }
   | { readonly code: 'phase_forced'; readonly phase: Phase; readonly because: string }
-  | { readonly code: 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off'; readonly who: Group }
+  | { readonly code: 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off' | 'paused'; readonly who: Group }
   | { readonly code: 'risks'; readonly risk: string; readonly who: Group };
 
 export const NOT_RECORDED: readonly VerificationGap[] = [{ code: 'not_recorded' }];
@@ -109,6 +111,7 @@ export function findVerificationGaps(rotation: FinishedRotation): VerificationGa
   const gaps: VerificationGap[] = [
     ...(isRecorded && (refusals !== null || !hasServers) ? [] : NOT_RECORDED),
     ...(isUntested ? [{ code: 'no_service' } as const] : []),
+    ...about('paused', groupOf(rotation.paused ?? [])),
     ...listForced(rotation, phases),
     ...about('cut_off', groupOf(rotation.cutOff)),
     ...about('excluded', groupOf(rotation.excluded.filter((name) => !name.startsWith('caller:')))),
@@ -121,7 +124,7 @@ export function findVerificationGaps(rotation: FinishedRotation): VerificationGa
   return [...new Map(gaps.map((gap) => [JSON.stringify(gap), gap])).values()];
 }
 
-function about(code: 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off', who: Group): VerificationGap[] {
+function about(code: 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off' | 'paused', who: Group): VerificationGap[] {
   return who.count === 0 ? [] : [{ code, who }];
 }
 

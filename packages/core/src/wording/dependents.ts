@@ -6,10 +6,12 @@ import { hubRows } from '../error-rows/hub.ts';
 import { issuerRows } from '../error-rows/issuers.ts';
 import { kubernetesRows } from '../error-rows/kubernetes.ts';
 import { managedFileRows } from '../error-rows/managed-files.ts';
+import { pauseRows } from '../error-rows/pauses.ts';
 import { requestRows } from '../error-rows/requests.ts';
 import { runRows } from '../error-rows/run.ts';
 import { serviceRows } from '../error-rows/services.ts';
 import { storeRows } from '../error-rows/stores.ts';
+import { fillProgram } from './paused-program.ts';
 
 type Row = Omit<Dependent, 'sinceMs'>;
 
@@ -92,6 +94,7 @@ const reported: ReadonlyMap<string, readonly [sentence: string, fix: string]> = 
     ...serviceRows,
     ...storeRows,
     ...managedFileRows,
+    ...pauseRows,
   }).map(([code, row]) => [code, [row[2], row[3]]]),
 );
 
@@ -104,6 +107,9 @@ export function describeDependent(row: Row): { readonly sentence: string; readon
   const facts: Record<string, string | null> = { SECRET: row.secret, HOST: row.host, DEPENDENT: dependentId(row) };
   return {
     sentence: cause === undefined ? sentence : `${sentence.slice(0, -1)} (${cause.replaceAll('`', "'")}).`,
-    fix: fix.replaceAll(/\b(?:SECRET|HOST|DEPENDENT)\b/g, (word) => facts[word] ?? word),
+    fix: fillProgram(
+      fix.replaceAll(/\b(?:SECRET|HOST|DEPENDENT)\b/g, (word) => facts[word] ?? word),
+      cause,
+    ),
   };
 }

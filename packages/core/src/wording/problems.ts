@@ -15,6 +15,7 @@ import { errorSteps } from './error-steps.ts';
 import { blockerAdvice, serviceAdvice } from './explanations.ts';
 import { type Fix, formatFix, readFix, shellWord } from './fix.ts';
 import { remedyAfterLeak } from './leak.ts';
+import { adviceOfPause, fillProgram } from './paused-program.ts';
 import { countOf } from './phrases.ts';
 import { type Advice, type Remedy, spellOut } from './steps.ts';
 import { adviceOfMisplaced, formatRestart, remedyOfReaders, subjectOf } from './subjects.ts';
@@ -92,15 +93,16 @@ function remedyInCluster({ code, place = '', until, address = '' }: Problem): Re
 
 const OF_SERVICE = /^(compose:[\w-]+\/([\w.-]+)): /;
 
-/** Names the Compose service in a hint, if the cause begins with one. */
+/** Names the Compose service in a hint, if the cause begins with one, or the paused program that the cause is. */
 export function fillUnit(hint: string, cause = ''): string {
   const [, unit = 'UNIT', service = 'SERVICE'] = OF_SERVICE.exec(cause) ?? [];
-  return hint.replace('SERVICE`', `${service}\``).replace('UNIT', unit);
+  return fillProgram(hint.replace('SERVICE`', `${service}\``).replace('UNIT', unit), cause);
 }
 
 function usualAdviceOf({ code, names, problem = '', place, until }: Problem): Advice {
   if (code === 'caller_not_switched' && until !== undefined) return awaitedCaller;
   if (code === 'caller_ambiguous' && until !== undefined) return awaitedJob;
+  if (problem === 'service_paused') return adviceOfPause(place);
   const step = errorSteps.get(problem);
   const ofCause = (sentence: string, hint: string): Advice => (step ? [sentence, hint, step] : [sentence, hint]);
   if (Object.hasOwn(checkRows, problem)) return ofCause(...adviceOfCheck(code, problem as keyof typeof checkRows));

@@ -19,6 +19,7 @@ const FILE = String.raw`/[\w./@+-]+`;
 const PLACES: ReadonlyMap<string, RegExp> = new Map([
   ['reader_unconnected', new RegExp(`^(?<unit>${UNIT})(?:, from (?<file>${FILE}))?$`)],
   ['edit_pending', new RegExp(`^(?<unit>${UNIT}) \\(`)],
+  ['file_reverted', new RegExp(`^(?<file>${FILE})$`)],
   ['file_copy_undecided', new RegExp(`^(?<file>${FILE}), line [\\d, ]+$`)],
 ]);
 const OF_CAUSE = new RegExp(`^(?<unit>${UNIT}): `);

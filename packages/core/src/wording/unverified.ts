@@ -168,7 +168,7 @@ export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   ],
   file_reverted: [
     'Another tool has written an old version back into {place}, and the agent has repaired that.',
-    'Make that tool, such as Ansible or Puppet, leave the lines of the secret alone. This ends a day after its last write.',
+    'Make that tool, such as Ansible or Puppet, leave the lines of the secret alone. This ends a day after its last write. To keep a manual edit, first run `rollcall service pause FILE` on {host}.',
   ],
   path_shared: [
     'Another agent also writes {place}.',

@@ -39,6 +39,11 @@ function describeGap(gap: VerificationGap, quote: Quote): { text: string; nextSt
       };
     case 'cut_off':
       return { text: `The old version was disabled before ${listNames(gap.who, quote)} had switched.` };
+    case 'paused':
+      return {
+        text: `A program was paused during the rotation: ${listNames(gap.who, quote)}.`,
+        nextStep: 'Run `rollcall service check` on its host, which also shows how to end a pause.',
+      };
     case 'excluded':
       return {
         text: `The rotation did not wait for ${listNames(gap.who, quote)}.`,

@@ -103,6 +103,8 @@ function judgeHost(
     if (problem === 'token_file_restart_waiting') return restartsAtSwitch === true ? 'pending' : 'passed';
     // A job may run for hours. It keeps the old version valid, and is no reason for other hosts to wait.
     if (problem === 'run_process_running' || problem === 'jobs_running') return 'passed';
+    // An operator may have paused it because the new version broke it. But the other hosts must meet a deadline.
+    if (problem === 'service_paused' && rotation.terms.deadlineMs === null) return 'broken';
     if (isStartFailure(problem) || problem === 'rollout_failed') return 'broken';
     if (!isReloaded) return IN_PROGRESS.has(problem) ? 'pending' : 'failed';
     const service = services.get(id);

@@ -127,13 +127,14 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
 
 /**
  * A program sends the old version until its restart, and the next phase would take it for a forgotten caller. A failed
- * restart explains why no further host switches.
+ * restart or a pause explains why no further host switches.
  */
 function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): Reason | undefined {
   const code = 'token_file_not_reloaded';
   const failed = tokenFiles?.find(
     ({ name, problem }) =>
-      (isStartFailure(problem) || problem === 'rollout_failed') && !excluded.includes(serviceId(id, name)),
+      (isStartFailure(problem) || problem === 'rollout_failed' || problem === 'service_paused') &&
+      !excluded.includes(serviceId(id, name)),
   );
   if (failed?.problem)
     return { code, ...nameFile(failed), problem: failed.problem, ...(failed.cause && { place: failed.cause }) };

@@ -24,6 +24,7 @@ import {
   type ReportedService,
   type TokenFileReport,
 } from './host-reports.ts';
+import { recordPause } from './record-pauses.ts';
 import { recordPods } from './record-pods.ts';
 import { recordPrograms, recordReencrypters, withPrograms } from './record-programs.ts';
 import { listUsage, recordUsage } from './record-usage.ts';
@@ -75,6 +76,7 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
     tokenFiles: (body.tokenFiles ?? []).map((file) => ({
       ...withPrograms(toFileReport(hub, sender, withSocketProblem(file, problems.get(file.name))), programs.get(file)),
       ...recordReencrypters(file, last.tokenFiles),
+      ...recordPause(hub.secrets.rotation(file.secret), file, last.tokenFiles),
     })),
     refused: body.refused.map(({ secret, reason }) => ({ secret, reason, revision: dueRevision(entry, secret) })),
   };

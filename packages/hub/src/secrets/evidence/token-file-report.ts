@@ -27,6 +27,8 @@ export interface TokenFileReport {
   readonly skipsTurns?: true;
   /** The hub has added it at an adoption, and the agent has not reported since. */
   readonly isExpected?: boolean;
+  /** The latest rotation during which the file was paused, and the name of its program then. It outlasts the pause. */
+  readonly pausedDuring?: { readonly rotation: string; readonly program: string };
   readonly cause?: string;
   readonly store?: StoreReport;
   readonly gaps?: readonly CoverageGap[];

@@ -15,6 +15,7 @@ import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
+import { listPaused } from '../evidence/record-pauses.ts';
 import { quietWindowOf } from '../policy/policy.ts';
 import type { AuditDetails, ObservedRotation, RotationKind } from '../rotation/kind.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
@@ -49,18 +50,20 @@ export async function enterPhase<View extends ObservedRotation>(
   await kind.enter(hub, tx, view, after);
   await hub.clock.save(tx);
   const evidence = isRehearsal(after) ? undefined : summarizePhase(view, await readContext(hub, tx, after));
+  const paused = after.phase === 'done' ? listPaused(hub, after) : [];
   await recordRotation(hub, tx, after, actor, action, {
     ...change.details,
     out_of: phase,
     because,
     notProven: kind.hostsBehind(view),
     ...(cutOff.length === 0 ? {} : { cutOff }),
+    ...(paused.length === 0 ? {} : { paused }),
     ...describeUnverified(view),
     ...(evidence && { evidence }),
   });
   if (evidence === undefined) return;
   const end = toPhaseEnd({ phase, next: after.phase, because }, evidence);
-  await recordPhaseEnd(hub, tx, after, end, () => readLeftBehind(hub, tx, change));
+  await recordPhaseEnd(hub, tx, after, end, async () => ({ ...(await readLeftBehind(hub, tx, change)), paused }));
 }
 
 /** Returns the hosts that the rotation has locked out, and the participants for which it did not wait. */

@@ -29,11 +29,20 @@ const WINDOW_MS = 2 * MINUTE_MS;
 const heartbeatMs = 10_000;
 const WINDOW_ROUNDS = WINDOW_MS / heartbeatMs + 1;
 
+const PAUSED = {
+  state: 'drifted',
+  version: null,
+  digest: null,
+  problem: 'service_paused',
+  cause: 'web.service',
+} as const;
+
 /** Returns what the agent of a host reports about its check. */
 type Server = (host: TestHost) => ServiceReport;
 
 let hub: TestHub;
 let hosts: TestHost[];
+let paused: readonly TestHost[];
 
 beforeEach(async () => {
   hub = await createTestHub({
@@ -41,6 +50,7 @@ beforeEach(async () => {
     ask: { replica: (token) => probeHub(hub, token) },
   });
   hosts = [await joinNew(hub, 'node-1')];
+  paused = [];
 });
 
 const phase = async () => (await findRotation(hub.db, hub.vault, 'fleet'))?.phase;
@@ -98,6 +108,7 @@ function filesOf(host: TestHost) {
       state: 'reloaded' as const,
       checksTokens: false,
       restartsAtSwitch: false,
+      ...(paused.includes(host) && PAUSED),
     },
   ];
 }
@@ -343,6 +354,58 @@ describe('a finished rotation', () => {
     await acceptUnverified(hub, 'fleet', risk, operator);
     await finish(uncounted);
     await expectReasons();
+  });
+
+  it('is not verified if a program was paused, and waits until that is resumed', async () => {
+    await start(quiet);
+    paused = hosts;
+    await rounds(6, quiet);
+    const { blockers: waiting } = await showRotation(hub, 'fleet');
+    expect(await phase()).toBe('accept');
+    expect(waiting).toContainEqual(
+      expect.objectContaining({ problem: 'service_paused', place: 'web.service', verdict: 'blocked' }),
+    );
+    paused = [];
+    await finish(quiet);
+    await expectReasons('paused');
+    expect(await announced()).toContain('web.service on node-1');
+
+    await rotateSecret(hub, { secret: 'fleet', auto: 'to_disable' });
+    await finish(quiet);
+    expect((await showRotation(hub, 'fleet')).verification?.verified).toBe(true);
+  });
+
+  it.each([
+    [false, [2, 2]],
+    [true, [2, 1]],
+  ])('switches no further host while a switched one is paused (paused: %s)', async (isPaused, versions) => {
+    hosts.push(await joinNew(hub, 'node-2'));
+    await start(quiet);
+    while (sentVersions()[0] !== 2) await rounds(1, quiet);
+    if (isPaused) paused = hosts.slice(0, 1);
+    await rounds(10, quiet);
+    expect(sentVersions()).toEqual(versions);
+  });
+
+  it.each([
+    [false, 0],
+    [true, 1],
+  ])('after a leak ends in time, and raises alerts for a paused program (paused: %s)', async (isPaused, count) => {
+    hosts.push(await joinNew(hub, 'node-2'));
+    await importToken(hub);
+    await rounds(3, quiet);
+    if (isPaused) paused = hosts.slice(0, 1);
+    const server: Server = (host) => (paused.includes(host) ? untested : quiet)(host);
+    const deadlineMs = hub.clock.now() + 10 * MINUTE_MS;
+    await rotateSecret(hub, { secret: 'fleet', reason: 'leak', deadlineMs, auto: 'to_disable' });
+    await rounds((9 * MINUTE_MS) / heartbeatMs, server);
+    expect(sentVersions()).toEqual([2, 2]);
+    await rounds((2 * MINUTE_MS) / heartbeatMs, server);
+    expect(await phase()).toBe('done');
+    expect((await reasons())?.includes('paused')).toBe(isPaused);
+    const metrics = await scrape(hub);
+    expect(metrics.value('rollcall_hosts_rejection_unconfirmed{secret="fleet"}') ?? 0).toBe(count);
+    expect(metrics.value('rollcall_hosts_token_file_problem')).toBe(count);
   });
 
   it('is verified by a server with one version', async () => {
