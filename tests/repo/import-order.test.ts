@@ -29,7 +29,7 @@ const agentLayers = [
   ['adoption', 'checks', 'issuers', 'kubernetes', 'logins', 'managed-files', 'run', 'services', 'stores', 'units'],
   ['hub'],
   ['clock', 'deliveries', 'host-keys', 'identities', 'listener', 'scan', 'token-files'],
-  ['reports', 'state'],
+  ['pauses', 'reports', 'state'],
 ];
 
 /** The steps of `service connect`, from last to first. */

@@ -73,6 +73,29 @@ async function manage(settings: object = {}) {
 type Managed = Awaited<ReturnType<typeof manage>>;
 
 describe('a managed file', { timeout: 60_000 }, () => {
+  it.each([
+    [false, 'file_reverted'],
+    [true, undefined],
+  ])('takes an old version for the work of another tool, except after a pause (paused: %s)', async (isPaused, gap) => {
+    const file = await manage();
+    await file.put(sending(2));
+    if (isPaused) await file.destination.recordPause?.();
+    file.write(textOf(1));
+    file.destination = file.start();
+    expect((await file.put(sending(2))).gaps?.[0]?.code).toBe(gap);
+    expect(file.read()).toBe(textOf(2));
+  });
+
+  it.each([
+    [1, 'reloaded'],
+    [2, 'unreloaded'],
+  ])('needs a reload after a pause only if its version has changed (version %s)', async (version, state) => {
+    const file = await manage({ reload_command: [COMMAND] });
+    await file.destination.recordPause?.();
+    file.write(textOf(version));
+    expect(await file.put(sending(version))).toMatchObject({ state, version });
+  });
+
   it('changes at the switch and the rollback, and keeps its owner, mode and ACL', async () => {
     const file = await manage();
     const python = (code: string) => execFileSync('python3', ['-c', `import os, sys; ${code}`, file.path]).toString();

@@ -1,5 +1,6 @@
 /** The destination for one secret in one managed file. */
 import { RollcallError } from '@rollcall/core/errors';
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import { conceal, fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
 import { type Claim, versionIn } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
@@ -56,6 +57,8 @@ export interface ManagedPorts {
 interface FileRecord extends Learned {
   /** What the file had when the agent last left it. Absent during a write. */
   readonly holding?: number | undefined;
+  /** Replaces `holding` from a pause until the next update, so that the operator's edit counts as no other tool's. */
+  readonly holdingBeforePause?: number | undefined;
   readonly uid?: number | undefined;
   readonly isReloadDue: boolean;
   readonly writes?: number | undefined;
@@ -79,6 +82,7 @@ const EMPTY: FileRecord = {
   isReloadDue: false,
   repairsAtMs: [],
   holding: undefined,
+  holdingBeforePause: undefined,
   uid: undefined,
   writes: undefined,
 };
@@ -137,7 +141,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     const held = heldFor(config);
     if (held === undefined) return {};
     if (isDrop(held)) return { problem: 'token_file_dropped', cause: 'the file keeps its last value' };
-    const { holding: left, uid = file.uid } = record.get();
+    const { holding: left, holdingBeforePause, uid = file.uid } = record.get();
     const reloads = config.reload !== undefined;
     if (listHashPlaces(config.approval).length > 0) await loadBcrypt(ports.enableCompilers);
     const editions = read(config, file, held);
@@ -153,7 +157,12 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     const plan = planFile(facts);
     if (typeof plan === 'string') return { state: 'drifted', problem: plan };
     if (plan.action !== 'nothing' && !(await write(files.primary, secondary, plan, reloads))) return {};
-    await record.update({ ...plan.learned, holding: plan.holding, uid });
+    // The operator may have changed the version without a reload.
+    const isEditedInPause = reloads && plan.holding !== (holdingBeforePause ?? plan.holding);
+    await record.update({
+      ...{ ...plan.learned, holding: plan.holding, holdingBeforePause: undefined, uid },
+      ...(isEditedInPause && { isReloadDue: true }),
+    });
     if (plan.action === 'repair') await noteRepair(config);
     const isReloadDue = reloads && record.get().isReloadDue;
     const state = describeFile(facts, plan, isReloadDue, repairsWithin(HOUR_MS));
@@ -230,7 +239,8 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
   }
 
   function noteRepair({ path }: TokenFileConfig): Promise<void> {
-    log.warn('another tool wrote an old version into a managed file, and the agent repaired it', { path });
+    const hint = `To keep a manual edit, first run ${citeCommand('service pause', path)}.`;
+    log.warn('another tool wrote an old version into a managed file, and the agent repaired it', { path, hint });
     return record.update({ repairsAtMs: [...record.get().repairsAtMs, clock.now()].slice(-RESTARTS_PER_HOUR - 1) });
   }
 
@@ -243,6 +253,11 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       watch?.stop();
       cached = undefined;
       void record.update(EMPTY);
+    },
+    async recordPause() {
+      const { holding } = record.get();
+      watch?.stop();
+      if (holding !== undefined) await record.update({ holding: undefined, holdingBeforePause: holding });
     },
     async put(config, holding) {
       const { name, path, secret } = config;

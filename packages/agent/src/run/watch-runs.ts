@@ -148,7 +148,7 @@ export function withRuns(
 
   /** After a failure, such as a full disk, the next look tries again. */
   async function shareFiles(one: Watched): Promise<void> {
-    const shared = managedFor(one.config.secret).map((file) => file.shared);
+    const shared = managedFor(one.config.secret).flatMap((file) => (file.pausedAs === undefined ? [file.shared] : []));
     // After its start, the agent has not read each file yet.
     if (!shared.every((file) => file !== undefined)) return;
     const text = JSON.stringify(shared);

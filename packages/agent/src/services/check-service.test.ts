@@ -54,6 +54,7 @@ function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT
   let stored: JsonObject | undefined;
   let held = IDLE;
   let loadedRevision = 0;
+  let pause: object = {};
   let services: Services;
   let stop = async (): Promise<void> => {};
 
@@ -75,7 +76,9 @@ function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT
   function start(changes: Partial<CheckConfig>): void {
     const ports = {
       ...{ clock, random, checks, log: { debug: record, info: record, warn: record, error: record } },
-      tokenFiles: () => [{ name: file.name, path: PATH, secret: 'api', state: 'reloaded', revision: loadedRevision }],
+      tokenFiles: () => [
+        { name: file.name, path: PATH, secret: 'api', state: 'reloaded', revision: loadedRevision, ...pause },
+      ],
       store: async (next: JsonObject) => {
         stored = structuredClone(next);
       },
@@ -111,6 +114,9 @@ function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT
       }
       return host.takeSent();
     },
+    setPaused(isPaused: boolean): void {
+      pause = isPaused ? { state: 'drifted', pausedAs: 'hostd.service' } : {};
+    },
     assign(assignment: Assignment): void {
       held = assignment;
       services.hold(holding([held]));
@@ -141,6 +147,22 @@ function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT
   onTestFinished(() => stop());
   return host;
 }
+
+describe('the check of a paused program', () => {
+  it('sends nothing, even for an operator or a counter, and tests the server again after the pause', async () => {
+    const host = createHost(FILE_WITH_SECONDARY, { ...UNIT, ...METRIC });
+    await host.enterEach(IDLE, ACCEPT);
+    host.setPaused(true);
+    host.server.run = 'restarted by hand';
+    expect(await host.wait(HOUR_MS)).toBe('');
+    await host.restartAgent();
+    expect(await host.probe()).toMatchObject({ problem: 'service_paused', detail: 'hostd.service' });
+    expect([await host.wait(), host.status()?.problem, host.report().probe]).toEqual(['', 'service_paused', null]);
+    host.setPaused(false);
+    expect(await host.wait()).toMatch(/^1 2/);
+    expect(host.status()).toMatchObject({ passed: true, problem: null });
+  });
+});
 
 describe('the values that a check sends', () => {
   it('include two rejected ones in a rotation with a secondary', async () => {

@@ -34,6 +34,7 @@ import { createProbeMarks, NONCE_BYTES } from '../listener/probe-marks.ts';
 import { planProbe } from '../listener/probe-plan.ts';
 import { problemLine } from '../reports/problem-line.ts';
 import { causeOf } from '../state/files-on-disk.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import type { Service } from './service.ts';
 import type { ServicePorts } from './service-ports.ts';
 
@@ -92,7 +93,8 @@ export function createCheckService(
     const retired = [...values.keys()].filter((version) => version !== send && version !== other);
     const versions = { position: `${epoch}.${revision}`, send, other, retired };
     const marks = createProbeMarks(nonce, assignment);
-    const run: RunCheck = (value) => checks.run(config, value, marks.userAgentFor(value));
+    const run: RunCheck = async (value) =>
+      pausedAs() === undefined ? checks.run(config, value, marks.userAgentFor(value)) : { kind: 'aborted' };
     const earlier = current ?? stored;
     const isResumed = earlier?.findings.position === versions.position;
     const count = isResumed ? (current?.metric?.count ?? stored?.count) : undefined;
@@ -114,8 +116,27 @@ export function createCheckService(
   async function useVersion(state: Current, version: number): Promise<boolean> {
     const value = state.values.get(version);
     if (value !== undefined && isSuccess(await state.run(value))) return true;
-    state.findings = { ...state.findings, accepts: [], attempts: 0, result: 'pending' };
+    requireNewTest(state);
     return false;
+  }
+
+  function requireNewTest(state: Current): void {
+    state.findings = { ...state.findings, accepts: [], attempts: 0, result: 'pending' };
+  }
+
+  function listFiles(): TokenFileState[] {
+    return config.fileNames.flatMap((file) => ports.tokenFiles?.(file).filter((one) => one.name === file) ?? []);
+  }
+
+  function pausedAs(): string | undefined {
+    return listFiles().find((file) => file.pausedAs !== undefined)?.pausedAs;
+  }
+
+  /** Like a token file, a check reports its pause only once its command has exited. */
+  function currentProblem(): { code: ErrorCode; detail: string } | undefined {
+    const program = pausedAs();
+    if (program !== undefined && working === undefined) return { code: 'service_paused', detail: program };
+    return current && problemOf(current);
   }
 
   function watchMetric(useSecondary: () => Promise<boolean>, count?: Count): MetricWatch | undefined {
@@ -126,8 +147,7 @@ export function createCheckService(
 
   /** Returns whether the program has loaded the assignment. Before that, its answers would be about the last one. */
   function isLoaded({ assignment }: Current): boolean {
-    const files = config.fileNames.flatMap((file) => ports.tokenFiles?.(file).filter((one) => one.name === file) ?? []);
-    return files.every(({ state, revision }) => state === 'reloaded' && revision === assignment.revision);
+    return listFiles().every(({ state, revision }) => state === 'reloaded' && revision === assignment.revision);
   }
 
   async function test(state: Current, isAsked = false): Promise<void> {
@@ -237,6 +257,8 @@ export function createCheckService(
     async step() {
       const state = current;
       if (state === undefined || working !== undefined) return;
+      // An operator may change a paused server, so earlier results say nothing about it.
+      if (pausedAs() !== undefined) requireNewTest(state);
       if (state.findings.result !== 'passed' && !isLoaded(state)) state.idleSinceMs = clock.monotonic();
       // A slow command must not delay the other services.
       else void exclusively(() => work(state));
@@ -263,7 +285,7 @@ export function createCheckService(
     reported: () => current?.metric?.requestReading(),
     isReporting: () => usageMetric !== undefined,
     status() {
-      const problem = current && problemOf(current);
+      const problem = currentProblem();
       return {
         name,
         secret,
@@ -277,6 +299,9 @@ export function createCheckService(
     },
     async probe() {
       const state = current;
+      const program = pausedAs();
+      if (program !== undefined)
+        return { name, url: CHECK_URL, probes: [], problem: 'service_paused', detail: program };
       if (state === undefined || !isLoaded(state))
         return { name, url: CHECK_URL, probes: [], problem: 'token_file_missing' };
       await exclusively(async () => {

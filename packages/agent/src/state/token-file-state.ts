@@ -83,6 +83,8 @@ export interface TokenFileState
   readonly units?: string[];
   /** The agent cannot give this managed file another version now. */
   readonly isStuck?: boolean;
+  /** The name under which an operator has paused its program. */
+  readonly pausedAs?: string;
   readonly gaps?: TokenFileGap[];
   readonly problem?: ErrorCode;
   /** The underlying error, such as a system error code. */

@@ -17,6 +17,8 @@ export interface Destination<Config = TokenFileConfig> {
   onChange?(listener: () => void): void;
   /** Nothing is configured any more, until the next `put`. */
   rest?(): void;
+  /** Called in place of `put` while the program is paused. It must change nothing that the program reads. */
+  recordPause?(): Promise<void>;
   /** Takes revoked tokens out of places that are no longer configured. */
   revokeFormer?(assignments: Holding['assignments']): Promise<void>;
   /** The program is drained, and is about to reload or restart. */

@@ -93,7 +93,7 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
   const { problem = null, cause } = showsGap ? { problem: gapErrors[gap.code], cause: gap.place } : tokenFile;
   // While a write hangs, the state still describes the previous assignment.
   const isBehind = (agent.durable.assignments.get(secret)?.revision ?? null) !== tokenFile.revision;
-  const hasCause = cause !== undefined && cause !== problem && cause !== path;
+  const hasCause = cause !== undefined && cause !== problem && (cause !== path || problem === 'service_paused');
   return {
     name,
     secret,
@@ -127,7 +127,8 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
     alsoAccepts: { version: other.version, digest: digestOf(other.value) },
   };
   const findings = { ...(problem === undefined ? {} : { problem }), ...(gaps.length === 0 ? {} : { gaps }) };
-  const cause = (tokenFile.isRun ?? tokenFile.inPlace) && tokenFile.cause && { cause: forHub(tokenFile.cause) };
+  const sharesCause = (tokenFile.isRun ?? tokenFile.inPlace) === true || problem === 'service_paused';
+  const cause = sharesCause && tokenFile.cause && { cause: forHub(tokenFile.cause) };
   const programs = tokenFile.programs && {
     programs: tokenFile.programs.map(({ cause: ending, obstacle, ...one }) => ({
       ...one,

@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { DEFAULT_BUDGET, type ProgramState } from '@rollcall/core/internal/run';
 import type { ProgramReport, TokenFileConfig } from '@rollcall/protocol';
+import { PAUSED_PROGRAM } from '../pauses/paused-state.ts';
 import type { AgentState } from '../state/agent-state.ts';
 import { isReloadDue, isReloading, type Memory } from './token-file-memory.ts';
 
@@ -69,11 +70,12 @@ export function reportProgram(file: Memory, program: Program, turns: Turns): Pro
     (one) => isReloading(one) || (isReloadDue(one) && hasTurn(one, program, turns)),
   );
   const state: ProgramState = failure ? 'failed' : isRestarting ? 'restarting' : 'up';
+  const isPaused = status?.problem === 'service_paused';
   const hasTimedOut = failure?.problem === 'token_file_reload_timeout';
   return {
     id: program.id,
     service: config.name,
-    state,
+    state: isPaused ? PAUSED_PROGRAM : state,
     isBehind: status?.state === 'unreloaded',
     handover: 'closes',
     budget: config.reload?.restart?.budget ?? DEFAULT_BUDGET,

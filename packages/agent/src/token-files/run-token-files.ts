@@ -2,10 +2,13 @@
  * Keeps the token files current without delaying the heartbeats. It runs at start, when an assignment or the configuration changes,
  * and once a minute to find changes by others. The destination decides what to do.
  */
+import { limits } from '@rollcall/core/limits';
 import { backoffMs } from '@rollcall/core/liveness';
 import type { Assignment } from '@rollcall/core/seal';
 import { isIdentity, type ProgramReport, type TokenFileConfig } from '@rollcall/protocol';
 import { type FindIdentity, identityFor, stampOf } from '../identities/svid.ts';
+import type { PausedAs } from '../pauses/pause-markers.ts';
+import { pausedState } from '../pauses/paused-state.ts';
 import { memoize } from '../reports/memoize.ts';
 import { problemLine } from '../reports/problem-line.ts';
 import type { ReportsPort } from '../reports/reports.ts';
@@ -20,6 +23,7 @@ import {
   cacheAccounts,
   changedMemory,
   freshMemory,
+  isReloading,
   isSettled,
   type Loop,
   type Memory,
@@ -29,7 +33,7 @@ import {
   withNewsFirst,
 } from './token-file-memory.ts';
 
-export type TokenFilePorts = DirectoryPorts & { readonly processes: Processes };
+export type TokenFilePorts = DirectoryPorts & { readonly processes: Processes; readonly pausedAs?: PausedAs };
 
 export type HeldAssignments = ReadonlyMap<string, Assignment>;
 
@@ -136,8 +140,19 @@ export function createTokenFiles(
   /** The configuration can change during a pass. */
   function begin(memory: Memory): Promise<void> | undefined {
     if (!paths.has(memory.config.path)) return undefined;
+    const pausedAs = ports.pausedAs?.(memory.config.path);
+    if (pausedAs !== undefined) return leaveAlone(memory, pausedAs);
     lastAttempt = { path: memory.config.path, ended: attempt(memory) };
     return lastAttempt.ended;
+  }
+
+  /** Takes the place of an attempt while the token file is paused. The end of a running reload wakes the loop again. */
+  async function leaveAlone(memory: Memory, pausedAs: string): Promise<void> {
+    await destination.recordPause?.();
+    const { config } = memory;
+    const revision = held.get(config.secret)?.revision ?? null;
+    Object.assign(memory, { failures: 0, retryAtMs: 0, checkInMs: limits.tokenFileCheckMs });
+    note(memory, pausedState(config, pausedAs, revision, isReloading(memory) ? 'finishing' : 'none'));
   }
 
   async function attempt(memory: Memory): Promise<void> {
@@ -240,9 +255,11 @@ export function createTokenFiles(
     states: (name) =>
       (name === undefined ? memories : (groupByName(memories).get(name) ?? [])).map((memory) => {
         const { config, status } = memory;
+        // A check must not run before the first attempt has noticed the pause.
+        const pausedAs = status === undefined ? ports.pausedAs?.(config.path) : undefined;
         return stateOf(
           config,
-          status,
+          pausedAs === undefined ? status : pausedState(config, pausedAs, null, 'finishing'),
           held.get(config.secret),
           destination.checksTokens(config),
           reloads.report(memory),

@@ -12,6 +12,7 @@ import { expect } from 'vitest';
 import { systemAccounts } from '../adapters/system/system-accounts.ts';
 import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
 import { hubRoot, seededRandom } from '../fleet.fixture.ts';
+import type { PausedAs } from '../pauses/pause-markers.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import type { Processes, RunOptions, RunOutcome, TokenFileStorage } from './ports.ts';
 import { createTokenFiles, type HeldAssignments, type TokenFiles } from './run-token-files.ts';
@@ -50,7 +51,12 @@ export function runTokenFiles(
   place: Place,
   configured: readonly TokenFileConfig[],
   held: readonly Assignment[],
-  ports: { readonly files?: TokenFileStorage; readonly processes?: Processes; readonly hubRoot?: Uint8Array } = {},
+  ports: {
+    readonly files?: TokenFileStorage;
+    readonly processes?: Processes;
+    readonly hubRoot?: Uint8Array;
+    readonly pausedAs?: PausedAs;
+  } = {},
 ): Running {
   const clock = new FakeClock();
   const log: { message: string; fields: LogFields | undefined }[] = [];
@@ -69,6 +75,7 @@ export function runTokenFiles(
       processes: ports.processes ?? new FakeProcesses(),
       directory: place.state,
       host: 'agent-7',
+      ...(ports.pausedAs && { pausedAs: ports.pausedAs }),
       hubRoot: ports.hubRoot ?? hubRoot.public,
     },
     configured,

@@ -87,6 +87,7 @@ export function cacheAccounts({ userId, groupId }: Accounts): Accounts & { reado
 
 /** Whether its program has yet to load what the token file has now. */
 export function isReloadDue({ config, loop, status }: Memory): boolean {
+  if (status?.pausedAs !== undefined) return false;
   return config.reload !== undefined && (status?.state === 'unreloaded' || loop.destination.isEmptied(config));
 }
 

@@ -11,6 +11,7 @@ import { isComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ProgramReport } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { PAUSED_PROGRAM } from '../pauses/paused-state.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import { WAITING } from '../token-files/token-file-memory.ts';
 import type { Obstacle, UnitFacts, UnitFile } from './unit-facts.ts';
@@ -78,6 +79,25 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   if (file.isFought) return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
+}
+
+/** Adds its units to the state of a paused file. The state has no problem until the agent has stopped following all of them. */
+export function withPausedUnits(
+  state: TokenFileState,
+  all: readonly { readonly config: UnitConfig; readonly isPaused: boolean }[],
+): TokenFileState {
+  const { problem: _problem, cause: _cause, ...unconfirmed } = state;
+  const programs = all.map(
+    ({ config }): ProgramReport => ({
+      ...{ id: programIdOf(config), service: config.name ?? state.name, state: PAUSED_PROGRAM, isBehind: false },
+      ...{ handover: 'closes', budget: config.maxUnavailable ?? DEFAULT_BUDGET },
+    }),
+  );
+  return {
+    ...(all.every(({ isPaused }) => isPaused) ? state : unconfirmed),
+    units: all.map(({ config }) => config.unit),
+    programs: [...(state.programs ?? []), ...programs].slice(0, limits.programsPerTokenFile),
+  };
 }
 
 function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {

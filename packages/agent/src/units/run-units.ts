@@ -10,7 +10,7 @@ import { causeOf } from '../state/files-on-disk.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
 import { needsOf } from './file-needs.ts';
-import { programIdOf, withUnits } from './report-units.ts';
+import { programIdOf, withPausedUnits, withUnits } from './report-units.ts';
 import type { UnitFile } from './unit-facts.ts';
 import type { KnownFile } from './unit-ports.ts';
 import type { EditWatch } from './watch-edits.ts';
@@ -64,6 +64,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
     const { config } = unit;
     const own = listManaged().filter((state) => unitReads(config, state));
+    if (own.some(({ pausedAs }) => pausedAs !== undefined)) return unit.pause();
     // News must reach every file first, or the unit would restart twice.
     const isOutdated = ({ secret, revision }: TokenFileState) => revision !== (held.get(secret)?.revision ?? null);
     if (own.length === 0 || own.some(isOutdated)) return;
@@ -88,6 +89,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
   function decorate(state: TokenFileState): TokenFileState {
     const readers = state.inPlace ? readersOf(state) : [];
     if (readers.length === 0) return state;
+    if (state.pausedAs !== undefined) return withPausedUnits(state, readers);
     return withUnits(
       state,
       toUnitFile(state),

@@ -90,6 +90,14 @@ export function isBehind(memory: UnitMemory, file: UnitFile): boolean {
   return !hasLoaded(memory, file) && !file.isFought && !(file.isStuck && file.writes === undefined);
 }
 
+/**
+ * Returns the memory without what the agent knew about the current run, because an operator may edit and restart a paused
+ * unit. After the pause, the unit has loaded a file only if it started after that file's last change.
+ */
+export function forgetRun(memory: UnitMemory): UnitMemory {
+  return { ...memory, seen: {}, run: undefined, restart: undefined, failure: undefined, settings: undefined };
+}
+
 /** Monotonic times do not outlast the agent. After a boot, the unit's first run stands for an unfinished restart. */
 export function resume(
   { restart, failure, ...rest }: UnitMemory,

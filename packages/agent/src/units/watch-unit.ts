@@ -9,7 +9,7 @@ import { type Call, callFront, seeCalledFront } from './call-front.ts';
 import { followUnit, type Look, RETRY_MS } from './follow-unit.ts';
 import { KeyCommands } from './key-commands.ts';
 import { hasProcess, type UnitFacts, type UnitFile } from './unit-facts.ts';
-import { type ByFile, NEW_UNIT, resume, type UnitMemory } from './unit-memory.ts';
+import { type ByFile, forgetRun, NEW_UNIT, resume, type UnitMemory } from './unit-memory.ts';
 import type { KnownFile, Supervisor, Systemd } from './unit-ports.ts';
 import { orderOf } from './use-front.ts';
 
@@ -41,6 +41,8 @@ export class WatchedUnit {
   awaits: ByFile<number> | undefined;
   isDraining = false;
   lacksFront = false;
+  /** The agent has stopped following the unit, and has no look in progress. */
+  isPaused = false;
   readonly keys: KeyCommands;
   readonly #ports: UnitPorts;
   readonly #record: KeptRecord<Stored>;
@@ -61,10 +63,21 @@ export class WatchedUnit {
     return this.#record.update({ boot: undefined, memory: NEW_UNIT });
   }
 
+  /** Stops following the unit until the next `look`. Its front then behaves as if the agent had stopped. */
+  async pause(): Promise<void> {
+    if (this.isPaused) return;
+    await this.#resume();
+    [this.memory, this.facts, this.problem, this.awaits] = [forgetRun(this.memory), undefined, undefined, undefined];
+    [this.isDraining, this.lacksFront, this.#call, this.#last] = [false, false, undefined, undefined];
+    await this.#record.update({ boot: this.#ports.systemd.bootId(), memory: this.memory });
+    this.isPaused = true;
+  }
+
   /** `know` adds the values to a file, or returns `undefined` if that has changed since `given`. */
   async look(given: Given, know: (file: UnitFile) => KnownFile | undefined): Promise<void> {
     const [{ clock, systemd, supervisorOf }, { config }] = [this.#ports, this];
     const { front: frontUnit, onDemand = false, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = config;
+    this.isPaused = false;
     await this.#resume();
     const supervisor = await supervisorOf(config.unit);
     const glances = [await supervisor.glance(config), frontUnit && (await systemd.glance(frontUnit))];

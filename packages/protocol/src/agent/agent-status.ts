@@ -73,6 +73,8 @@ export const agentStatusAnswer = Type.Object({
   fingerprint: fingerprint(),
   held: Type.Record(name(), position),
   hubReachable: Type.Boolean(),
+  /** The agent follows `rollcall service pause`. Absent before 0.7.0. */
+  canPause: Type.Optional(Type.Boolean()),
   /** The agent's clock, which the ages in this response are relative to. */
   now: Type.Optional(time()),
   /** How far this host's clock is ahead of the hub's. Absent if unknown. */

@@ -153,7 +153,7 @@ function answerLocally(
     describe: () => {
       const around = { tokenFiles: tokenFiles.states(), problems: [...identities.problems(), ...socketProblems()] };
       const now = new Date(clock.now()).toISOString();
-      const status = { ...describeAgent(state(), listener.status(), around), lease: lease.read(), now };
+      const status = { ...describeAgent(state(), listener.status(), around), lease: lease.read(), now, canPause: true };
       const whole = withServices(withTokenFiles(status, around.tokenFiles, state()), tokens.serviceStatus());
       return withOldFields.agentStatus(withAttributedProblems(whole));
     },

@@ -5,6 +5,7 @@ import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
 import { assignmentsInUse } from '../../deliveries/assignments-in-use.ts';
 import { createLoginTests } from '../../logins/login-tests.ts';
+import { findPause, readMarkers } from '../../pauses/pause-markers.ts';
 import { joinReports, plainReport } from '../../reports/reports.ts';
 import { type TokenFilesWithRuns, withRuns } from '../../run/watch-runs.ts';
 import { createScans } from '../../scan/run-scans.ts';
@@ -63,6 +64,7 @@ export async function openDependents({ options, place, lock, log, state, ending 
   const initial = state();
   const { host, hubRoot, assignments } = initial.durable;
   const storeQuestions = createStoreQuestions();
+  let markers = await readMarkers(place.files, place.directory);
   const storePorts = {
     clock: createSystemClock(),
     random: systemRandom,
@@ -77,6 +79,7 @@ export async function openDependents({ options, place, lock, log, state, ending 
     takeLock: lock.take,
     openStore: openSystemStore,
     askHub: storeQuestions.ask,
+    pausedAs: (path: string) => findPause(markers, place.directory, path),
   };
   let live: LiveOptions = options;
   const adoptionPorts = {
@@ -133,6 +136,7 @@ export async function openDependents({ options, place, lock, log, state, ending 
   };
   const issuers = createLazyIssuers(() => live.issuers);
   const applyReloaded = async (next: LiveOptions): Promise<void> => {
+    markers = await readMarkers(place.files, place.directory);
     applyLive(next);
     await issuers.configure();
     await tokenFiles.finishRemoved();
