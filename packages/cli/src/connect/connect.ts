@@ -11,6 +11,7 @@
  */
 
 import { isComposeUnit, needsRestart } from '@rollcall/core/internal/units';
+import { assertNotPaused } from '../pause/read-pauses.ts';
 import { type AgentSetup, reread } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import { withListLines } from './change/add-lines.ts';
@@ -60,8 +61,18 @@ export interface Connected extends Proven {
 
 /** Finds and plans. Changes nothing, and throws if the program cannot be connected. */
 export async function planConnection(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {
-  if (optionsOf(request).check === undefined) return planProgram(context, setup, request);
-  return planChecked(context, setup, request, (withoutCheck) => planProgram(context, setup, withoutCheck));
+  const { unit, paths } = request.target;
+  await assertNotPaused(context, setup, [unit ?? [], paths].flat());
+  const plan = await (optionsOf(request).check === undefined
+    ? planProgram(context, setup, request)
+    : planChecked(context, setup, request, (withoutCheck) => planProgram(context, setup, withoutCheck)));
+  // The plan may have found a file that belongs to a paused program.
+  await assertNotPaused(
+    context,
+    setup,
+    plan.files.map(({ path }) => path),
+  );
+  return plan;
 }
 
 async function planProgram(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {

@@ -133,6 +133,8 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'service add': [],
   'service list': [],
   'service check': [],
+  'service pause': [],
+  'service resume': [],
   'service remove': [],
   'agent leave': [],
   'agent join': [],

@@ -1,7 +1,7 @@
 /** Decides from the agent's status and a probe whether a service is ready for a rotation. */
 
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
-import { citeCommand } from '@rollcall/core/internal/fixes';
+import { citeCommand, fillProgram } from '@rollcall/core/internal/fixes';
 import type { AgentProbeAnswer, AgentStatusAnswer, ServiceStatus, TokenFileStatus } from '@rollcall/protocol';
 
 /** `null` means unknown, or that the question does not apply to a program that is not probed. */
@@ -98,5 +98,9 @@ export function problemOf(code: string, detail?: string): Problem {
   const { text, hint } = Object.hasOwn(errorTable, code)
     ? errorTable[code as ErrorCode]
     : { text: code, hint: 'See `rollcall agent status`.' };
-  return { code, text: detail === undefined ? text : `${text.replace(/\.$/, '')}: ${detail}.`, hint };
+  return {
+    code,
+    text: detail === undefined ? text : `${text.replace(/\.$/, '')}: ${detail}.`,
+    hint: fillProgram(hint, detail),
+  };
 }

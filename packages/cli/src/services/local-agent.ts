@@ -16,15 +16,21 @@ import {
   namedStateDir,
   type StateOptions,
   stateDirOf,
+  stateOption,
 } from '../config/agent-state.ts';
 import { readConfigSource } from '../config/config-source.ts';
 import { loadAgent } from '../optional-package.ts';
 import { usageError } from '../usage-error.ts';
-import type { Context } from '../verb.ts';
+import type { Context, VerbOptions } from '../verb.ts';
 
 export interface AgentChoice extends StateOptions {
   readonly config?: string;
 }
+
+export const agentOptions: readonly VerbOptions[] = [
+  stateOption,
+  { flags: '--config <file>', description: 'configuration file of the agent (default: the one from `agent join`)' },
+];
 
 /** The configuration of an agent as it is on disk. */
 export interface AgentSetup {

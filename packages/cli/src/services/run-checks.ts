@@ -50,7 +50,7 @@ function evaluateCheck(
   return {
     ...{ name, secret, path: check?.unit ?? name, url },
     ok: code === null,
-    hasToken: code !== 'token_file_missing',
+    hasToken: code !== 'token_file_missing' && code !== 'service_paused',
     acceptsToken: isKnown ? probe.passed || accepted.every((version) => probe.accepts.includes(version)) : null,
     rejectsWrongToken: isKnown ? probe.randomRefused : null,
     reportsCallers: reports === true ? code !== 'usage_metric_unusable' : null,

@@ -4,7 +4,6 @@ import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { readAgentConfig } from '@rollcall/protocol';
-import { stateOption } from '../../config/agent-state.ts';
 import { disconnect, type RemoveOptions } from '../../connect/disconnect.ts';
 import { readInnerToken } from '../../credentials/imported-value.ts';
 import { durationOption } from '../../input/time-option.ts';
@@ -14,7 +13,9 @@ import { type View, wrap } from '../../output/page.ts';
 import { conflictsOf, editsOf, formatProxySteps } from '../../output/proxy-steps.ts';
 import { formatProxyRemoval } from '../../output/removed-service.ts';
 import { formatCheck } from '../../output/service-checks.ts';
+import { formatResumeStep } from '../../output/service-pause.ts';
 import { formatTable } from '../../output/table.ts';
+import { dropUnusedPauses } from '../../pause/read-pauses.ts';
 import { addService, removeService } from '../../services/change-service.ts';
 import { type Checked, checkServices, sharedTokenFiles } from '../../services/check-services.ts';
 import { checkSites } from '../../services/check-sites.ts';
@@ -22,6 +23,7 @@ import { type FittedPlan, fitService } from '../../services/fit-service.ts';
 import {
   type AgentChoice,
   type AgentSetup,
+  agentOptions,
   choiceFlags,
   findDropIn,
   findStateDir,
@@ -36,11 +38,7 @@ import { runChecks, selectChecks } from '../../services/run-checks.ts';
 import { parseSetting, readSettingFlags, settingFlags } from '../../services/settings.ts';
 import { defineVerb, type Noun, type VerbOptions } from '../../verb.ts';
 import { connectVerb } from './service-connect.ts';
-
-const agentOptions: readonly VerbOptions[] = [
-  stateOption,
-  { flags: '--config <file>', description: 'configuration file of the agent (default: the one from `agent join`)' },
-];
+import { pauseVerb, resumeVerb } from './service-pause.ts';
 
 const DEFAULT_TIMEOUT = '15s';
 const timeoutOption: VerbOptions = {
@@ -161,7 +159,7 @@ const list = defineVerb<AgentChoice>({
   options: agentOptions,
   run: async (context, _args, options) => {
     const status = await readStatus(context, await findStateDir(context, options));
-    const files = sharedTokenFiles(status).map(({ name, secret, path, state, problem, units }) => {
+    const files = sharedTokenFiles(status).map(({ name, secret, path, state, problem, cause, units }) => {
       const service = status.services?.find((one) => one.name === name);
       const isProven = service === undefined || (service.passed === true && service.reports === true);
       const ok = isProven && state === 'reloaded' && (problem ?? service?.problem ?? null) === null;
@@ -173,6 +171,7 @@ const list = defineVerb<AgentChoice>({
         url: service?.url ?? null,
         ok,
         problem: problem ?? service?.problem ?? null,
+        pausedAs: problem === 'service_paused' ? cause : undefined,
         retiredInnerVersion: service?.retiredInnerVersion,
       };
     });
@@ -185,13 +184,19 @@ const list = defineVerb<AgentChoice>({
     const rows = services.map(({ name, secret, path, units, url, ok, problem }) => ({
       cells: [units?.join(', ') ?? name, secret, url ?? path, problem ?? (ok ? 'ok' : 'unverified')],
     }));
+    const paused = new Set(files.flatMap(({ pausedAs }) => pausedAs ?? []));
+    const resumeSteps = [...paused].map((name) => formatResumeStep(name, choiceFlags(options)));
     const none = ['This agent has no services. See `rollcall service --help`.'];
     return {
       json: { services },
       text:
         rows.length === 0
           ? none
-          : [...formatTable(columns, rows, context.view.width), ...formatLocalInnerTokens(services, context.view)],
+          : [
+              ...formatTable(columns, rows, context.view.width),
+              ...formatLocalInnerTokens(services, context.view),
+              ...resumeSteps,
+            ],
     };
   },
 });
@@ -207,7 +212,8 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
     const timeoutMs = durationOption('--timeout', options.timeout ?? DEFAULT_TIMEOUT);
     const stateDir = await findStateDir(context, options);
     const siteOf = await checkSites(context, options, name);
-    const until = (one: Checked): boolean => one.check.ok || siteOf(one.check.name).problem !== null;
+    const until = (one: Checked): boolean =>
+      one.check.ok || one.check.problem?.code === 'service_paused' || siteOf(one.check.name).problem !== null;
     const status = await readStatus(context, stateDir);
     const commands = selectChecks(status.services, name);
     const isOnlyCommand =
@@ -250,10 +256,14 @@ const remove = defineVerb<RemoveOptions>({
   run: async (context, [name = ''], options) => {
     const setup = await readSetup(context, options);
     const disconnected = await disconnect(context, setup, name, options);
-    if (disconnected !== undefined) return describeRemoved(name, disconnected, context.view);
+    if (disconnected !== undefined) {
+      await dropUnusedPauses(context, setup);
+      return describeRemoved(name, disconnected, context.view);
+    }
     parseSetting('name', name);
     const tokenFile = readAgentConfig(findDropIn(setup, name).existing, {}).tokenFiles?.[0];
     const changed = await removeService(context, setup, name);
+    await dropUnusedPauses(context, setup);
     const { view, io } = context;
     const directory = proxyDirectoryOf(setup, name);
     const hasProxy = (await io.configFiles.list(directory)).length > 0;
@@ -271,7 +281,7 @@ const remove = defineVerb<RemoveOptions>({
 });
 
 export const serviceNoun: Noun = {
-  verbs: [connectVerb, add, list, check, remove],
+  verbs: [connectVerb, add, list, check, pauseVerb, resumeVerb, remove],
 };
 
 /** `file`: the value of `--inner-token-file`. */
