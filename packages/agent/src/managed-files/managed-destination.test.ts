@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
+import { setTimeout } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { utf8 } from '@rollcall/core/bytes';
 import { type Approval, fileIdOf } from '@rollcall/core/internal/managed-files';
@@ -10,6 +11,7 @@ import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment } from '@rollcall/core/seal';
 import { FakeClock } from '@rollcall/core/testing';
 import { readAgentConfig, type TokenFileConfig } from '@rollcall/protocol';
+import { readPieces } from '@rollcall/protocol/adapters/search-files';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { askGit } from '../adapters/managed-files/inspect-file.ts';
 import { withFile } from '../adapters/managed-files/with-file.ts';
@@ -94,6 +96,29 @@ describe('a managed file', { timeout: 60_000 }, () => {
     await file.destination.recordPause?.();
     file.write(textOf(version));
     expect(await file.put(sending(version))).toMatchObject({ state, version });
+  });
+
+  it('is unread after a change until a process other than the agent or its search reads it', async () => {
+    const file = await manage();
+    expect((await file.put(sending(1))).reads).toBeUndefined();
+    await file.put(sending(2));
+    // The kernel's clock for files advances in steps of a few milliseconds.
+    await setTimeout(20);
+    expect(readPieces(file.path, { maxBytes: 1_024 }, () => true)).toBe('read');
+    await file.put(sending(2));
+    const { reads, state, problem } = await file.put(sending(2));
+    const isRecorded = (await withFile(file.path, async (open) => open.findReads?.())) !== 'unknown';
+    expect([reads, state, problem]).toEqual([isRecorded ? 'unread' : 'unknown', 'reloaded', undefined]);
+    file.read();
+    expect((await file.put(sending(2))).reads).toBe(isRecorded ? undefined : 'unknown');
+  });
+
+  it('is not reported as unread if the agent reloads its program', async () => {
+    const file = await manage({ reload_command: [COMMAND] });
+    await file.put(sending(2));
+    await file.destination.markLoaded(file.config);
+    const { state, reads } = await file.put(sending(2));
+    expect([state, reads]).toEqual(['reloaded', undefined]);
   });
 
   it('changes at the switch and the rollback, and keeps its owner, mode and ACL', async () => {

@@ -169,8 +169,20 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     if (isReloadDue) return state;
     // These stop a rotation before any host switches to a version that the file could not take.
     if (facts.error !== undefined) throw facts.error;
-    if (plan.action === 'nothing') await prove(config, listWritten(file, secondary), facts, plan);
-    return state;
+    if (plan.action !== 'nothing') return state;
+    await prove(config, listWritten(file, secondary), facts, plan);
+    return { ...state, ...(await describeReads(config, file, facts)) };
+  }
+
+  /** Only for a file that the agent has changed, and whose reader it neither reloads nor restarts. */
+  async function describeReads(
+    { reload }: TokenFileConfig,
+    file: OpenFile,
+    { claims }: FileFacts,
+  ): Promise<Pick<TokenFileState, 'reads'>> {
+    const hasKnownReader = reload !== undefined || claims.some(({ kind }) => kind === 'reads');
+    const reads = hasKnownReader || !record.get().writes ? undefined : await file.findReads?.();
+    return reads === undefined || reads === 'read' ? {} : { reads };
   }
 
   /** At the connect, at each step of a rotation until the switch, and repeatedly while the write waits for a restart. */

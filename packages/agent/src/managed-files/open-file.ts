@@ -1,7 +1,10 @@
 /** A managed file that the agent has opened, and the replacement of several such files at the same moment. */
+import type { Reads } from './file-reads.ts';
 import type { FileContent } from './secondary.ts';
 
 export interface OpenFile extends FileContent {
+  /** Resolves to whether another process had read the file since its last change when the agent opened it. */
+  findReads?(): Promise<Reads>;
   /** Throws if `replace` would fail with this many bytes. The file stays untouched. */
   assertReplaceable(bytes: number): Promise<void>;
   /**

@@ -55,6 +55,7 @@ export interface TokenFileState
     | 'hasList'
     | 'hasSecondary'
     | 'onlySigns'
+    | 'reads'
     | 'restartsAtSwitch'
     | 'programs'
     | 'skipsTurns'

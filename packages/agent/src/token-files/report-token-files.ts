@@ -144,6 +144,8 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
     ...(tokenFile.inPlace && { inPlace: true, path: forHub(path) }),
     ...(tokenFile.hasSecondary && { hasSecondary: true }),
     ...(tokenFile.onlySigns && { onlySigns: true }),
+    // The agent follows the runs of a unit, which is better evidence.
+    ...(tokenFile.reads !== undefined && tokenFile.units === undefined && { reads: tokenFile.reads }),
     ...cause,
     restartsAtSwitch: tokenFile.restartsAtSwitch === true,
     ...programs,

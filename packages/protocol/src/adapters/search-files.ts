@@ -176,7 +176,7 @@ export function readPieces(
   let file: number | undefined;
   try {
     // Without O_NONBLOCK, opening a pipe would wait for a writer.
-    file = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    file = openWithoutAccessTime(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     const stat = fstatSync(file);
     if (!stat.isFile()) return 'gone';
     if (stat.size > maxBytes) return 'too_large';
@@ -193,6 +193,19 @@ export function readPieces(
     return outcomeOf(error);
   } finally {
     if (file !== undefined) closeSync(file);
+  }
+}
+
+/**
+ * Opens a file so that reading it leaves its access time as it is, because that shows whether a program has read a managed
+ * file. Only root and the file's owner may do so, and for other users it opens the file in the usual way.
+ */
+export function openWithoutAccessTime(path: string | Buffer, flags: number): number {
+  try {
+    return openSync(path, flags | constants.O_NOATIME);
+  } catch (error) {
+    if (codeOf(error) !== 'EPERM') throw error;
+    return openSync(path, flags);
   }
 }
 

@@ -178,6 +178,8 @@ export const tokenFileReport = Type.Object({
   hasSecondary: Type.Optional(Type.Boolean()),
   /** Of a managed file, whose name means nothing to people. */
   path: Type.Optional(sentence(limits.placeCharacters)),
+  /** For a managed file without a unit or a reload, unless it was read since the agent changed it: `unread` or `unknown`. */
+  reads: Type.Optional(word()),
   /** For a key without a list: the file has `send_only`. */
   onlySigns: Type.Optional(Type.Boolean()),
   /** A program restarts when the host switches, and in no other phase. Older agents do not say. */

@@ -11,6 +11,7 @@ import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { limits } from '@rollcall/core/limits';
 import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 import { copyAttributes, isUnwritten } from '@rollcall/run/internal/run-files';
+import { evaluateReads } from '../../managed-files/file-reads.ts';
 import type { OpenFile } from '../../managed-files/managed-destination.ts';
 import { causeOf } from '../../state/files-on-disk.ts';
 import { type InTurn, takeTurns } from '../../stores/take-turns.ts';
@@ -44,7 +45,8 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   const within = `/proc/self/fd/${folder.fd}`;
   if ((await readlink(within)) !== dirname(path)) throw unusable('ELOOP');
   const own = `${within}/${basename(path)}`;
-  await using file = await open(own, READ);
+  const { handle, hidesOwnReads } = await openWithoutAccessTime(own);
+  await using file = handle;
   const stats = await file.stat({ bigint: true });
   if (!stats.isFile()) throw unusable('it is not a regular file');
   if (stats.nlink > 1n) throw unusable('it has a second name, which would keep the old version');
@@ -56,7 +58,7 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   const replaceIf = (content: Uint8Array, isWanted: () => Promise<boolean>): Promise<boolean> =>
     replaceAtomically(systemWrites, own, content, {
       temporary,
-      prepare: ({ handle }) => copyPermissions(file, stats, handle),
+      prepare: (created) => copyPermissions(file, stats, created.handle),
       async beforeRename() {
         await using control = await open(temporary, READ);
         // The rest of that process's output would be lost. The control shows whether this file system can tell.
@@ -70,6 +72,7 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
     uid: Number(stats.uid),
     gid: Number(stats.gid),
     mode: Number(stats.mode),
+    findReads: async () => evaluateReads({ ...stats, hidesOwnReads, mount: await findMount(file) }),
     // A real rename would restart programs that watch the file, and detach it from containers that mount it.
     assertReplaceable: async (bytes) => {
       await replaceIf(Buffer.alloc(bytes, '\n'), async () => {
@@ -100,6 +103,31 @@ export async function makeFileLike(path: string, model: string): Promise<void> {
   const stats = await file.stat();
   if (!stats.isFile() || stats.nlink > 1) throw unusable('it is not a regular file with one name');
   await copyPermissions(source, await source.stat({ bigint: true }), file);
+}
+
+/** Only root and the owner of a file may read it without a new access time. */
+async function openWithoutAccessTime(path: string): Promise<{ handle: FileHandle; hidesOwnReads: boolean }> {
+  try {
+    return { handle: await open(path, READ | constants.O_NOATIME), hidesOwnReads: true };
+  } catch (error) {
+    if (causeOf(error) !== 'EPERM') throw error;
+    return { handle: await open(path, READ), hidesOwnReads: false };
+  }
+}
+
+/** A host with containers has thousands of mounts, and a rotation reads each managed file every second. */
+const MOUNTS_MAX_AGE_MS = 60_000;
+const mountLines = new Map<string | undefined, { readonly line: string | undefined; readonly atMs: number }>();
+
+/** Returns the line of the file's mount in /proc/self/mountinfo, or `undefined` if it has none. */
+async function findMount(file: FileHandle): Promise<string | undefined> {
+  const id = await mountOf(file);
+  const known = mountLines.get(id);
+  if (known !== undefined && performance.now() - known.atMs < MOUNTS_MAX_AGE_MS) return known.line;
+  const lines = (await readFile('/proc/self/mountinfo', 'latin1').catch(() => '')).split('\n');
+  const line = lines.find((one) => one.startsWith(`${id} `));
+  mountLines.set(id, { line, atMs: performance.now() });
+  return line;
 }
 
 async function mountOf({ fd }: FileHandle): Promise<string | undefined> {

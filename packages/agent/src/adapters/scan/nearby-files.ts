@@ -2,11 +2,11 @@
  * Lists the configuration where running units and containers live, and under the web roots. Such directories also hold data, so it
  * takes only small text files near their top.
  */
-import { closeSync, constants, type Dirent, lstatSync, opendirSync, openSync, readSync } from 'node:fs';
+import { closeSync, constants, type Dirent, lstatSync, opendirSync, readSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { kindOfFile } from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
-import { isWithin } from '@rollcall/protocol/adapters/search-files';
+import { isWithin, openWithoutAccessTime } from '@rollcall/protocol/adapters/search-files';
 import { attempt } from '@rollcall/run/internal/run-files';
 import { isSharedFolder, listUsedMounts } from '../../scan/container-mounts.ts';
 import type { SeenContainer } from '../../scan/containers.ts';
@@ -200,7 +200,7 @@ function measureConfiguration(path: string, openAs: string): number | undefined 
   const { size } = lstatSync(openAs);
   if (size > limits.tokenFileMaxBytes) return undefined;
   const start = Buffer.alloc(1_024);
-  const file = openSync(openAs, constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  const file = openWithoutAccessTime(openAs, constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     return kindOfFile(path, start.subarray(0, readSync(file, start))) === undefined ? size : undefined;
   } finally {

@@ -3,11 +3,11 @@
  * at a time and sleeps half of the time. It blocks its thread, so `search-main.ts` runs it in a separate process.
  */
 
-import { closeSync, constants, openSync, readlinkSync, readSync } from 'node:fs';
+import { closeSync, constants, readlinkSync, readSync } from 'node:fs';
 import { kindOfFile } from '@rollcall/core/internal/managed-files';
 import type { Container } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
-import { isWithin, readPieces } from '@rollcall/protocol/adapters/search-files';
+import { isWithin, openWithoutAccessTime, readPieces } from '@rollcall/protocol/adapters/search-files';
 import { attempt } from '@rollcall/run/internal/run-files';
 import { isEngineRecord, type SeenContainer } from '../../scan/containers.ts';
 import type { Coverage } from '../../scan/coverage.ts';
@@ -177,7 +177,7 @@ function describeFile(place: string, rawPath: string | Buffer): Pick<TokenCopy, 
 
 /** As much as a managed file can have. */
 function readStart(path: string | Buffer): Buffer {
-  const [fd, buffer] = [openSync(path, constants.O_NONBLOCK), Buffer.alloc(limits.tokenFileMaxBytes)];
+  const [fd, buffer] = [openWithoutAccessTime(path, constants.O_NONBLOCK), Buffer.alloc(limits.tokenFileMaxBytes)];
   try {
     return buffer.subarray(0, readSync(fd, buffer));
   } finally {
