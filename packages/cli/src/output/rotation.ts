@@ -29,6 +29,7 @@ import { formatRefusedCallers } from './refused-callers.ts';
 import { formatUnassigned } from './scan.ts';
 import { formatSettlingRules } from './settling-rules.ts';
 import { type Cell, formatTable } from './table.ts';
+import { unreadFields } from './unread-files.ts';
 import { type Detail, formatVerdict } from './verdict.ts';
 
 /** The phases of a rotation in order, without those of a rollback. */
@@ -91,6 +92,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...formatFields(
       [
         ...verificationFields(status, view),
+        ...unreadFields(status, view),
         ...fields,
         ...formatIssuerProgress(status),
         ...reportField(rotation),

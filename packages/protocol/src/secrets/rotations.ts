@@ -262,6 +262,13 @@ export const rotationStatus = Type.Object({
   oldRevoked: Type.Optional(Type.Boolean()),
   /** Only in the phase `done`, and not from a hub before 0.7.0. */
   verification: Type.Optional(verification),
+  /**
+   * Managed files without a unit or a reload that contain the new version. `reads` is `unread` if no read is recorded since
+   * the change, or `unknown` if the file system does not record reads. They block nothing. Absent if there are none.
+   */
+  unreadFiles: Type.Optional(
+    Type.Array(Type.Object({ host: hostId(), path: sentence(limits.placeCharacters), reads: word() })),
+  ),
   /** Shared tokens only: callers rejected for sending the version that this rotation disabled, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
   /** Absent if no host has reverted. */

@@ -650,6 +650,18 @@ describe.each(['status', 'watch'])('rollcall rotation %s of a finished rotation'
     expect((await run(status, '--json')).json).toMatchObject({ verification: { verified: false, reasons } });
   });
 
+  it('names the files that nobody has read, with their hosts', async () => {
+    const unreadFiles = [
+      ...['web-1', 'web-2'].map((host) => ({ host, path: '/etc/job.env', reads: 'unread' })),
+      { host: 'db-1', path: '/srv/app.env', reads: 'unknown' },
+    ];
+    const { exit, stdout } = await run({ ...done, unreadFiles });
+    expect(exit).toBe(0);
+    expect(stdout).toMatch(/not read +\/etc\/job\.env on web-1, web-2\n.*cannot tell +\/srv\/app\.env on db-1\n/s);
+    expect((await run({ ...done, unreadFiles }, '--json')).json).toMatchObject({ unreadFiles });
+    expect((await run(done)).stdout).not.toMatch(/not read|cannot tell/);
+  });
+
   it('claims nothing for an older hub', async () => {
     expect((await run(done)).stdout).not.toContain('verified');
   });

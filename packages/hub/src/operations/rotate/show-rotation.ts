@@ -20,6 +20,7 @@ import { showReverted } from '../../fleet/liveness/show-reverted.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
 import { reportedStores } from '../../secrets/dependents/reported.ts';
+import { showUnreadFiles } from '../../secrets/evidence/unread-files.ts';
 import { readRotation, viewRegistry } from '../../secrets/master-key/view.ts';
 import { listVerified, showVerification } from '../../secrets/phases/verification.ts';
 import { findRunning, listRotations } from '../../secrets/rotation/rotations.ts';
@@ -74,6 +75,7 @@ export async function showRotation(
     verifyUntil: toTimeOrNull(kind.deadline(view)),
     ...(hub.secrets.refused(rotation.secret).includes(rotation.from) && { oldRevoked: true }),
     ...(await showVerification(hub, view.rotation)),
+    ...showUnreadFiles(hub, view.rotation),
     cutOff: await readCutOffOfLegs(hub, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
   };

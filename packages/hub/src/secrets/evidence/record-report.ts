@@ -257,6 +257,7 @@ function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile
     ...(file.hasList !== undefined && { hasList: file.hasList }),
     ...(file.inPlace && { inPlace: true }),
     ...(file.path && { path: file.path }),
+    ...(file.reads && { reads: file.reads }),
     ...(file.hasSecondary && { hasSecondary: true }),
     ...(file.onlySigns && { onlySigns: true }),
     ...(file.skipsTurns && { skipsTurns: true }),

@@ -19,6 +19,8 @@ export interface TokenFileReport {
   readonly inPlace?: boolean;
   readonly hasSecondary?: true;
   readonly path?: string;
+  /** `unread` or `unknown`, as in the heartbeat. */
+  readonly reads?: string;
   readonly onlySigns?: boolean;
   readonly reencrypters?: readonly Reencrypter[];
   /** The programs that take turns to restart, with those that are missed. */

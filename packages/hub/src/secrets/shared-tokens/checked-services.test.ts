@@ -43,6 +43,7 @@ type Server = (host: TestHost) => ServiceReport;
 let hub: TestHub;
 let hosts: TestHost[];
 let paused: readonly TestHost[];
+let fileNotes: object;
 
 beforeEach(async () => {
   hub = await createTestHub({
@@ -51,6 +52,7 @@ beforeEach(async () => {
   });
   hosts = [await joinNew(hub, 'node-1')];
   paused = [];
+  fileNotes = {};
 });
 
 const phase = async () => (await findRotation(hub.db, hub.vault, 'fleet'))?.phase;
@@ -108,6 +110,7 @@ function filesOf(host: TestHost) {
       state: 'reloaded' as const,
       checksTokens: false,
       restartsAtSwitch: false,
+      ...fileNotes,
       ...(paused.includes(host) && PAUSED),
     },
   ];
@@ -406,6 +409,19 @@ describe('a finished rotation', () => {
     const metrics = await scrape(hub);
     expect(metrics.value('rollcall_hosts_rejection_unconfirmed{secret="fleet"}') ?? 0).toBe(count);
     expect(metrics.value('rollcall_hosts_token_file_problem')).toBe(count);
+  });
+
+  it('names an unread file from the switch until it is read, and neither waits for it nor counts it as a gap', async () => {
+    const unreadFiles = async () => (await showRotation(hub, 'fleet')).unreadFiles;
+    fileNotes = { path: '/etc/report.env', reads: 'unread' };
+    await start(quiet);
+    expect(await unreadFiles()).toBeUndefined();
+    await finish(quiet);
+    await expectReasons();
+    expect(await unreadFiles()).toEqual([{ host: 'node-1', path: '/etc/report.env', reads: 'unread' }]);
+    fileNotes = { path: '/etc/report.env' };
+    await rounds(1, quiet);
+    expect(await unreadFiles()).toBeUndefined();
   });
 
   it('is verified by a server with one version', async () => {
