@@ -66,6 +66,7 @@ describe.skipIf(!canBootMachines)('a host with a server and two jobs', { timeout
 
   it('keeps the manual repair of a paused server without hub or agent, and blocks a rotation until it is resumed', async () => {
     await machine.run('systemctl stop rollcall-hub');
+    const addReloading = 'service add side --secret api --send-only --reload-unit api';
     const repair = `echo TOKEN=${FIRST} > /etc/api.conf; systemctl restart api`;
 
     expect(await show('rollcall service pause other')).toContain('pause_unknown');
@@ -82,6 +83,7 @@ describe.skipIf(!canBootMachines)('a host with a server and two jobs', { timeout
       'service list',
       'service check',
       'service connect api --yes',
+      addReloading,
       'host show web',
       'rotation plan api',
     ])
@@ -102,5 +104,6 @@ describe.skipIf(!canBootMachines)('a host with a server and two jobs', { timeout
     await machine.run(repair);
     await eventually(`! grep ${FIRST} /etc/api.conf`);
     await eventually('journalctl -u rollcall-agent | grep "rollcall service pause /etc/api.conf"');
+    expect(await show(`rollcall ${addReloading} --timeout 1s`)).toContain('Configured side');
   });
 });

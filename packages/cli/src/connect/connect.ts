@@ -62,7 +62,8 @@ export interface Connected extends Proven {
 /** Finds and plans. Changes nothing, and throws if the program cannot be connected. */
 export async function planConnection(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {
   const { unit, paths } = request.target;
-  await assertNotPaused(context, setup, [unit ?? [], paths].flat());
+  const { reloadUnit, restartUnit } = request.options;
+  await assertNotPaused(context, setup, [unit ?? [], paths, reloadUnit ?? [], restartUnit ?? []].flat());
   const plan = await (optionsOf(request).check === undefined
     ? planProgram(context, setup, request)
     : planChecked(context, setup, request, (withoutCheck) => planProgram(context, setup, withoutCheck)));

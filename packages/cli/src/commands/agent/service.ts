@@ -15,7 +15,7 @@ import { formatProxyRemoval } from '../../output/removed-service.ts';
 import { formatCheck } from '../../output/service-checks.ts';
 import { formatResumeStep } from '../../output/service-pause.ts';
 import { formatTable } from '../../output/table.ts';
-import { dropUnusedPauses } from '../../pause/read-pauses.ts';
+import { assertNotPaused, dropUnusedPauses } from '../../pause/read-pauses.ts';
 import { addService, removeService } from '../../services/change-service.ts';
 import { type Checked, checkServices, sharedTokenFiles } from '../../services/check-services.ts';
 import { checkSites } from '../../services/check-sites.ts';
@@ -100,6 +100,8 @@ const add = defineVerb<AddOptions>({
     const isKey = !hasRole && (await holdsKey(context, setup.stateDir, settings['secret']));
     const wanted = { name, isKey, proxy, proxyConfig, innerToken, keepAuthorization, exemptPaths };
     const plan = await fitService(context.io, setup, { ...wanted, settings: { ...inner, ...settings } });
+    const { reload } = plan.tokenFile;
+    await assertNotPaused(context, setup, reload?.by === 'unit' ? [name, reload.unit] : [name]);
     const changes = await addService(context, setup, plan);
     // The service cannot pass before the user has pointed it at the new files, so only those are awaited.
     const until = (one: Checked): boolean =>
