@@ -179,7 +179,7 @@ describe('the words', () => {
   });
 
   it('keep a reason that a later release has stored', () => {
-    const { verified, reasons } = describeVerification([{ code: 'paused' } as unknown as VerificationGap]);
-    expect([verified, reasons[0]?.code]).toEqual([false, 'paused']);
+    const { verified, reasons } = describeVerification([{ code: 'later_reason' } as unknown as VerificationGap]);
+    expect([verified, reasons[0]?.code]).toEqual([false, 'later_reason']);
   });
 });
