@@ -26,6 +26,7 @@ export const errorSources: readonly string[] = [
   'identities',
   'stores',
   'managed-files',
+  'pauses',
   'kubernetes',
   'adoption',
   'admission',
