@@ -67,8 +67,14 @@ export class WatchedUnit {
   async pause(): Promise<void> {
     if (this.isPaused) return;
     await this.#resume();
-    [this.memory, this.facts, this.problem, this.awaits] = [forgetRun(this.memory), undefined, undefined, undefined];
-    [this.isDraining, this.lacksFront, this.#call, this.#last] = [false, false, undefined, undefined];
+    this.memory = forgetRun(this.memory);
+    this.facts = undefined;
+    this.problem = undefined;
+    this.awaits = undefined;
+    this.isDraining = false;
+    this.lacksFront = false;
+    this.#call = undefined;
+    this.#last = undefined;
     await this.#record.update({ boot: this.#ports.systemd.bootId(), memory: this.memory });
     this.isPaused = true;
   }
