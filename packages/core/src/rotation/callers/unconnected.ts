@@ -16,6 +16,9 @@ type Host = Pick<Participant, 'id' | 'kind' | 'tokenFiles' | 'seesUnits'>;
 /** Databases also report a Unix socket or the name `localhost`. */
 const LOCAL_ADDRESS = /^(?:(?:::ffff:)?127\.|::1$|\[?local|\/|$)/;
 
+/** A database may count logins without their origin. */
+const UNKNOWN_ADDRESS = 'unknown';
+
 /**
  * Returns the callers whose last request had one of the `accepted` versions, and came from a host on which no program is
  * connected. `callers` must have their `place`, and be sorted with the newest first.
@@ -26,13 +29,15 @@ export function findUnconnectedCallers(
   accepted: readonly number[],
 ): UnconnectedCaller[] {
   const connected = new Set(participants.filter(mayHaveProgram).map(({ id }) => id));
+  const known = new Set(participants.map(({ id }) => id));
   const latest = [...Map.groupBy(callers, ({ address, userAgent }) => `${address}\n${userAgent}`).values()];
   return latest.flatMap(([caller]) => {
     if (caller === undefined || !accepted.includes(caller.version)) return [];
     const { address, userAgent, atMs } = caller;
     // A pod gets the secret from a store, whatever its node is.
-    if (userAgent === UNVERIFIED_PROBE || isWorkload(address)) return [];
-    const host = hostOf(caller);
+    if (userAgent === UNVERIFIED_PROBE || isWorkload(address) || address === UNKNOWN_ADDRESS) return [];
+    // MySQL reports a name instead of an address.
+    const host = hostOf(caller) ?? (known.has(address) ? address : null);
     return host !== null && connected.has(host) ? [] : [{ host, address, userAgent, atMs }];
   });
 }
