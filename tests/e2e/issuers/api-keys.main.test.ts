@@ -79,6 +79,23 @@ describe('API keys', { timeout: 120_000 }, () => {
     valid.delete(keyOf('old'));
     await secret.reach('done');
     expect(seen).toContain('/second');
+    expect((await secret.status()).oldValues).toEqual([{ version: 1, state: 'revoked' }]);
+  });
+
+  it('without a test: reminds the operator to revoke the old key, until they confirm it', async () => {
+    const run = (line: string, ...more: string[]) => fleet().rollcall(...line.split(' '), ...more);
+    const shown = async (line: string) => (await run(line)).stdout.replaceAll(/\s+/g, ' ');
+    await run('secret import sms --expires never --used-by db-1 --file', fleet().write('sms', keyOf('sms-1')));
+    await run('rotation start sms --auto all --expires never --value-file', fleet().write('sms', keyOf('sms-2')));
+    await new IssuedSecret(fleet(), 'sms').reach('done');
+    const confirm = 'secret declare sms --revoked 1';
+    const views = ['rotation status sms', 'secret show sms', 'secret list --json', 'status'];
+    for (const view of views) expect(await shown(view), view).toContain(`rollcall ${confirm}`);
+    expect(await shown('rotation status sms')).toMatch(/not verified.*to undo/);
+
+    expect((await run(confirm)).code).toBe(0);
+    for (const view of views) expect(await shown(view), view).not.toContain(confirm);
+    expect((await run('rotation rollback sms --reason test --yes')).stderr).toContain('version_revoked');
   });
 
   it('by hand: is refused for a secret with a schedule, and stays valid when the secret is deleted', async () => {

@@ -1,4 +1,5 @@
 /** Warnings about versions that should no longer be in use. */
+import { describeUnrevoked, type OldValue } from '@rollcall/core/internal/old-values';
 import { describeEnding, describeReverted, describeUnconfirmed, formatAge, printable } from '@rollcall/core/wording';
 import type { EndingRow, RevertedRow, UnconfirmedRow } from '@rollcall/protocol';
 import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
@@ -26,4 +27,9 @@ export function formatReverted(reverted: readonly RevertedRow[] | undefined, vie
 /** Secrets whose current version ends, and what to do about each. */
 export function formatEndings(endings: readonly EndingRow[] = [], view: View): string[] {
   return endings.flatMap((ending) => ['', ...wrap(printable(describeEnding(ending)), view.width).map(view.style.warn)]);
+}
+
+/** Reminds the operator of each old value that they must still revoke. */
+export function formatUnrevoked(secret: string, values: readonly OldValue[] | undefined, view: View): string[] {
+  return describeUnrevoked(secret, values).flatMap(({ text }) => ['', ...indented(text, view, 0).map(view.style.warn)]);
 }

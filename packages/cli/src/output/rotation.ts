@@ -4,6 +4,7 @@ import { disabledBy, disablings } from '@rollcall/core/auth-methods';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
+import type { OldValue } from '@rollcall/core/internal/old-values';
 import { AUTHORITY, isRehearsal, type Phase, phases } from '@rollcall/core/rotation';
 import {
   countOf,
@@ -22,7 +23,7 @@ import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
 import { formatIssuer, formatIssuerProgress, formatIssuerWarnings, isRefusedAtIssuer } from './issuer.ts';
 import { formatOldUses } from './old-uses.ts';
-import { formatReverted, formatUnconfirmed } from './old-versions.ts';
+import { formatReverted, formatUnconfirmed, formatUnrevoked } from './old-versions.ts';
 import { formatFields, formatNames, type View, wrap } from './page.ts';
 import { formatOutlook } from './policy.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
@@ -107,6 +108,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...formatEarlierDeadline(rotation, view),
     ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
     ...(isEnded(rotation.phase) ? [] : formatOutlook(status, view)),
+    ...formatUnrevoked(rotation.secret, status.oldValues, view),
     ...formatUnconfirmed(status.unconfirmed, view),
     ...formatInnerTokens(
       rotation.secret,
@@ -312,6 +314,12 @@ function describeEnd({ rotation, use }: RotationStatus): string {
   return `is accepted until ${chooseProfile({ use }).words.acceptedUntil}`;
 }
 
+const OLD_VALUE_WORDS: Readonly<Record<OldValue['state'], string>> = {
+  unrevoked: 'may work until you revoke it',
+  rejected: 'is rejected by each tested server',
+  revoked: 'is revoked',
+};
+
 function formatWindow(status: RotationStatus, view: View): string {
   const { rotation, verifyUntil, ahead, oldRevoked, issuer } = status;
   if (oldRevoked === true && isOldAccepted(rotation)) return `${rotation.from} is no longer accepted by the hub`;
@@ -324,6 +332,9 @@ function formatWindow(status: RotationStatus, view: View): string {
   if (status.blockers.some(({ code }) => code === 'return_pending'))
     return `${rotation.from} is being enabled again, and callers still send ${rotation.to}`;
   if (ROLLBACK_PHASES.includes(rotation.phase)) return `${rotation.from} stays accepted`;
+  const old =
+    rotation.phase === 'done' ? status.oldValues?.find(({ version }) => version === rotation.from) : undefined;
+  if (old !== undefined) return `${rotation.from} ${OLD_VALUE_WORDS[old.state]}`;
   if (issuer === undefined && status.expires !== undefined)
     return `${rotation.from} works until you revoke it at its vendor`;
   if (issuer !== undefined && !isOldAccepted(rotation))

@@ -12,7 +12,7 @@ import { formatDependents } from './dependents.ts';
 import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
 import { formatIssuer, formatIssuerNotes } from './issuer.ts';
-import { formatEndings, formatReverted, formatUnconfirmed } from './old-versions.ts';
+import { formatEndings, formatReverted, formatUnconfirmed, formatUnrevoked } from './old-versions.ts';
 import { formatFields, indented, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { type Cell, type Column, formatTable } from './table.ts';
@@ -48,6 +48,7 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
     ...formatLikelyKey(secret.name, secret, view),
     ...(secret.ending?.next === 'rotate_after_leak' ? [] : formatHostsAhead(secret.name, secret, view)),
     ...formatEndings(secret.ending && [secret.ending], view),
+    ...formatUnrevoked(secret.name, secret.oldValues, view),
     ...formatUnconfirmed(secret.unconfirmed, view),
     ...formatInnerTokens(secret.name, secret.innerTokens, view),
     ...formatDependents(dependents, view),

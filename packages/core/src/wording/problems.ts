@@ -131,11 +131,14 @@ function usualAdviceOf({ code, names, problem = '', place, until }: Problem): Ad
   return (names.some(isServiceName) ? serviceAdvice[known] : undefined) ?? blockerAdvice[known];
 }
 
+const REVOKE_OR_RELOAD =
+  'If you supplied the new version, revoke {version} in the system that issued it. Otherwise, make the server load its files. Then run `rollcall service check` on the host of the check.';
+
 /** Returns the sentence and the hint for a failed check. The sentence of a wrong answer also names the version. */
 function adviceOfCheck(code: string, problem: keyof typeof checkRows): [sentence: string, hint: string] {
   const [, , text, hint] = checkRows[problem];
   const answer = code === 'version_rejected' || code === 'version_accepted' ? serviceAdvice[code]?.[0] : undefined;
-  return [answer ?? text, hint];
+  return [answer ?? text, code === 'version_accepted' && problem === 'check_failed' ? REVOKE_OR_RELOAD : hint];
 }
 
 export function isServiceName(name: string): boolean {

@@ -21,6 +21,7 @@ import { Interventions, NextStep, ReportHint } from './next-step.tsx';
 import { OldVersionUsers } from './old-version-users.tsx';
 import { RefusedCallers } from './refused-callers.tsx';
 import { Timeline } from './timeline.tsx';
+import { UnrevokedNotice } from './unrevoked-notice.tsx';
 import { VerificationNotice } from './verification-notice.tsx';
 
 const LISTED_BLOCKERS = 25;
@@ -36,6 +37,7 @@ export function RotationPage({ id }: { readonly id: string }) {
         {(loaded) => (
           <>
             <VerificationNotice status={loaded} />
+            <UnrevokedNotice status={loaded} />
             <LeftBehind status={loaded} />
             <div class="card">
               <Timeline rotation={loaded.rotation} />

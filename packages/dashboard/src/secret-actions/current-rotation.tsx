@@ -8,6 +8,7 @@ import { fewBlockers } from '../rotation/group-blockers.ts';
 import { LeftBehind } from '../rotation/left-behind.tsx';
 import { NextStep, ReportHint } from '../rotation/next-step.tsx';
 import { Timeline } from '../rotation/timeline.tsx';
+import { UnrevokedNotice } from '../rotation/unrevoked-notice.tsx';
 import { VerificationNotice } from '../rotation/verification-notice.tsx';
 import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
@@ -30,6 +31,7 @@ export function CurrentRotation({ id }: { readonly id: string }) {
           <>
             <LeftBehind status={status} />
             <Refused status={status} />
+            <UnrevokedNotice status={status} />
             {rotation.reason === 'rehearsal' && !isRunning(rotation) ? (
               <Rehearsed rotation={rotation} />
             ) : (

@@ -32,6 +32,8 @@ export const kindsOfSecret = [
   'key_ending',
   /** Versions below this number may have leaked in a period that a restore has lost. */
   'lost_history',
+  /** Whether the old values that an operator has replaced are revoked. */
+  'old_values',
   'owners',
   'policy',
   /** How often hosts have returned to the old version in its newest rotation. */
@@ -66,6 +68,8 @@ export const kindsOfRotation = [
   'rehearsal',
   /** Present if it had finished before its rollback. */
   'reopened',
+  /** Present if an operator has supplied its new value. */
+  'supplied',
   /** Once it is done: the reasons why it is not verified, if any. */
   'verification',
 ] as const;

@@ -18,6 +18,7 @@ import { observeRotations } from '../operations/rotate/observe-rotations.ts';
 import { stepRotations } from '../operations/rotate/rotation.ts';
 import { scheduleCheckMs, startDueRuns } from '../operations/schedule/start-due-runs.ts';
 import { tendPools } from '../operations/turnover/expire-hosts.ts';
+import { recordLaterTests } from '../secrets/shared-tokens/test-old-values.ts';
 import { describeJobFailure } from './job-failure.ts';
 
 /** Hub time is stored at least this often: well below `limits.clockJumpMs`, or an ordinary restart would look like a jump. */
@@ -124,6 +125,7 @@ export function runJobs(
     schedulesCheckedAt = clock.monotonic();
     try {
       await continueCompromises(hub, fence);
+      await recordLaterTests(hub, fence);
     } finally {
       await startDueRuns(hub, fence);
     }

@@ -20,6 +20,8 @@ export const declareBody = Type.Object({
   ...declaration.properties,
   /** Confirms that the hub may destroy the versions that it kept for the former use. */
   destroysOldVersions: Type.Optional(Type.Boolean()),
+  /** Confirms that this old version is revoked in the system that issued it. */
+  revoked: Type.Optional(Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER })),
 });
 export type DeclareBody = Static<typeof declareBody>;
 

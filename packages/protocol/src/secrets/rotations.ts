@@ -20,7 +20,7 @@ import {
   word,
 } from '../schema/text-kinds.ts';
 import { declaration, formatRisk, likelyUse } from './declaration.ts';
-import { innerTokens, refusedCaller, unconfirmedRow } from './secrets.ts';
+import { innerTokens, oldValues, refusedCaller, unconfirmedRow } from './secrets.ts';
 
 export const phase = Type.Union([
   Type.Literal('planned'),
@@ -269,6 +269,8 @@ export const rotationStatus = Type.Object({
   unreadFiles: Type.Optional(
     Type.Array(Type.Object({ host: hostId(), path: sentence(limits.placeCharacters), reads: word() })),
   ),
+  /** Of all rotations of the secret. */
+  oldValues,
   /** Shared tokens only: callers rejected for sending the version that this rotation disabled, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
   /** Absent if no host has reverted. */

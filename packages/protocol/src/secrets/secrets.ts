@@ -1,6 +1,7 @@
 /** Secrets. Requests may contain values, but responses contain only metadata. */
 
 import { faults } from '@rollcall/core/internal/faults';
+import { oldValueStates } from '@rollcall/core/internal/old-values';
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { dependentRow } from '../fleet/dependent-row.ts';
@@ -89,6 +90,11 @@ export const innerTokens = Type.Optional(
   Type.Array(Type.Object({ version: count(1), isRetired: Type.Boolean(), services: Type.Array(sentence(200)) })),
 );
 
+/** Old versions whose successor an operator has supplied, or whose revocation an operator has confirmed. Absent if there are none. */
+export const oldValues = Type.Optional(
+  Type.Array(Type.Object({ version: count(1), state: Type.Enum(oldValueStates) })),
+);
+
 export const secretRow = Type.Object({
   name: name(),
   versions: Type.Array(versionRow),
@@ -108,6 +114,7 @@ export const secretRow = Type.Object({
   /** Hosts that have not reported since a restore. Absent if there are none. */
   unreported: Type.Optional(Type.Array(hostId())),
   ending: Type.Optional(endingRow),
+  oldValues,
   issuer: Type.Optional(issuerRow),
   /** Programs use a second login while this enabled version has `login`. */
   detour: Type.Optional(

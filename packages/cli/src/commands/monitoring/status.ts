@@ -5,6 +5,7 @@ import { judgeExpiry } from '@rollcall/core/internal/declaring';
 import { describeDependent } from '@rollcall/core/internal/dependents';
 import { hasOwnSection, isWrongAnswer } from '@rollcall/core/internal/faults';
 import { innerTokenFix } from '@rollcall/core/internal/inner-token';
+import { describeUnrevoked } from '@rollcall/core/internal/old-values';
 import { countOf, formatAge } from '@rollcall/core/wording';
 import { attentionReasons, type RotationStatus, routes, type SecretRow } from '@rollcall/protocol';
 import { DEFAULT_STATE_DIR, namedStateDir, stateOption } from '../../config/agent-state.ts';
@@ -162,6 +163,7 @@ async function readSecrets({ hub, view }: Context): Promise<Record<string, Secti
     ...(issuers && { issuers }),
     ...(callers && { callers }),
     ...describeExpiries(secrets, view),
+    ...describeOldValues(secrets, view),
     ...(lines.length > 0 && { services: { state: 'ok', json: { innerTokens }, lines } }),
   };
 }
@@ -174,6 +176,15 @@ function describeExpiries(secrets: readonly SecretRow[], { nowMs, style }: View)
   if (keys.length === 0) return {};
   const state = keys.some(({ reason }) => reason === 'expired') ? 'attention' : 'warning';
   return { expiry: { state, json: { keys }, lines: firstOf(keys, ({ text }) => [{ text, paint: style.warn }], 0) } };
+}
+
+function describeOldValues(secrets: readonly SecretRow[], { style }: View): { revoke?: Section } {
+  const versions = secrets.flatMap(({ name, oldValues }) =>
+    describeUnrevoked(name, oldValues).map((reminder) => ({ secret: name, ...reminder })),
+  );
+  if (versions.length === 0) return {};
+  const lines = firstOf(versions, ({ text }) => [{ text, paint: style.warn }], 0);
+  return { revoke: { state: 'warning', json: { versions }, lines } };
 }
 
 /** A deployment or a scale-in must not fail a script that checks the status. */

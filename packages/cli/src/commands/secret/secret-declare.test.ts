@@ -47,3 +47,11 @@ it('asks before the hub may destroy old versions', async () => {
   expect((await run('secret declare app --use sent', { answers })).stderr).toContain('confirmation_required');
   expect((await run('secret declare app --use sent --yes', { answers })).exit).toBe(0);
 });
+
+it('confirms a revocation, and fails if an older hub ignores it', async () => {
+  const line = 'secret declare app --revoked 1';
+  const answers: Answers = { declareSecret: { ...row, oldValues: [{ version: 1, state: 'revoked' }] } };
+  expect(await run(line, { answers })).toMatchObject({ exit: 0, asked: [{ body: { revoked: 1 } }] });
+  expect((await run(line, { answers: { declareSecret: row } })).exit).toBe(2);
+  expect(await run('secret declare app --revoked old', { answers })).toMatchObject({ exit: 2, asked: [] });
+});

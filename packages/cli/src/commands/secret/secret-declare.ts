@@ -8,7 +8,7 @@ import { routes, type SecretRow } from '@rollcall/protocol';
 import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
 import { formatDeclared } from '../../output/declaration.ts';
 import { warn, type YesOptions } from '../../questions/confirm-change.ts';
-import { usageError } from '../../usage-error.ts';
+import { usageError, wholeNumber } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb, type VerbOptions, yesOption } from '../../verb.ts';
 
 export const useOptions: readonly VerbOptions[] = [
@@ -26,23 +26,31 @@ export const expiresOption: VerbOptions = {
   description: 'when this version of a vendor’s key expires, or never',
 };
 
-export const declare: Verb = defineVerb<Declaration & YesOptions>({
+export const declare: Verb = defineVerb<Declaration & YesOptions & { readonly revoked?: string }>({
   usage: 'declare <secret>',
-  summary: 'Declare the use, format or expiry of a secret',
+  summary: 'Declare the use, format, expiry or revocation of a secret',
   details:
-    'Omitted options stay as they are. The value none removes a list, a format or an expiry. A new use or list can restart programs.',
+    'Omitted options stay as they are. The value none removes a list, a format or an expiry. A new use or list can restart programs. After --revoked, you cannot roll back to that version.',
   examples: [
     'rollcall secret declare session-key --use signs --lifetime 14d',
     'rollcall secret declare data-key --use encrypts --list comma',
     'rollcall secret declare fleet-token --format hex:32',
     'rollcall secret declare mail-key --expires 2030-01-31',
+    'rollcall secret declare mail-key --revoked 1',
   ],
-  options: [...useOptions, expiresOption, yesOption],
+  options: [
+    ...useOptions,
+    expiresOption,
+    { flags: '--revoked <version>', description: 'confirm that you have revoked this old version at its issuer' },
+    yesOption,
+  ],
   run: async (context, [text], options) => {
-    const [name, body] = [parseSecretName(text), pickDeclaration(options)];
+    const [name, declared] = [parseSecretName(text), pickDeclaration(options)];
+    const revoked = options.revoked === undefined ? undefined : wholeNumber('--revoked', options.revoked, 1);
+    const body = { ...declared, ...(revoked !== undefined && { revoked }) };
     if (Object.keys(body).length === 0)
       throw usageError(
-        'specify --use, --lifetime, --list, --format or --expires',
+        'specify --use, --lifetime, --list, --format, --expires or --revoked',
         `To see the declaration: \`rollcall secret show ${name}\`.`,
       );
     const secret = await sendDeclaration(context, name, body).catch(async (error: unknown) => {
@@ -55,9 +63,22 @@ export const declare: Verb = defineVerb<Declaration & YesOptions>({
       await context.confirm(`Change the use of ${name}?`, options);
       return sendDeclaration(context, name, { ...body, destroysOldVersions: true });
     });
-    return { json: secret, text: [`Declared ${name}.`, ...formatDeclared(secret, context.view)] };
+    const hasDeclared = Object.keys(declared).length > 0;
+    return {
+      json: secret,
+      text: [
+        ...(hasDeclared ? [`Declared ${name}.`, ...formatDeclared(secret, context.view)] : []),
+        ...(revoked === undefined ? [] : [describeRevoked(secret, revoked)]),
+      ],
+    };
   },
 });
+
+function describeRevoked({ name, oldValues }: SecretRow, version: number): string {
+  // An older hub ignores fields that it does not know.
+  if (oldValues === undefined) throw usageError('this hub is too old for --revoked', 'Upgrade the hub.');
+  return `Recorded that version ${version} of ${name} is revoked.`;
+}
 
 export function sendDeclaration(context: Context, name: string, body: DeclareBody): Promise<SecretRow> {
   return context.hub().call(routes.declareSecret, { params: { name }, body });

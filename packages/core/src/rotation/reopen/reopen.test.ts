@@ -13,6 +13,7 @@ const allowed: ReopenFacts = {
     { ...notDisabled, version: 5, state: 'current' },
   ],
   isOldDestroyed: false,
+  isOldRevoked: false,
   oldExpires: undefined,
   exposures: [{ cause: 'eviction', host: 'web-1', upTo: 3 }],
 };
@@ -35,6 +36,7 @@ it.each<[string, Partial<ReopenFacts>, string, string]>([
     'version_revoked',
     'Create another',
   ],
+  ['a value that is known to be revoked', { isOldRevoked: true }, 'version_revoked', 'been revoked'],
   ['an expired key', { kind: 'issued_by_hand', oldExpires: '1970-01-01T00:00:01Z' }, 'version_revoked', 'expired'],
   ['a version that was destroyed after the backup', { isOldDestroyed: true }, 'version_destroyed', ''],
   [

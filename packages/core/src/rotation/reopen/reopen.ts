@@ -24,6 +24,8 @@ export interface ReopenFacts {
   readonly isOldDestroyed: boolean;
   /** The declared expiry of the old version, if a vendor has issued it. */
   readonly oldExpires: string | undefined;
+  /** A check or an operator has shown that the old version is revoked in the system that issued it. */
+  readonly isOldRevoked: boolean;
   readonly exposures: readonly Exposure[];
 }
 
@@ -76,7 +78,7 @@ function findVersionRefusal({ secret, from }: Rotation, facts: ReopenFacts, nowM
   if (state === 'destroyed' || isOldDestroyed) return new RollcallError('version_destroyed', { version: from });
   const hasExpired = (expiryMsOf(oldExpires ?? 'unknown') ?? Number.POSITIVE_INFINITY) <= nowMs;
   // With an issuer, the rotation has finished only because the operator revoked the old version.
-  const wasRevokedByHand = hasIssuer && kind === 'issued_by_hand';
+  const wasRevokedByHand = facts.isOldRevoked || (hasIssuer && kind === 'issued_by_hand');
   if (!hasExpired && !wasRevokedByHand) return undefined;
   const hint = `Version ${from} has ${hasExpired ? 'expired' : 'been revoked'} in the system that issued it. Create another value there, and rotate to it: see ${citeCommand('rotation plan', secret)}.`;
   return new RollcallError('version_revoked', { version: from, hint });

@@ -10,6 +10,7 @@ import { citeCommand } from '@rollcall/core/internal/fixes';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
 import { listFixes } from '@rollcall/core/internal/next-steps';
+import { describeUnrevoked } from '@rollcall/core/internal/old-values';
 import { describeVerification, type VerificationGap } from '@rollcall/core/internal/verification';
 import { type Attention, findAttention, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import { countOf } from '@rollcall/core/wording';
@@ -28,6 +29,7 @@ import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
 import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { wasReopened } from '../../secrets/shared-tokens/reenabling.ts';
+import { listOldValues } from '../../secrets/versions/old-values.ts';
 import { listIssuerStates } from '../health/issuer-states.ts';
 import { nameSymptoms } from './name-symptoms.ts';
 
@@ -89,6 +91,7 @@ export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]>
     ...(await describeOverdue(hub, [...notices, ...issuers])),
     ...issuers,
     ...describeExpiries(hub),
+    ...(await describeOldValues(hub)),
     ...(await describeCompromises(hub)),
   ];
 }
@@ -274,6 +277,19 @@ function describeExpiries({ secrets, clock }: Deps): Notice[] {
       { key: `${secret} ${reason} ${expires}`, type: 'secret.expiring', text, data: { secret, reason, expires } },
     ];
   });
+}
+
+async function describeOldValues(hub: Deps): Promise<Notice[]> {
+  return (await listOldValues(hub, hub.db)).flatMap(([secret, values]) =>
+    describeUnrevoked(secret, values).map(
+      ({ version, text }): Notice => ({
+        key: `${secret} ${version} unrevoked`,
+        type: 'rotation.needs_operator',
+        text,
+        data: { secret, reason: 'unrevoked', version },
+      }),
+    ),
+  );
 }
 
 async function describeCompromises(hub: Deps): Promise<Notice[]> {

@@ -40,6 +40,7 @@ import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { listVersions, MASTER, readSecret, type VersionRecord } from '../../secrets/versions/secrets.ts';
 import { textOf } from '../../secrets/versions/value-text.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { confirmRevoked } from './confirm-revoked.ts';
 import { propagate } from './disabled-versions.ts';
 import { showSecret } from './show-secret.ts';
 
@@ -49,7 +50,10 @@ export async function declareSecret(
   body: DeclareBody,
   actor: Actor,
 ): Promise<SecretRow> {
-  await commitChange(hub, (tx) => storeDeclaration(hub, tx, secret, body, actor));
+  await commitChange(hub, async (tx) => {
+    await storeDeclaration(hub, tx, secret, body, actor);
+    if (body.revoked !== undefined) await confirmRevoked(hub, tx, secret, body.revoked, actor);
+  });
   hub.nudgeRotation();
   return showSecret(hub, hub.db, secret);
 }

@@ -23,6 +23,7 @@ import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
 import { readSuspectBelow } from '../../secrets/versions/lost-history.ts';
+import { showOldValues } from '../../secrets/versions/old-values.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
@@ -45,6 +46,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   return {
     ...row,
     ...(await showDeclaration(hub, db, name)),
+    ...(await showOldValues(hub, db, name)),
     ...(await showDetour(hub, db, row)),
     ...(await showStores(hub, db, name)),
     ...showIssuer(name, await findIssuer(hub, db, name), hub.clock.now(), hub.secrets.rotation(name)),

@@ -1,4 +1,5 @@
 /** `rotation rollback` for a rotation that has finished. The rules are in core's `reopen/reopen.ts`. */
+
 import assert from 'node:assert/strict';
 import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -25,6 +26,7 @@ import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { findExposure } from '../../secrets/versions/exposures.ts';
 import { readSuspectBelow } from '../../secrets/versions/lost-history.ts';
+import { deleteOldValue, findOldValueState } from '../../secrets/versions/old-values.ts';
 import { listVersions } from '../../secrets/versions/secrets.ts';
 import { prepareRollback } from './prepare-rollback.ts';
 
@@ -48,6 +50,7 @@ export async function reopenRotation(
   const after = decideReopen(rotation, view.kind, view.participants, hub.clock.now());
   const ahead = await prepareRollback(hub, tx, after, overwrite);
   await reenableOldVersion(hub, tx, after);
+  await deleteOldValue(hub, tx, secret, from);
   const details = { ...describeAhead(ahead), stillExcluded: after.excluded };
   await enterPhase(hub, tx, { kind: tokenKind, view, after, actor, because, action: 'rotation.rolled_back', details });
   // The trust record rejects the old version until the commit, so `enterPhase` has left it out of the assignments.
@@ -76,6 +79,7 @@ async function readFacts(hub: Caches, db: Db, { id, secret, from }: Rotation): P
     versions: await listVersions(db, hub.vault, secret),
     isOldDestroyed: recorded?.refused === 'destroyed',
     oldExpires: hub.secrets.declaration(secret).expiries?.[from],
+    isOldRevoked: (await findOldValueState(hub, db, secret, from)) === 'revoked',
     exposures: [
       ...(recorded?.isLeaked ? [{ cause: 'leak', upTo: from } as const] : []),
       ...(await listExposures(hub, db, secret)),

@@ -25,6 +25,7 @@ import { readRotation, viewRegistry } from '../../secrets/master-key/view.ts';
 import { listVerified, showVerification } from '../../secrets/phases/verification.ts';
 import { findRunning, listRotations } from '../../secrets/rotation/rotations.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
+import { showOldValues } from '../../secrets/versions/old-values.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
@@ -76,6 +77,7 @@ export async function showRotation(
     ...(hub.secrets.refused(rotation.secret).includes(rotation.from) && { oldRevoked: true }),
     ...(await showVerification(hub, view.rotation)),
     ...showUnreadFiles(hub, view.rotation),
+    ...(await showOldValues(hub, hub.db, rotation.secret)),
     cutOff: await readCutOffOfLegs(hub, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
   };

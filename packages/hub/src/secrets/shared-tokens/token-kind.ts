@@ -48,6 +48,8 @@ import { insertRotation } from '../rotation/rotations.ts';
 import { storeRotation } from '../rotation/write.ts';
 import { askForScans } from '../scans/request-scans.ts';
 import { dataNeedOf } from '../versions/data-need.ts';
+import { kindOfSecret } from '../versions/live-kind.ts';
+import { recordSupplied, wasSupplied, writeOldValue } from '../versions/old-values.ts';
 import {
   createVersion,
   destroyVersion,
@@ -61,6 +63,7 @@ import {
 import { assignableHostsOf, checkTokenStart } from './check-token-start.ts';
 import { findCallersReturnStep } from './reenabling.ts';
 import { findReturnStep, withRefusals } from './return-hosts.ts';
+import { recordFinalTests } from './test-old-values.ts';
 import { type TokenView, viewToken } from './view-token.ts';
 
 export const tokenKind: RotationKind<TokenView> = {
@@ -84,6 +87,8 @@ export const tokenKind: RotationKind<TokenView> = {
     if (value !== undefined) await storeNextVersion(hub, tx, rotation, value);
     if (isRepeated) await storeRotation(hub, tx, rotation, 'planned');
     else await insertRotation(tx, hub.vault, rotation);
+    // No other system has issued a key that signs or encrypts, so there is nothing to revoke.
+    if (input.value !== undefined && kindOfSecret(hub.secrets, secret).isSent) await recordSupplied(hub, tx, rotation);
     await issueAssignments(hub, tx, secret, checked.hosts);
     return {
       rotation,
@@ -156,6 +161,7 @@ export const tokenKind: RotationKind<TokenView> = {
     // After a cancellation, callers still need the rest of the recall.
     if (rotation.phase === 'planned' && isRunning(after)) await endRecall(hub, tx, rotation);
     if (!isRunning(after)) await endVersions(hub, tx, after);
+    if (after.phase === 'done') await recordFinalTests(hub, tx, view);
     if (after.phase === 'done') await retirePassedServices(hub, tx, after);
     await issueAssignments(hub, tx, after.secret, assignableHostsOf(participants));
   },
@@ -241,6 +247,8 @@ export async function endVersions(hub: Using<'evidence'>, tx: Tx, rotation: Rota
   }
   // A new version is never short enough to be guessed.
   if (kept === to) await writeSecret(tx, hub.vault, { ...(await readSecret(hub, tx, secret)), weak: false });
+  if (kept === to && (await wasSupplied(hub, tx, rotation)))
+    await writeOldValue(hub, tx, secret, { version: ended, state: 'unrevoked' });
   await hub.evidence.forget(tx, secret);
   hub.probes.forget(secret);
   await hub.scans.forget(tx, secret);
