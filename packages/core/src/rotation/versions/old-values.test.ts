@@ -25,7 +25,7 @@ it.each<[string, OldValue['state'], Participant[], Partial<OldValueFacts>?]>([
   ['a server with a secondary rejects it', 'rejected', [both, withSecondary]],
   ['a server rejects a token that the hub could generate', 'rejected', [both], { isIssuedByHand: false }],
   ['the vendor rejects it', 'revoked', [vendor]],
-  ['a server that had both logins from the operator rejects it', 'revoked', [both]],
+  ['a server that had both keys from the operator rejects it', 'revoked', [both]],
   ['the issuer has seen it rejected', 'revoked', [], { issuerTest: 'refused' }],
 ])('if %s, an old value is %s', (_, state, participants, facts = {}) => {
   expect(evaluateOldValue(1, { participants, isIssuedByHand: true, ...facts })).toBe(state);
