@@ -161,6 +161,10 @@ const table = {
   refusedVersions: 4,
   /** Retired versions of one secret that agents recognize in a store. */
   retiredTokens: 100,
+  /** Leaked versions of one secret whose fingerprints the hub keeps. */
+  fingerprintsPerSecret: 8,
+  /** Fingerprints of leaked versions that one search of a host looks for. */
+  fingerprintsPerHost: 64,
   /** Secrets whose stores one heartbeat asks about. */
   storeQuestions: 8,
   purposesPerMaster: 32,

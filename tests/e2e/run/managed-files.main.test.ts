@@ -29,6 +29,7 @@ http.server.ThreadingHTTPServer(("127.0.0.1", int(port)), Check).serve_forever()
 const fleet = useFleet({ hubFlags: ['--heartbeat', '300ms', '--quiet-window', '2s'] });
 const started: Child[] = [];
 let front = 0;
+let leaked = '';
 
 const envWith = (token: string) => `# Grüße\r\nNODE_TOKEN="${token}"\r\n`;
 const cronWith = (token: string) => `0 3 * * * root curl -H X-Node-Token:${token} localhost\n`;
@@ -185,6 +186,7 @@ describe('managed files', { timeout: 240_000 }, () => {
     const script = 'echo "$NODE_TOKEN"; exec sleep 600';
     const daemon = run('--file', pathOf('env'), '--restart', '--start-timeout', '1s', '--', 'sh', '-c', script);
     const before = `${sent()}\n`;
+    leaked = sent();
     rmSync(pathOf('cron'));
     await expect.poll(() => daemon.stdout(), WAIT).toBe(before);
     linkSync(pathOf('env'), join(fleet().dir, 'snapshot'));
@@ -192,5 +194,30 @@ describe('managed files', { timeout: 240_000 }, () => {
     await expect.poll(async () => JSON.stringify((await status()).blockers), WAIT).toContain('second name');
     await expect.poll(() => daemon.stdout(), WAIT).not.toBe(before);
     await expect.poll(() => `${before}${/=(.*)/.exec(read('two'))?.[1]}\n`, WAIT).toBe(daemon.stdout());
+  });
+
+  it('from an old image show the leaked version to the scan, also on a host that joins later', async () => {
+    await Promise.all(started.splice(0).map((child) => child.kill('SIGTERM')));
+    rmSync(join(fleet().dir, 'snapshot'));
+    await reaches('done');
+    fleet().write('searched/image', envWith(leaked));
+    const config = fleet().write('state-b.yaml', 'log_level: debug\n');
+    fleet().startAgent('b', '--config', config, '--join', fleet().write('b.token', await fleet().addHost('b')));
+    await fleet().waitUntil(
+      'the host has the token',
+      async () => (await fleet().agentStatus('b')).tokens?.length === 1,
+    );
+    const scan = () => fleet().rollcall('secret', 'scan', 'fleet');
+    const found = await scan();
+    expect([found.code, found.stdout]).toEqual([3, expect.stringMatching(/^b +\d+ \(leaked\) .*image$/m)]);
+
+    const script = /rollcall run --secret CURRENT=fleet -- sh -c '(.*)'/.exec(found.stdout)?.[1] ?? 'false';
+    const args = ['run', '--state', fleet().stateOf('b'), '--secret', 'CURRENT=fleet', '--', 'sh', '-c', script];
+    const job = startChild({ name: 'run', args, recorder: fleet().recorder });
+    expect((await job.ended).code, job.stderr()).toBe(0);
+    const current = job.stdout().trim().replace('CURRENT=', '');
+    expect(read('two')).toBe(twoWith(current));
+    fleet().write('searched/image', envWith(current));
+    expect((await scan()).stdout).toMatch(/^b +\d+ +replace .*image$/m);
   });
 });

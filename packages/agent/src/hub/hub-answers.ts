@@ -78,6 +78,7 @@ const heartbeatAnswer = decode.object({
   showLists: (asked) => (Array.isArray(asked) ? listKinds.filter((kind) => asked.includes(kind)) : undefined),
   showCertificates: decode.ifTrue,
   scan: decode.optional(decode.integer()),
+  leaked: decode.unchecked,
   lease: decode.optional(decode.object({ fencingNumber: decode.integer(), timeoutMs: decode.integer() }, 'lease.')),
   upgrade: decode.optional(decode.object({ rollout: upgradeId, version: upgradeId }, 'upgrade.')),
   /** Absent if the hub is not sure, which it says with `null`. */

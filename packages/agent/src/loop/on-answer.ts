@@ -171,7 +171,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
       ...(parsed.issued === undefined && { needsValues: true }),
       ...(parsed.turnHolders && { turnHolders: parsed.turnHolders }),
       ...(parsed.testLogins && { testLogins: parsed.testLogins }),
-      ...(parsed.scan === undefined ? {} : { scan: parsed.scan }),
+      ...(parsed.scan === undefined ? {} : { scan: parsed.scan, leaked: parsed.leaked }),
       ...(parsed.upgrade === undefined ? {} : { upgrade: parsed.upgrade }),
     },
     bearer: noteAccepted(master, before.bearer, asking.bearerVersion, now.monotonicMs),

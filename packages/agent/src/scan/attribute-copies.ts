@@ -88,7 +88,9 @@ export function findUnconnected(
       const inFile = { ...copy, place: file };
       if (reader === undefined || (reader.source !== 'file' && isListed(inFile))) return [];
       if (reloadOf(inFile, setup) === 'any' || restarts(inFile, name, setup)) return [];
-      const accepted = setup.tokens.filter(({ secret, use }) => secret === copy.secret && use !== 'disabled');
+      const accepted = setup.tokens.filter(
+        ({ secret, use }) => secret === copy.secret && (use === 'sent' || use === 'outgoing'),
+      );
       const version = Math.min(copy.version, ...(isStale(pid, file) ? accepted.map((one) => one.version) : []));
       return { ...copy, version, place: reader.name, pid, readers: [{ ...reader, file }] };
     });

@@ -1,11 +1,20 @@
 /** Collects what one search finds, on the host and in a cluster. */
+
 import { limits } from '@rollcall/core/limits';
 import { createWordSearch, spellingsOf, visitLayers } from '@rollcall/core/search';
 import type { SeenContainer } from './containers.ts';
 import { type Coverage, createCoverage } from './coverage.ts';
 import type { FoundHash } from './hashes.ts';
+import { createLeakSearch } from './leaked-tokens.ts';
 import type { RunningProcess } from './process-owners.ts';
-import { describePlace, type ManagedFile, type SearchedToken, type SearchResult, type TokenCopy } from './search.ts';
+import {
+  describePlace,
+  isHeld,
+  type ManagedFile,
+  type SearchedToken,
+  type SearchResult,
+  type TokenCopy,
+} from './search.ts';
 
 export interface Findings {
   readonly coverage: Coverage;
@@ -40,12 +49,14 @@ export function createFindings(
   const coverage = createCoverage(tokens);
   const noted = new Map<SearchedToken, Set<string>>(tokens.map((token) => [token, new Set()]));
   const tokenOf = new Map<Buffer, SearchedToken>(
-    tokens.flatMap((token) => spellingsOf(token.text).map((text) => [Buffer.from(text), token])),
+    tokens.filter(isHeld).flatMap((token) => spellingsOf(token.text).map((text) => [Buffer.from(text), token])),
   );
   const findWords = createWordSearch([...tokenOf.keys()]);
+  const findLeaked = createLeakSearch(tokens.filter((token) => token.use === 'leaked'));
   let more = 0;
+  // The agent cannot replace a leaked version in a managed file, so that is a copy like any other.
   const isManaged = (place: string, token: SearchedToken): boolean =>
-    managed.some(({ path, secret }) => path === place && secret === token.secret);
+    isHeld(token) && managed.some(({ path, secret }) => path === place && secret === token.secret);
   const noteManaged = (copy: TokenCopy): void => {
     const isSame = ({ secret, version, place }: TokenCopy): boolean =>
       secret === copy.secret && version === copy.version && place === copy.place;
@@ -57,6 +68,7 @@ export function createFindings(
     visited: { processes: [], containers: [], launchers: new Set() },
     match(piece, found) {
       for (const word of findWords(piece)) found.add(tokenOf.get(word) as SearchedToken);
+      for (const token of findLeaked(piece).keys()) found.add(token);
       return found.size === tokens.length;
     },
     note(found, where) {
@@ -68,7 +80,7 @@ export function createFindings(
           version: token.version,
           ...where,
           place,
-          ...(token.isLogin && { isLogin: true }),
+          ...(isHeld(token) ? token.isLogin && { isLogin: true } : { isLeaked: true }),
         };
         if (where.pid === undefined && isManaged(where.place, token)) {
           noteManaged(copy);

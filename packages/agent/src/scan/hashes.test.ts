@@ -4,10 +4,10 @@ import { hashSync } from 'bcryptjs';
 import { expect, it } from 'vitest';
 import { createFindings } from './findings.ts';
 import { createHashSearch } from './hashes.ts';
-import type { SearchedToken, TokenCopy } from './search.ts';
+import type { HeldToken, TokenCopy } from './search.ts';
 
 const text = 'old-token-0123456789-abcdefgh';
-const token: SearchedToken = { secret: 'fleet', version: 1, text, use: 'outgoing' };
+const token: HeldToken = { secret: 'fleet', version: 1, text, use: 'outgoing' };
 const [SALTED, DIGEST] = [hashSync(text, 4), hash('sha256', text)];
 
 function search(content: string, place = '/etc/web.yml', tokens = [token]): { kinds: string[]; unchecked: number } {
@@ -27,7 +27,7 @@ it.each([
   expect(search(`${hashSync('other', 4)}\n${content}`)).toEqual({ kinds: [kind], unchecked: 0 });
 });
 
-it.each<[string, string, string, Partial<SearchedToken>]>([
+it.each<[string, string, string, Partial<HeldToken>]>([
   ['a shadow file', SALTED, '/etc/shadow-', {}],
   ['its backup', `root:${SALTED}:19000:0:99999:7:::`, '/root/saved', {}],
   ['a short password', hashSync('hunter2', 4), '/etc/htpasswd', { text: 'hunter2' }],

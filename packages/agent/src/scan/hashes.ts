@@ -13,10 +13,10 @@ import {
 } from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
 import { hashSync } from 'bcryptjs';
-import type { SearchedToken } from './search.ts';
+import { type HeldToken, isHeld, type SearchedToken } from './search.ts';
 
 export interface FoundHash {
-  readonly token: SearchedToken;
+  readonly token: HeldToken;
   readonly place: string;
   readonly hash: HashKind;
   /** How often the file has it. */
@@ -36,7 +36,7 @@ const OWN_PATH = /\/\.[^/]*\.rollcall-/;
 const OWN_CONTENT = /^\s*\{"record":|"disabled":\s*\[\s*\{\s*"version"/;
 
 export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
-  const tokens = all.filter(({ text, isLogin }) => !isLogin && isHashable({ secret: text, user: '' }));
+  const tokens = all.filter(isHeld).filter(({ text, isLogin }) => !isLogin && isHashable({ secret: text, user: '' }));
   const byDigest = new Map(tokens.flatMap((token) => digestsOf(token.text).map((digest) => [digest, token])));
   const found = new Map<string, FoundHash[]>();
   /** For each salted hash, how often each file has it. */
@@ -77,7 +77,7 @@ function digestsOf(text: string): string[] {
 }
 
 function compareSalted(
-  tokens: readonly SearchedToken[],
+  tokens: readonly HeldToken[],
   salted: ReadonlyMap<string, ReadonlyMap<string, number>>,
   isOver: () => boolean,
 ): ReturnType<HashSearch['finish']> {

@@ -5,7 +5,7 @@ import type { Assignment } from '@rollcall/core/seal';
 import { FakeClock } from '@rollcall/core/testing';
 import { describe, expect, it } from 'vitest';
 import { createScans } from './run-scans.ts';
-import type { SearchRequest, SearchResult } from './search.ts';
+import { isHeld, type SearchRequest, type SearchResult } from './search.ts';
 
 const token = (version: number) => ({ version, value: new SecretBytes('token', utf8(`token-${version}`)) });
 const assignment = {
@@ -65,7 +65,7 @@ describe('a search of the host', () => {
     await hold(7);
     expect(requests).toHaveLength(1);
     expect(requests[0]).toMatchObject({ paths: ['/etc'], excluded: ['/state/'] });
-    expect(requests[0]?.tokens.map(({ version, text, use }) => [version, text, use])).toEqual([
+    expect(requests[0]?.tokens.map((one) => [one.version, isHeld(one) && one.text, one.use])).toEqual([
       [2, 'token-2', 'sent'],
       [1, 'token-1', 'outgoing'],
       [0, 'token-0', 'disabled'],

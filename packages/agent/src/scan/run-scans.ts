@@ -1,4 +1,4 @@
-/** Scans this host when the hub requests it. The hub controls neither the search terms nor the paths. */
+/** Scans this host when the hub requests it. The hub chooses no paths, and only tokens and their fingerprints as search terms. */
 
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { secretOf } from '@rollcall/core/issuers';
@@ -9,11 +9,12 @@ import type { AnswerOf, routes, ScanReport } from '@rollcall/protocol';
 import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup, wakingReport } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
-import type { Search, SearchedPlaces, SearchedToken, TokenCopy } from './search.ts';
+import { readLeakedTokens } from './leaked-tokens.ts';
+import type { HeldToken, Search, SearchedPlaces, SearchedToken, TokenCopy } from './search.ts';
 
 export interface Scans {
-  /** `asked` is the scan id in the hub's last response, or `undefined` if no scan is requested. */
-  hold(asked: number | undefined, assignments: ReadonlyMap<string, Assignment>): void;
+  /** `asked` is the scan id in the hub's last response, or `undefined` if no scan is requested. `leaked` is from the same response. */
+  hold(asked: number | undefined, assignments: ReadonlyMap<string, Assignment>, leaked?: unknown): void;
   /** For root on this host. The hub does not get the result. */
   now(assignments: ReadonlyMap<string, Assignment>): Promise<AnswerOf<typeof routes.agentSearch>>;
   /** The last finished scan. */
@@ -54,15 +55,17 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
     try {
       const { searched, result } = await searchSettled(tokens);
       // A heartbeat may not fit all copies, so put those that a rotation could break first.
-      const order = ['outgoing', 'disabled', 'sent'];
+      const order = ['outgoing', 'leaked', 'disabled', 'sent'];
       const orderOf = ({ secret, version }: TokenCopy) =>
         order.indexOf(tokens.find((token) => token.secret === secret && token.version === version)?.use ?? 'sent');
       const sorted = result.copies.toSorted((a, b) => orderOf(a) - orderOf(b));
       const { copies = [], hashes, suspects } = Object.groupBy(sorted, listOf);
+      const fingerprints = tokens.filter(({ use }) => use === 'leaked').length;
       last = {
         id,
         ...result,
         copies,
+        ...(fingerprints > 0 && { fingerprints }),
         ...(hashes && { hashes: hashes.slice(0, limits.copiesPerHost) }),
         ...(suspects && { suspects: suspects.slice(0, limits.copiesPerHost) }),
         ...(searched.managed && { managedFiles: searched.managed.length, connectedUnits: searched.units?.length ?? 0 }),
@@ -86,10 +89,11 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
   };
 
   return {
-    hold(asked, assignments) {
+    hold(asked, assignments, leaked) {
       if (asked === undefined || (last !== undefined && last.id >= asked)) return;
       if (isRunning || signal.aborted || clock.monotonic() < nextAtMs) return;
-      void run(asked, tokensOf(assignments));
+      const held = tokensOf(assignments);
+      void run(asked, [...held, ...readLeakedTokens(leaked, held)]);
     },
     async now(assignments) {
       const { copies, isComplete, more } = await search({ ...(await places()), tokens: tokensOf(assignments) }, signal);
@@ -110,7 +114,7 @@ function listOf({ hash, readers: [reader] = [] }: TokenCopy): 'copies' | 'hashes
 }
 
 /** Includes disabled versions, because programs with a copy of one are refused. */
-export function tokensOf(assignments: ReadonlyMap<string, Assignment>): readonly SearchedToken[] {
+export function tokensOf(assignments: ReadonlyMap<string, Assignment>): readonly HeldToken[] {
   return [...assignments.values()].flatMap(({ secret, accept, refuse = [], send }) =>
     [...accept, ...refuse].flatMap(({ version, value }) => {
       const text = 'keys' in value ? undefined : decodeUtf8(value.reveal());

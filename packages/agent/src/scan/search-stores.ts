@@ -1,10 +1,12 @@
 /** Searches the current version of stores for copies of tokens. */
+
 import { hash } from 'node:crypto';
 import { visitLayers } from '@rollcall/core/search';
 import { type Entries, isPlatformError, type StoredSecret, WHOLE_VALUE } from '@rollcall/platforms/secret-store';
 import { parseStoreAddress, type StoreAddress } from '@rollcall/protocol';
 import type { Findings } from './findings.ts';
 import type { SearchedStore, SearchedToken, SearchRequest } from './search.ts';
+import { isHeld } from './search.ts';
 
 export type ReadStore = (address: StoreAddress) => Promise<Pick<StoredSecret, 'entries'> | undefined>;
 
@@ -37,7 +39,7 @@ export function isSearched(store: SearchedStore, tokens: readonly SearchedToken[
 }
 
 function leftIn({ leftDigests }: SearchedStore, tokens: readonly SearchedToken[]): Set<SearchedToken> {
-  return new Set(tokens.filter(({ text }) => leftDigests?.includes(hash('sha256', text))));
+  return new Set(tokens.filter(isHeld).filter(({ text }) => leftDigests?.includes(hash('sha256', text))));
 }
 
 function searchEntries(findings: Findings, { uri, ownKeys = [] }: SearchedStore, entries: Entries): void {

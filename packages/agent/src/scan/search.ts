@@ -1,8 +1,10 @@
 /** Request and result of a search for copies of tokens. */
+
 import { limits } from '@rollcall/core/limits';
 import { type CoverageGap, keepFairly } from '@rollcall/core/rotation';
-import { createRedactor } from '@rollcall/core/search';
+import { createRedactor, visitLayers } from '@rollcall/core/search';
 import type { ScanReport } from '@rollcall/protocol';
+import { createLeakSearch, type LeakedToken } from './leaked-tokens.ts';
 
 /** How many of those each version of a token gets before any version gets more. */
 const COPIES_PER_VERSION = 4;
@@ -68,7 +70,10 @@ export const defaultScanPaths: readonly string[] = [
   '/home',
 ];
 
-export interface SearchedToken {
+export type SearchedToken = HeldToken | LeakedToken;
+
+/** A version whose value the host has. */
+export interface HeldToken {
   readonly secret: string;
   readonly version: number;
   readonly text: string;
@@ -76,6 +81,11 @@ export interface SearchedToken {
   readonly isLogin?: boolean;
   /** `outgoing`: accepted, but the host sends another version. */
   readonly use: 'sent' | 'outgoing' | 'disabled';
+}
+
+/** Returns whether the host has the value of this version. */
+export function isHeld(token: SearchedToken): token is HeldToken {
+  return token.use !== 'leaked';
 }
 
 export type SearchResult = Omit<ScanReport, 'id'>;
@@ -95,10 +105,26 @@ export function describePlace(text: string, tokens: readonly SearchedToken[]): s
 /** A search names many places, and preparing for 1,000 tokens takes far longer than redacting one. */
 const redactors = new WeakMap<object, (text: string) => string>();
 
-function redactorOf(tokens: readonly { readonly text: string }[]): (text: string) => string {
-  const redact = redactors.get(tokens) ?? createRedactor(tokens.map(({ text }) => text));
+function redactorOf(tokens: readonly SearchedToken[]): (text: string) => string {
+  const redact = redactors.get(tokens) ?? createPlaceRedactor(tokens);
   redactors.set(tokens, redact);
   return redact;
+}
+
+/** A leaked token may still work somewhere, so the hub must not get it back in the name of a file. */
+function createPlaceRedactor(tokens: readonly SearchedToken[]): (text: string) => string {
+  const redactHeld = createRedactor(tokens.filter(isHeld).map(({ text }) => text));
+  const leaked = tokens.filter((token) => token.use === 'leaked');
+  if (leaked.length === 0) return redactHeld;
+  const findLeaked = createLeakSearch(leaked);
+  return (text) => {
+    const found: string[] = [];
+    visitLayers(Buffer.from(text), (piece) => {
+      found.push(...findLeaked(piece).values());
+      return false;
+    });
+    return createRedactor(found)(redactHeld(text));
+  };
 }
 
 /** Truncates the report to `maxBytes`. Each version keeps a few copies, and the first copies get the remaining room. */

@@ -129,6 +129,8 @@ export interface AgentState {
     readonly sendPods?: boolean | undefined;
     /** The id of the scan for token copies that the hub requests. */
     readonly scan?: number;
+    /** Unverified fingerprints of leaked versions, for that scan. */
+    readonly leaked?: unknown;
     readonly testLogins?: { readonly secrets: readonly string[]; readonly withinMs: number };
     readonly turnHolders?: readonly { readonly id: string; readonly host: string }[];
     readonly upgrade?: UpgradeOffer;

@@ -7,6 +7,7 @@ import type { PlanAnswer, ScanAnswer } from '@rollcall/protocol';
 import { type Findings, type FoundProgram, groupFindings } from '../connect/find/group-findings.ts';
 import { fixOf, nameOfTarget } from '../connect/find/target.ts';
 import { DETACH } from './copy-fixes.ts';
+import { formatUnsearchedLeaks } from './leaked-copies.ts';
 import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
 import { describeMissedCallers, hasMissedCaller, isCompleteScan, isOpen } from './scan.ts';
 import { formatTable } from './table.ts';
@@ -25,7 +26,11 @@ export function groupByHost(answers: readonly ScanAnswer[]): HostFindings[] {
   );
   return [...Map.groupBy(found, ({ host }) => host)]
     .sort(([a], [b]) => a.localeCompare(b, 'en'))
-    .map(([host, copies]) => ({ host, ...groupFindings(copies) }));
+    .map(([host, copies]) => {
+      // `service connect` cannot replace a leaked version, so only the scan of that secret has its steps.
+      const findings = groupFindings(copies.filter(({ isLeaked }) => !isLeaked));
+      return { host, ...findings, others: [...copies.filter(({ isLeaked }) => isLeaked), ...findings.others] };
+    });
 }
 
 /** These sources need no person for the next value. */
@@ -73,7 +78,11 @@ export function formatScanOfAll(
   const { connect, unread, scan, start, plan } = listFixes(hosts, answers, plans);
   const incomplete = answers.filter((one) => !isCompleteScan(one)).map(({ secret }) => secret);
   const others = hosts.flatMap(({ host, others: copies }) =>
-    copies.map(({ place, secret }) => ({ host, name: place, secrets: [secret] })),
+    copies.map(({ place, secret, isLeaked }) => ({
+      host,
+      name: isLeaked ? `${place} (leaked version)` : place,
+      secrets: [secret],
+    })),
   );
   const rowsOf = (pick: (findings: Findings) => readonly FoundProgram[]): Row[] =>
     hosts.flatMap((one) => pick(one).map((program) => ({ ...program, host: one.host, name: nameOfTarget(program) })));
@@ -111,6 +120,7 @@ export function formatScanOfAll(
     answers.some(({ unassignedHosts }) => unassignedHosts)
       ? indented('Each host was searched only for the secrets that are assigned to it.', view, 0)
       : [],
+    answers.flatMap((answer) => formatUnsearchedLeaks(answer, view)).slice(1),
     formatSteps('To see the next steps:', scan),
     formatSteps(connect.length + scan.length > 0 ? 'Then start the rotations:' : 'To start the rotations:', start),
     formatSteps('To see why a secret is not ready to rotate:', plan),

@@ -40,3 +40,24 @@ it('does not say that there are no copies while a server sees a caller that no c
   expect(format([], null)).toMatch(/^No copies of db to fix.*pg_dump at 192\.0\.2\.9/s);
   expect(format([{ place: '/root/.pgpass', version: 1, dismissed: null }], 'batch')).not.toContain('pg_dump');
 });
+
+it('gives a leaked version its own steps, and says which leaked versions it could not search for', () => {
+  const readers = ['nginx.service', 'x; reboot .service'].map((name) => ({ kind: 'unit', name, source: 'file' }));
+  const copies = [{ place: '/etc/nginx/conf.d/api.conf', version: 3, isLeaked: true, readers, dismissed: null }];
+  const host = { searchedAt: '2026-11-29T12:00:00Z', isComplete: true, more: 0, unread: 0, skipped: [] };
+  const answer = {
+    secret: 'api',
+    stayingVersion: null,
+    hosts: [
+      { ...host, host: 'web-1', copies },
+      { ...host, host: 'web-2', copies: [], unsearchedLeaks: [3] },
+    ],
+    unsearchable: [{ version: 1, reason: 'too_short' }],
+  } as unknown as ScanAnswer;
+  const lines = formatScan(answer, { width: 200, style: plainStyle, nowMs: 0 });
+  expect(lines).toContain('  On web-1: systemctl daemon-reload && systemctl try-restart nginx.service');
+  expect(lines.join('\n')).toMatch(
+    /3 \(leaked\).*version 1 of api is unsearchable.*every leaked version of api: web-2/s,
+  );
+  expect(lines.join()).not.toContain('rollcall service connect');
+});

@@ -9,6 +9,7 @@ import { countOf, describeUnconnectedCallers, printable } from '@rollcall/core/w
 import { type ScanAnswer, shellWord } from '@rollcall/protocol';
 import { listSteps, type Step } from './copy-fixes.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
+import { formatLeakSteps, formatUnsearchedLeaks } from './leaked-copies.ts';
 import { formatNames, indented, type View } from './page.ts';
 import { formatProblems } from './problems.ts';
 import { type Cell, formatTable } from './table.ts';
@@ -44,7 +45,9 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   );
   const sorted = [...found.filter((one) => one.isOpen), ...found.filter((one) => !one.isOpen)];
   const rows = sorted.flatMap(({ host, copy, isOpen: mustChange }) => [
-    { cells: [host, String(copy.version), fixOf(copy, mustChange, view), placeOf(copy)] },
+    {
+      cells: [host, `${copy.version}${copy.isLeaked ? ' (leaked)' : ''}`, fixOf(copy, mustChange, view), placeOf(copy)],
+    },
     ...(mustChange ? describeReaders(copy) : []).map((text) => ({ cells: ['', '', '', text] })),
   ]);
   const columns = [
@@ -56,7 +59,8 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   ];
   const open = sorted.filter((one) => one.isOpen);
   // A running process probably uses its copy, so the example names neither one nor a file with a reader or a hash.
-  const file = open.find(
+  const { leaked = [], others = [] } = Object.groupBy(open, ({ copy }) => (copy.isLeaked ? 'leaked' : 'others'));
+  const file = others.find(
     ({ copy }) => (copy.pid ?? copy.hash) === undefined && (copy.fileKind ?? 'log') === 'log' && !copy.readers?.length,
   );
   const placeholder = open.some(({ copy }) => copy.pid === undefined) ? 'HOST:PATH' : 'HOST:PID';
@@ -68,9 +72,10 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
       ? []
       : [
           '',
+          ...formatLeakSteps(secret, leaked, view),
           ...formatSteps(
             answer,
-            open.map(({ copy }) => copy).filter((copy) => !isHelmRevision(copy)),
+            others.map(({ copy }) => copy).filter((copy) => !isHelmRevision(copy)),
             view,
           ),
           ...formatHelmRevisions(
@@ -83,6 +88,7 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
         ]),
     ...describeMissedCallers(answer).flatMap((text) => ['', ...indented(text, view, 0)]),
     ...formatInnerTokens(secret, answer.innerTokens, view),
+    ...formatUnsearchedLeaks(answer, view),
     ...formatGaps(answer, view),
     ...formatSkipped(answer, view),
     ...notesOn(hosts).flatMap((note) => ['', ...indented(note, view, 0)]),
@@ -124,7 +130,9 @@ function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy
 function listStepsByHost(answer: ScanAnswer): (Step & { readonly host: string })[] {
   const { secret, hosts } = answer;
   return hosts.flatMap(({ host, copies, hashes = [], suspects = [] }) => {
-    const open = [...copies, ...hashes, ...suspects].filter((copy) => isOpen(copy, answer) && !isInStore(copy));
+    const open = [...copies, ...hashes, ...suspects].filter(
+      (copy) => isOpen(copy, answer) && !isInStore(copy) && !copy.isLeaked,
+    );
     const own = open.map((copy) => ({ ...copy, secret }));
     return listSteps(answer, own).map((step) => ({ ...step, host }));
   });

@@ -48,6 +48,12 @@ export function createWordSearch(words: readonly Buffer[]): (text: Buffer) => Se
   };
 }
 
+/** Returns whether `createWordSearch` would find the word that is at this position. */
+export function isWholeWordAt(text: Buffer, at: number, length: number): boolean {
+  const { before, after } = continuingCharactersOf(text.subarray(at, at + length));
+  return isDelimiter(text[at + length], after) && beginsWord(text, at, before);
+}
+
 /** Includes every part of `text` with this length that `createWordSearch` would find. */
 export function* wordsOfLength(text: Buffer, length: number): Generator<Buffer> {
   let lastSpace = -1;

@@ -30,6 +30,8 @@ export const kindsOfSecret = [
   'issuer',
   /** For a key: since when nothing writes with its retiring version, and who may re-encrypt. */
   'key_ending',
+  /** Fingerprints by which the scan recognizes its leaked versions. */
+  'leaked_tokens',
   /** Versions below this number may have leaked in a period that a restore has lost. */
   'lost_history',
   /** Whether the old values that an operator has replaced are revoked. */

@@ -37,6 +37,7 @@ import {
 } from './host-reports.ts';
 import { inventoryReport } from './inventory.ts';
 import { issuerOrders, issuerReports } from './issuer-messages.ts';
+import { leakedVersions } from './leaked-versions.ts';
 import { leaseGrant } from './leases.ts';
 import { podsReport } from './pods.ts';
 import { storeAnswers, storeQuestions } from './store-messages.ts';
@@ -245,9 +246,11 @@ export const heartbeatAnswer = Type.Object({
   statements: Type.Array(Type.Unknown()),
   /**
    * The hub asks the host to search for copies of its shared tokens, until the host has reported a search with this number or a higher
-   * one. The hub cannot choose what or where the host searches.
+   * one. The hub cannot choose where the host searches.
    */
   scan: Type.Optional(count()),
+  /** Only with `scan`: leaked versions of the host's tokens, for which it also searches. */
+  leaked: Type.Optional(leakedVersions),
   /** The host's service identities; absent if it has none. `null`: the hub is not sure, so the host keeps what it has. */
   identities: Type.Optional(Type.Union([Type.Array(serviceIdentity()), Type.Null()])),
   ...svidAnswerFields,

@@ -273,6 +273,8 @@ export const tokenCopy = Type.Object({
   fileKind: Type.Optional(word()),
   /** The copy is the password of a credential with several fields. */
   isLogin: Type.Optional(Type.Boolean()),
+  /** The agent has recognized the copy by the fingerprint of a leaked version, whose value it lacks. */
+  isLeaked: Type.Optional(Type.Boolean()),
   /** Empty if the agent cannot tell. Older agents do not say. */
   readers: Type.Optional(Type.Array(copyReader, { maxItems: limits.readersPerCopy })),
   /** The service whose inner token this is. */
@@ -303,6 +305,8 @@ export const scanReport = Type.Object({
   managedFiles: Type.Optional(count(1)),
   /** How many connected units read them. */
   connectedUnits: Type.Optional(count()),
+  /** How many fingerprints of leaked versions it searched for. Absent if none, and before 0.7.0. */
+  fingerprints: Type.Optional(count(1)),
   /** How many more copies there are. */
   more: count(),
   /** The versions that those copies belong to. If absent, they can belong to any version of any token. */

@@ -243,7 +243,13 @@ export const scanAnswer = Type.Object({
       /** Both are absent if the host has not searched yet, or its agent is too old to say. */
       covered: Type.Optional(scanCovered),
       gaps: Type.Optional(coverageGaps),
+      /** Leaked versions with a fingerprint, for which the last search of this host did not look. Absent if there are none. */
+      unsearchedLeaks: Type.Optional(Type.Array(count(1))),
     }),
+  ),
+  /** Leaked versions that no host can search for. Absent if there are none. */
+  unsearchable: Type.Optional(
+    Type.Array(Type.Object({ version: count(1), reason: Type.Enum(['too_short', 'no_fingerprint']) })),
   ),
   innerTokens,
   unconnectedCallers,

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { marksIn, verifyMark } from '@rollcall/run/internal/credentials';
 import { attempt, readClaims } from '@rollcall/run/internal/run-files';
-import type { SearchedToken } from '../../scan/search.ts';
+import { isHeld, type SearchedToken } from '../../scan/search.ts';
 
 /** Any other version in the process is still a stray copy. */
 export function findUntracked(pid: number, search: () => ReadonlySet<SearchedToken>): ReadonlySet<SearchedToken> {
@@ -13,7 +13,9 @@ export function findUntracked(pid: number, search: () => ReadonlySet<SearchedTok
   const found = search();
   if (found.size === 0) return found;
   const marks = [...before, ...readMarks()];
-  return new Set([...found].filter(({ text }) => !marks.some((mark) => isTracked(verifyMark(mark, text)))));
+  const isGiven = (token: SearchedToken): boolean =>
+    isHeld(token) && marks.some((mark) => isTracked(verifyMark(mark, token.text)));
+  return new Set([...found].filter((token) => !isGiven(token)));
 }
 
 function isTracked(path: string | undefined): boolean {

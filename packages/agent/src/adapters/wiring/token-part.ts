@@ -214,7 +214,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       storeQuestions.update(next);
       issuers.running()?.update(next);
       logins.update(next.lastAnswer?.testLogins);
-      scans.hold(next.lastAnswer?.scan, next.durable.assignments);
+      scans.hold(next.lastAnswer?.scan, next.durable.assignments, next.lastAnswer?.leaked);
       // A delivery in the same response must reach the token file first, or the program would restart twice.
       if (next.doing.kind !== 'persisting') tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
     },

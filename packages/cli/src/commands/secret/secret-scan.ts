@@ -91,7 +91,7 @@ async function scanAll(context: Context): Promise<Result> {
     );
   const plans = await readPlans(
     context,
-    answers.filter((one) => isNew(one.secret) || hasOpenCopies(one)),
+    answers.filter((one) => isNew(one.secret) || hasOpenCopies(withoutLeaked(one))),
   );
   const hasCopies = answers.some(hasOpenCopies);
   const { connect, scan: again, start, plan } = listFixes(hosts, answers, plans);
@@ -118,6 +118,12 @@ async function readPlans(context: Context, answers: readonly ScanAnswer[]): Prom
 
 function hasOpenCopies(answer: ScanAnswer): boolean {
   return answer.hosts.some(({ copies, more }) => more > 0 || copies.some((copy) => isOpen(copy, answer)));
+}
+
+/** Another rotation does not replace a copy of a leaked version. */
+function withoutLeaked(answer: ScanAnswer): ScanAnswer {
+  const hosts = answer.hosts.map((host) => ({ ...host, copies: host.copies.filter(({ isLeaked }) => !isLeaked) }));
+  return { ...answer, hosts };
 }
 
 function judgeScan(context: Context, hasCopies: boolean, isComplete: boolean): Pick<Result, 'exit' | 'failure'> {

@@ -106,7 +106,7 @@ const subjects: readonly Subject[] = [
   answerStores,
   offerCertificate,
   renewTicket,
-  perSecret(requestScan, ({ rotating }, hub, { sender }) => requestRecheck(hub, sender.entry, rotating)),
+  perSecret(requestScan, ({ rotating }, hub, heartbeat) => requestRecheck(hub, heartbeat, rotating)),
   offerUpgrade,
   sendIdentities,
   sendNames,

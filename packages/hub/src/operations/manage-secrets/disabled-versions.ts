@@ -22,7 +22,7 @@ import {
 } from '@rollcall/core/rotation';
 import type { SecretRow } from '@rollcall/protocol';
 import { type Actor, type AuditEntry, auditChange, hubActor } from '../../audit/audit.ts';
-import { throwWithEnding } from '../../continuity/lost-changes/lost-rotations.ts';
+import { findRecorded, throwWithEnding } from '../../continuity/lost-changes/lost-rotations.ts';
 import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Fence } from '../../continuity/replicas/replicas.ts';
 import { writeLiftedBan } from '../../continuity/trust-changes/lifted-bans.ts';
@@ -39,6 +39,7 @@ import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
 import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
+import { rememberLeaked } from '../../secrets/versions/leaked-tokens.ts';
 import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import {
   destroyVersion,
@@ -227,6 +228,8 @@ async function destroy(
   actor: Actor,
   because: string,
 ): Promise<void> {
+  // A restore may have lost the rotation that stored the fingerprint.
+  if (findRecorded(hub, version.secret, version.version)?.isLeaked) await rememberLeaked(tx, hub.vault, version);
   await destroyVersion(tx, hub.vault, version);
   await hub.refused.forget(tx, version.secret, version.version);
   await record(hub, tx, actor, 'version.destroyed', version, { because });

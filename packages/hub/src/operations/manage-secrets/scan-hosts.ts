@@ -26,6 +26,7 @@ import {
   markDismissed,
   suspicionOf,
 } from '../../secrets/scans/dismissed-copies.ts';
+import { showUnsearchable, showUnsearchedLeaks } from '../../secrets/scans/leaked-versions.ts';
 import { reloadScanRequests } from '../../secrets/scans/request-scans.ts';
 import { showUnconnectedCallers } from '../../secrets/shared-tokens/caller-hosts.ts';
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
@@ -66,6 +67,7 @@ export async function showScan(hub: Using<'evidence'>, secret: string): Promise<
       const entry = hub.registry.get(id);
       return entry === undefined ? [] : [describeHost(hub, entry, { isOnline: fresh, isLenient }, secret, dismissed)];
     }),
+    ...(await showUnsearchable(hub, secret)),
     ...(await showInnerTokens(hub, secret)),
     ...(await showUnconnectedCallers(hub, secret, hosts)),
     ...(await showUnassigned(hub, secret)),
@@ -85,12 +87,13 @@ export async function showUnassigned(hub: Caches, secret: string): Promise<{ una
 }
 
 function describeHost(
-  { scans, secrets }: Using<'evidence'>,
+  hub: Using<'evidence'>,
   entry: HostEntry,
   { isOnline, isLenient }: Readonly<Record<'isOnline' | 'isLenient', boolean>>,
   secret: string,
   dismissed: readonly DismissedCopy[],
 ): ScanAnswer['hosts'][number] {
+  const { scans, secrets } = hub;
   const report = scans.of(entry);
   const { id: searchedMs = null, copies = [], more = 0, unread = 0, skipped = [], isComplete = true } = report ?? {};
   const listed = markDismissed(skipped, entry.id, dismissed);
@@ -120,6 +123,7 @@ function describeHost(
     isTimedOut: !isComplete,
     ...(report?.covered === undefined ? {} : { covered: report.covered }),
     ...(gaps === undefined ? {} : { gaps }),
+    ...showUnsearchedLeaks(hub, entry, secret, report),
   };
 }
 

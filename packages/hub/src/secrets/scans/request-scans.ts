@@ -14,6 +14,7 @@ import type { Using } from '../../hub.ts';
 import { assignmentOf } from '../assignments/assignment-entries.ts';
 import { policyOf } from '../policy/policy.ts';
 import { kindOfSecret } from '../versions/live-kind.ts';
+import { sendFingerprints } from './leaked-versions.ts';
 import { listUnconnected } from './unconnected-readers.ts';
 
 /** Whether the phase ends only after every host that has the token was searched. */
@@ -33,12 +34,17 @@ export function reloadScanRequests({ scans, secrets }: Using<'evidence'>): Promi
   return scans.reloadRequests((secret) => secrets.retiring(secret) !== null);
 }
 
-export function requestScan(hub: Using<'evidence'>, { sender }: RecordedHeartbeat): Part {
+export function requestScan(hub: Using<'evidence'>, heartbeat: RecordedHeartbeat): Part {
+  const { sender } = heartbeat;
   const due = hub.scans.due(sender.entry);
   if (due !== undefined && awaitsRestart(hub, sender.entry, due)) return '';
-  if (due === undefined) return field('scan', findRecheck(hub, sender.entry, sender.entry.assignments));
+  if (due === undefined) return requestRecheck(hub, heartbeat, sender.entry.assignments);
   const forReaders = findReaderScan(hub, sender.entry, sender.entry.assignments, hub.scans.of(sender.entry));
-  return field('scan', Math.max(due, forReaders ?? due));
+  return toRequest(hub, heartbeat, Math.max(due, forReaders ?? due));
+}
+
+function toRequest(hub: Using<'evidence'>, heartbeat: RecordedHeartbeat, id: number | undefined): string {
+  return id === undefined ? '' : field('scan', id) + sendFingerprints(hub, heartbeat);
 }
 
 /**
@@ -55,8 +61,12 @@ function awaitsRestart({ reports, secrets }: Using<'evidence'>, host: HostEntry,
 }
 
 /** For a host that has answered every request. Only its `rotating` secrets can need another scan as time passes. */
-export function requestRecheck(hub: Using<'evidence'>, host: HostEntry, rotating: HostEntry['assignments']): string {
-  return field('scan', findRecheck(hub, host, rotating));
+export function requestRecheck(
+  hub: Using<'evidence'>,
+  heartbeat: RecordedHeartbeat,
+  rotating: HostEntry['assignments'],
+): string {
+  return toRequest(hub, heartbeat, findRecheck(hub, heartbeat.sender.entry, rotating));
 }
 
 /**

@@ -48,6 +48,7 @@ import { insertRotation } from '../rotation/rotations.ts';
 import { storeRotation } from '../rotation/write.ts';
 import { askForScans } from '../scans/request-scans.ts';
 import { dataNeedOf } from '../versions/data-need.ts';
+import { rememberLeaked } from '../versions/leaked-tokens.ts';
 import { kindOfSecret } from '../versions/live-kind.ts';
 import { recordSupplied, wasSupplied, writeOldValue } from '../versions/old-values.ts';
 import {
@@ -239,7 +240,9 @@ export async function endVersions(hub: Using<'evidence'>, tx: Tx, rotation: Rota
   const mayDestroy = mayLoseKey(dataNeedOf(hub, secret), { by: 'leak' });
   for (const version of versions) {
     if (version.version !== ended) continue;
-    if (endOfVersion(rotation) === 'destroyed' && mayDestroy) await destroyVersion(tx, hub.vault, version);
+    const hasLeaked = endOfVersion(rotation) === 'destroyed';
+    if (hasLeaked) await rememberLeaked(tx, hub.vault, version);
+    if (hasLeaked && mayDestroy) await destroyVersion(tx, hub.vault, version);
     else await disableVersion(tx, hub.vault, version, hub.clock.now());
   }
   for (const version of versions) {

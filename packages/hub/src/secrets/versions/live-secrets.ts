@@ -31,6 +31,7 @@ import {
   toPresented,
   undecidedOf,
 } from './accepted-versions.ts';
+import { type LeakedToken, loadLeakedTokens } from './leaked-tokens.ts';
 import { type MasterVersionRecord, toMasterKey } from './master-versions.ts';
 import { redactorOf } from './redactor.ts';
 import { readRowMarks } from './row-marks.ts';
@@ -83,6 +84,8 @@ export interface LiveSecrets {
   disabled(secret: string): readonly number[];
   /** All versions of a secret, including destroyed ones. */
   versions(secret: string): readonly VersionRecord[];
+  /** The newest leaked versions of each secret that has any. */
+  leaked(): ReadonlyMap<string, readonly LeakedToken[]>;
   /** The key material for deriving host credentials. Throws `store_unreadable` if the value does not exist. */
   masterKey(version: number): MasterKey;
   /** The master key version in this state, accepted or not, if its value still exists. */
@@ -126,6 +129,7 @@ export function createLiveSecrets(
   let issued: ReadonlySet<string> = new Set();
   let policies: LivePolicies = { bySecret: new Map(), shortestPeriodMs: Number.POSITIVE_INFINITY };
   let declarations: ReadonlyMap<string, LiveDeclaration> = new Map();
+  let leaked: ReadonlyMap<string, readonly LeakedToken[]> = new Map();
   let names: readonly string[] = [];
   let damaged: readonly string[] = [];
   let byDigest: ReadonlyMap<string, VersionRecord> | undefined;
@@ -158,6 +162,7 @@ export function createLiveSecrets(
         const withIssuer = await keyedRecord('issuer').listIds(tx);
         const nextPolicies = await loadPolicies(tx, vault);
         const nextDeclarations = await loadDeclarations(tx, vault);
+        const nextLeaked = await loadLeakedTokens(tx, vault);
         const followTime = await clock.prepareToFollow(tx);
         // Swap only after reading everything, so that no request is refused during a reload.
         followTime();
@@ -167,6 +172,7 @@ export function createLiveSecrets(
         issued = new Set(withIssuer);
         policies = nextPolicies;
         declarations = nextDeclarations;
+        leaked = nextLeaked;
         damaged = [...next].flatMap(([name, secret]) => (secret.unreadableSince === null ? [] : [name]));
         byDigest = undefined;
         heldVersion = version;
@@ -234,6 +240,8 @@ export function createLiveSecrets(
 
   return {
     reload: () => reload(),
+
+    leaked: () => leaked,
 
     freezeTime() {
       frozenAtMs ??= clock.now();

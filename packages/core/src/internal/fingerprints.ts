@@ -1,0 +1,2 @@
+/** Recognizes a leaked token after its value is destroyed. */
+export * from '../search/fingerprints.ts';

@@ -1,0 +1,74 @@
+/**
+ * Recognizes a leaked token after its value is destroyed. Every part of a fingerprint but the length depends on a key, so
+ * neither a stolen database nor the duration of a search reveals a part of the token.
+ */
+import { timingSafeEqual } from 'node:crypto';
+import { decodeBase64url, encodeBase64url, joinNul } from '../bytes.ts';
+import { hmacSha256 } from '../keys/sha256.ts';
+import { limits } from '../limits.ts';
+import { isWholeWordAt } from './words.ts';
+
+export interface Fingerprint {
+  /** The length of the token. */
+  readonly bytes: number;
+  /** 16 bits of a rolling hash, which spare the search nearly all HMACs. */
+  readonly checksum: number;
+  /** HMAC-SHA256, in base64url. */
+  readonly digest: string;
+}
+
+const CHECKED_BYTES = limits.importedTokenMinCharacters;
+
+/** Returns the fingerprint of a token, or `undefined` if the token is so short that a fingerprint would confirm a guess. */
+export function createFingerprint(token: string, key: Uint8Array): Fingerprint | undefined {
+  if (token.length < limits.importedTokenMinCharacters) return undefined;
+  const word = Buffer.from(token);
+  const checksum = hashStart(word, factorOf(key)) >>> 16;
+  return { bytes: word.length, checksum, digest: encodeBase64url(hmacSha256(key, word)) };
+}
+
+/**
+ * Returns a function that finds these fingerprints in a piece from `visitLayers`, each with the text that matches it.
+ * It has the word boundaries of `createWordSearch` and ignores short fingerprints, because a hostile hub can send guesses.
+ */
+export function createFingerprintSearch<Sought extends Fingerprint>(
+  fingerprints: readonly Sought[],
+  key: Uint8Array,
+): (text: Buffer) => Map<Sought, string> {
+  const factor = factorOf(key);
+  const leavingWeight = new Uint8Array(CHECKED_BYTES).reduce((weight) => Math.imul(weight, factor), 1);
+  const usable = fingerprints.filter(({ bytes }) => bytes >= CHECKED_BYTES);
+  const byChecksum = Map.groupBy(usable, ({ checksum }) => checksum);
+  const isSought = new Uint8Array(2 ** 16);
+  for (const checksum of byChecksum.keys()) isSought[checksum] = 1;
+
+  return (text) => {
+    const found = new Map<Sought, string>();
+    let hash = hashStart(text, factor);
+    for (let at = 0; at + CHECKED_BYTES < text.length; at += 1) {
+      if (isSought[hash >>> 16] === 1) {
+        for (const one of byChecksum.get(hash >>> 16) ?? [])
+          if (!found.has(one) && matchesAt(text, at, one, key))
+            found.set(one, text.toString('utf8', at, at + one.bytes));
+      }
+      const change = (text[at + CHECKED_BYTES] as number) - Math.imul(text[at] as number, leavingWeight);
+      hash = Math.imul(hash + change, factor);
+    }
+    return found;
+  };
+}
+
+function matchesAt(text: Buffer, at: number, { bytes, digest }: Fingerprint, key: Uint8Array): boolean {
+  if (!isWholeWordAt(text, at, bytes)) return false;
+  const [actual, expected] = [hmacSha256(key, text.subarray(at, at + bytes)), decodeBase64url(digest)];
+  return expected?.length === actual.length && timingSafeEqual(actual, expected);
+}
+
+function hashStart(text: Buffer, factor: number): number {
+  return text.subarray(0, CHECKED_BYTES).reduce((hash, byte) => Math.imul(hash + byte, factor), 0);
+}
+
+/** The key never changes. Checksums of one token with many factors would be linear equations that reveal it. */
+function factorOf(key: Uint8Array): number {
+  return Buffer.from(hmacSha256(key, joinNul('rollcall/fingerprint-checksum/v1'))).readInt32LE() | 1;
+}
