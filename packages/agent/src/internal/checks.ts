@@ -4,6 +4,7 @@ export { reloadNow } from '../adapters/checks/reload-now.ts';
 export { runCheck } from '../adapters/checks/run-check.ts';
 export { makeFileLike } from '../adapters/managed-files/with-file.ts';
 export type { CheckCommand } from '../checks/check-ports.ts';
+export { createWrongValue } from '../checks/check-values.ts';
 export { isSuccess, type RunCheck, testValues } from '../checks/test-values.ts';
 export { calibrate } from '../checks/usage-metric.ts';
 export { createProbeMarks } from '../listener/probe-marks.ts';

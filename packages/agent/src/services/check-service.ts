@@ -5,12 +5,12 @@
 import { hash } from 'node:crypto';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import type { ErrorCode } from '@rollcall/core/errors';
-import { generateLike } from '@rollcall/core/internal/declaring';
 import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { ProbeReport, ServiceReport } from '@rollcall/protocol';
 import type { CheckPorts } from '../checks/check-ports.ts';
+import { createWrongValue } from '../checks/check-values.ts';
 import type { CheckedServer } from '../checks/checked-server.ts';
 import {
   AFTER_RESTART_MS,
@@ -156,7 +156,7 @@ export function createCheckService(
     const valuesOf = (some: readonly number[]): string[] => some.flatMap((version) => values.get(version) ?? []);
     const versionsOf = (some: readonly string[]): number[] =>
       [...values].flatMap(([version, value]) => (some.includes(value) ? version : []));
-    const wrong = planned.needsWrongValue ? generateLike(values.get(versions.send) ?? '', random) : undefined;
+    const wrong = planned.needsWrongValue ? createWrongValue(values.get(versions.send) ?? '', random) : undefined;
     state.unitRun = await currentRun();
     state.restartedAtMs = undefined;
     // The agent keeps a leaked version only in memory.

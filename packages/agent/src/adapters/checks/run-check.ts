@@ -5,6 +5,7 @@ import { chmod, chown, mkdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { isComposeUnit, type Properties } from '@rollcall/core/internal/units';
 import type { CheckCommand } from '../../checks/check-ports.ts';
+import { splitCheckedValue } from '../../checks/check-values.ts';
 import { CHECK_PREFIX } from '../../scan/process-owners.ts';
 import { causeOf } from '../../state/files-on-disk.ts';
 import type { RunOutcome } from '../../token-files/ports.ts';
@@ -26,15 +27,17 @@ interface Account {
 }
 
 /**
- * Runs the command through the shell, with the value in `$SECRET` and in the file `$SECRET_FILE`. Under systemd, it
- * runs in a temporary unit. Elsewhere, it runs as this process's user. Its output is discarded. Never rejects.
+ * Runs the command through the shell, with the value in `$SECRET` and in the file `$SECRET_FILE`. For a login, those
+ * contain the password, and `$SECRET_USER` the user. Under systemd, it runs in a temporary unit. Elsewhere, it runs as this process's user. Its output is discarded. Never rejects.
  */
 export async function runCheck(check: CheckCommand, value: string, userAgent: string): Promise<RunOutcome> {
   const hasSystemd = process.getuid?.() === 0 && existsSync('/run/systemd/system');
   const name = `${CHECK_PREFIX}${randomBytes(12).toString('hex')}`;
   const directory = `${hasSystemd ? '/run' : tmpdir()}/${name}`;
+  const { secret, user } = splitCheckedValue(value);
   const variables = {
-    SECRET: value,
+    SECRET: secret,
+    SECRET_USER: user,
     SECRET_FILE: `${directory}/secret`,
     ROLLCALL_USER_AGENT: userAgent,
     // curl reads .curlrc there, so that a front does not count the check as a caller.
@@ -46,7 +49,7 @@ export async function runCheck(check: CheckCommand, value: string, userAgent: st
   try {
     const account = hasSystemd ? await findAccount(check) : undefined;
     await mkdir(directory, 0o700);
-    await writePrivate(variables.SECRET_FILE, value, account?.uid);
+    await writePrivate(variables.SECRET_FILE, secret, account?.uid);
     await writePrivate(`${directory}/.curlrc`, `user-agent = "${userAgent}"\n`, account?.uid);
     if (account === undefined)
       return await runSafeCommand(command, { ...limit, environment: { ...variables, PATH: SYSTEM_PATH } });

@@ -5,6 +5,7 @@ import { realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { createPersist, encodeDurableState, prepareDirectory, systemFiles } from '@rollcall/agent';
 import { utf8 } from '@rollcall/core/bytes';
+import { encodeCredential } from '@rollcall/core/issuers';
 import { SecretBytes } from '@rollcall/core/keys';
 import { type Assignment, HostKeyPair } from '@rollcall/core/seal';
 import { seededRandom } from '@rollcall/core/testing';
@@ -211,6 +212,19 @@ describe('a refusal', () => {
   ])('says "%s" (%s)', async (text, code, refused, control) => {
     await expect(plan(refused)).rejects.toSatisfy(refusal(code, text));
     expect((await plan(control)).trial).toMatchObject({ version: 1 });
+  });
+
+  it('gives a login a check, but no secondary, and leaves a database login to its issuer', async () => {
+    const account = { user: 'app', password: TOKEN };
+    const withLogin = (fields: object, options: Options): Case => ({
+      ...{ options, primary: `USER=app\nPASSWORD=${TOKEN}\n` },
+      held: { accept: [versionOf(1, encodeCredential(fields))] },
+    });
+    const onlyCheck = { secondary: undefined };
+    expect((await plan(withLogin(account, onlyCheck))).entry?.text).toContain('hostd-check');
+    await expect(plan(withLogin(account, {}))).rejects.toSatisfy(refusal('check_unsupported', 'several fields'));
+    const ofDatabase = withLogin({ ...account, host: 'db', port: '5432', dbname: 'app', parameters: '' }, onlyCheck);
+    await expect(plan(ofDatabase)).rejects.toSatisfy(refusal('check_unsupported', 'a database login'));
   });
 
   it('protects a file at which the secondary points, and one that is too large to read', async () => {

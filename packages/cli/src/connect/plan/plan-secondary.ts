@@ -10,6 +10,7 @@ import {
   type Secondary,
 } from '@rollcall/core/internal/managed-files';
 import { isJob } from '@rollcall/core/internal/units';
+import { secretOf } from '@rollcall/core/issuers';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context } from '../../verb.ts';
@@ -81,6 +82,7 @@ function assertMayHaveSecondary({ unitId, unit, connection, held }: CheckSubject
       `${held.secret} is a key`,
       'A key has a list instead: docs/guides/rotate-a-key.md.',
     ],
+    [held.versions.some(({ token }) => secretOf(token) !== token), `${held.secret} has several fields`, leaveOut],
     [listen !== undefined, 'a server with a secondary needs no front', 'Leave out --listen.'],
     [unitId?.startsWith('compose:') === true, 'a Compose service can have no secondary', leaveOut],
     [unit !== undefined && isJob(unit.properties), 'a job accepts no requests', leaveOut],

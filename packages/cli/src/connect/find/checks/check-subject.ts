@@ -3,8 +3,8 @@
 import { resolve } from 'node:path';
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
 import { RollcallError } from '@rollcall/core/errors';
+import { systemOf } from '@rollcall/core/internal/credentials';
 import { isComposeUnit } from '@rollcall/core/internal/units';
-import { secretOf } from '@rollcall/core/issuers';
 import type { CheckConfig } from '@rollcall/protocol/internal/checks';
 import { assertAssigned } from '../../../run/register.ts';
 import type { AgentSetup } from '../../../services/local-agent.ts';
@@ -38,7 +38,7 @@ export interface CheckSubject {
   readonly earlier: CheckConfig | undefined;
 }
 
-/** Throws `usage` unless exactly one secret is meant, and `check_unsupported` for a login. */
+/** Throws `usage` unless exactly one secret is meant, and `check_unsupported` for a database login. */
 export async function findCheckSubject(
   context: Context,
   setup: AgentSetup,
@@ -104,10 +104,11 @@ async function chooseSecret(
     );
   const held = all.find(({ secret }) => secret === (named ?? inFiles[0]));
   if (held === undefined) throw new RollcallError('unit_secret_missing');
-  if (held.versions.some(({ token }) => secretOf(token) !== token))
+  // The issuer would take the check for a caller, and its wrong values for a caller that is locked out.
+  if (held.versions.some(({ token }) => systemOf(token) !== undefined))
     throw new RollcallError('check_unsupported', {
-      cause: `${held.secret} has several fields, and a check gets one value`,
-      hint: 'Leave out --check. The issuer of a login tests each version itself.',
+      cause: `${held.secret} is a database login`,
+      hint: 'Leave out --check. The issuer of a database login tests each version itself.',
     });
   return held;
 }

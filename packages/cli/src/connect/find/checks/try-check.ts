@@ -4,8 +4,8 @@ import type { CheckCommand, RunCheck } from '@rollcall/agent/internal/checks';
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import { generateLike } from '@rollcall/core/internal/declaring';
 import { isComposeUnit } from '@rollcall/core/internal/units';
+import { secretOf } from '@rollcall/core/issuers';
 import { usageError } from '../../../usage-error.ts';
 import type { Context } from '../../../verb.ts';
 import type { TriedCheck } from '../target.ts';
@@ -32,14 +32,14 @@ export async function prepareCheck({ io }: Context, check: CheckCommand, held: H
 
 /** Runs the command with the current value, and once with a wrong one. Throws `check_unusable` if it never succeeds. */
 export async function tryCheck(context: Context, check: CheckCommand, held: HeldSecret): Promise<TriedCheck> {
-  if (held.versions.some(({ token }) => check.command.includes(token)))
+  if (held.versions.some(({ token }) => check.command.includes(secretOf(token))))
     throw usageError('the check contains the secret itself', 'Make the command read it from "$SECRET_FILE" instead.');
-  const { testValues } = await import('@rollcall/agent/internal/checks');
+  const { createWrongValue, testValues } = await import('@rollcall/agent/internal/checks');
   const { send, accept } = held.assignment;
   const references = [send, ...accept.map(({ version }) => version).filter((version) => version !== send)].flatMap(
     (version) => held.versions.find((one) => one.version === version)?.token ?? [],
   );
-  const wrong = generateLike(references[0] ?? '', context.io.random);
+  const wrong = createWrongValue(references[0] ?? '', context.io.random);
   const result = await testValues(await prepareCheck(context, check, held), { references, values: [], wrong });
   if (result.kind === 'inconclusive') throw new RollcallError('check_unusable', { cause: result.cause });
   return { isHealthOnly: result.accepted.includes(wrong) };
