@@ -1,11 +1,12 @@
 /** Formats the copies of a shared token that a scan found, with a fix for each. */
 
 import { citeCommand, type Fix, formatCommand, formatFix } from '@rollcall/core/internal/fixes';
+import { describeUnconnectedCallers } from '@rollcall/core/internal/plan-wording';
 import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { DEPLOYED_FIX, isHelmHistory } from '@rollcall/core/internal/workloads';
 import { limits } from '@rollcall/core/limits';
 import { findScanGap } from '@rollcall/core/rotation';
-import { countOf, describeUnconnectedCallers, printable } from '@rollcall/core/wording';
+import { countOf, printable } from '@rollcall/core/wording';
 import { type ScanAnswer, shellWord } from '@rollcall/protocol';
 import { listSteps, type Step } from './copy-fixes.ts';
 import { formatInnerTokens } from './inner-tokens.ts';

@@ -1,3 +1,4 @@
 export { REVOKED_JWTS } from '../wording/jwt.ts';
 export * from '../wording/plan.ts';
 export * from '../wording/policy.ts';
+export { describeUnconnectedCallers } from '../wording/unconnected-callers.ts';

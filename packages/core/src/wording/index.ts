@@ -9,6 +9,5 @@ export { describeEnding, describeReverted, describeUnconfirmed } from './old-ver
 export { countOf, fingerprintStart } from './phrases.ts';
 export { printable } from './printable.ts';
 export { fillIn, nameOf, type Problem, templatesOf } from './problems.ts';
-export { describeUnconnectedCallers } from './unconnected-callers.ts';
 export { describeUsageGap } from './usage-gap.ts';
 export { describeVerdict, describeWaiting } from './verdict.ts';
