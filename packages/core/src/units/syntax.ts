@@ -1,5 +1,7 @@
 /** Reads and writes the command lines and environment files of systemd. See systemd.syntax(7) and systemd.service(5). */
 
+import { type Account, localNameOf, specifiersOf } from './user-unit.ts';
+
 export type Variables = ReadonlyMap<string, string>;
 
 export interface Command {
@@ -89,8 +91,9 @@ export function formatCommand({ prefix, words }: Command): string {
 /** No argument can have this character. It marks a specifier or variable whose value only systemd knows. */
 const UNKNOWN = '\0';
 
-/** The arguments that the program gets for a word. The prefix `:` turns variables off. */
-export function expandWord(word: string, prefix: string, unit: string, variables: Variables): string[] {
+/** The arguments that the program gets for a word. The prefix `:` turns variables off. `owner` is the user of a user unit. */
+export function expandWord(word: string, prefix: string, id: string, variables: Variables, owner?: Account): string[] {
+  const unit = localNameOf(id);
   const N = unit.replace(/\.service$/, '');
   const [p, i = ''] = N.split('@');
   const I = decodeEscapes(i.replaceAll('-', '/'));
@@ -101,9 +104,7 @@ export function expandWord(word: string, prefix: string, unit: string, variables
     p,
     i,
     I,
-    E: '/etc',
-    S: '/var/lib',
-    t: '/run',
+    ...specifiersOf(owner),
   };
   const text = word.replaceAll(/%([%a-z])/gi, (_all, letter: string) => known[letter] ?? UNKNOWN + letter);
   if (prefix.includes(':')) return [text];

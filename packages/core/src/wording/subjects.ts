@@ -1,4 +1,5 @@
 /** Reads the unit and the file of a finding. Hosts choose both, so only plain names count: none is a flag or ends a quote. */
+import { systemctlWords } from '../units/user-unit.ts';
 import { type Advice, connectStep, type Remedy } from './steps.ts';
 
 interface Finding {
@@ -12,7 +13,7 @@ interface Subject {
   readonly file?: string | undefined;
 }
 
-const UNIT = String.raw`compose:\w[\w-]*/\w[\w.-]*|\w[\w@.-]*\.service`;
+const UNIT = String.raw`compose:\w[\w-]*/\w[\w.-]*|(?:user:\w[\w@.-]*:)?\w[\w@.-]*\.service`;
 const FILE = String.raw`/[\w./@+-]+`;
 
 /** The forms in which the hub and the agent write `place`. */
@@ -48,7 +49,8 @@ export function formatRestart(finding: Finding): string {
   const { unit = 'UNIT' } = subjectOf(finding);
   const [, project, service] = /^compose:(.+)\/(.+)/.exec(unit) ?? [];
   if (project !== undefined) return `docker compose -p ${project} restart ${service}`;
-  return `${finding.place?.includes('(its unit file,') ? 'systemctl daemon-reload && ' : ''}systemctl restart ${unit}`;
+  const actions = finding.place?.includes('(its unit file,') ? ['daemon-reload', 'restart'] : ['restart'];
+  return actions.map((action) => systemctlWords(action, unit).join(' ')).join(' && ');
 }
 
 const MISPLACED = /^(port \d+), in ((?:the|a) [A-Za-z -]+)$/;

@@ -1,6 +1,7 @@
 /** Token file settings that reload or restart a program after the token changes. */
 
 import { BUDGET_PATTERN } from '@rollcall/core/internal/run';
+import { isUserUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import { command } from '@rollcall/platforms/internal/settings';
 import { absolutePath, type ConfigKind, duration, type FlagKind, oneOf, socketPath } from './config-kinds.ts';
@@ -179,6 +180,9 @@ export function problemsOfReload(
             problem: 'requires a unit, a command or reload_haproxy_socket',
           } as const,
         ]
+      : []),
+    ...(isUserUnit(String(item.restartUnit))
+      ? [{ name: 'restartUnit', problem: 'is not for a user unit; connect that by its name' } as const]
       : []),
     // Nothing else would show that the program is back. For a unit, systemd does.
     ...(item.restartCommand !== undefined &&

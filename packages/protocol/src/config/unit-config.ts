@@ -1,6 +1,6 @@
 /** The systemd units and Compose services that read managed files. The agent restarts each one after its files have changed. */
 
-import { isComposeUnit, parseComposeUnit } from '@rollcall/core/internal/units';
+import { isComposeUnit, isUserUnit, parseComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import { absolutePath, type ConfigKind, duration, trueOrFalse } from './config-kinds.ts';
 import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
@@ -8,7 +8,7 @@ import { reloadTable } from './reload-config.ts';
 import { nameKind } from './token-file-config.ts';
 
 export interface UnitConfig {
-  /** With the suffix `.service`, or `compose:PROJECT/SERVICE`. */
+  /** With the suffix `.service`, also as `user:USER:NAME.service`, or `compose:PROJECT/SERVICE`. */
   readonly unit: string;
   /** Of the service. Without it, each managed file gives its own name, as for `restart_unit`. */
   readonly name?: string;
@@ -63,7 +63,7 @@ const itemTable = {
   unit: {
     key: 'unit',
     kind: unitKind,
-    about: 'The systemd service, or compose:PROJECT/SERVICE.',
+    about: 'The systemd service, user:USER:NAME.service for a user unit, or compose:PROJECT/SERVICE.',
     example: 'web.service',
     isRequired: true,
   },
@@ -134,7 +134,9 @@ const itemTable = {
 
 export const unitList: ConfigList<UnitConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
-  problemsOf: ({ unit: name, reencrypt, verify }) => {
+  problemsOf: ({ unit: name, reencrypt, verify, front }) => {
+    if ((verify ?? front) !== undefined && isUserUnit(name))
+      return [{ name: verify === undefined ? 'front' : 'verify', problem: 'is not for a user unit' }];
     if (verify !== undefined && isComposeUnit(name))
       return [{ name: 'verify', problem: 'is not for a Compose service' }];
     return (reencrypt === undefined) === (verify === undefined)

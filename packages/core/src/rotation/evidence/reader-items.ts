@@ -66,7 +66,8 @@ export function findReaderItems(
 export function predictReaderItems(secret: string, evidence: ReaderEvidence): ReaderItem[] {
   const ofHosts = evidence.participants.flatMap((host) => {
     const services = (host.tokenFiles ?? []).flatMap(({ programs = [] }) => programs.map(({ service }) => service));
-    const isOpen = ({ name }: Reader): boolean => !services.includes(name.replace(/\.service$/, ''));
+    const isOpen = ({ name }: Reader): boolean =>
+      !services.includes(name.replace(/^user:([^:]+):/, '$1-').replace(/\.service$/, ''));
     return ofHost(host, isOpen, evidence);
   });
   return [...findNothingConnected({ secret, excluded: [] }, evidence), ...ofHosts];
