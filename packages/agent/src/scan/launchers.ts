@@ -1,12 +1,16 @@
 /** Reads what systemd units and cron lines start. It knows just the usual forms. */
 import { basename } from 'node:path';
 import {
+  type Account,
   findWrapperObstacle,
+  formatUserUnit,
   isJob,
   type Properties,
   parseCommands,
+  parseUserControlGroup,
   sectionOf,
   serviceSettingsOf,
+  specifiersOf,
 } from '@rollcall/core/internal/units';
 
 export interface Launcher {
@@ -54,6 +58,15 @@ export function unitOfCgroup(text: string): string | undefined {
   return /^\d+:(?:name=systemd)?:(?:\/[^/\n]+\.slice)+\/(?!user@)([^/\n]+\.service)(?:\/|$)/m.exec(text)?.[1];
 }
 
+/** Returns the user unit of a process, or `undefined` if it has none. `text` is its /proc/PID/cgroup. */
+export function userUnitOfCgroup(text: string, findAccount: (uid: string) => Account | undefined): string | undefined {
+  const [group] = [...text.matchAll(/^\d+:(?:name=systemd)?:(.*)/gm)].flatMap(
+    ([, path = '']) => parseUserControlGroup(path) ?? [],
+  );
+  const owner = group && findAccount(String(group.uid));
+  return group && owner && formatUserUnit(owner, group.name);
+}
+
 /** Whatever may be a path, except in comments and as the target of `>`. */
 export function wordsIn(text: string): string[] {
   return text.replaceAll(/^[ \t]*#.*|>+[ \t]*\S+/gm, '').match(/[\p{L}\d_./][\p{L}\d_./@+-]*/gu) ?? [];
@@ -67,12 +80,15 @@ export function isWrapped(words: readonly string[]): boolean {
 const TEXTS = ['Type', 'Restart', 'RootDirectory', 'RootImage'];
 const SWITCHES = ['RemainAfterExit', 'DynamicUser', 'MemoryDenyWriteExecute'];
 
-/** `texts` has the unit file, and then its drop-ins. */
-export function parseUnit(name: string, texts: readonly string[], hasTimer = false): UnitFile {
+/** `texts` has the unit file, and then its drop-ins. For a user unit, `name` is its local name, and `owner` its user. */
+export function parseUnit(name: string, texts: readonly string[], hasTimer = false, owner?: Account): UnitFile {
   const instance = /@(.*)\.service$/.exec(name)?.[1] ?? '';
+  const tops = specifiersOf(owner);
+  const known: Readonly<Record<string, string | undefined>> = { ...(owner && tops), i: instance, I: instance };
+  const expand = (value: string): string => value.replaceAll(/%(\w)/g, (text, letter: string) => known[letter] ?? text);
   const settings = new Map<string, string[]>();
   for (const [key, value] of texts.flatMap((text) => [...sectionOf(text, 'Unit'), ...serviceSettingsOf(text)]))
-    settings.set(key, value === '' ? [] : [...(settings.get(key) ?? []), value.replaceAll(/%i/gi, () => instance)]);
+    settings.set(key, value === '' ? [] : [...(settings.get(key) ?? []), expand(value)]);
   const all = (key: string): string[] => (settings.get(key) ?? []).map((value) => value.replace(/^-/, ''));
   const last = (key: string): string => all(key).at(-1) ?? '';
   const isOn = (key: string): boolean => !/^(?:|no|false|off|0)$/i.test(last(key));
@@ -86,16 +102,16 @@ export function parseUnit(name: string, texts: readonly string[], hasTimer = fal
   const credentials = all('LoadCredential').flatMap((one) => /:(\/.*)/.exec(one)?.[1] ?? `/etc/credstore/${one}`);
   return {
     words: [...wordsIn(['ExecStart', 'ExecStartPre', 'Environment'].flatMap(all).join(' ')), ...credentials],
-    directory: all('WorkingDirectory').at(-1),
+    directory: owner && ['', '~'].includes(last('WorkingDirectory')) ? owner.home : all('WorkingDirectory').at(-1),
     environmentFiles: all('EnvironmentFile'),
     source: all('SourcePath').at(-1),
-    places: [...credentials, ...below('/etc', 'ConfigurationDirectory'), ...below('/var/lib', 'StateDirectory')],
-    runtimeDirectories: [`/run/credentials/${name}`, ...below('/run', 'RuntimeDirectory')],
+    places: [...credentials, ...below(tops.E, 'ConfigurationDirectory'), ...below(tops.S, 'StateDirectory')],
+    runtimeDirectories: [`${tops.t}/credentials/${name}`, ...below(tops.t, 'RuntimeDirectory')],
     args: split('ExecStart'),
     variables: split('Environment'),
-    startsAsRoot: ['', 'root', '0'].includes(last('User')) && !isOn('DynamicUser'),
+    startsAsRoot: owner ? owner.uid === 0 : ['', 'root', '0'].includes(last('User')) && !isOn('DynamicUser'),
     isJob: isJob(properties),
-    canBeWrapped: findWrapperObstacle(properties, parseCommands(texts)) === undefined,
+    canBeWrapped: owner === undefined && findWrapperObstacle(properties, parseCommands(texts)) === undefined,
   };
 }
 

@@ -21,7 +21,7 @@ export interface RunningUnit {
   readonly startsAsRoot: boolean;
   /** Its working directory, and those for its configuration and state. */
   readonly directories: readonly string[];
-  /** The folders of the files in its arguments. */
+  /** The folders of the files in its arguments, and the directories in its variables. */
   readonly folders: readonly string[];
   /** What its configuration includes or mentions. */
   readonly configured: ReadonlySet<string>;

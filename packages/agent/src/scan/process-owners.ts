@@ -1,5 +1,7 @@
 /** Decides which process stands for a program, and whether its unit is its own. */
 
+import { isUserUnit, localNameOf } from '@rollcall/core/internal/units';
+
 export interface RunningProcess {
   readonly pid: number;
   readonly parent: number | undefined;
@@ -19,14 +21,18 @@ const STARTER = /^(?:(?:ba|da|z)?sh|sudo|su|runuser|flock|timeout|tini|npm.*|yar
 const SHARED_UNIT =
   /^(?:sshd?|crond?|anacron|atd|(?:\w+-)?getty|rc-local|cloud-\w+|pm2-\w+|docker|containerd|rollcall-\w+)[.@]/;
 
+/** They serve the session of a user, and start or hold what the user's own programs ask for. */
+const SESSION_UNIT = /^(?:dbus(?:-broker)?|(?:gpg|ssh)-agent|podman|tmux|screen|[\w.-]*terminal[\w.-]*)[.@]/i;
+
 /** Whether the unit may be a reader, and the search may go where its processes live. */
 export function isOrdinaryUnit(unit: string | undefined): unit is string {
-  return unit !== undefined && !SHARED_UNIT.test(unit);
+  if (unit === undefined) return false;
+  return !SHARED_UNIT.test(localNameOf(unit)) && !(isUserUnit(unit) && SESSION_UNIT.test(localNameOf(unit)));
 }
 
 /** Its configuration has the variables of its programs, and names files that only they read. */
 export function isSupervisor(unit: string): boolean {
-  return /^supervisord?[.@]/.test(unit);
+  return /^supervisord?[.@]/.test(localNameOf(unit));
 }
 
 const SHELL = /^-?(?:(?:ba|da|fi|k|z)?sh(?: -[il]+| --login)*|(?:sudo|su)(?: .*)?)$/;
@@ -60,13 +66,19 @@ export function ownUnitOf(
   processes: Processes,
   holders: ReadonlySet<number | undefined>,
 ): string | undefined {
-  if (!isOrdinaryUnit(one.unit) || (isSupervisor(one.unit) && one.parent !== 1)) return undefined;
+  if (!isOrdinaryUnit(one.unit) || (isSupervisor(one.unit) && !isStartedBySystemd(one, processes))) return undefined;
   const inUnit = lineageOf(one, processes).filter(({ unit }) => unit === one.unit);
   const isOwn = ({ name, pid, args }: RunningProcess): boolean =>
     name === one.name ||
     holders.has(pid) ||
     [name, args[0]?.split('/').at(-1)].some((text) => STARTER.test(text ?? ''));
-  return inUnit.at(-1)?.parent === 1 && inUnit.every(isOwn) ? one.unit : undefined;
+  return isStartedBySystemd(inUnit.at(-1) ?? one, processes) && inUnit.every(isOwn) ? one.unit : undefined;
+}
+
+/** The systemd of a user is a child of the first process, and belongs to none of its own units. */
+function isStartedBySystemd({ parent = 0, unit = '' }: RunningProcess, processes: Processes): boolean {
+  const starter = processes.get(parent);
+  return parent === 1 || (isUserUnit(unit) && starter?.parent === 1 && starter.unit === undefined);
 }
 
 /** Workers have the arguments of the process that forked them. */

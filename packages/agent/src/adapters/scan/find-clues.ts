@@ -31,11 +31,12 @@ export function findClues(
 ): Map<string, Map<string, Clue>> {
   if (paths.length === 0 || daemons.length === 0) return new Map();
   const packages = indexPackages(system.listPackages());
-  const running = daemons.map((daemon) => describeDaemon(daemon, files, packages));
+  const running = daemons.map((daemon) => describeDaemon(daemon, packages));
   const cluesOf = (path: string): Map<string, Clue> => {
     const stat = attempt(() => statSync(files.realPath(path) ?? ''));
     if (stat === undefined) return new Map();
     const naming = daemons.filter(({ named }) => named.includes(path)).map(({ name }) => name);
+    const barred = daemons.filter(({ unit }) => unit.files.realPath(path) === undefined).map(({ name }) => name);
     const { uid, mode } = stat;
     return inferReaders(
       {
@@ -45,17 +46,20 @@ export function findClues(
         packageUnits: packages.unitsOf(path),
         isNamed: naming.length > 0 || ofContainers.includes(path),
       },
-      running.filter(({ name }) => !naming.includes(name)),
+      running.filter(({ name }) => !naming.includes(name) && !barred.includes(name)),
     );
   };
   return new Map([...new Set(paths)].map((path) => [path, cluesOf(path)]));
 }
 
-function describeDaemon({ name, unit, members, named }: Daemon, files: NamedFiles, packages: Packages): RunningUnit {
-  const [first] = members;
+function describeDaemon({ name, unit, members, named }: Daemon, packages: Packages): RunningUnit {
+  const [{ files }, [first]] = [unit, members];
   const directory = first && workingDirectory(first.pid);
   const real = (paths: readonly string[]): string[] => paths.flatMap((path) => files.realPath(path) ?? []);
   const inArguments = real(wordsIn(first?.args.join(' ') ?? '').map((word) => resolve(directory ?? '/', word)));
+  // All units of a user start in that user's home, so it says nothing about one of them.
+  const home = unit.owner && files.realPath(unit.owner.home);
+  const isSpecific = (path: string): boolean => path !== home;
   const packaged = packages.foldersOf(name).flatMap(files.expand);
   const roots = [...new Set([...named, ...packaged])].filter((path) => CONFIGURATION.test(path));
   const included = files.includedBy(roots);
@@ -64,9 +68,12 @@ function describeDaemon({ name, unit, members, named }: Daemon, files: NamedFile
     name,
     uid: first?.uid ?? 0,
     startsAsRoot: unit.startsAsRoot,
-    directories: real([directory ?? [], unit.directory ?? [], unit.places].flat()),
+    directories: real([directory ?? [], unit.directory ?? [], unit.places].flat()).filter(isSpecific),
     // A directory in the arguments stands for itself.
-    folders: inArguments.map((path) => (attempt(() => statSync(path).isDirectory()) ? path : dirname(path))),
+    folders: [
+      ...inArguments.map((path) => (attempt(() => statSync(path).isDirectory()) ? path : dirname(path))),
+      ...real(unit.inVariables),
+    ].filter(isSpecific),
     configured: new Set([...included, ...mentioned]),
   };
 }

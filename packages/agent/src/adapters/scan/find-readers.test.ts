@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createFindings } from '../../scan/findings.ts';
 import type { SearchRequest, TokenCopy } from '../../scan/search.ts';
 import { readProcess } from '../system/read-proc.ts';
@@ -31,6 +31,15 @@ const files: Record<string, string> = {
   'home/data/base/rows': TOKEN,
   'www/html/config.php': `<?php $token = '${TOKEN}';`,
   'elsewhere/app.env': TOKEN,
+  'account/.config/app/settings.json': TOKEN,
+  'base/conf/users.xml': TOKEN,
+  'tools/app.env': TOKEN,
+  'sam/.config/systemd/user/sync.service':
+    '[Service]\nExecStart=/sync\nEnvironmentFile=%h/sync.env\nEnvironmentFile=%h/private.env',
+  'sam/.config/sync/config.xml': TOKEN,
+  'sam/.config/other/config.xml': TOKEN,
+  'sam/sync.env': TOKEN,
+  'sam/private.env': TOKEN,
 };
 const start = () => spawn('sh', ['-c', 'echo; read line'], { cwd: join(dir, 'home'), env: {} });
 let daemon: ReturnType<typeof start>;
@@ -55,23 +64,25 @@ afterAll(() => {
 const system: System = {
   hasSystemd: () => true,
   readProcess: (pid) => ({ ...readProcess(pid), parent: 1, unit: 'web.service' }),
+  readVariables: () => [],
+  findAccount: () => undefined,
   listPackages: () => [],
   unitDirectories: [join(dir, 'systemd/system')],
   webRoots: [join(dir, 'www')],
 };
 
-function search(changes: Partial<SearchRequest>, later = system): string[] {
+function search(changes: Partial<SearchRequest>, later = system, during = system): string[] {
   const tokens = [{ secret: 'api', version: 1, text: TOKEN, use: 'sent' as const }];
   const request = { tokens, paths: [`${dir}/etc`], isDefault: true, processes: daemon.pid, excluded: [], ...changes };
   const copies: TokenCopy[] = [];
   const findings = createFindings(tokens, (copy) => copies.push(copy), request.managed);
-  searchHost(request, { maxMs: 60_000, system }, () => undefined, findings);
-  const describe = ({ place, readers = [] }: TokenCopy): string =>
+  searchHost(request, { maxMs: 60_000, system: during }, () => undefined, findings);
+  const toLine = ({ place, readers = [] }: TokenCopy): string =>
     [place, ...readers.flatMap(({ file = [], clue = 'named', isUnconnected }) => [file, clue, isUnconnected])]
       .flat()
       .join(' ')
       .replaceAll(`${dir}/`, '');
-  return withReaders(copies, findings, request, later).map(describe).sort();
+  return withReaders(copies, findings, request, later).map(toLine).sort();
 }
 
 it('searches where a running unit lives, and names it as the reader of what it may have read', () => {
@@ -96,6 +107,43 @@ it('never widens `scan_paths` or `scan_processes`', () => {
   const placesOf = (lines: readonly string[]): string[] => lines.map((line) => line.split(' ')[0] ?? '');
   expect(placesOf(search({ isDefault: false }))).toEqual(['etc/psk', 'etc/site', 'etc/unused']);
   expect(search({ processes: 'none' })).toEqual(['etc/psk', 'etc/site', 'etc/unused', 'www/html/config.php']);
+});
+
+describe('the guesses for a running unit', () => {
+  const guessing: System = {
+    ...system,
+    readVariables: () => [`APP_BASE=${dir}/base`, `PATH=${dir}/tools`],
+    findAccount: () => ({ name: 'app', uid: 999, gid: 999, home: `${dir}/account` }),
+  };
+  const added = (changes: Partial<SearchRequest>): string[] =>
+    search(changes, guessing, guessing).filter((line) => /^(?:account|base|tools)/.test(line));
+
+  it('are the home of its user and the directories in its variables', () => {
+    expect(added({})).toEqual(['account/.config/app/settings.json', 'base/conf/users.xml directory true']);
+  });
+
+  it('never widen `scan_paths` or `scan_processes`, and leave out what is excluded', () => {
+    expect([added({ isDefault: false }), added({ processes: 'none' })]).toEqual([[], []]);
+    expect(added({ excluded: [`${dir}/base/`] })).toEqual(['account/.config/app/settings.json']);
+  });
+});
+
+it('names a user unit as the reader of its own directory, and of no file that its user may not read', () => {
+  const ofUser: System = {
+    ...system,
+    readProcess: (pid) => ({ ...readProcess(pid), parent: 1, uid: 64_123, unit: 'user:sam:sync.service' }),
+    findAccount: () => ({ name: 'sam', uid: 64_123, gid: 64_123, home: `${dir}/sam` }),
+  };
+  const found = (): string[] => search({ paths: [`${dir}/sam`], isDefault: false }, ofUser, ofUser);
+  chmodSync(dir, 0o755);
+  expect(found()).toContain('sam/private.env named true');
+  chmodSync(join(dir, 'sam/private.env'), 0o600);
+  expect(found()).toEqual([
+    'sam/.config/other/config.xml',
+    'sam/.config/sync/config.xml directory true',
+    'sam/private.env',
+    'sam/sync.env named true',
+  ]);
 });
 
 it('reports the reader of a managed file or hash until its unit is connected', () => {

@@ -73,12 +73,12 @@ export function listPrograms(
     .filter((name) => !name.endsWith('@.service'))
     .map((name) => {
       const own = members.get(name) ?? [];
-      const unit = readUnitFiles(name, launchers, own.length > 0 ? system.unitDirectories : [], files);
+      const unit = readUnitFiles(name, launchers, own, { system, files });
       return { name, unit, members: own };
     });
   const daemons = units
     .filter(({ unit, members: own }) => own.length > 0 && !unit.isJob)
-    .map((one) => ({ ...one, named: listNamed(one.unit, one.members, files) }));
+    .map((one) => ({ ...one, named: listNamed(one.unit, one.members) }));
   const configuration = inFiles.filter(({ fileKind }) => fileKind === undefined).map(({ place }) => place);
   const ofContainers = inFiles.filter((copy) => isContainerFile(copy, placed)).map(({ place }) => place);
   const clues = findClues(configuration, daemons, files, system, ofContainers);
@@ -90,7 +90,7 @@ export function listPrograms(
   const launched: Launched[] = [
     ...units.map(({ name, unit, members: own }) => ({
       ...{ program: ofUnit(name, unit, own, host), name, members: own, directory: unit.directory, isJob: unit.isJob },
-      commands: placed.length > 0 ? listCommands(unit, files) : [],
+      commands: placed.length > 0 ? listCommands(unit) : [],
     })),
     ...jobs.map((job) => withoutUnit(ofJob(job, members.get(job) ?? [], host))),
     ...owners
@@ -101,12 +101,13 @@ export function listPrograms(
 }
 
 /** A start script is the program, or the first argument of a shell. */
-function listCommands({ args }: InstalledUnit, files: NamedFiles): string[][] {
+function listCommands({ args, files }: InstalledUnit): string[][] {
   const scripts = args.slice(0, 2).map((word) => (word.startsWith('/') ? files.readText(word) : ''));
   return [args.join(' '), ...scripts.filter((text) => text.startsWith('#!'))].map(splitCommands);
 }
 
-function listNamed(unit: InstalledUnit, members: readonly RunningProcess[], files: NamedFiles): string[] {
+function listNamed(unit: InstalledUnit, members: readonly RunningProcess[]): string[] {
+  const { files } = unit;
   return [
     ...unit.paths,
     ...unit.loaded,
@@ -125,11 +126,13 @@ function findJob(one: RunningProcess, jobs: readonly Job[], processes: Processes
 }
 
 function ofUnit(name: string, unit: InstalledUnit, members: readonly RunningProcess[], host: Host): Program {
-  const { files } = host;
-  const { paths, loaded } = unit;
+  const { paths, loaded, files } = unit;
   const named = files.namedBy(unit);
   const inferred = host.copies.flatMap(({ place }) => (host.clueOf(name, place) ? place : []));
-  const { sourceOf, ...running } = describeMembers(members, [...paths, ...loaded, ...named, ...inferred], host);
+  const { sourceOf, ...running } = describeMembers(members, [...paths, ...loaded, ...named, ...inferred], {
+    ...host,
+    files,
+  });
   const inUnitFile = (copy: TokenCopy): Source =>
     host.contains(
       files

@@ -1,11 +1,14 @@
 /** Finds the files that a program names. A daemon has usually closed its configuration, so open files say too little. */
+
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, matchesGlob, resolve } from 'node:path';
+import type { Account } from '@rollcall/core/internal/units';
 import { isWithin, readPieces } from '@rollcall/protocol/adapters/search-files';
 import { attempt } from '@rollcall/run/internal/run-files';
 import { type Launcher, wordsIn } from '../../scan/launchers.ts';
 import { classifyMount } from '../../scan/visibility.ts';
 import { readMounts } from '../system/read-proc.ts';
+import { isReadableBy } from '../system/user-files.ts';
 
 const SCRIPT_BYTES = 262_144;
 const MOST_WORDS = 64;
@@ -29,11 +32,12 @@ export interface NamedFiles {
   readonly mentionedBy: (file: string) => string[];
   /** The real paths of the entries of a directory, or of the matches of a glob in the last name of `pattern`. */
   readonly expand: (pattern: string) => string[];
+  /** Returns the same functions for a user unit. They find only what its user may read. */
+  readonly asUser: (owner: Account) => NamedFiles;
 }
 
 /** `wanted` has the paths of the copies. */
 export function createNamedFiles(wanted: readonly string[]): NamedFiles {
-  const names = new Set([...wanted.map((path) => basename(path)), ...DOTENV]);
   const avoided = [...readMounts()]
     .filter(([mount, kind]) => classifyMount(kind) !== 'local' && mount !== '/')
     .map(([mount]) => mount)
@@ -42,7 +46,22 @@ export function createNamedFiles(wanted: readonly string[]): NamedFiles {
   const unlessAvoided = (path: string | undefined): string | undefined => (isAvoided(path ?? '') ? undefined : path);
   const realPath = (path: string): string | undefined =>
     unlessAvoided(path) && unlessAvoided(attempt(() => realpathSync.native(path)));
+  const asUser = (owner: Account): NamedFiles => {
+    const readablePath = (path: string): string | undefined => {
+      const real = realPath(path);
+      return real && isReadableBy(owner, real) ? real : undefined;
+    };
+    return withReach(wanted, { realPath: readablePath, isAvoided, asUser });
+  };
+  return withReach(wanted, { realPath, isAvoided, asUser });
+}
 
+function withReach(
+  wanted: readonly string[],
+  reach: Pick<NamedFiles, 'realPath' | 'isAvoided' | 'asUser'>,
+): NamedFiles {
+  const { realPath } = reach;
+  const names = new Set([...wanted.map((path) => basename(path)), ...DOTENV]);
   const readText = (path: string): string => {
     const real = realPath(path);
     let text = '';
@@ -82,7 +101,7 @@ export function createNamedFiles(wanted: readonly string[]): NamedFiles {
     roots.flatMap((root) => followIncludes(root, readText, expand));
   const mentionedBy = (file: string): string[] =>
     mentionedIn(file).flatMap((word) => (word.startsWith('/') ? (realPath(word) ?? []) : []));
-  return { realPath, isAvoided, readText, namedBy, includedBy, mentionedBy, expand };
+  return { ...reach, readText, namedBy, includedBy, mentionedBy, expand };
 }
 
 /** Some programs resolve a relative path from the including file, and others from the first one. */

@@ -2,9 +2,11 @@
  * Lists the configuration where running units and containers live, and under the web roots. Such directories also hold data, so it
  * takes only small text files near their top.
  */
+
 import { closeSync, constants, type Dirent, lstatSync, opendirSync, readSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { kindOfFile } from '@rollcall/core/internal/managed-files';
+import { isUserUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import { isWithin, openWithoutAccessTime } from '@rollcall/protocol/adapters/search-files';
 import { attempt } from '@rollcall/run/internal/run-files';
@@ -16,6 +18,7 @@ import { wordsIn } from '../../scan/launchers.ts';
 import { isCommonDirectory } from '../../scan/likely-readers.ts';
 import { isOrdinaryUnit, type RunningProcess } from '../../scan/process-owners.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
+import { mayHaveSettings } from '../../scan/unit-places.ts';
 import { workingDirectory } from '../system/read-proc.ts';
 import { createProjectFiles, reachFile } from './container-files.ts';
 import { createNamedFiles, type NamedFiles } from './named-files.ts';
@@ -42,6 +45,8 @@ interface Root {
   /** systemd hides the credentials of a unit from all others, so the search looks through one of its processes. */
   readonly through?: string;
   readonly container?: SeenContainer;
+  /** A home directory, or a path in a variable. It often contains only data, so it comes last, with a smaller budget. */
+  readonly isGuess?: boolean;
 }
 
 const UNIT_DEPTH = 3;
@@ -51,6 +56,7 @@ const LAYER_DEPTH = 2;
 const COPIED_SECRETS = '/run/secrets';
 /** A file that is read counts once more for each 4 KiB. */
 const ENTRIES_PER_ROOT = 10_000;
+const ENTRIES_PER_GUESS = 2_000;
 const ENTRIES_PER_HOST = 50_000;
 const PROCESSES_PER_UNIT = 64;
 /** Libraries, bulk data, and Rollcall's own files. */
@@ -82,14 +88,16 @@ export function* listNearbyFiles(
   const listed = new Set<string>();
   let left = ENTRIES_PER_HOST;
   // A runtime directory may also be a working directory, or hold a file in the arguments.
-  const ordered = roots.toSorted((a, b) => Number(!a.through) - Number(!b.through) || b.depth - a.depth);
+  const rankOf = ({ through, isGuess }: Root): number => (through ? 0 : isGuess ? 2 : 1);
+  const ordered = roots.toSorted((a, b) => rankOf(a) - rankOf(b) || b.depth - a.depth);
   const distinct = [...Map.groupBy(ordered, ({ path }) => path).values()].map(([first]) => first as Root);
-  for (const root of [...distinct, ...listLayerRoots(containers)]) {
+  const [known, guesses] = [distinct.filter((one) => !one.isGuess), distinct.filter((one) => one.isGuess)];
+  for (const root of [...known, ...listLayerRoots(containers), ...guesses]) {
     const { container } = root;
     const isSkipped = (path: string): boolean =>
       container ? isOutsideLayer(container, path) : isLeftOut(path) || (!root.through && !files.realPath(path));
     if ((container ? isSkipped(root.path) : isLeftOut(root.path)) || NO_CONFIGURATION.test(root.path)) continue;
-    const budget = { entries: Math.min(left, ENTRIES_PER_ROOT) };
+    const budget = { entries: Math.min(left, root.isGuess ? ENTRIES_PER_GUESS : ENTRIES_PER_ROOT) };
     left -= budget.entries;
     for (const path of walk(root, budget, isSkipped, coverage)) {
       const openAs = `${root.through ?? ''}${path}`;
@@ -104,20 +112,29 @@ export function* listNearbyFiles(
   }
 }
 
-function listRoots(name: string, members: readonly RunningProcess[], files: NamedFiles, system: System): Root[] {
-  const unit = readUnitFiles(name, [], system.unitDirectories, files);
+function listRoots(name: string, members: readonly RunningProcess[], all: NamedFiles, system: System): Root[] {
+  const unit = readUnitFiles(name, [], members, { system, files: all });
+  const { files } = unit;
   const inArguments = members.flatMap(({ pid, args }) => {
     const directory = workingDirectory(pid);
     return directory === undefined ? [] : [directory, ...wordsIn(args.join(' ')).map((one) => resolve(directory, one))];
   });
   const inUnit = [...unit.words, '.'].map((word) => resolve(unit.directory ?? '/', word));
+  const homes = [...new Set(members.map(({ uid = 0 }) => uid))].flatMap(
+    (uid) => system.findAccount(`${uid}`)?.home ?? [],
+  );
   const through = `/proc/${members[0]?.pid}/root`;
   return [
-    ...unit.runtimeDirectories.map((path) => ({ path, depth: UNIT_DEPTH, through })),
+    // The user of a user unit can put links into the mounts of its processes, so the search does not look through them.
+    ...(isUserUnit(name) ? [] : unit.runtimeDirectories).map((path) => ({ path, depth: UNIT_DEPTH, through })),
     ...[...new Set([...unit.loaded, ...unit.places, ...inUnit, ...inArguments])]
       .flatMap((path) => files.realPath(path) ?? [])
       .filter((path) => !isCommonDirectory(path))
       .map((path) => ({ path, depth: UNIT_DEPTH })),
+    ...[...homes, ...unit.inVariables]
+      .flatMap((path) => (path.startsWith('/') ? (files.realPath(path) ?? []) : []))
+      .filter(mayHaveSettings)
+      .map((path) => ({ path, depth: UNIT_DEPTH, isGuess: true })),
   ];
 }
 

@@ -1,9 +1,11 @@
 /** Reads processes and mounts from /proc. A process that has since exited has no ports and the name `unknown`. */
+
 import { constants, existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { containersOfCgroup } from '../../scan/containers.ts';
-import { unitOfCgroup } from '../../scan/launchers.ts';
+import { unitOfCgroup, userUnitOfCgroup } from '../../scan/launchers.ts';
 import type { RunningProcess } from '../../scan/process-owners.ts';
 import { hidesProcesses, type Mount, parseMounts } from '../../scan/visibility.ts';
+import { findAccount } from './user-accounts.ts';
 
 /** Excludes this process. */
 export function listProcesses(): readonly number[] {
@@ -50,11 +52,21 @@ export function readProcess(pid: number): RunningProcess {
     pid,
     parent: parentOfProcess(pid),
     name: processName(pid),
-    unit: unitOfCgroup(cgroup),
+    unit: findUnitOfCgroup(cgroup),
     containers: containersOfCgroup(cgroup),
     args,
     uid: Number(/^Uid:\s*(\d+)/m.exec(read(`/proc/${pid}/status`))?.[1] ?? 0),
   };
+}
+
+/** Returns the system unit or user unit of a process. `text` is its /proc/PID/cgroup. */
+export function findUnitOfCgroup(text: string): string | undefined {
+  return unitOfCgroup(text) ?? userUnitOfCgroup(text, findAccount);
+}
+
+/** Returns the variables with which the process has started, as NAME=VALUE. */
+export function readVariables(pid: number): string[] {
+  return read(`/proc/${pid}/environ`).split('\0');
 }
 
 /** `undefined` for a process with another root, as in a container, whose paths mean other files. */
