@@ -1,9 +1,13 @@
 /** What `rollcall service connect` shares with the agent, so that both judge and run a unit in the same way. */
 export { withFile } from '../adapters/managed-files/with-file.ts';
 export { askTurn } from '../adapters/status/status-socket.ts';
+export { findUnitOfCgroup } from '../adapters/system/read-proc.ts';
+export { findOwner } from '../adapters/system/user-accounts.ts';
+export { readAsUser } from '../adapters/system/user-files.ts';
 export { runAsRoot } from '../adapters/units/run-side-unit.ts';
 export { listAddresses, listKilledChildren, systemd } from '../adapters/units/systemd.ts';
-export { unitOfCgroup } from '../scan/launchers.ts';
+export { runUserSystemctl } from '../adapters/units/user-manager.ts';
+export type { RunOutcome } from '../token-files/ports.ts';
 export { SYSTEM_PATH } from '../token-files/reload-program.ts';
 export { judgeRestart } from '../units/judge-restart.ts';
 export { type Activity, factsOf, hasProcess } from '../units/unit-facts.ts';

@@ -61,6 +61,12 @@ export interface Processes {
   run(command: readonly string[], options: RunOptions): Promise<RunOutcome>;
   /** Like `run`, but outside the agent's sandbox if it has one. */
   runAsUnit?(command: readonly string[], options: RunOptions): Promise<RunOutcome>;
+  /** Reaches the systemd of the user of a user unit. */
+  readonly userUnits?: {
+    run(action: readonly string[], unit: string, options: RunOptions): Promise<RunOutcome>;
+    /** Resolves to the properties of the unit, or to `undefined` if that systemd does not answer. */
+    show(unit: string): Promise<Readonly<Record<string, string>> | undefined>;
+  };
   /** Writes text to a Unix socket and reads the response until the peer closes the connection. */
   ask(socket: string, text: string, options: Omit<RunOptions, 'environment'>): Promise<string>;
 }

@@ -1,10 +1,11 @@
 /** Reloads the program that reads a token file, through a signal, `systemctl`, a command, or HAProxy's stats socket. */
 
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { isUserUnit } from '@rollcall/core/internal/units';
 import { decodeText } from '@rollcall/core/text';
 import type { TokenFileConfig, TokenFileReload } from '@rollcall/protocol';
 import { systemCode } from '../state/files-on-disk.ts';
-import type { Processes, RunOptions, TokenFileStorage } from './ports.ts';
+import type { Processes, RunOptions, RunOutcome, TokenFileStorage } from './ports.ts';
 import { reloadHaproxy } from './reload-haproxy.ts';
 
 /** Some programs write more lines after their pid. */
@@ -50,6 +51,8 @@ export async function reloadProgram(
   const verb = reload.restart === undefined ? 'reload' : 'restart';
   const command = reload.by === 'unit' ? [...SYSTEMCTL, verb, '--', reload.unit] : reload.command;
   const options = { environment: environmentOf(tokenFile), timeoutMs: extended(reload.timeoutMs, timeouts), signal };
+  if (reload.by === 'unit' && isUserUnit(reload.unit) && ports.processes.userUnits)
+    return assertSuccess(await ports.processes.userUnits.run([verb], reload.unit, options), `${verb}_unit`, options);
   const finish = verb === 'restart' && { finishMs: FINISH_MS[reload.by] };
   // A command that builds a file from a managed one, such as postmap, needs more than the agent may do.
   const isFree = tokenFile.inPlace === true && reload.by === 'command' && verb === 'reload';
@@ -86,7 +89,6 @@ const MAX_DOUBLINGS = 3;
  */
 const FINISH_MS = { unit: 5_000, command: 60_000 } as const;
 
-/** Errors name the command by its configuration `key`, because its arguments may contain secrets. */
 async function run(
   { processes }: ReloadPorts,
   key: string,
@@ -95,6 +97,11 @@ async function run(
   isFree = false,
 ): Promise<void> {
   const outcome = await ((isFree && processes.runAsUnit?.(command, options)) || processes.run(command, options));
+  assertSuccess(outcome, key, options);
+}
+
+/** Errors name the command by its configuration `key`, because its arguments may contain secrets. */
+function assertSuccess(outcome: RunOutcome, key: string, options: RunOptions): void {
   if (outcome.kind === 'exited' && outcome.status === 0) return;
   if (outcome.kind === 'timed_out')
     throw new RollcallError('token_file_reload_timeout', { timeoutMs: options.timeoutMs, cause: key });

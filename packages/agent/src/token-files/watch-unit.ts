@@ -1,4 +1,5 @@
 /** Asks systemd whether a restarted unit has stayed up or finished its job, and how it ended if not. */
+import { isUserUnit } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
 import { readCommand } from '@rollcall/platforms/internal/run-command';
 import type { Processes } from './ports.ts';
@@ -112,7 +113,8 @@ export async function findExit(
 }
 
 function describeExit(code: string | undefined, status: string | undefined): string | undefined {
-  if (code === undefined || status === undefined) return undefined;
+  // Any user can write these fields to the journal, and the result goes into a heartbeat.
+  if (code === undefined || !/^[\w+-]{1,20}$/.test(status ?? '')) return undefined;
   return code === 'exited' ? `exited with status ${status}` : `was killed by signal ${status}`;
 }
 
@@ -126,6 +128,7 @@ async function showAfter(ports: UnitPorts, unit: string, ms: number): Promise<Fi
 }
 
 function show(ports: UnitPorts, unit: string): Promise<Fields | undefined> {
+  if (isUserUnit(unit) && ports.processes.userUnits) return ports.processes.userUnits.show(unit);
   return readFields(ports, [...SYSTEMCTL, 'show', `--property=${PROPERTIES}`, '--', unit]);
 }
 

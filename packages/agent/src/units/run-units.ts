@@ -1,5 +1,5 @@
 /** Joins the connected units with their managed files: a file changes in the turn of a unit, and is loaded after its restart. */
-import { parseComposeUnit } from '@rollcall/core/internal/units';
+import { parseComposeUnit, parseUserUnit } from '@rollcall/core/internal/units';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
 import { valuesOf } from '../managed-files/find-places.ts';
@@ -115,12 +115,12 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       }
     };
     while (!signal.aborted) {
-      for (const [project, same] of Map.groupBy(units, projectOf)) {
-        if (project === undefined) await follow(same);
-        // Checking a container can take a minute, and the front of another unit may be holding requests.
-        else if (!busy.has(project)) {
-          busy.add(project);
-          void follow(same).finally(() => busy.delete(project));
+      for (const [queue, same] of Map.groupBy(units, queueOf)) {
+        if (queue === undefined) await follow(same);
+        // A container or a user's systemd can take a minute to answer, and the front of another unit may be holding requests.
+        else if (!busy.has(queue)) {
+          busy.add(queue);
+          void follow(same).finally(() => busy.delete(queue));
         }
       }
       const shown = listManaged().map(decorate);
@@ -167,6 +167,12 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
 
 function projectOf({ config }: WatchedUnit): string | undefined {
   return parseComposeUnit(config.unit)?.project;
+}
+
+/** The units of one Compose project, or of one user, wait only for each other. */
+function queueOf(unit: WatchedUnit): string | undefined {
+  const user = parseUserUnit(unit.config.unit)?.user;
+  return user === undefined ? projectOf(unit) : `user:${user}`;
 }
 
 /** Two containers of a project that are down together can swap their addresses. */

@@ -29,13 +29,18 @@ export interface SideCommand {
   readonly settings?: readonly string[] | undefined;
   /** The journal gets its output. */
   readonly isLogged?: boolean | undefined;
+  /** This file gets its output. systemd opens it as root. */
+  readonly outputPath?: string | undefined;
+  /** Any user may read its unit file. systemd logs a warning for each other one. */
+  readonly isPublic?: boolean | undefined;
 }
 
 /** What starts, stops and watches the service's own program, or would decide the result of the command. */
 const OF_ITS_PROGRAM =
   /^(?:Exec(?!Paths|SearchPath)|Restart|Timeout|Watchdog|Kill|FinalKill|SendSIG|Standard|TTY|FileDescriptorStore|RuntimeMaxSec|RuntimeRandomized|StartLimit|Success|Failure|Reboot|ReloadSignal|USBFunction|OpenFile|(?:Type|ExitType|PIDFile|GuessMainPID|BusName|RemainAfterExit|NotifyAccess|Sockets|PermissionsStartOnly|RootDirectoryStartOnly)$)/;
 
-export function formatSideUnit({ command, model, substitutes = [], settings = [], isLogged }: SideCommand): string {
+export function formatSideUnit(side: SideCommand): string {
+  const { command, model, substitutes = [], settings = [], isLogged, outputPath } = side;
   const words = command.map((text) => toWord(text, ':'));
   const quote = (path: string): string => formatCommand({ prefix: '', words: [toWord(path, ':')] });
   return [
@@ -49,7 +54,7 @@ export function formatSideUnit({ command, model, substitutes = [], settings = []
     ...substitutes.map(({ path, copy }) => `BindReadOnlyPaths=${quote(copy)}:${quote(path)}`),
     ...settings,
     'Type=oneshot',
-    `StandardOutput=${isLogged ? 'journal' : 'null'}`,
+    `StandardOutput=${outputPath ? `file:${outputPath}` : isLogged ? 'journal' : 'null'}`,
     `ExecStart=${formatCommand({ prefix: ':', words })}`,
     '',
   ].join('\n');

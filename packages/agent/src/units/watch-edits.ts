@@ -13,8 +13,8 @@ import { type ReadFile, sightFiles } from './sight-files.ts';
 import type { Systemd } from './unit-ports.ts';
 
 export interface EditPorts {
-  /** The result has the real path. `undefined` if the agent cannot read it as a regular file. */
-  readonly read: (path: string) => Promise<ReadFile | undefined>;
+  /** The result has the real path. `undefined` if the agent cannot read it as a regular file, or the user of a user unit may not. */
+  readonly read: (path: string, unit: string) => Promise<ReadFile | undefined>;
   /** Where an operator overrides the unit. systemd names a new file there only after `daemon-reload`. */
   readonly listOverrides: (unit: string) => Promise<readonly string[]>;
   /** A digest would confirm a guess of any other password in the file. So this directory must be in memory. */
@@ -94,7 +94,8 @@ export class EditWatch {
     properties: Properties,
     managed: readonly TokenFileState[],
   ): Promise<Map<string, Sighting | undefined>> {
-    const { read, listOverrides } = this.#ports.edits;
+    const { listOverrides } = this.#ports.edits;
+    const read = (path: string): Promise<ReadFile | undefined> => this.#ports.edits.read(path, config.unit);
     const named = [...sourceFilesOf(properties), ...(facts?.hasContainers ? [] : await listOverrides(config.unit))];
     const found = await Promise.all([...new Set(named)].filter((path) => path && !APPLIED.test(path)).map(read));
     const byPath = new Map(found.flatMap((file) => (file ? [[file.path, file] as const] : [])));

@@ -7,10 +7,10 @@ const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() 
 const list = (path: string): Promise<string[]> => readdir(path).catch(() => []);
 
 export async function socketsOf(unit: string, ports: readonly number[]): Promise<UnitSockets> {
-  const { unitOfCgroup } = await import('@rollcall/agent/internal/units');
+  const { findUnitOfCgroup } = await import('@rollcall/agent/internal/units');
   const pids: number[] = [];
   for (const name of await list('/proc'))
-    if (/^\d+$/.test(name) && unitOfCgroup(await read(`/proc/${name}/cgroup`)) === unit) pids.push(Number(name));
+    if (/^\d+$/.test(name) && findUnitOfCgroup(await read(`/proc/${name}/cgroup`)) === unit) pids.push(Number(name));
   return readSockets(pids, ports);
 }
 

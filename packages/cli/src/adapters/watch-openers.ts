@@ -10,12 +10,12 @@ export async function watchOpeners<Result>(
   during: () => Promise<Result>,
 ): Promise<{ readonly result: Result; readonly openers?: Openers }> {
   const { watchOpens } = await import('@rollcall/run/internal/run-files');
-  const { unitOfCgroup } = await import('@rollcall/agent/internal/units');
+  const { findUnitOfCgroup } = await import('@rollcall/agent/internal/units');
   using watch = paths.length > 0 ? watchOpens(paths) : undefined;
   if (watch === undefined) return { result: await during() };
   const openers = new Map(paths.map((path) => [path, new Set<string | undefined>()]));
   const collect = (): void => {
-    for (const { path, pid } of watch.read()) openers.get(path)?.add(unitOfCgroup(readCgroup(pid)));
+    for (const { path, pid } of watch.read()) openers.get(path)?.add(findUnitOfCgroup(readCgroup(pid)));
   };
   const timer = setInterval(collect, POLL_MS);
   const result = await during().finally(() => clearInterval(timer));

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { isComposeUnit, type Properties } from '@rollcall/core/internal/units';
+import { isComposeUnit, type Properties, parseUserUnit } from '@rollcall/core/internal/units';
 import type { CheckCommand } from '../../checks/check-ports.ts';
 import { splitCheckedValue } from '../../checks/check-values.ts';
 import { CHECK_PREFIX } from '../../scan/process-owners.ts';
@@ -80,6 +80,9 @@ async function writePrivate(path: string, text: string, uid?: number): Promise<v
 /** The command gets the user and the groups of the unit, but not its sandbox, which may forbid other programs. */
 async function findAccount({ unit, user }: CheckCommand): Promise<Account> {
   if (user !== undefined || unit === undefined || isComposeUnit(unit)) return accountOf({ User: user ?? '' });
+  // The user of a user unit controls its settings, so only its name says who runs the command.
+  const owner = parseUserUnit(unit)?.user;
+  if (owner !== undefined) return accountOf({ User: owner });
   const properties = await showUnit(unit);
   if (properties?.['LoadState'] !== 'loaded') throw new UnknownAccount(`systemd does not know ${unit}`);
   return accountOf(properties);

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, globSync, realpathSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { formatCommand, toWord, unitFilesOf } from '@rollcall/core/internal/units';
+import { formatCommand, isUserUnit, toWord, unitFilesOf } from '@rollcall/core/internal/units';
 import { attempt } from '@rollcall/run/internal/run-files';
 import type { RunOptions, RunOutcome } from '../../token-files/ports.ts';
 import { SYSTEMCTL } from '../../token-files/reload-program.ts';
@@ -31,14 +31,16 @@ export async function runAsRoot(command: readonly string[], options: RunOptions)
   const words = Object.entries(options.environment).map((pair) => toWord(pair.join('='), ':'));
   // A daemon that the command starts must outlive it.
   const settings = [`Environment=${formatCommand({ prefix: '', words })}`, 'KillMode=process'];
-  return runSideUnit(newName(), { command, settings }, options);
+  return runSideUnit(newSideUnitName(), { command, settings }, options);
 }
 
 export async function runBeside(given: KeyCommand, signal: AbortSignal): Promise<number | undefined> {
   const { unit, script, contents, variables, isLogged } = given;
+  // The temporary unit copies the settings of the service, and those of a user must never apply to a unit of the system.
+  if (isUserUnit(unit)) return undefined;
   const properties = await showUnit(unit);
   if (properties?.['LoadState'] !== 'loaded') return undefined;
-  const name = newName();
+  const name = newSideUnitName();
   const directory = `/run/${name}`;
   await mkdir(directory, 0o700);
   try {
@@ -63,7 +65,8 @@ function resolve(pattern: string): string[] {
   return found.length === 0 ? [pattern] : found.map((path) => attempt(() => realpathSync(path)) ?? path);
 }
 
-function newName(): string {
+/** Returns an unused name for a temporary unit. */
+export function newSideUnitName(): string {
   return `rollcall-command-${randomBytes(6).toString('hex')}`;
 }
 
@@ -84,6 +87,7 @@ export async function runSideUnit(
   const unit = `${name}.service`;
   await writeFile(`${UNITS}/${unit}`, formatSideUnit(side), { mode: 0o600 });
   try {
+    if (side.isPublic) await chmod(`${UNITS}/${unit}`, 0o644);
     const outcome = await runSafeCommand([...SYSTEMCTL, 'start', unit], {
       environment: ENVIRONMENT,
       timeoutMs,

@@ -1,15 +1,16 @@
 /** Implements the `Systemd` port with systemctl, the journal and the kernel's tables. */
-import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import type { Properties } from '@rollcall/core/internal/units';
-import { invocationPathOf, sendOrder } from '@rollcall/run/internal/fronts';
+import { MANAGER_STOPPED, type Properties } from '@rollcall/core/internal/units';
+import { sendOrder } from '@rollcall/run/internal/fronts';
 import { findExit, readFields } from '../../token-files/watch-unit.ts';
 import type { Activity } from '../../units/unit-facts.ts';
 import type { Systemd } from '../../units/unit-ports.ts';
 import { listeningAddresses, processName, readBootId } from '../system/read-proc.ts';
 import { systemProcesses as processes } from '../system/system-processes.ts';
 import { runBeside } from './run-side-unit.ts';
-import { showUnit, systemctl } from './systemctl.ts';
+import { systemctl } from './systemctl.ts';
+import { managerFor } from './unit-managers.ts';
 
 const JOURNALCTL = '/usr/bin/journalctl';
 /** cgroup v2, and the two mounts of systemd's hierarchy beside v1. */
@@ -20,13 +21,15 @@ const FIRST_RANDOM_PORT = 32_768;
 export const systemd: Systemd = {
   uptimeMs: () => Number(process.hrtime.bigint() / 1_000_000n),
   bootId: readBootId,
-  glance: (unit) => readlink(invocationPathOf(unit)).catch(() => ''),
-  show: showUnit,
+  glance: (unit) => managerFor(unit).glance(unit),
+  show: (unit) => managerFor(unit).show(unit),
   readActivity,
   async readEnding(properties, InvocationID) {
+    const { Id: unit = '', LoadState } = properties;
+    if (LoadState === MANAGER_STOPPED) return { wasStopped: true, exit: undefined };
     await readFields({ processes }, [JOURNALCTL, '--sync']);
     const format = ['--no-pager', '--boot', '--lines=1', '--output=export', '--output-fields=JOB_TYPE'];
-    const matches = ['_PID=1', `UNIT=${properties['Id']}`, 'JOB_RESULT=done', 'JOB_RESULT=failed'];
+    const matches = [...managerFor(unit).journalMatches(unit), 'JOB_RESULT=done', 'JOB_RESULT=failed'];
     const lastJob = await readFields({ processes }, [JOURNALCTL, ...format, ...matches]);
     return {
       wasStopped: lastJob?.['JOB_TYPE'] === 'stop',
@@ -35,8 +38,8 @@ export const systemd: Systemd = {
   },
   async request(verb, unit) {
     // Failed starts count against the unit's limit, and its count of crashes must begin at zero.
-    await systemctl(['reset-failed'], unit);
-    await systemctl([verb, '--no-block'], unit);
+    await managerFor(unit).systemctl(['reset-failed'], unit);
+    await managerFor(unit).systemctl([verb, '--no-block'], unit);
   },
   orderFront: sendOrder,
   async startFront(front) {

@@ -43,6 +43,7 @@ import { systemEdits } from '../units/edit-ports.ts';
 import { listWrappedUnits } from '../units/list-unhonored.ts';
 import { runAsUnit } from '../units/run-side-unit.ts';
 import { systemd } from '../units/systemd.ts';
+import { userUnits } from '../units/user-manager.ts';
 import type { Context, Part } from './context.ts';
 import { createSupervisors } from './supervisors.ts';
 
@@ -72,7 +73,7 @@ export async function openDependents({ options, place, lock, log, state, ending 
     files: systemTokenFileStorage,
     accounts: systemAccounts,
     enableCompilers,
-    processes: { ...systemProcesses, runAsUnit },
+    processes: { ...systemProcesses, runAsUnit, userUnits },
     directory: place.directory,
     host,
     hubRoot,
