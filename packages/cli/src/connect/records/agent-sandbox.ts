@@ -16,13 +16,24 @@ export function isSandboxed({ hasSystemd }: AgentSetup, path: string): boolean {
 
 export async function allowWrites({ io }: Context, setup: AgentSetup, path: string): Promise<void> {
   if (!isSandboxed(setup, path) || !(await io.machine.hasUnit(UNIT))) return;
-  const folder = JSON.stringify(`-${dirname(path)}`).replaceAll('%', '%%');
+  const folder = JSON.stringify(`-${await findStableFolder(io, dirname(path))}`).replaceAll('%', '%%');
   // For the same path, ProtectHome would win.
   const home = dirname(path) === '/root' ? ['ProtectHome=no', 'ReadOnlyPaths=-/home -/run/user'] : [];
   const text = generatedText('[Service]', `ReadWritePaths=${folder}`, home);
   if (!(await io.configFiles.put({ path: dropInOf(path), text }))) return;
   await io.machine.systemctl(['daemon-reload']);
   await io.machine.systemctl(['restart'], UNIT);
+}
+
+/**
+ * Resolves to the outermost folder of this path that root does not own, such as a home directory, or else to `folder`.
+ * Its owner can turn any folder below it into a loop of links, with which systemd would not start the agent.
+ */
+async function findStableFolder(io: Context['io'], folder: string): Promise<string> {
+  if (dirname(folder) === folder) return folder;
+  const outer = await findStableFolder(io, dirname(folder));
+  const found = await io.files.stat(outer).catch(() => undefined);
+  return (found?.uid ?? 0) === 0 ? folder : outer;
 }
 
 /** Takes effect at the agent's next start. */
