@@ -12,7 +12,7 @@
 
 import { isComposeUnit, needsRestart } from '@rollcall/core/internal/units';
 import { assertNotPaused } from '../pause/read-pauses.ts';
-import { type AgentSetup, reread } from '../services/local-agent.ts';
+import { type AgentSetup, reread, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import { withListLines } from './change/add-lines.ts';
 import { assertOwnVariables, grantSecrets } from './change/grant-secrets.ts';
@@ -26,13 +26,24 @@ import { findUnit } from './find/find-unit.ts';
 import { findLateKeys } from './find/late-keys.ts';
 import { assertConnectable, listChangedSinceStart, readUnit } from './find/read-unit.ts';
 import { readProperties } from './find/unit-properties.ts';
+import { assertUserFiles } from './find/user-files.ts';
 import { chooseWay } from './plan/choose-way.ts';
 import { guardPlainKeys } from './plan/guard-keys.ts';
 import { assertNotRotating } from './plan/guard-removal.ts';
 import { assertNoTlsBehindFront, assertNoTlsServer } from './plan/guard-tls.ts';
+import { assertNothingAdded, assertUserUnitFlags } from './plan/guard-user-unit.ts';
 import { assertOnDemand } from './plan/judge-on-demand.ts';
 import { planListLines } from './plan/list-lines.ts';
-import { changesProgram, linesOf, optionsOf, type Plan, type Request, restartOf, type UnitPlan } from './plan/plan.ts';
+import {
+  changesProgram,
+  linesOf,
+  optionsOf,
+  type Plan,
+  type Request,
+  restartOf,
+  type UnitPlan,
+  unitOf,
+} from './plan/plan.ts';
 import { planChecked } from './plan/plan-check.ts';
 import { type ComposePlan, planCompose } from './plan/plan-compose.ts';
 import { type FilesPlan, planFiles } from './plan/plan-files.ts';
@@ -61,18 +72,19 @@ export interface Connected extends Proven {
 
 /** Finds and plans. Changes nothing, and throws if the program cannot be connected. */
 export async function planConnection(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {
-  const { unit, paths } = request.target;
+  const [{ paths }, options, unit] = [request.target, optionsOf(request), unitOf(request)];
   const { reloadUnit, restartUnit } = request.options;
-  await assertNotPaused(context, setup, [unit ?? [], paths, reloadUnit ?? [], restartUnit ?? []].flat());
-  const plan = await (optionsOf(request).check === undefined
+  await assertNotPaused(context, setup, [request.target.unit ?? [], paths, reloadUnit ?? [], restartUnit ?? []].flat());
+  if (unit !== undefined) assertUserUnitFlags(unit, paths, options);
+  await assertUserFiles(unit, paths, paths);
+  const plan = await (options.check === undefined
     ? planProgram(context, setup, request)
     : planChecked(context, setup, request, (withoutCheck) => planProgram(context, setup, withoutCheck)));
+  const planned = plan.files.map(({ path }) => path);
   // The plan may have found a file that belongs to a paused program.
-  await assertNotPaused(
-    context,
-    setup,
-    plan.files.map(({ path }) => path),
-  );
+  await assertNotPaused(context, setup, planned);
+  // A link may have changed since the files were found. The agent follows none in these paths.
+  await assertUserFiles(unit, planned, [...paths, ...tokenFilesOf(setup).map(({ path }) => path)]);
   return plan;
 }
 
@@ -120,9 +132,11 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
 /** Plans the same request for the host as it is now. It refuses a wrapper that the first plan did not have. */
 export async function planAgain(context: Context, plan: Plan<UnitPlan>): Promise<Plan<UnitPlan>>;
 export async function planAgain(context: Context, plan: Plan): Promise<Plan>;
-export async function planAgain(context: Context, { kind, request, setup }: Plan): Promise<Plan> {
+export async function planAgain(context: Context, { kind, request, setup, files }: Plan): Promise<Plan> {
   const ifWrapped = kind === 'wrapper' ? undefined : 'Repeat the command.';
-  return planConnection(context, await reread(context, setup), { ...request, ifWrapped });
+  const plan = await planConnection(context, await reread(context, setup), { ...request, ifWrapped });
+  assertNothingAdded(unitOf(request), files, plan.files);
+  return plan;
 }
 
 /** Connects a unit or a Compose service. A restart waits for its turn among the hosts of the service. */

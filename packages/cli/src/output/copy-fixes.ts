@@ -1,6 +1,6 @@
 /** Gives each finding on a host its next step. None removes a token from a file, because a program may read it. */
 import { type Fix, shellWord } from '@rollcall/core/internal/fixes';
-import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
+import { isComposeUnit, parseContainerPlace, systemctlWords } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ScanAnswer } from '@rollcall/protocol';
 import { type Copy, groupFindings, isExact, isUnit, pathOf, type Reader } from '../connect/find/group-findings.ts';
@@ -129,7 +129,10 @@ function stepOfOther(secret: Secret, uses: Uses, ports: Set<number>): Step {
 function stepOfWrapped(uses: Uses): Step {
   const unit = wordOf(uses[0].reader.name, /^\w[^/]*\.service$/, 'UNIT');
   if (uses.every(({ copy }) => copy.fileKind === 'runtime'))
-    return { text: 'Restart the unit, which makes this copy when it starts.', shell: `systemctl restart ${unit}` };
+    return {
+      text: 'Restart the unit, which makes this copy when it starts.',
+      shell: systemctlWords('restart', unit).join(' '),
+    };
   return {
     text: `${unit} already runs under Rollcall, but has its own copy. If a restart does not end that, repeat the command that connected it, and add this secret and its file.`,
   };

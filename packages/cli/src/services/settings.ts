@@ -1,5 +1,7 @@
 /** Turns the flags of `service add` into the settings of a token file. */
+
 import { resolve } from 'node:path';
+import { isUserUnit } from '@rollcall/core/internal/units';
 import { parseYamlData, tokenFileList } from '@rollcall/protocol';
 import { usageError } from '../usage-error.ts';
 import { optionKeyOf, type VerbOptions } from '../verb.ts';
@@ -47,7 +49,10 @@ export function readSettingFlags(options: Readonly<Record<string, unknown>>, ass
     const given = options[optionKeyOf({ flags })];
     if (given === true) settings.set(key, true);
     if (typeof given !== 'string') continue;
-    settings.set(key, parseSetting(key, flags.endsWith('<file>') && given !== '' ? resolve(given) : given));
+    // systemctl adds the suffix to a unit of the system, but Rollcall recognizes a user unit only with it.
+    const isShortUserUnit = flags.endsWith('<unit>') && !isUserUnit(given) && isUserUnit(`${given}.service`);
+    if (isShortUserUnit) settings.set(key, `${given}.service`);
+    else settings.set(key, parseSetting(key, flags.endsWith('<file>') && given !== '' ? resolve(given) : given));
   }
   for (const assignment of assignments) {
     const [, key = '', text = ''] = /^([^=]*)=(.*)$/s.exec(assignment) ?? [];

@@ -72,7 +72,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
-    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret. There, and on a terminal for a program without flags, it finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --check, each rotation tests the real server. If that server also has a --secondary, it accepts both versions itself, and is only reloaded. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret. There, and on a terminal for a program without flags, it finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE, and a unit of a user’s own systemd as user:USER:NAME. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --check, each rotation tests the real server. If that server also has a --secondary, it accepts both versions itself, and is only reloaded. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect',
     'rollcall service connect web worker',
@@ -83,6 +83,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     '    --secondary /etc/fleet/token.secondary',
     'rollcall service connect web --hold :8000',
     'rollcall service connect compose:shop/web',
+    'rollcall service connect user:sam:sync /home/sam/.config/sync/config.xml',
     'rollcall service connect /etc/cron.d/report',
     'rollcall service connect /etc/app/app.conf --reload-unit app.service',
   ],

@@ -3,10 +3,12 @@
 import { basename, dirname, join, matchesGlob } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import {
+  type Account,
   type Command,
   environmentFilesOf,
   execStartsOf,
   expandWord,
+  MANAGER_STOPPED,
   type Properties,
   parseCommands,
   parseEnvironmentFile,
@@ -14,6 +16,7 @@ import {
   sourceFilesOf,
   splitWords,
   startOf,
+  systemctlWords,
   unitFilesOf,
   type Variables,
   wrapperDropInOf,
@@ -22,9 +25,12 @@ import { shellWord } from '@rollcall/protocol';
 import type { Context } from '../../verb.ts';
 import { unitIdOf } from '../records/unit-names.ts';
 import { readProperties } from './unit-properties.ts';
+import { readOwner, readUserFile } from './user-files.ts';
 
 export interface Unit {
   readonly id: string;
+  /** The user of a user unit. */
+  readonly owner?: Account | undefined;
   readonly properties: Properties;
   readonly commands: readonly Command[];
   readonly variables: Variables;
@@ -39,8 +45,10 @@ export interface Unit {
 const MAX_FILE_BYTES = 1_048_576;
 const SEARCH_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-/** Empty for anything but a small, regular file. Any argument of a program may be passed as `path`. */
-export async function readIfFile({ io }: Context, path: string): Promise<Buffer> {
+/** Empty for anything but a small, regular file. Any argument of a program may be passed as `path`.
+ * With the `owner` of a user unit, it is also empty for a file that this user may not read. */
+export async function readIfFile({ io }: Context, path: string, owner?: Account): Promise<Buffer> {
+  if (owner !== undefined) return readUserFile(owner, path);
   const found = await io.files.stat(path).catch(() => undefined);
   const isSmall = found?.kind === 'file' && found.size > 0 && found.size <= MAX_FILE_BYTES;
   return Buffer.from(isSmall ? await io.files.read(path, MAX_FILE_BYTES) : []);
@@ -50,12 +58,17 @@ export async function readUnit(context: Context, name: string): Promise<Unit> {
   const given = unitIdOf(name);
   if (given.endsWith('@.service'))
     throw new RollcallError('unit_unknown', { hint: 'Connect each instance of a template by itself, such as web@1.' });
-  if (!/^\w[\w:.@\\-]{0,254}$/.test(given) || !(await context.io.machine.hasUnit(given)))
+  const owner = await readOwner(given);
+  if (!/^\w[\w:.@\\-]{0,254}$/.test(given) || !(owner ?? (await context.io.machine.hasUnit(given))))
     throw new RollcallError('unit_unknown');
   const properties = await readProperties(context, given);
+  if (owner && properties['LoadState'] === 'not-found')
+    throw new RollcallError('unit_unknown', {
+      hint: `See \`systemctl --user -M ${shellWord(owner.name)}@ list-units --all --type=service\`.`,
+    });
   const { Id: id = given, Environment = '' } = properties;
   const read = (paths: readonly string[]): Promise<string[]> =>
-    Promise.all(paths.map(async (path) => (await readIfFile(context, path)).toString()));
+    Promise.all(paths.map(async (path) => (await readIfFile(context, path, owner)).toString()));
   const own = wrapperDropInOf(id);
   // `systemctl show` drops the quotes of ExecStart, and knows only the wrapped command of a connected unit.
   const unitFiles = unitFilesOf(properties).filter((path) => path !== own);
@@ -72,7 +85,7 @@ export async function readUnit(context: Context, name: string): Promise<Unit> {
   );
   const settings = texts.flatMap(serviceSettingsOf);
   const sources = sourceFilesOf(properties).filter((path) => path !== own);
-  return { id, properties, commands, variables, settings, unitFiles: sources, environmentFiles, overriddenBy };
+  return { id, owner, properties, commands, variables, settings, unitFiles: sources, environmentFiles, overriddenBy };
 }
 
 async function listMatches({ io }: Context, pattern: string): Promise<string[]> {
@@ -94,8 +107,11 @@ async function withFullPath(
   return command;
 }
 
-export function argumentsOf({ id, variables }: Pick<Unit, 'id' | 'variables'>, { prefix, words }: Command): string[] {
-  return words.flatMap((word) => expandWord(word, prefix, id, variables));
+export function argumentsOf(
+  { id, variables, owner }: Pick<Unit, 'id' | 'variables' | 'owner'>,
+  { prefix, words }: Command,
+): string[] {
+  return words.flatMap((word) => expandWord(word, prefix, id, variables, owner));
 }
 
 /** The path without links, or `path` itself if it does not exist. */
@@ -112,13 +128,19 @@ export async function listChangedSinceStart({ io }: Context, unit: Unit, paths: 
 }
 
 /** Throws `unit_unsupported` for a unit that no way of connecting fits. */
-export function assertConnectable({ id, properties: { LoadState, NeedDaemonReload }, commands }: Unit): void {
+export function assertConnectable({ id, owner, properties: { LoadState, NeedDaemonReload }, commands }: Unit): void {
+  const systemctl = (action: string): string => systemctlWords(action, id).map(shellWord).join(' ');
   const obstacles: [applies: boolean, reason: string, hint: string][] = [
-    [LoadState !== 'loaded', `its state is ${LoadState}`, `See \`systemctl status ${shellWord(id)}\`.`],
+    [
+      LoadState === MANAGER_STOPPED,
+      'the systemd of its user is not running',
+      `Run \`systemctl start user@${owner?.uid}\`, and repeat the command. With \`loginctl enable-linger\`, it also runs after a boot.`,
+    ],
+    [LoadState !== 'loaded', `its state is ${LoadState}`, `See \`${systemctl('status')}\`.`],
     [
       NeedDaemonReload === 'yes',
       'its files have changed since systemd read them',
-      'Run `systemctl daemon-reload`, and repeat the command.',
+      `Run \`${systemctl('daemon-reload')}\`, and repeat the command.`,
     ],
     [
       commands.some(({ words }) => basename(words[0] ?? '') === 'rollcall'),

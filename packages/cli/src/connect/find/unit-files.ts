@@ -8,6 +8,7 @@ import type { AgentSetup } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
 import { secretsIn, withSentVersion } from './held-secrets.ts';
 import { argumentsOf, readIfFile, realPathOf, type Unit } from './read-unit.ts';
+import { assertUserFiles } from './user-files.ts';
 
 export interface FileUse {
   readonly isUnitFile: boolean;
@@ -44,7 +45,7 @@ export async function findFiles(
   const loaded = [...unitFiles, ...(await Promise.all([...unit.environmentFiles, ...credentials].map(realPath)))];
   const files = new Map<string, FoundFile>();
   for (const path of [...earlier, ...given, ...unit.environmentFiles, ...credentials, ...named, ...unit.unitFiles]) {
-    const content = await readIfFile(context, path);
+    const content = await readIfFile(context, path, unit.owner);
     if (![...earlier, ...given, ...unit.environmentFiles].includes(path) && kindOfFile(path, content)) continue;
     const secrets = secretsIn(content, held);
     if (!given.includes(path) && (secrets.length === 0 || path.startsWith(`${home}/tokens/`))) continue;
@@ -59,14 +60,19 @@ export async function findFiles(
       isCurrent,
     });
   }
+  await assertUserFiles(
+    unit.id,
+    [...files.values()].map(({ path }) => path),
+    [...earlier, ...given],
+  );
   return [...files.values()];
 }
 
 /** The files of `LoadCredential=`, which can also name a folder, or a file in one of systemd's stores. */
-async function listCredentials({ io }: Context, { id, settings }: Unit): Promise<string[]> {
+async function listCredentials({ io }: Context, { id, owner, settings }: Unit): Promise<string[]> {
   const values = settings.flatMap(([key, value]) => (key === 'LoadCredential' ? value : []));
   const sources = values.slice(values.lastIndexOf('') + 1).flatMap((value) => {
-    const [source = ''] = expandWord(value.slice(value.indexOf(':') + 1), ':', id, new Map());
+    const [source = ''] = expandWord(value.slice(value.indexOf(':') + 1), ':', id, new Map(), owner);
     return source.startsWith('/') ? source : CREDENTIAL_STORES.map((store) => join(store, source));
   });
   const withEntries = async (path: string): Promise<string[]> => [

@@ -29,7 +29,7 @@ export async function planListLines(context: Context, survey: Survey): Promise<L
   const dotenvs = names.filter((name) => /^\.env(?:\.(?!example$|sample$|dist$)|$)/.test(name));
   const contents = new Map<string, Buffer>();
   for (const path of [...dotenvs.map((name) => join(folder, name)), ...files.map((file) => file.path)])
-    contents.set(path, await readIfFile(context, path));
+    contents.set(path, await readIfFile(context, path, unit.owner));
   const environmentFiles = await Promise.all(unit.environmentFiles.map((path) => realPathOf(context, path)));
   if (chooseListLines(survey, environmentFiles, contents).length === 0) return [];
   const sharers = await listSharers(context, [...unit.environmentFiles, ...environmentFiles]);

@@ -1,4 +1,5 @@
 /** Plans the places in each file from which a unit gets its secrets. */
+import { userDaemonReloadOf } from '@rollcall/core/internal/units';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
 import type { FoundUnit } from '../find/find-unit.ts';
@@ -7,7 +8,7 @@ import { assertChoicesUsed, type ManagedFilePlan, planManagedFile } from './mana
 
 type UnitFile = ManagedFilePlan & FileUse;
 
-const OF_UNIT_FILE = { settings: { reload_command: ['/bin/systemctl', 'daemon-reload'] } };
+const DAEMON_RELOAD = ['/bin/systemctl', 'daemon-reload'];
 
 /** A unit with the plans of its files. Each way of connecting begins with it. */
 export interface UnitSurvey extends FoundUnit {
@@ -15,7 +16,8 @@ export interface UnitSurvey extends FoundUnit {
 }
 
 export async function planPlaces(context: Context, setup: AgentSetup, found: FoundUnit): Promise<UnitSurvey> {
-  const { options, chosen, sources } = found;
+  const { unit, options, chosen, sources } = found;
+  const ofUnitFile = { settings: { reload_command: unit.owner ? userDaemonReloadOf(unit.owner) : DAEMON_RELOAD } };
   const { force, place, skip, plannedSecondary } = options;
   const plans: UnitFile[] = [];
   for (const { path, secrets, pairings, isUnitFile, isLoaded, isCurrent } of sources) {
@@ -24,7 +26,7 @@ export async function planPlaces(context: Context, setup: AgentSetup, found: Fou
       secrets: secrets.length > 0 ? secrets : chosen,
       ...{ force, place, skip, pairings, plannedSecondary },
       beside: sources.flatMap((other) => (other.path === path ? [] : [other.content])),
-      ...(isUnitFile && OF_UNIT_FILE),
+      ...(isUnitFile && ofUnitFile),
     });
     plans.push({ ...file, isUnitFile, isLoaded, isCurrent });
   }

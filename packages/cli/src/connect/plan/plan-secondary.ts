@@ -9,8 +9,8 @@ import {
   SECONDARY_FORMS,
   type Secondary,
 } from '@rollcall/core/internal/managed-files';
-import { isJob } from '@rollcall/core/internal/units';
 import { secretOf } from '@rollcall/core/issuers';
+import { isJob, isUserUnit } from '@rollcall/core/internal/units';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context } from '../../verb.ts';
@@ -43,6 +43,12 @@ export async function locateSecondary(
   if (options.secondary === undefined) return undefined;
   const secondary = await readSecondaryFlag(context, options.secondary);
   assertMayHaveSecondary(subject, options);
+  // The file gets the owner of the primary, and the user of a user unit could have pointed its folder anywhere.
+  if (isUserUnit(subject.unitId ?? '') && secondary.kind === 'file' && secondary.path !== resolve(options.secondary))
+    throw refuseCheck(
+      `the path ${resolve(options.secondary)} has a symbolic link`,
+      'Check where it points, and name the file without a link.',
+    );
   const { secret } = subject.held;
   const { path } = choosePrimary(subject.sources, secondary);
   const present = entriesOf(setup, path).find((entry) => entry.secret === secret)?.secondary;

@@ -9,6 +9,7 @@ import type { Options, PlannedSecondary } from '../find/find-unit.ts';
 import type { LateKey } from '../find/late-keys.ts';
 import type { Target } from '../find/target.ts';
 import type { CheckEntry } from '../records/check-entries.ts';
+import { unitIdOf } from '../records/unit-names.ts';
 import type { ListLine } from './list-lines.ts';
 import { type ComposePlan, findDataRisk } from './plan-compose.ts';
 import type { FilesPlan } from './plan-files.ts';
@@ -85,4 +86,10 @@ export function riskOf(plan: UnitPlan | FilesPlan): RollcallError | undefined {
 
 export function optionsOf({ options, target }: Request): Options {
   return { ...options, ...target.flags };
+}
+
+/** Returns the unit that the request names, as its program or with a flag such as `--reload-unit`. */
+export function unitOf({ target, options }: Request): string | undefined {
+  const name = target.unit ?? options.reloadUnit ?? options.restartUnit;
+  return name && unitIdOf(name);
 }

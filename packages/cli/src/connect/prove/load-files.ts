@@ -3,7 +3,7 @@
 import { needsRestart } from '@rollcall/core/internal/units';
 import { readAgentConfig } from '@rollcall/protocol';
 import type { Context } from '../../verb.ts';
-import { readProperties } from '../find/unit-properties.ts';
+import { readProperties, reloadUnitFiles } from '../find/unit-properties.ts';
 import type { Plan } from '../plan/plan.ts';
 import type { FilesPlan } from '../plan/plan-files.ts';
 import type { PlainPlan } from '../plan/plan-plain.ts';
@@ -58,7 +58,7 @@ export async function prepareRestarts(
   const { front, onDemand } = from === undefined ? { front: undefined, onDemand: false } : configOf(from);
   const restart = await prepareRestart(context, unit.id, startTimeoutMs, onDemand ? undefined : front);
   return async () => {
-    if (files.some(({ isUnitFile }) => isUnitFile)) await context.io.machine.systemctl(['daemon-reload']);
+    if (files.some(({ isUnitFile }) => isUnitFile)) await reloadUnitFiles(context, unit.id);
     announceRestart(context, unit.id);
     return restart();
   };

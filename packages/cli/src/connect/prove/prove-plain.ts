@@ -1,9 +1,11 @@
 /** Proves that a unit without a wrapper works with its managed files and its front. It restarts the unit at most once for that. */
+
 import { type AgentSetup, reread } from '../../services/local-agent.ts';
 import type { Openers } from '../../setup/machine.ts';
 import type { Context } from '../../verb.ts';
 import { dismissFront } from '../change/start-front.ts';
 import { staysBypassed } from '../find/front-state.ts';
+import { reloadUnitFiles } from '../find/unit-properties.ts';
 import type { ComposePlan } from '../plan/plan-compose.ts';
 import type { PlainPlan } from '../plan/plan-plain.ts';
 import { configOf } from '../records/connection.ts';
@@ -76,17 +78,17 @@ async function restart(
   undoFiles: () => Promise<void>,
 ): Promise<Openers | undefined> {
   const { machine } = context.io;
-  const reloadUnitFiles = async (): Promise<void> => {
-    if (files.some(({ isUnitFile }) => isUnitFile)) await machine.systemctl(['daemon-reload']);
+  const loadUnitFiles = async (): Promise<void> => {
+    if (files.some(({ isUnitFile }) => isUnitFile)) await reloadUnitFiles(context, id);
   };
   const restartAndJudge = await prepareRestart(context, id, startTimeoutMs, front);
-  await reloadUnitFiles();
+  await loadUnitFiles();
   announceRestart(context, id);
   const { result: cause, openers } = await machine.watchOpeners(watched, restartAndJudge);
   if (cause === undefined) return openers;
   throw await recover(context, id, cause, async () => {
     await undoFiles();
-    await reloadUnitFiles();
+    await loadUnitFiles();
     return restartAndJudge();
   });
 }

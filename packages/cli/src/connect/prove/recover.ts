@@ -1,6 +1,7 @@
 /** The rule for every restart that follows a change: if the unit does not come back, undo the change and restart it again. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { journalctlWords } from '@rollcall/core/internal/units';
 import { shellWord } from '@rollcall/protocol';
 import type { Context } from '../../verb.ts';
 
@@ -27,5 +28,5 @@ export function announceRestart(context: Context, unit: string): void {
 
 /** The command that shows why a unit has failed. */
 export function logOf(unit: string): string {
-  return `journalctl -u ${shellWord(unit)}`;
+  return journalctlWords(unit).map(shellWord).join(' ');
 }

@@ -1,7 +1,9 @@
 /** Tests the reload of a file when it is connected, as the agent will run it. That also brings its program up to date. */
 
 import { basename, dirname } from 'node:path';
+import type { RunOutcome } from '@rollcall/agent/internal/units';
 import { RollcallError } from '@rollcall/core/errors';
+import { isUserUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { Settings } from '../../services/settings.ts';
@@ -35,10 +37,12 @@ export async function tryReload(
 }
 
 async function tryUnit({ io }: Context, unit: string, paths: readonly string[]): Promise<string[]> {
-  const { systemd } = await import('@rollcall/agent/internal/units');
+  const { runUserSystemctl, systemd } = await import('@rollcall/agent/internal/units');
   if ((await systemd.show(unit))?.['ActiveState'] !== 'active') return [];
   const { result: failure, openers } = await io.machine.watchOpeners(paths, async () => {
-    const found = await run(['/usr/bin/systemctl', 'reload', '--', unit], '');
+    const found = isUserUnit(unit)
+      ? describeFailure(await runUserSystemctl(['reload'], unit))
+      : await run(['/usr/bin/systemctl', 'reload', '--', unit], '');
     await io.clock.sleep(READ_WITHIN_MS);
     return found;
   });
@@ -59,6 +63,10 @@ async function run(command: readonly string[], path: string): Promise<string | u
     timeoutMs: limits.tokenFileReloadTimeoutMs,
     signal: new AbortController().signal,
   });
+  return describeFailure(outcome);
+}
+
+function describeFailure(outcome: RunOutcome): string | undefined {
   if (outcome.kind === 'exited') return outcome.status === 0 ? undefined : `status ${outcome.status}`;
   return outcome.kind === 'not_started' ? outcome.cause : outcome.kind;
 }

@@ -16,5 +16,5 @@ export function unitIdOf(name: string): string {
 }
 
 export function serviceNameOf({ id }: { readonly id: string }): string {
-  return toServiceName(id.replace(/^compose:|\.service$/, ''));
+  return toServiceName(id.replace(/^compose:|\.service$/, '').replace(/^user:(?=.+:)/, ''));
 }

@@ -43,7 +43,7 @@ export function chooseRemoval(
     const hint = `Remove the unit instead: \`rollcall service remove ${shellWord(user.unit)}${choiceFlags(options)}\`. To remove only this, add --force.`;
     throw new RollcallError('unit_depends', { hint });
   }
-  if (path === undefined && !/\.service$|@|^compose:/.test(name)) return undefined;
+  if (path === undefined && !/\.service$|@|^(?:compose|user):/.test(name)) return undefined;
   assertFrontsStay(connections, [need]);
   return path === undefined ? { kind: 'nothing' } : { kind: 'file', path };
 }

@@ -20,6 +20,7 @@ import { readHeldSecrets, secretsIn } from '../held-secrets.ts';
 import { assertConnectable, readIfFile, readUnit, realPathOf, type Unit } from '../read-unit.ts';
 import type { Target } from '../target.ts';
 import { type FoundFile, findFiles } from '../unit-files.ts';
+import { assertUserFiles, readOwner } from '../user-files.ts';
 
 export type Source = Pick<FoundFile, 'path' | 'content' | 'secrets' | 'isLoaded'>;
 
@@ -63,7 +64,7 @@ export async function findCheckSubject(
   const found = await (unit !== undefined
     ? findFiles(context, setup, unit, { given: target.paths, earlier }, all)
     : target.unit === undefined
-      ? readSources(context, target.paths, all)
+      ? readSources(context, unitId, target.paths, all)
       : findService(context, setup, { id: target.unit, paths: target.paths, options }).then(({ sources }) => sources));
   const real = await Promise.all(
     found.map(async (one) => ({ ...one, path: await realPathOf(context, resolve(one.path)) })),
@@ -80,9 +81,16 @@ export async function findCheckSubject(
   };
 }
 
-async function readSources(context: Context, paths: readonly string[], all: readonly HeldSecret[]): Promise<Source[]> {
+async function readSources(
+  context: Context,
+  unit: string | undefined,
+  paths: readonly string[],
+  all: readonly HeldSecret[],
+): Promise<Source[]> {
+  await assertUserFiles(unit, paths, paths);
+  const owner = await readOwner(unit);
   const read = async (path: string): Promise<Source> => {
-    const content = await readIfFile(context, path);
+    const content = await readIfFile(context, path, owner);
     return { path, content, secrets: secretsIn(content, all), isLoaded: false };
   };
   return Promise.all(paths.map(read));

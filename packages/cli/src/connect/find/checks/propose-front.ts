@@ -4,12 +4,13 @@ import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { namesHash } from '@rollcall/core/internal/managed-files';
-import { isComposeUnit } from '@rollcall/core/internal/units';
+import { isComposeUnit, isUserUnit } from '@rollcall/core/internal/units';
 import { secretOf, withWrongSecret } from '@rollcall/core/issuers';
 import { printable } from '@rollcall/core/wording';
 import type { AgentChoice } from '../../../services/local-agent.ts';
 import type { Context } from '../../../verb.ts';
 import type { ManagedFilePlan } from '../../plan/managed-file.ts';
+import { unitIdOf } from '../../records/unit-names.ts';
 import { type Flags, fixOf, nameOfTarget, type Target } from '../target.ts';
 import { askForChecks, flagsOf, type Secret, type Server, searchChecks } from './choose-front.ts';
 import { listServerPorts, listUdpPorts, originOf, type ServerPort } from './server-ports.ts';
@@ -50,7 +51,9 @@ export async function proposeFront(
   if (usual !== undefined) return { flags: usual };
   if (askForSecondary === undefined)
     throw new RollcallError('unit_check_unclear', {
-      cause: `Rollcall has found no path at which it checks ${secrets.map(({ secret }) => secret).join(' or ')}`,
+      cause: isUserUnit(unitIdOf(program.unit ?? ''))
+        ? 'it listens at a port, and only a check can test a user unit'
+        : `Rollcall has found no path at which it checks ${secrets.map(({ secret }) => secret).join(' or ')}`,
       hint: `If it only sends that, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and answer its questions.`,
     });
   const { fronts, check } = await askForChecks(server, (text) => context.io.stdin.ask(text));
@@ -76,14 +79,17 @@ interface Findings {
 
 function describeServer(context: Context, program: Target, { held, secrets, ports, udpPorts }: Findings): Server {
   const web = ports.filter(({ protocol }) => protocol !== 'other');
+  // A user unit can have no front, so each request to it becomes a check.
+  const mayHaveFront = ({ protocol }: ServerPort): boolean =>
+    protocol === 'http' && !isUserUnit(unitIdOf(program.unit ?? ''));
   const originAt = (wanted?: number): string =>
     originOf(ports.find(({ port }) => port === wanted) ?? web[0] ?? (ports[0] as ServerPort));
   return {
     name: printable(nameOfTarget(program)),
     secrets,
-    ports: ports.filter(({ protocol }) => protocol === 'http'),
+    ports: ports.filter(mayHaveFront),
     otherPorts: [
-      ...ports.filter(({ protocol }) => protocol !== 'http'),
+      ...ports.filter((port) => !mayHaveFront(port)),
       ...udpPorts.filter((port) => ports.every((one) => one.port !== port)).map((port) => ({ port })),
     ],
     originOf: isComposeUnit(program.unit ?? '') || ports.length === 0 ? undefined : originAt,

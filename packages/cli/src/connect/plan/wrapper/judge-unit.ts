@@ -9,7 +9,9 @@ export function findObstacle({
   properties,
   commands,
   overriddenBy,
+  owner,
 }: Unit): { readonly reason: string; readonly hint?: string } | undefined {
+  if (owner !== undefined) return { reason: 'it is a user unit' };
   if (overriddenBy !== undefined)
     return {
       reason: `${overriddenBy} would override the drop-in`,

@@ -1,0 +1,69 @@
+/**
+ * Limits the files of a user unit. Its user chooses the paths in the unit and the targets of links, and must not make root
+ * read or rewrite another user's file through them.
+ */
+
+import { RollcallError } from '@rollcall/core/errors';
+import { citeCommand } from '@rollcall/core/internal/fixes';
+import { type Account, isUserUnit } from '@rollcall/core/internal/units';
+import { printable } from '@rollcall/core/wording';
+
+/** A file as the user of a unit can reach it. */
+export interface ReachedFile {
+  /** Without links. */
+  readonly path: string;
+  readonly uid: number;
+}
+
+const MAX_FILE_BYTES = 1_048_576;
+
+/** Resolves to the user of a user unit, and to `undefined` for any other unit. Throws `unit_unknown` if there is no such user. */
+export async function readOwner(unit: string | undefined): Promise<Account | undefined> {
+  if (unit === undefined || !isUserUnit(unit)) return undefined;
+  const owner = (await import('@rollcall/agent/internal/units')).findOwner(unit);
+  if (owner !== undefined) return owner;
+  throw new RollcallError('unit_unknown', { hint: 'This host has no such user. Write a user unit as user:USER:NAME.' });
+}
+
+/** Resolves to the content of a small, regular file that the user may read. It is empty for anything else. */
+export async function readUserFile(owner: Account, path: string): Promise<Buffer> {
+  const { readAsUser } = await import('@rollcall/agent/internal/units');
+  return readAsUser(owner, path, MAX_FILE_BYTES)?.content ?? Buffer.alloc(0);
+}
+
+/**
+ * Throws `unit_file_foreign` unless the unit may have each of these files. `named` are the paths that root has chosen, in
+ * this command or an earlier one. Does nothing for a unit of the system.
+ */
+export async function assertUserFiles(
+  unit: string | undefined,
+  paths: readonly string[],
+  named: readonly string[],
+): Promise<void> {
+  const owner = await readOwner(unit);
+  if (unit === undefined || owner === undefined) return;
+  const { readAsUser } = await import('@rollcall/agent/internal/units');
+  for (const path of paths) {
+    const found = readAsUser(owner, path, 0);
+    const refusal = findFileRefusal(unit, owner, found && { path: found.path, uid: found.stats.uid }, named);
+    if (refusal !== undefined) throw new RollcallError('unit_file_foreign', { file: printable(path), ...refusal });
+  }
+}
+
+/**
+ * Returns why a user unit may not have this file, or `undefined` if it may. `file` is absent if the user cannot read it.
+ * The file must belong to the user, unless root has named it by a path without links.
+ */
+export function findFileRefusal(
+  unit: string,
+  owner: Account,
+  file: ReachedFile | undefined,
+  named: readonly string[],
+): { readonly cause: string; readonly hint?: string } | undefined {
+  if (file === undefined) return { cause: `it does not exist, or ${owner.name} may not read it` };
+  if (file.uid === owner.uid || named.includes(file.path)) return undefined;
+  return {
+    cause: `it does not belong to ${owner.name}`,
+    hint: `If the unit is meant to use that file, name it without a link: ${citeCommand('service connect', unit, printable(file.path))}.`,
+  };
+}
