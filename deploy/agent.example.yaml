@@ -123,7 +123,7 @@ join: /etc/rollcall/join-token
 
 # Set by `rollcall service connect`: systemd units that the agent restarts after their managed files change. Reloaded on SIGHUP.
 #units:
-#  - unit: web.service  # The systemd service, or compose:PROJECT/SERVICE.
+#  - unit: web.service  # The systemd service, user:USER:NAME.service for a user unit, or compose:PROJECT/SERVICE.
 #    name: web  # Instances with the same name share a budget of restarts; by default the name of the managed file.
 #    files: [/etc/web.env]  # The managed files from which the unit gets its secrets.
 #    # secrets: [web-db]  # The secrets in those files that the unit uses; by default all.
