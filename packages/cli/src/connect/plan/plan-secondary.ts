@@ -9,8 +9,8 @@ import {
   SECONDARY_FORMS,
   type Secondary,
 } from '@rollcall/core/internal/managed-files';
-import { secretOf } from '@rollcall/core/issuers';
 import { isJob, isUserUnit } from '@rollcall/core/internal/units';
+import { secretOf } from '@rollcall/core/issuers';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context } from '../../verb.ts';
