@@ -72,7 +72,9 @@ export interface Connected extends Proven {
 
 /** Finds and plans. Changes nothing, and throws if the program cannot be connected. */
 export async function planConnection(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {
-  const [{ paths }, options, unit] = [request.target, optionsOf(request), unitOf(request)];
+  const { paths } = request.target;
+  const options = optionsOf(request);
+  const unit = unitOf(request);
   const { reloadUnit, restartUnit } = request.options;
   await assertNotPaused(context, setup, [request.target.unit ?? [], paths, reloadUnit ?? [], restartUnit ?? []].flat());
   if (unit !== undefined) assertUserUnitFlags(unit, paths, options);

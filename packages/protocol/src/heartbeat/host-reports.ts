@@ -8,6 +8,7 @@ import {
   instance,
   name,
   networkAddress,
+  programName,
   sentence,
   time,
   unitName,
@@ -136,7 +137,7 @@ export const programReport = Type.Object({
   /** A file of its unit has changed since it started, apart from secrets. `sinceMs` is on the host's clock. */
   pendingEdit: Type.Optional(
     Type.Object({
-      unit: unitName(),
+      unit: programName(),
       file: sentence(limits.placeCharacters),
       sinceMs: count(),
       onlyWarns: Type.Optional(Type.Boolean()),

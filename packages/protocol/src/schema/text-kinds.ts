@@ -54,6 +54,8 @@ export const rotated = (): TString =>
   text('name', { maxLength: limits.secretNameCharacters, pattern: `^(?:${disablings.join('|')}|[a-z0-9-]{1,64})$` });
 export const serviceIdentity = (): TString => text('name', { maxLength: 64, pattern: SERVICE_IDENTITY.source });
 export const unitName = (): TString => text('name', { maxLength: 255, pattern: '^\\w[\\w:.@\\\\-]*$' });
+/** A unit, or a Compose service as `compose:PROJECT/SERVICE`. */
+export const programName = (): TString => text('name', { maxLength: 255, pattern: '^\\w[\\w:.@/\\\\-]*$' });
 /** RFC 3339 in UTC. */
 export const time = (): TString => text('time', { maxLength: 40, pattern: '^\\d{4}-\\d\\d-\\d\\dT[0-9:.]+Z$' });
 /** Lowercase hex SHA-256. */

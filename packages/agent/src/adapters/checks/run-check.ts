@@ -28,7 +28,8 @@ interface Account {
 
 /**
  * Runs the command through the shell, with the value in `$SECRET` and in the file `$SECRET_FILE`. For a login, those
- * contain the password, and `$SECRET_USER` the user. Under systemd, it runs in a temporary unit. Elsewhere, it runs as this process's user. Its output is discarded. Never rejects.
+ * contain the password, and `$SECRET_USER` the user. Under systemd, it runs in a temporary unit. Elsewhere, it runs as
+ * this process's user. Its output is discarded. Never rejects.
  */
 export async function runCheck(check: CheckCommand, value: string, userAgent: string): Promise<RunOutcome> {
   const hasSystemd = process.getuid?.() === 0 && existsSync('/run/systemd/system');

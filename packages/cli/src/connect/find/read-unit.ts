@@ -45,8 +45,10 @@ export interface Unit {
 const MAX_FILE_BYTES = 1_048_576;
 const SEARCH_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-/** Empty for anything but a small, regular file. Any argument of a program may be passed as `path`.
- * With the `owner` of a user unit, it is also empty for a file that this user may not read. */
+/**
+ * Resolves to the content of a small, regular file, and is empty for anything else, so `path` may be any argument of a
+ * program. With the `owner` of a user unit, it is also empty for a file that this user may not read.
+ */
 export async function readIfFile({ io }: Context, path: string, owner?: Account): Promise<Buffer> {
   if (owner !== undefined) return readUserFile(owner, path);
   const found = await io.files.stat(path).catch(() => undefined);
