@@ -23,6 +23,7 @@ export function mayRead(user: User, file: Permissions, folders: readonly Permiss
 function allows({ uid, gid, mode }: Permissions, bit: number, user: User): boolean {
   // An owner can change the mode.
   if (uid === user.uid) return true;
-  const [ofGroup, ofOthers] = [(mode & (bit << 3)) !== 0, (mode & bit) !== 0];
+  const ofGroup = (mode & (bit << 3)) !== 0;
+  const ofOthers = (mode & bit) !== 0;
   return ofGroup !== ofOthers && user.isInGroup(gid) ? ofGroup : ofOthers;
 }

@@ -60,7 +60,8 @@ export function createFingerprintSearch<Sought extends Fingerprint>(
 
 function matchesAt(text: Buffer, at: number, { bytes, digest }: Fingerprint, key: Uint8Array): boolean {
   if (!isWholeWordAt(text, at, bytes)) return false;
-  const [actual, expected] = [hmacSha256(key, text.subarray(at, at + bytes)), decodeBase64url(digest)];
+  const actual = hmacSha256(key, text.subarray(at, at + bytes));
+  const expected = decodeBase64url(digest);
   return expected?.length === actual.length && timingSafeEqual(actual, expected);
 }
 

@@ -3,7 +3,9 @@
 /** `silent`: the server has sent too little in time, or nothing listens. `other`: it has closed, or sent something else. */
 export type HandshakeResult = 'tls' | 'other' | 'silent';
 
-const [ALERT, HANDSHAKE, SERVER_HELLO] = [21, 22, 2];
+const ALERT = 21;
+const HANDSHAKE = 22;
+const SERVER_HELLO = 2;
 const ALERT_BYTES = 2;
 /** The header of a record, and the first byte of its content. */
 const NEEDED_BYTES = 6;

@@ -53,7 +53,8 @@ export function findClues(
 }
 
 function describeDaemon({ name, unit, members, named }: Daemon, packages: Packages): RunningUnit {
-  const [{ files }, [first]] = [unit, members];
+  const { files } = unit;
+  const [first] = members;
   const directory = first && workingDirectory(first.pid);
   const real = (paths: readonly string[]): string[] => paths.flatMap((path) => files.realPath(path) ?? []);
   const inArguments = real(wordsIn(first?.args.join(' ') ?? '').map((word) => resolve(directory ?? '/', word)));

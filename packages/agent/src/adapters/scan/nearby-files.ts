@@ -91,7 +91,8 @@ export function* listNearbyFiles(
   const rankOf = ({ through, isGuess }: Root): number => (through ? 0 : isGuess ? 2 : 1);
   const ordered = roots.toSorted((a, b) => rankOf(a) - rankOf(b) || b.depth - a.depth);
   const distinct = [...Map.groupBy(ordered, ({ path }) => path).values()].map(([first]) => first as Root);
-  const [known, guesses] = [distinct.filter((one) => !one.isGuess), distinct.filter((one) => one.isGuess)];
+  const known = distinct.filter((one) => !one.isGuess);
+  const guesses = distinct.filter((one) => one.isGuess);
   for (const root of [...known, ...listLayerRoots(containers), ...guesses]) {
     const { container } = root;
     const isSkipped = (path: string): boolean =>

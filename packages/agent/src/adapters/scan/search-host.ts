@@ -177,7 +177,8 @@ function describeFile(place: string, rawPath: string | Buffer): Pick<TokenCopy, 
 
 /** As much as a managed file can have. */
 function readStart(path: string | Buffer): Buffer {
-  const [fd, buffer] = [openWithoutAccessTime(path, constants.O_NONBLOCK), Buffer.alloc(limits.tokenFileMaxBytes)];
+  const fd = openWithoutAccessTime(path, constants.O_NONBLOCK);
+  const buffer = Buffer.alloc(limits.tokenFileMaxBytes);
   try {
     return buffer.subarray(0, readSync(fd, buffer));
   } finally {

@@ -29,7 +29,8 @@ export function readAsUser(owner: Account, given: string, maxBytes: number): Use
   // Every step uses the one descriptor, so a link that changes meanwhile cannot lead elsewhere.
   return withDescriptor(given, PATH_ONLY, (found) => {
     const link = `/proc/self/fd/${found}`;
-    const [path, stats] = [readlinkSync(link), fstatSync(found)];
+    const path = readlinkSync(link);
+    const stats = fstatSync(found);
     if (!isReadableBy(owner, path, stats)) return undefined;
     if (!stats.isFile() || stats.size > maxBytes) return { path, stats, content: undefined };
     const buffer = Buffer.alloc(stats.size);

@@ -37,7 +37,8 @@ export async function runUserSystemctl(
   if (owner === undefined) return { kind: 'not_started', cause: 'the systemd of its user is not running' };
   const name = newSideUnitName();
   // The output includes the unit's variables, so only root may open it.
-  const [directory, outputPath] = [`/run/${name}`, `/run/${name}/output`];
+  const directory = `/run/${name}`;
+  const outputPath = `/run/${name}/output`;
   const command = [
     ...SYSTEMCTL,
     '--user',

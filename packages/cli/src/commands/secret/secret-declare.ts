@@ -45,7 +45,8 @@ export const declare: Verb = defineVerb<Declaration & YesOptions & { readonly re
     yesOption,
   ],
   run: async (context, [text], options) => {
-    const [name, declared] = [parseSecretName(text), pickDeclaration(options)];
+    const name = parseSecretName(text);
+    const declared = pickDeclaration(options);
     const revoked = options.revoked === undefined ? undefined : wholeNumber('--revoked', options.revoked, 1);
     const body = { ...declared, ...(revoked !== undefined && { revoked }) };
     if (Object.keys(body).length === 0)

@@ -25,7 +25,8 @@ export function fingerprintKeyOf(vault: Vault): Uint8Array {
 
 /** Stores the fingerprint of a leaked version, and drops the oldest ones beyond the limit. Call it before the value is destroyed. */
 export async function rememberLeaked(tx: Tx, vault: Vault, record: VersionRecord): Promise<void> {
-  const [{ secret, version }, text] = [record, textOf(record)];
+  const { secret, version } = record;
+  const text = textOf(record);
   if (text === undefined) return;
   // A damaged row must not keep a leaked version alive. The scan reports the versions of that row as unsearchable.
   const stored = (await awaitOrUnreadable(leakedTokens.find(tx, vault, secret))) ?? [];

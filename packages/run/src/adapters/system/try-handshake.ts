@@ -21,7 +21,8 @@ export function tryHandshake(to: Address, timeoutMs: number = HANDSHAKE_MS): Pro
     write: (chunk: Buffer, _encoding, done) => void socket.write(chunk, () => done()),
   });
   const client = connect({ socket: outgoing }).on('error', () => undefined);
-  let [received, hasConnected] = [Buffer.alloc(0), false];
+  let received = Buffer.alloc(0);
+  let hasConnected = false;
   socket
     .on('error', () => undefined)
     .once('connect', () => {
