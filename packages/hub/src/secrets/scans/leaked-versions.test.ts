@@ -120,7 +120,7 @@ it.each([
   await importToken(hub);
   await rotate();
   expect(await showScan(hub, 'fleet')).not.toHaveProperty('unsearchable');
-  await hub.tamper(statement);
+  hub.tamper(statement);
   hub = await hub.restart();
   await rotate();
   expect((await showScan(hub, 'fleet')).unsearchable).toEqual([{ version: 1, reason: 'no_fingerprint' }]);
@@ -149,7 +149,7 @@ it('keeps the fingerprints in a backup', async () => {
   await importToken(hub);
   await rotate();
   await round();
-  await backUp();
+  backUp();
   await rotateSecret(hub, { secret: 'master' });
   await restore();
   expect(await versionsFoundIn(OLD_TOKEN)).toEqual([1]);

@@ -132,13 +132,13 @@ describe('after a supplied value that nothing has tested', () => {
   });
 
   it('a damaged record keeps the reminder, and a confirmation repairs it', async () => {
-    await hub.tamper("update meta set value = '[]' where key = 'old_values fleet'");
+    hub.tamper("update meta set value = '[]' where key = 'old_values fleet'");
     expect([await reminded(), await rollBack()]).toEqual([[1], 'store_unreadable']);
     expect([await confirm(1), await states()]).toEqual(['done', ['1 revoked']]);
   });
 
   it('a rotation that an earlier release finished causes no reminder', async () => {
-    await hub.tamper("delete from meta where key like 'old_values %' or key like 'supplied %'");
+    hub.tamper("delete from meta where key like 'old_values %' or key like 'supplied %'");
     expect(await reminded()).toEqual([]);
   });
 });
