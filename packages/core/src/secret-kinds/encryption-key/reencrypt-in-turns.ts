@@ -44,6 +44,22 @@ export function awaitReencryption(
     .map((one) => ({ ...ofSecret, who: one.host, tokenFile: one.tokenFile, ...whyUnfinished(one, progress) }));
 }
 
+/**
+ * Returns the exclusions with which a rollback begins. If the rotation has excluded every program with data, those
+ * exclusions end, because the rollback would otherwise remove the new version without any proof.
+ */
+export function keepExclusionsInRollback(
+  participants: readonly Participant[],
+  excluded: readonly string[],
+): readonly string[] {
+  if (listReencrypters(participants, excluded).length > 0) return excluded;
+  const withData = listReencrypters(participants, []).flatMap(({ host, tokenFile }) => [
+    host,
+    serviceId(host, tokenFile),
+  ]);
+  return excluded.filter((id) => !withData.includes(id));
+}
+
 export function listReencrypters(participants: readonly Participant[], excluded: readonly string[]): OnHost[] {
   const left = new Set(excluded);
   return participants

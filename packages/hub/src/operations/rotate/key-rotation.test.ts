@@ -194,6 +194,23 @@ describe('Readable keys', () => {
     expect([await settle(), acceptedBy(a)]).toEqual(['rolled_back', [1]]);
   });
 
+  it('waits in a rollback for the only program with data, although the rotation had excluded it', async () => {
+    b.file = null;
+    await create(ENCRYPTS);
+    a.result = 'running';
+    await start();
+    await settle();
+    await excludeRotation(hub, 'key', { exclude: ['a', 'b'], reason: 'they are offline' }, operator);
+    expect(await settle([])).toBe('observe, key reencryption_missing');
+    await rollBackRotation(hub, 'key', 'a test', operator);
+    expect(await settle([])).toMatch(/^reverting, a /);
+    expect((await showRotation(hub, 'key')).rotation.excluded).toEqual(['b']);
+    a.result = 'incomplete';
+    expect([await settle(), acceptedBy(a)]).toEqual(['reverting, a old_key_needed', [2, 1]]);
+    a.result = 'passed';
+    expect(await settle()).toBe('rolled_back');
+  });
+
   it('enters no phase that removes a version unless the phase before has run --verify', async () => {
     await create(ENCRYPTS);
     await start({ auto: 'off' });

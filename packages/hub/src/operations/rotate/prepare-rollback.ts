@@ -1,9 +1,12 @@
-/** What every rollback must check after a restore. */
+/** What a rollback must check after a restore, and before it removes an encryption key. */
+
+import { keepExclusionsInRollback } from '@rollcall/core/internal/secret-kinds';
 import { assertMayOverwrite, type Rotation } from '@rollcall/core/rotation';
 import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 import { listHostsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
+import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { assertMayOverwriteKey } from '../encryption-key/guard-data.ts';
 
 /**
@@ -22,4 +25,11 @@ export async function prepareRollback(
   await assertMayChange(hub, tx, secret, { exclude: excluded, overwrite });
   await reserveLostNumbers(hub, tx, secret);
   return ahead;
+}
+
+/** Returns the rollback of an encryption key without the exclusions that would leave no program to run `--verify`. */
+export async function withProgramToVerify(hub: Using<'evidence'>, tx: Tx, rollback: Rotation): Promise<Rotation> {
+  if (rollback.excluded.length === 0) return rollback;
+  const { participants } = await viewToken(hub, tx, rollback);
+  return { ...rollback, excluded: keepExclusionsInRollback(participants, rollback.excluded) };
 }

@@ -38,7 +38,7 @@ import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { advance } from './find-step.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { forEachSecret, pollRunning } from './poll-running.ts';
-import { prepareRollback } from './prepare-rollback.ts';
+import { prepareRollback, withProgramToVerify } from './prepare-rollback.ts';
 import { reopenRotation } from './reopen-rotation.ts';
 import { storeStep } from './store-step.ts';
 
@@ -163,7 +163,9 @@ export async function rollBackRotation(
   await act(hub, id, async (tx, rotation) => {
     if (rotation.phase === 'done') return reopenRotation(hub, tx, rotation, { because: reason, actor, overwrite });
     const [kind, view] = await viewRunning(hub, tx, rotation);
-    const after = decideRollback(view.rotation, hub.clock.now(), dataNeedOf(hub, rotation.secret));
+    const need = dataNeedOf(hub, rotation.secret);
+    const decided = decideRollback(view.rotation, hub.clock.now(), need);
+    const after = need === 'declared' ? await withProgramToVerify(hub, tx, decided) : decided;
     if (after.lacksValue) return cancelRotation(hub, tx, view.rotation, actor, reason);
     assertMayReturnTo(after.from, hub.secrets.refused(after.secret));
     if (!overwrite) kind.assertMayRollBack?.(view);
