@@ -4,7 +4,7 @@
  */
 import { RollcallError } from '../../errors.ts';
 import { isHealthCheck, isOfVendor } from '../evidence/checked-services.ts';
-import type { Participant } from '../model/participant.ts';
+import { isExcluded, type Participant } from '../model/participant.ts';
 import { isEvicted } from '../model/registry.ts';
 import { isEnabled, type TokenVersion } from './disabled-versions.ts';
 
@@ -35,14 +35,34 @@ const SETTLED_VALUES = 20;
 export function evaluateOldValue(version: number, facts: OldValueFacts): OldValue['state'] {
   const { isIssuedByHand, issuerTest } = facts;
   if (issuerTest !== undefined) return issuerTest === 'refused' ? 'revoked' : 'unrevoked';
-  const participants = facts.participants.filter((one) => !isEvicted(one) && !one.isReleased);
-  const servers = participants.filter((one) => one.kind === 'service' && !one.isGone && !isHealthCheck(one));
+  const { servers, unmanaged } = listServers(facts.participants);
   if (servers.length === 0 || !servers.every((server) => rejects(server, version))) return 'unrevoked';
+  return isIssuedByHand && unmanaged.length === servers.length ? 'revoked' : 'rejected';
+}
+
+/**
+ * Returns whether any server that Rollcall does not manage rejects `version`. A rollback cannot make that server accept it
+ * again, whatever the other tests show. An excluded check does not count, because Rollcall may manage its server.
+ */
+export function isRejectedByUnmanaged(
+  version: number,
+  participants: readonly Participant[],
+  excluded: readonly string[],
+): boolean {
+  const excludedIds = new Set(excluded);
+  return listServers(participants).unmanaged.some(
+    (server) => !isExcluded(server.id, excludedIds) && rejects(server, version),
+  );
+}
+
+function listServers(all: readonly Participant[]): Record<'servers' | 'unmanaged', Participant[]> {
+  const participants = all.filter((one) => !isEvicted(one) && !one.isReleased);
+  const servers = participants.filter((one) => one.kind === 'service' && !one.isGone && !isHealthCheck(one));
   const hasSecondary = participants.some(({ tokenFiles }) => tokenFiles?.some((file) => file.hasSecondary));
   // Without a secondary, only the operator can have made a server accept two versions.
   const isUnmanaged = (server: Participant): boolean =>
     isOfVendor(server) || (server.check === 'two_versions' && !hasSecondary);
-  return isIssuedByHand && servers.every(isUnmanaged) ? 'revoked' : 'rejected';
+  return { servers, unmanaged: servers.filter(isUnmanaged) };
 }
 
 /** A server that accepts no version may only be broken. */

@@ -22,6 +22,7 @@ import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
 import { reenableOldVersion } from '../../secrets/shared-tokens/reenabling.ts';
+import { isRejectedByVendor } from '../../secrets/shared-tokens/test-old-values.ts';
 import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { findExposure } from '../../secrets/versions/exposures.ts';
@@ -59,7 +60,10 @@ export async function reopenRotation(
 }
 
 /** For `rotation status`: offers the rollback of a finished rotation if the hub would allow it. */
-export async function showReopenAction(hub: Caches, rotation: Rotation): Promise<Pick<RotationStatus, 'actions'>> {
+export async function showReopenAction(
+  hub: Using<'evidence'>,
+  rotation: Rotation,
+): Promise<Pick<RotationStatus, 'actions'>> {
   if (rotation.phase !== 'done') return {};
   // Leaves out the audit log, which is too slow to search for each status.
   const facts = await awaitOrUnreadable(readFacts(hub, hub.db, rotation));
@@ -70,7 +74,8 @@ export async function showReopenAction(hub: Caches, rotation: Rotation): Promise
   return isAllowed ? { actions: { advance: false, pause: false, rollBack: true } } : {};
 }
 
-async function readFacts(hub: Caches, db: Db, { id, secret, from }: Rotation): Promise<ReopenFacts> {
+async function readFacts(hub: Using<'evidence'>, db: Db, rotation: Rotation): Promise<ReopenFacts> {
+  const { id, secret, from } = rotation;
   const recorded = findRecorded(hub, secret, from);
   return {
     kind: await readCredentialKind(hub, db, secret),
@@ -79,7 +84,8 @@ async function readFacts(hub: Caches, db: Db, { id, secret, from }: Rotation): P
     versions: await listVersions(db, hub.vault, secret),
     isOldDestroyed: recorded?.refused === 'destroyed',
     oldExpires: hub.secrets.declaration(secret).expiries?.[from],
-    isOldRevoked: (await findOldValueState(hub, db, secret, from)) === 'revoked',
+    isOldRevoked:
+      (await findOldValueState(hub, db, secret, from)) === 'revoked' || (await isRejectedByVendor(hub, db, rotation)),
     exposures: [
       ...(recorded?.isLeaked ? [{ cause: 'leak', upTo: from } as const] : []),
       ...(await listExposures(hub, db, secret)),

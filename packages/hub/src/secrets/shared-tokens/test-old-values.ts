@@ -1,7 +1,13 @@
 /** Updates the state of old values from the tests of servers: when a rotation finishes, and afterward. */
-import { evaluateOldValue, listUnrevoked, type OldValue, type OldValueFacts } from '@rollcall/core/internal/old-values';
+import {
+  evaluateOldValue,
+  isRejectedByUnmanaged,
+  listUnrevoked,
+  type OldValue,
+  type OldValueFacts,
+} from '@rollcall/core/internal/old-values';
 import { listIssuerTests } from '@rollcall/core/internal/phase-evidence';
-import type { Participant } from '@rollcall/core/rotation';
+import type { Participant, Rotation } from '@rollcall/core/rotation';
 import { auditChange, hubActor } from '../../audit/audit.ts';
 import type { Fence } from '../../continuity/replicas/replicas.ts';
 import type { Db, Tx } from '../../database/schema.ts';
@@ -32,7 +38,7 @@ export async function recordLaterTests(hub: Deps, fence?: Fence): Promise<void> 
     // Hosts test only the versions whose values they have, and an issuer tests only in a rotation.
     const testable = listUnrevoked(values).filter(({ version }) => hub.secrets.disabled(secret).includes(version));
     if (testable.length === 0 || hub.secrets.isIssued(secret)) continue;
-    const facts = await awaitOrUnreadable(readFacts(hub, secret));
+    const facts = await awaitOrUnreadable(readFacts(hub, hub.db, secret));
     if (facts === 'unreadable') continue;
     for (const { version } of testable) {
       const state = evaluateOldValue(version, facts);
@@ -47,10 +53,16 @@ export async function recordLaterTests(hub: Deps, fence?: Fence): Promise<void> 
   }
 }
 
-async function readFacts(hub: Deps, secret: string): Promise<OldValueFacts> {
+/** Returns whether any check shows that the system which issued the old version of this finished rotation rejects it. */
+export async function isRejectedByVendor(hub: Deps, db: Db, { secret, from, excluded }: Rotation): Promise<boolean> {
+  if (!(await isIssuedByHand(hub, db, secret))) return false;
+  return isRejectedByUnmanaged(from, (await readFacts(hub, db, secret)).participants, excluded);
+}
+
+async function readFacts(hub: Deps, db: Db, secret: string): Promise<OldValueFacts> {
   const participants: Participant[] = [];
-  await observeParticipants(hub, hub.db, secret, null, (participant) => participants.push(participant));
-  return { participants, isIssuedByHand: await isIssuedByHand(hub, hub.db, secret) };
+  await observeParticipants(hub, db, secret, null, (participant) => participants.push(participant));
+  return { participants, isIssuedByHand: await isIssuedByHand(hub, db, secret) };
 }
 
 async function isIssuedByHand(hub: Deps, db: Db, secret: string): Promise<boolean> {

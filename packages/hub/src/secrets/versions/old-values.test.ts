@@ -10,6 +10,7 @@ import { createSecret } from '../../operations/manage-secrets/create-secret.ts';
 import { declareSecret } from '../../operations/manage-secrets/declare-secret.ts';
 import { enableVersion, endEnabledVersion } from '../../operations/manage-secrets/disabled-versions.ts';
 import { showSecret } from '../../operations/manage-secrets/show-secret.ts';
+import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { OLD_TOKEN, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
@@ -152,6 +153,38 @@ it('a check of the vendor blocks the disable phase until the old key is revoked'
   server = () => [2];
   await reach('done');
   expect([await states(), await rollBack()]).toEqual([['1 revoked'], 'version_revoked']);
+});
+
+it.each(['one_version', 'two_versions'])(
+  'one check of the vendor forbids the rollback, although another one has no result (%s)',
+  async (coverage) => {
+    [server, check] = [() => [1, 2], coverage];
+    await create();
+    const lost = await joinNew(hub, 'b');
+    await lost.heartbeat(hub);
+    await lost.heartbeat(hub, { body: { services: listServices().map((one) => ({ ...one, probe: null })) } });
+    await acceptUnverified(
+      hub,
+      'fleet',
+      { code: 'usage_unreported', reason: 'a test', inAdvance: true, who: ['all'] },
+      operator,
+    );
+    await rotate({ value: SECOND, expires: 'never', exclude: ['replica:local', 'b'] }, 'disable');
+    server = () => [2];
+    await reach('done');
+    expect([await reminded(), (await status()).actions, await rollBack()]).toEqual([[1], undefined, 'version_revoked']);
+  },
+);
+
+it('an excluded check does not forbid the rollback, because Rollcall may manage its server', async () => {
+  server = () => [host.tokens.get('fleet')?.send ?? 0];
+  await create();
+  const lost = await joinNew(hub, 'b');
+  await lost.heartbeat(hub);
+  await lost.heartbeat(hub, { body: { services: listServices().map((one) => ({ ...one, probe: null })) } });
+  await rotate({ value: SECOND, expires: 'never', exclude: ['replica:local', 'a/check', 'b'] });
+  await rounds(2);
+  expect(await rollBack()).toBe('done');
 });
 
 it('a server that Rollcall manages needs no reminder, and its rotation stays reversible', async () => {
