@@ -5,6 +5,7 @@ import type { EnvVariable } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { findSecrets, type Group, hasInnerPassword, isSecret } from './find-secrets.ts';
 import { readFirstText } from './first-value.ts';
+import { isPasswordHash } from './password-hashes.ts';
 import { MONTHLY, type Proposed, proposeUse } from './propose-use.ts';
 
 export interface Application {
@@ -64,6 +65,9 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
   const problem = whyUnread(variables, application);
   if (problem !== undefined) return leftOut(variables, problem);
   const first = values[group[0].name] ?? '';
+  // No caller sends a hash, so a new value in its place would lock every caller out.
+  if (isPasswordHash(first))
+    return leftOut(variables, 'The value is a password hash. Import the password itself, from the file of a client.');
   if (hasInnerPassword(first) && !urlWithPassword(first))
     return leftOut(variables, 'Write it as a URL with one host, and with %XX for special characters.');
   const database = group.find(({ system }) => system !== undefined && system !== 'other')?.system;
