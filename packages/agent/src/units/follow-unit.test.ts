@@ -148,6 +148,11 @@ describe('a connected daemon', () => {
     ]);
   });
 
+  it('asks for a restart slot for another version, even if another tool keeps reverting its file', () => {
+    const host = new Host().pass(20).switchTo(2, { isFought: true }).pass(1);
+    expect(host.report).toMatchObject({ state: 'unreloaded', problem: 'token_file_restart_waiting' });
+  });
+
   it('keeps running while its file cannot be written', () => {
     const host = inTurn().switchTo(2, { isStuck: true }).pass(60);
     expect([host.runs, host.report.state]).toEqual([[1], 'unreloaded']);

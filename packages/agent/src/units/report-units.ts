@@ -76,7 +76,9 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
   if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
   if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
-  if (file.isFought) return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
+  // The hub gives no restart slot for a drifted file, and a switch or a rollback needs one.
+  if (file.isFought && file.holding === file.wanted)
+    return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
 }
