@@ -87,7 +87,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'rotation pause': ['pauseRotation'],
   'rotation resume': ['resumeRotation'],
   'rotation exclude': ['excludeRotation'],
-  'rotation rollback': ['rollBackRotation'],
+  'rotation rollback': ['showRotation', 'showSecret', 'rollBackRotation'],
   'rotation set-deadline': ['setDeadline'],
   'rotation retire': ['retireRotation'],
   'rotation rehearse': ['startRehearsal', 'scheduleRehearsals'],

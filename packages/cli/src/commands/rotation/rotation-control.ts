@@ -3,7 +3,8 @@ import { parseExcluded } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
 import { timeOption } from '../../input/time-option.ts';
 import { formatReturnWarning, formatRotation } from '../../output/rotation.ts';
-import { defineVerb, type Verb, yesOption } from '../../verb.ts';
+import { warnOfLikelyKey } from '../../questions/likely-key.ts';
+import { type Context, defineVerb, type Verb, yesOption } from '../../verb.ts';
 import {
   chooseRunningRotation,
   excludeOption,
@@ -84,6 +85,7 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
     yesOption,
   ],
   run: async (context, [id = ''], options) => {
+    if (options.yes !== true) await warnOfLostKey(context, id);
     await context.confirm(
       `Roll ${id} back to its old version? This discards the new version. If you have revoked the old version in another system, requests will fail.`,
       options,
@@ -96,6 +98,14 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
     });
   },
 });
+
+/** Warns before the rollback of a finished rotation if its secret looks like a key. Data may need the new version by now. */
+async function warnOfLostKey(context: Context, id: string): Promise<void> {
+  const { rotation, actions } = await context.hub().call(routes.showRotation, { params: { id } });
+  if (rotation.phase !== 'done' || actions?.rollBack !== true) return;
+  const name = rotation.secret;
+  warnOfLikelyKey(context, name, await context.hub().call(routes.showSecret, { params: { name } }));
+}
 
 export const setDeadline: Verb = defineVerb<DeadlineOptions>({
   usage: 'set-deadline [rotation]',

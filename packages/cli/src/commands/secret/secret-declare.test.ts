@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { switching } from '../../fixtures/answers.fixture.ts';
+import { done, switching } from '../../fixtures/answers.fixture.ts';
 import type { Answers } from '../../fixtures/fake-operator.fixture.ts';
 import { type Given, transcript } from '../../fixtures/transcript.fixture.ts';
 
@@ -54,4 +54,15 @@ it('confirms a revocation, and fails if an older hub ignores it', async () => {
   expect(await run(line, { answers })).toMatchObject({ exit: 0, asked: [{ body: { revoked: 1 } }] });
   expect((await run(line, { answers: { declareSecret: row } })).exit).toBe(2);
   expect(await run('secret declare app --revoked old', { answers })).toMatchObject({ exit: 2, asked: [] });
+});
+
+it.each([
+  [{ likelyUse: 'encrypts' as const }, true],
+  [{}, false],
+])('warns before it asks to roll back a finished rotation of %j: %s', async (likely, warns) => {
+  const actions = { advance: false, pause: false, rollBack: true };
+  const answers = { showRotation: { ...done, actions }, showSecret: { ...row, ...likely } };
+  const run = await transcript(['rotation', 'rollback', 'app', '--reason', 'test'], { answers, terminal: ['n'] });
+  expect(run.asked.map(({ route }) => route)).toEqual(['showRotation', 'showSecret']);
+  expect(/unreadable/.test(run.stderr)).toBe(warns);
 });
