@@ -24,6 +24,7 @@ export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
     [...steps, ...leg.events].flatMap(({ details }) => textsOf(details['cutOff'] ?? details['stranded'])),
   );
   const paused = groupOf(steps.flatMap(({ details }) => textsOf(details['paused'])));
+  const healthOnly = groupOf(steps.flatMap(({ details }) => textsOf(details['healthOnly'])));
   // Earlier phases do not count, because a host that has rejoined since is searched and tested.
   const evicted =
     steps.map(readEvidence).findLast((one) => (one?.search || one?.refusals) && one.evicted.count > 0)?.evicted ??
@@ -48,6 +49,11 @@ export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
       cutOff.count > 0,
       'cut_off',
       `These hosts had not switched when the old version ended: ${listGroup(cutOff)}.`,
+    ),
+    ...gap(
+      healthOnly.count > 0,
+      'health_only',
+      `These checks also succeed with a wrong value: ${listGroup(healthOnly)}.`,
     ),
     ...gap(paused.count > 0, 'paused', `These programs were paused during the rotation: ${listGroup(paused)}.`),
     ...gap(excluded.count > 0, 'excluded', `The rotation did not wait for ${listGroup(excluded)}.`),

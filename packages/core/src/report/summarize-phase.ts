@@ -1,5 +1,6 @@
 /** Condenses the hub's view at the end of a phase for the audit log. The hub forgets that view when the rotation ends. */
 
+import { isHealthCheck } from '../rotation/evidence/checked-services.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
 import type { Unverified } from '../rotation/evidence/unverified.ts';
 import type { Blocker } from '../rotation/model/blocker.ts';
@@ -113,6 +114,11 @@ function describe(item: Unverified, secret: string): string {
     .replaceAll('{at}', toTime(item.atMs) ?? 'time unknown')
     .replaceAll('{until}', toTime(item.untilMs) ?? 'an unknown time');
   return fillIn(dated, problem, secret, item.sinceMs).toWellFormed();
+}
+
+/** Returns the services whose check also succeeds with a wrong value, so that no version was tested there. */
+export function listHealthOnly({ participants = [] }: PhaseView): string[] {
+  return participants.filter((one) => isHealthCheck(one) && !one.isGone && !one.isReleased).map(({ id }) => id);
 }
 
 /** One row for each verifier. In a large fleet, one row for the instances of a service that gave the same answer. */

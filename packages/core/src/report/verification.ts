@@ -27,17 +27,21 @@ export interface FinishedRotation extends Pick<Rotation, 'reason' | 'excluded'> 
   readonly cutOff: readonly string[];
   /** The programs that were paused at any time during the rotation, as `HOST/NAME`. */
   readonly paused?: readonly string[];
+  /** The services whose check also succeeds with a wrong value. */
+  readonly healthOnly?: readonly string[];
   /** Whether its deadline had passed when it finished. */
   readonly isPastDeadline: boolean;
   /** For the way back to a database's original login: the reasons of the first leg, which disabled the old password. */
   readonly inherited?: readonly VerificationGap[];
 }
 
+type GroupCode = 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off' | 'paused' | 'health_only';
+
 /** One reason why a rotation is not verified. The hub stores these, so a later release must still read them. */
 export type VerificationGap =
   | { readonly code: 'not_recorded' | 'rows_omitted' | 'no_service' }
   | { readonly code: 'phase_forced'; readonly phase: Phase; readonly because: string }
-  | { readonly code: 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off' | 'paused'; readonly who: Group }
+  | { readonly code: GroupCode; readonly who: Group }
   | { readonly code: 'risks'; readonly risk: string; readonly who: Group };
 
 export const NOT_RECORDED: readonly VerificationGap[] = [{ code: 'not_recorded' }];
@@ -111,6 +115,7 @@ export function findVerificationGaps(rotation: FinishedRotation): VerificationGa
   const gaps: VerificationGap[] = [
     ...(isRecorded && (refusals !== null || !hasServers) ? [] : NOT_RECORDED),
     ...(isUntested ? [{ code: 'no_service' } as const] : []),
+    ...about('health_only', groupOf(isUntested ? [] : (rotation.healthOnly ?? []))),
     ...about('paused', groupOf(rotation.paused ?? [])),
     ...listForced(rotation, phases),
     ...about('cut_off', groupOf(rotation.cutOff)),
@@ -124,7 +129,7 @@ export function findVerificationGaps(rotation: FinishedRotation): VerificationGa
   return [...new Map(gaps.map((gap) => [JSON.stringify(gap), gap])).values()];
 }
 
-function about(code: 'refusal_unseen' | 'excluded' | 'evicted' | 'cut_off' | 'paused', who: Group): VerificationGap[] {
+function about(code: GroupCode, who: Group): VerificationGap[] {
   return who.count === 0 ? [] : [{ code, who }];
 }
 

@@ -39,6 +39,11 @@ function describeGap(gap: VerificationGap, quote: Quote): { text: string; nextSt
       };
     case 'cut_off':
       return { text: `The old version was disabled before ${listNames(gap.who, quote)} had switched.` };
+    case 'health_only':
+      return {
+        text: `A check also succeeds with a wrong value, so it has tested no version: ${listNames(gap.who, quote)}.`,
+        nextStep: 'Connect that program again, with a --check that needs the secret.',
+      };
     case 'paused':
       return {
         text: `A program was paused during the rotation: ${listNames(gap.who, quote)}.`,

@@ -1,6 +1,6 @@
 /** Ends a phase of any kind of rotation, and records what the hub knew at that time. */
 
-import { type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
+import { listHealthOnly, type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
 import { toPhaseEnd } from '@rollcall/core/internal/verification';
 import {
   AUTHORITY,
@@ -51,6 +51,7 @@ export async function enterPhase<View extends ObservedRotation>(
   await hub.clock.save(tx);
   const evidence = isRehearsal(after) ? undefined : summarizePhase(view, await readContext(hub, tx, after));
   const paused = after.phase === 'done' ? listPaused(hub, after) : [];
+  const healthOnly = after.phase === 'done' ? listHealthOnly(view) : [];
   await recordRotation(hub, tx, after, actor, action, {
     ...change.details,
     out_of: phase,
@@ -58,12 +59,17 @@ export async function enterPhase<View extends ObservedRotation>(
     notProven: kind.hostsBehind(view),
     ...(cutOff.length === 0 ? {} : { cutOff }),
     ...(paused.length === 0 ? {} : { paused }),
+    ...(healthOnly.length === 0 ? {} : { healthOnly }),
     ...describeUnverified(view),
     ...(evidence && { evidence }),
   });
   if (evidence === undefined) return;
   const end = toPhaseEnd({ phase, next: after.phase, because }, evidence);
-  await recordPhaseEnd(hub, tx, after, end, async () => ({ ...(await readLeftBehind(hub, tx, change)), paused }));
+  await recordPhaseEnd(hub, tx, after, end, async () => ({
+    ...(await readLeftBehind(hub, tx, change)),
+    paused,
+    healthOnly,
+  }));
 }
 
 /** Returns the hosts that the rotation has locked out, and the participants for which it did not wait. */

@@ -35,7 +35,7 @@ export async function recordPhaseEnd(
   tx: Tx,
   after: Rotation,
   end: PhaseEnd,
-  readLeftBehind: () => Promise<Pick<FinishedRotation, 'cutOff' | 'excluded' | 'paused'>>,
+  readLeftBehind: () => Promise<Pick<FinishedRotation, 'cutOff' | 'excluded' | 'paused' | 'healthOnly'>>,
 ): Promise<void> {
   const { id, reason, secret } = after;
   if (after.phase === 'reverting' || after.phase === 'withdrawing' || after.phase === 'rolled_back') {
