@@ -1,6 +1,7 @@
 /** What the rollback of a finished rotation waits for before callers return to the old version. */
 import type { KindProfile } from '../../secret-kinds/profile.ts';
 import { acceptsOneVersion } from '../evidence/checked-services.ts';
+import { hostOfParticipant } from '../evidence/turnover.ts';
 import type { Blocker } from '../model/blocker.ts';
 import type { Participant, TokenFileState } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
@@ -17,7 +18,7 @@ export function findReenablingBlockers(
 ): readonly Blocker[] {
   const { secret, from, phaseStartedAtMs } = rotation;
   // Every holder of a key reads what the others write.
-  const reloaded = isSent ? everyPossibleVerifierReloaded(rotation) : everyTokenFileReloaded(rotation);
+  const reloaded = isSent ? everyPossibleVerifierReloaded(rotation, participants) : everyTokenFileReloaded(rotation);
   return sortBlockers([
     ...checkRequirements(rotation, participants, [everyVerifierAcceptsOld(rotation), reloaded]),
     { who: secret, code: 'return_pending', version: from, sinceMs: phaseStartedAtMs },
@@ -47,15 +48,25 @@ function everyVerifierAcceptsOld(rotation: Rotation): Requirement<Participant> {
 
 /**
  * Like `everyTokenFileReloaded`, but skips programs that only send the token, if they have failed or their host is offline.
- * The rejected version may be why they fail, and they must not delay the repair of the others.
+ * The rejected version may be why they fail, and they must not delay the repair of the others. A paused program on the host of
+ * a tested server is not skipped, because it may be that server, and would keep the new version.
  */
-function everyPossibleVerifierReloaded(rotation: Rotation): Requirement<Participant> {
+function everyPossibleVerifierReloaded(
+  rotation: Rotation,
+  participants: readonly Participant[],
+): Requirement<Participant> {
   const reloaded = everyTokenFileReloaded(rotation);
+  const withServer = new Set(
+    participants.filter(({ kind }) => kind === 'service').map(({ id }) => hostOfParticipant(id)),
+  );
   return {
     ...reloaded,
     findMissing: (host) => {
       const isAwaited = (file: TokenFileState): boolean =>
-        file.checksTokens !== false || file.hasSecondary === true || (host.fresh && !hasFailed(file));
+        file.checksTokens !== false ||
+        file.hasSecondary === true ||
+        (file.problem === 'service_paused' && withServer.has(host.id)) ||
+        (host.fresh && !hasFailed(file));
       return reloaded.findMissing({ ...host, tokenFiles: host.tokenFiles?.filter(isAwaited) ?? null });
     },
   };

@@ -33,35 +33,40 @@ const SETTLED_VALUES = 20;
 
 /** Returns what the latest tests show about the value of the disabled `version`. */
 export function evaluateOldValue(version: number, facts: OldValueFacts): OldValue['state'] {
-  const { isIssuedByHand, issuerTest } = facts;
+  const { issuerTest } = facts;
   if (issuerTest !== undefined) return issuerTest === 'refused' ? 'revoked' : 'unrevoked';
-  const { servers, unmanaged } = listServers(facts.participants);
+  const { servers, unmanaged } = listServers(facts);
   if (servers.length === 0 || !servers.every((server) => rejects(server, version))) return 'unrevoked';
-  return isIssuedByHand && unmanaged.length === servers.length ? 'revoked' : 'rejected';
+  return unmanaged.length === servers.length ? 'revoked' : 'rejected';
 }
 
 /**
  * Returns whether any server that Rollcall does not manage rejects `version`. A rollback cannot make that server accept it
  * again, whatever the other tests show. An excluded check does not count, because Rollcall may manage its server.
  */
-export function isRejectedByUnmanaged(
-  version: number,
-  participants: readonly Participant[],
-  excluded: readonly string[],
-): boolean {
+export function isRejectedByUnmanaged(version: number, facts: OldValueFacts, excluded: readonly string[]): boolean {
   const excludedIds = new Set(excluded);
-  return listServers(participants).unmanaged.some(
-    (server) => !isExcluded(server.id, excludedIds) && rejects(server, version),
-  );
+  return listServers(facts).unmanaged.some((server) => !isExcluded(server.id, excludedIds) && rejects(server, version));
 }
 
-function listServers(all: readonly Participant[]): Record<'servers' | 'unmanaged', Participant[]> {
+function listServers({
+  participants: all,
+  isIssuedByHand,
+}: OldValueFacts): Record<'servers' | 'unmanaged', Participant[]> {
   const participants = all.filter((one) => !isEvicted(one) && !one.isReleased);
   const servers = participants.filter((one) => one.kind === 'service' && !one.isGone && !isHealthCheck(one));
   const hasSecondary = participants.some(({ tokenFiles }) => tokenFiles?.some((file) => file.hasSecondary));
-  // Without a secondary, only the operator can have made a server accept two versions.
+  // A check on a client may reach a front or a library, which accepts the versions that Rollcall gives it.
+  const hasOwnVerifier =
+    servers.some(({ check }) => check === undefined || check === 'front') ||
+    participants.some(
+      ({ verifies, kind, tokenFiles }) =>
+        (kind === 'host' && verifies) || tokenFiles?.some((file) => file.checksTokens),
+    );
+  // Otherwise, only the operator can have made a server accept two versions.
+  const mayBeManaged = hasSecondary || (hasOwnVerifier && !isIssuedByHand);
   const isUnmanaged = (server: Participant): boolean =>
-    isOfVendor(server) || (server.check === 'two_versions' && !hasSecondary);
+    isOfVendor(server) || (server.check === 'two_versions' && !mayBeManaged);
   return { servers, unmanaged: servers.filter(isUnmanaged) };
 }
 

@@ -22,7 +22,7 @@ import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
 import { reenableOldVersion } from '../../secrets/shared-tokens/reenabling.ts';
-import { isRejectedByVendor } from '../../secrets/shared-tokens/test-old-values.ts';
+import { isRevokedAtServer } from '../../secrets/shared-tokens/test-old-values.ts';
 import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { findExposure } from '../../secrets/versions/exposures.ts';
@@ -85,7 +85,7 @@ async function readFacts(hub: Using<'evidence'>, db: Db, rotation: Rotation): Pr
     isOldDestroyed: recorded?.refused === 'destroyed',
     oldExpires: hub.secrets.declaration(secret).expiries?.[from],
     isOldRevoked:
-      (await findOldValueState(hub, db, secret, from)) === 'revoked' || (await isRejectedByVendor(hub, db, rotation)),
+      (await findOldValueState(hub, db, secret, from)) === 'revoked' || (await isRevokedAtServer(hub, db, rotation)),
     exposures: [
       ...(recorded?.isLeaked ? [{ cause: 'leak', upTo: from } as const] : []),
       ...(await listExposures(hub, db, secret)),

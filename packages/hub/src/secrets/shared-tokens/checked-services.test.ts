@@ -350,6 +350,15 @@ describe('a finished rotation', () => {
     expect(await announced()).toMatch(/^The rotation of fleet is done\. It is not verified\. No server was tested/);
   });
 
+  it('is not verified if the check of a second server also succeeds with a wrong value', async () => {
+    hosts.push(await joinNew(hub, 'node-2'));
+    const mixed: Server = (host) => (host === hosts[0] ? quiet : healthOnly)(host);
+    await start(mixed);
+    await finish(mixed);
+    await expectReasons('health_only');
+    expect(await announced()).toContain('node-2');
+  });
+
   it('is verified if the accepted risk concerns only callers', async () => {
     const uncounted: Server = (host) => ({ ...quiet(host), usage: null });
     await start(uncounted);
@@ -477,7 +486,35 @@ describe('a finished rotation', () => {
     expect(await reasons()).toEqual(['not_recorded']);
   });
 
+  it('is not rolled back to a version that the operator has removed from a server', async () => {
+    await reachObserve();
+    await finish(quiet);
+    expect((await showRotation(hub, 'fleet')).actions?.rollBack).not.toBe(true);
+    await expect(rollBackRotation(hub, 'fleet', 'a test', operator)).rejects.toMatchObject({ code: 'version_revoked' });
+    fileNotes = { hasSecondary: true };
+    await rounds(1, quiet);
+    await rollBackRotation(hub, 'fleet', 'a test', operator);
+    expect(await phase()).toBe('reverting');
+  });
+
+  it('returns no caller while a server with one version is paused', async () => {
+    hosts.push(await joinNew(hub, 'node-2'));
+    await start(oneVersion);
+    await rounds(3, oneVersion);
+    await accept('one_version');
+    await finish(oneVersion);
+    paused = hosts.slice(0, 1);
+    await rounds(1, oneVersion);
+    await rollBackRotation(hub, 'fleet', 'a test', operator);
+    await rounds(6, oneVersion);
+    expect(sentVersions()).toEqual([2, 2]);
+    paused = [];
+    await rounds(6, oneVersion);
+    expect(sentVersions()).toEqual([1, 1]);
+  });
+
   it('has no result once it is rolled back', async () => {
+    fileNotes = { hasSecondary: true };
     await reachObserve();
     await finish(quiet);
     await rollBackRotation(hub, 'fleet', 'a test', operator);

@@ -53,10 +53,9 @@ export async function recordLaterTests(hub: Deps, fence?: Fence): Promise<void> 
   }
 }
 
-/** Returns whether any check shows that the system which issued the old version of this finished rotation rejects it. */
-export async function isRejectedByVendor(hub: Deps, db: Db, { secret, from, excluded }: Rotation): Promise<boolean> {
-  if (!(await isIssuedByHand(hub, db, secret))) return false;
-  return isRejectedByUnmanaged(from, (await readFacts(hub, db, secret)).participants, excluded);
+/** Returns whether any check shows that a server which Rollcall does not manage rejects the old version of this finished rotation. */
+export async function isRevokedAtServer(hub: Deps, db: Db, { secret, from, excluded }: Rotation): Promise<boolean> {
+  return isRejectedByUnmanaged(from, await readFacts(hub, db, secret), excluded);
 }
 
 async function readFacts(hub: Deps, db: Db, secret: string): Promise<OldValueFacts> {
