@@ -175,7 +175,8 @@ function windowField(status: RotationStatus, view: View): Field {
 }
 
 /** The agent does not repeat a check by itself. */
-const CHECK_AGAIN = '. After you have changed the server, run `rollcall service check` on that host.';
+const CHECK_AGAIN =
+  '. After you have changed the server, run `rollcall service check` on that host. If you need the new value for that, roll this rotation back, and start another with --value-file.';
 
 /** Who is left behind, and why the rotation is paused. */
 function formatExceptions(status: RotationStatus, view: View): Field[] {

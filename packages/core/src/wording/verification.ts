@@ -13,7 +13,8 @@ type Quote = (word: string) => string;
 
 const NAMES_IN_TEXT = 3;
 const DEADLINES: ReadonlySet<string> = new Set(['deadline', 'deadline_near', 'window_closed']);
-const CONNECT = 'Before the next rotation, connect the server with `rollcall service connect UNIT --check COMMAND`.';
+const CONNECT =
+  'Before the next rotation, add a test with `rollcall service connect UNIT --check COMMAND`. Name the server, or a client if the server keeps only a hash.';
 
 /** Returns the result in the form that the API shows. */
 export function describeVerification(gaps: readonly VerificationGap[], quote: Quote = (word) => word): Verification {
