@@ -172,14 +172,18 @@ describe('other kinds', () => {
 describe('the words', () => {
   it('name the first participants, and count the others', () => {
     const who = groupOf(['a', 'b/api', 'c', 'd', 'e']);
-    expect(describeVerification([{ code: 'excluded', who }], (word) => `<${word}>`)).toMatchObject({
+    expect(describeVerification('fleet', [{ code: 'excluded', who }], (word) => `<${word}>`)).toMatchObject({
       verified: false,
       reasons: [{ code: 'excluded', text: 'The rotation did not wait for <a>, <api on b>, <c> and 2 more.' }],
     });
   });
 
   it('keep a reason that a later release has stored', () => {
-    const { verified, reasons } = describeVerification([{ code: 'later_reason' } as unknown as VerificationGap]);
+    const risk = { code: 'risks', risk: 'list_missing', who: { names: ['a'], count: 1 } } as const;
+    expect(describeVerification('fleet', [risk]).reasons[0]?.nextStep).toContain('`rollcall rotation plan fleet`');
+    const { verified, reasons } = describeVerification('fleet', [
+      { code: 'later_reason' } as unknown as VerificationGap,
+    ]);
     expect([verified, reasons[0]?.code]).toEqual([false, 'later_reason']);
   });
 });

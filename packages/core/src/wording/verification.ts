@@ -1,6 +1,7 @@
 /** The sentences that say why a finished rotation is not verified. */
 import type { Group } from '../report/phase-evidence.ts';
 import type { VerificationGap } from '../report/verification.ts';
+import { citeCommand } from './fix.ts';
 import { nameOf } from './problems.ts';
 
 export interface Verification {
@@ -17,11 +18,18 @@ const CONNECT =
   'Before the next rotation, add a test with `rollcall service connect UNIT --check COMMAND`. Name the server, or a client if the server keeps only a hash.';
 
 /** Returns the result in the form that the API shows. */
-export function describeVerification(gaps: readonly VerificationGap[], quote: Quote = (word) => word): Verification {
-  return { verified: gaps.length === 0, reasons: gaps.map((gap) => ({ code: gap.code, ...describeGap(gap, quote) })) };
+export function describeVerification(
+  secret: string,
+  gaps: readonly VerificationGap[],
+  quote: Quote = (word) => word,
+): Verification {
+  return {
+    verified: gaps.length === 0,
+    reasons: gaps.map((gap) => ({ code: gap.code, ...describeGap(secret, gap, quote) })),
+  };
 }
 
-function describeGap(gap: VerificationGap, quote: Quote): { text: string; nextStep?: string } {
+function describeGap(secret: string, gap: VerificationGap, quote: Quote): { text: string; nextStep?: string } {
   switch (gap.code) {
     case 'not_recorded':
       return {
@@ -71,7 +79,7 @@ function describeGap(gap: VerificationGap, quote: Quote): { text: string; nextSt
         nextStep:
           gap.risk === 'probe_missing' || gap.risk === 'no_service'
             ? CONNECT
-            : 'To see how to remove the risk, run `rollcall rotation plan SECRET`.',
+            : `To see how to remove the risk, run ${citeCommand('rotation plan', secret)}.`,
       };
     default:
       // A later release has stored this reason.

@@ -114,7 +114,10 @@ async function describeRotation(
   // The second leg announces the end. After a leak the first leg does too, because it disables the leaked version.
   if (hasWayBack && rotation.reason !== 'leak') return cutOff;
   const end = describeEnd(rotation, hasWayBack);
-  return [...cutOff, rotation.phase === 'done' ? withVerification(end, await readGaps(hub, hub.db, rotation.id)) : end];
+  return [
+    ...cutOff,
+    rotation.phase === 'done' ? withVerification(rotation.secret, end, await readGaps(hub, hub.db, rotation.id)) : end,
+  ];
 }
 
 function describeCutOff(rotation: Rotation, hosts: readonly string[]): Notice[] {
@@ -132,10 +135,10 @@ function describeEnd(rotation: Rotation, hasWayBack: boolean): Notice {
 }
 
 /** The text has only the first reason, because a chat message must stay short. */
-function withVerification(end: Notice, gaps: readonly VerificationGap[]): Notice {
-  const [first] = describeVerification(gaps, (word) => toNames([word])).reasons;
+function withVerification(secret: string, end: Notice, gaps: readonly VerificationGap[]): Notice {
+  const [first] = describeVerification(secret, gaps, (word) => toNames([word])).reasons;
   const result = first === undefined ? 'It is verified.' : `It is not verified. ${first.text}`;
-  const verification = describeVerification(gaps.slice(0, LISTED_ITEMS));
+  const verification = describeVerification(secret, gaps.slice(0, LISTED_ITEMS));
   return { ...end, text: `${end.text} ${result}`, data: { ...end.data, verification } };
 }
 

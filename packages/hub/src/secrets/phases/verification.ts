@@ -76,7 +76,7 @@ function gapsOf(stored: Readable<Stored> | undefined): readonly VerificationGap[
 /** The field for `rotation status`. It is absent unless the rotation is done. */
 export async function showVerification(hub: Basics, rotation: Rotation): Promise<Pick<RotationStatus, 'verification'>> {
   if (rotation.phase !== 'done') return {};
-  return { verification: describeVerification(await readGaps(hub, hub.db, rotation.id)) };
+  return { verification: describeVerification(rotation.secret, await readGaps(hub, hub.db, rotation.id)) };
 }
 
 /** Returns the ids of those rotations that are verified. */
@@ -95,6 +95,9 @@ export async function listVerifications({
   const ids = rotations.map(({ id }) => id);
   const stored = new Map(await verifications.list(db, vault, ids));
   return new Map(
-    rotations.map(({ id, secret }) => [secret, { rotation: id, ...describeVerification(gapsOf(stored.get(id))) }]),
+    rotations.map(({ id, secret }) => [
+      secret,
+      { rotation: id, ...describeVerification(secret, gapsOf(stored.get(id))) },
+    ]),
   );
 }

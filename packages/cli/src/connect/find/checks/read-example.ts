@@ -35,7 +35,8 @@ export function readExample(text: string): Example | string {
   }
   if (addresses.some((one) => /^https:/i.test(one))) return 'Write the address at which the program has no TLS.';
   const [found, port, target = '/'] = (addresses.length === 1 && ADDRESS.exec(addresses[0] ?? '')) || [];
-  if (found === undefined || !/[/:]/.test(found)) return 'It needs one path, such as /api/items.';
+  if (found === undefined || !/[/:]/.test(found))
+    return 'It needs one path, such as /api/items. A command other than curl must contain "$SECRET_FILE".';
   const [path = '', query = ''] = target.split(/\?(.*)/);
   if (/\b(?:TOKEN|JWT|HMAC)\b/.test(path)) return 'Rollcall cannot replace a secret in the path itself.';
   const marked = [...spots, ...pairsOf('queryParameter', query, '&')].filter(([, , value]) => MARK.test(value));
