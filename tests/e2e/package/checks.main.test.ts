@@ -188,6 +188,31 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect(await server.ask(next)).toBe('200');
   });
 
+  it('that the operator changes by hand keeps its callers until it has the old value again', async () => {
+    const server = await deploy('manual', { settings: '' });
+    const next = hash('sha256', 'the next password').slice(0, 40);
+    const check = `sed "s/^/X-Token: /" "$SECRET_FILE" | curl -fsS -H @- ${server.url}`;
+    const setByHand = (value: string) =>
+      machine.run(`echo TOKEN=${value} > /srv/manual.conf; systemctl reload manual; sleep 1
+        rollcall service check caller-env-check || true`);
+    await machine.run(`umask 077; cp ${server.file} /etc/caller.env; mv ${server.file} /srv/manual.conf; ln -s /srv/manual.conf ${server.file}
+      echo ${next} > next-password; rollcall service connect /etc/caller.env --check '${check}' --yes
+      rollcall rotation accept manual reader_unconnected --for all --reason 'I change it by hand'
+      rollcall rotation start manual --value-file next-password --auto all`);
+    await eventually(`${server.status} --json | grep one_version`);
+    await machine.run('rollcall rotation accept manual one_version --for all --reason test');
+    await eventually(`grep ${next} /etc/caller.env`);
+    await setByHand(next);
+    await server.finished();
+
+    await machine.run('rollcall rotation rollback manual --reason test --yes');
+    await eventually(`${server.status} --json | grep old_version_not_restored`);
+    expect(await machine.run('sleep 5; cat /etc/caller.env')).toBe(`TOKEN=${next}`);
+    await setByHand(server.first);
+    await eventually(`grep ${server.first} /etc/caller.env`);
+    expect(await server.ask(server.first)).toBe('200');
+  });
+
   it('that answers only POST rotates behind a front that sends that method', async () => {
     const server = await deploy('inbox', { quirk: 'post-only', settings: '' });
     const post = (token: string) =>

@@ -100,6 +100,9 @@ export const hosts: Ledger = {
   no_service: rotation,
   probe_missing: probed,
   one_version: checks('stops a rotation with one_version until it is connected with a secondary'),
+  old_version_not_restored: checks(
+    'that the operator changes by hand keeps its callers until it has the old value again',
+  ),
   old_version_counted: checks('keeps the old version while its counter rises, and while the counter cannot be read'),
   service_missing: hub('still blocks the rotation (%s)'),
   service_not_probed: service,

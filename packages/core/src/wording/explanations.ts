@@ -299,6 +299,10 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
     'The hub was restored, and hosts that joined the pool after the backup may still return.',
     'Wait until {until}. If all running hosts are back, run `rollcall pool expire {place}`.',
   ],
+  old_version_not_restored: [
+    'You supplied the new value, so you may also have given it to this server. Its check has not shown that it accepts {version} again.',
+    'Give the server the old value, and run `rollcall service check` on {host}. If the server reads a file that Rollcall manages, continue without that test: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
+  ],
   return_pending: [
     'Callers still send the new version, because servers must accept {version} again first.',
     'Wait: callers return by themselves once nothing else blocks the rollback.',

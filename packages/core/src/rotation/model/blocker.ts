@@ -64,6 +64,7 @@ export type BlockerCode =
   | 'any_token_accepted'
   | 'version_rejected'
   | 'version_accepted'
+  | 'old_version_not_restored'
   | 'usage_unknown'
   | 'old_version_used'
   | 'old_version_counted'

@@ -10,17 +10,21 @@ import { checkRequirements, type Requirement } from '../requirements/check-requi
 import { sortBlockers } from '../requirements/find-blockers.ts';
 import { everyTokenFileReloaded, everyVerifierAcceptsBoth } from '../requirements/token-requirements.ts';
 
-/** Lists who does not accept the old version yet. Always includes `return_pending`, so the phase cannot end in this step. */
+/**
+ * Lists who does not accept the old version yet. Always includes `return_pending`, so the phase cannot end in this step.
+ * `wasSupplied`: an operator has supplied the new value.
+ */
 export function findReenablingBlockers(
   { isSent }: Pick<KindProfile, 'isSent'>,
   rotation: Rotation,
   participants: readonly Participant[],
+  wasSupplied: boolean,
 ): readonly Blocker[] {
   const { secret, from, phaseStartedAtMs } = rotation;
   // Every holder of a key reads what the others write.
   const reloaded = isSent ? everyPossibleVerifierReloaded(rotation, participants) : everyTokenFileReloaded(rotation);
   return sortBlockers([
-    ...checkRequirements(rotation, participants, [everyVerifierAcceptsOld(rotation), reloaded]),
+    ...checkRequirements(rotation, participants, [everyVerifierAcceptsOld(rotation, wasSupplied), reloaded]),
     { who: secret, code: 'return_pending', version: from, sinceMs: phaseStartedAtMs },
   ]);
 }
@@ -31,13 +35,17 @@ export function mayCallersReturn({ pausedBecause }: Rotation, blockers: readonly
 }
 
 /** Tests only the old version, because a verifier that never learned the new one may be the reason for the rollback. */
-function everyVerifierAcceptsOld(rotation: Rotation): Requirement<Participant> {
+function everyVerifierAcceptsOld(rotation: Rotation, wasSupplied: boolean): Requirement<Participant> {
   const { from } = rotation;
   const probed = everyVerifierAcceptsBoth({ ...rotation, to: from });
   return {
     ...probed,
     findMissing: (verifier) => {
-      // Such a server gets the old version only when its host returns.
+      // An operator who knew the new value may have set it on the server, which then gets no version from Rollcall.
+      const mayBeSetByHand = wasSupplied && verifier.check === 'one_version';
+      if (mayBeSetByHand && !verifier.probe?.accepts.includes(from))
+        return { code: 'old_version_not_restored', version: from };
+      // Otherwise such a server gets the old version only when its host returns.
       if (acceptsOneVersion(verifier)) return null;
       // A check sends the older of two versions only to a server with a secondary, so a missing result is no rejection.
       const hasCheckPassed = verifier.check !== undefined && verifier.probe?.refuses.includes(from) === false;

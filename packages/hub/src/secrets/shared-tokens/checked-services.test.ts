@@ -1,6 +1,6 @@
 /** Rotations of a shared token whose servers are tested by check commands, from the heartbeat to the phase. */
 
-import { encodeHex, utf8 } from '@rollcall/core/bytes';
+import { encodeBase64url, encodeHex, utf8 } from '@rollcall/core/bytes';
 import { deriveProofKey } from '@rollcall/core/internal/proofs';
 import { deriveReport, RecordSelection } from '@rollcall/core/internal/report';
 import { tokenFileDigest } from '@rollcall/core/keys';
@@ -495,6 +495,28 @@ describe('a finished rotation', () => {
     await rounds(1, quiet);
     await rollBackRotation(hub, 'fleet', 'a test', operator);
     expect(await phase()).toBe('reverting');
+  });
+
+  it('that had a supplied value returns its callers once the check of a server with one version is excluded', async () => {
+    await importToken(hub);
+    await rounds(3, oneVersion);
+    await rotateSecret(hub, {
+      secret: 'fleet',
+      auto: 'to_disable',
+      value: encodeBase64url(utf8('q7Lw2Zr9Tb4Xn6Vc1Hd8Kf3MuY5pS0eA')),
+    });
+    await rounds(3, oneVersion);
+    await accept('one_version');
+    await finish(oneVersion);
+    await rollBackRotation(hub, 'fleet', 'a test', operator);
+    await rounds(6, oneVersion);
+    expect([sentVersions(), await blockers()]).toEqual([
+      [2],
+      ['fleet return_pending', 'node-1/check old_version_not_restored'],
+    ]);
+    await excludeRotation(hub, 'fleet', { exclude: ['node-1/check'], reason: 'it reads a managed file' }, operator);
+    await rounds(3, oneVersion);
+    expect(sentVersions()).toEqual([1]);
   });
 
   it('returns no caller while a server with one version is paused', async () => {

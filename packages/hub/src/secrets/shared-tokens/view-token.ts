@@ -24,6 +24,7 @@ import type { Counterpart } from '../kinds/counterpart.ts';
 import { readCounterpart } from '../kinds/read-kind.ts';
 import { listAcceptances } from '../rotation/acceptances.ts';
 import { kindOfSecret } from '../versions/live-kind.ts';
+import { wasSupplied } from '../versions/old-values.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { allowForTurnover, describeTurnover } from './departed-evidence.ts';
 import { callersOfVersion, type JudgedCallers, judgeCallers } from './judge-callers.ts';
@@ -52,7 +53,7 @@ export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotati
   const evidence = await readEvidence(hub, db, rotation.secret, rotation);
   const { kind, counterpart, participants, callersBehind, excused } = evidence;
   if (rotation.phase === 'reverting' && isReenabling(rotation, await findCurrentVersion(hub, db, rotation.secret))) {
-    const blockers = findReenablingBlockers(kind, rotation, participants);
+    const blockers = findReenablingBlockers(kind, rotation, participants, await wasSupplied(hub, db, rotation));
     return {
       kind,
       counterpart,
