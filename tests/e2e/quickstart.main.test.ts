@@ -168,7 +168,9 @@ async function startDaemon(machine: string, command: string): Promise<void> {
     env: { PATH: `${shell.dir}:${process.env['PATH']}`, ROLLCALL_SCAN_PROCESSES: String(process.pid) },
     stdio: 'ignore',
   });
-  await expect.poll(() => call(ports.get(machine)?.outer, OLD_TOKEN), { timeout: 60_000 }).toBe(200);
+  // The hub may learn of this call after the rotation has started, so it needs the name of a caller that switches.
+  const ask = () => call(ports.get(machine)?.outer, OLD_TOKEN, '/nodes', `${machine}-user/1`);
+  await expect.poll(ask, { timeout: 60_000 }).toBe(200);
 }
 
 /** Each request makes a daemon call its peer, with the token that the daemon was started with. */

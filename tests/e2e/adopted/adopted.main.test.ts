@@ -124,7 +124,8 @@ describe.skipIf(!hasHelm)('adopted Secrets', () => {
     expect(await team.fleet.rollcall('secret', 'import', 'login', ...from, '--issuer', 'k8s')).toMatchObject({
       code: 0,
     });
-    expect(await team.untilEvent('login', /^Adopted/)).toContain('POSTGRES_USER, POSTGRES_PASSWORD');
+    // The import can reach the agent before the patch does, which adds an earlier Event for the password alone.
+    expect(await team.untilEvent('login', /^Adopted.*POSTGRES_USER/)).toContain('POSTGRES_USER, POSTGRES_PASSWORD');
   });
 
   it('do not count as switched while one cannot be written', async () => {
