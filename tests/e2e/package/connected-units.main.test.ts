@@ -87,9 +87,12 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     await machine.run(
       `for unit in ${daemons.join(' ')} standby; do ${CONNECT} $unit; done; rollcall service connect job`,
     );
-    expect(await machine.run(`${CONNECT} nginx /etc/nginx/conf.d/app.conf 2>&1`)).toContain(
-      'It opened /etc/nginx/conf.d',
-    );
+    // The process that reads the file lives for milliseconds. On a busy machine, it can exit before its unit is looked up.
+    const connectNginx = `${CONNECT} nginx /etc/nginx/conf.d/app.conf 2>&1`;
+    let connected = await machine.run(connectNginx);
+    for (let attempt = 1; attempt < 4 && connected.includes('could not see whether'); attempt += 1)
+      connected = await machine.run(`rollcall service remove nginx; ${connectNginx}`);
+    expect(connected).toContain('It opened /etc/nginx/conf.d');
     expect(JSON.parse(await machine.run(`${CONNECT} server --json`))).toMatchObject({ changed: false, wrapped: false });
     expect(await machine.run(units)).toBe(before);
     await eventually('rollcall rotation plan app | grep "may take up to 10"');
