@@ -1,4 +1,5 @@
 /** A wrapper chooses the variables that follow a secret when it starts, so a later `--skip` must not pass it by. */
+import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { type Child, mainFile, startChild } from '../harness/child.ts';
@@ -42,6 +43,12 @@ it.each([{ name: 'this release', commit: undefined }, ...released])(
     await wrapper.kill('SIGTERM');
     expect(await connect('--skip', 'BACKUP_TOKEN')).toMatchObject({ code: 0 });
 
+    // The agent tells wrappers of the skip shortly after the command has returned.
+    const readShared = () =>
+      globSync(`${at.dir}/**/*.earlier`)
+        .map((path) => readFileSync(path, 'utf8'))
+        .join();
+    await expect.poll(readShared, WAIT).toContain('"left":["BACKUP_TOKEN"]');
     // This wrapper knows of the skip, so it is no obstacle to another change.
     await run(mainFile);
     expect(await connect('--reload-command', '/bin/true')).toMatchObject({ code: 0 });
