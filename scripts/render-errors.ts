@@ -11,6 +11,7 @@ interface ErrorRow {
 /** The files that define the errors, relative to the repository. */
 export const errorSources: readonly string[] = [
   'requests',
+  'command-line',
   'values',
   'trust',
   'rotation',

@@ -5,6 +5,7 @@ import { adoptionRows } from './adoption.ts';
 import { agentRows } from './agent.ts';
 import { backupRows } from './backups.ts';
 import { checkRows } from './checks.ts';
+import { commandLineRows } from './command-line.ts';
 import { connectRows } from './connect.ts';
 import { hubRows } from './hub.ts';
 import { identityRows } from './identities.ts';
@@ -28,6 +29,7 @@ import { upgradeRows } from './upgrades.ts';
 import { valueRows } from './values.ts';
 
 type Rows = typeof requestRows &
+  typeof commandLineRows &
   typeof valueRows &
   typeof trustRows &
   typeof rotationRows &
@@ -56,6 +58,7 @@ type Rows = typeof requestRows &
 
 export const rows: Rows = {
   ...requestRows,
+  ...commandLineRows,
   ...valueRows,
   ...trustRows,
   ...rotationRows,
