@@ -148,9 +148,11 @@ describe('a connected daemon', () => {
     ]);
   });
 
-  it('asks for a restart slot for another version, even if another tool keeps reverting its file', () => {
+  it('restarts in its slot for another version, even if another tool keeps reverting its file', () => {
     const host = new Host().pass(20).switchTo(2, { isFought: true }).pass(1);
     expect(host.report).toMatchObject({ state: 'unreloaded', problem: 'token_file_restart_waiting' });
+    const granted = inTurn().switchTo(2, { isFought: true }).pass(40);
+    expect([granted.runs, granted.report.state]).toEqual([[1, 2], 'reloaded']);
   });
 
   it('keeps running while its file cannot be written', () => {

@@ -77,8 +77,8 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
   if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
   // The hub gives no restart slot for a drifted file, and a switch or a rollback needs one.
-  if (file.isFought && file.holding === file.wanted)
-    return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
+  const isChanging = programs.some((one) => one.isBehind || one.state === 'restarting');
+  if (file.isFought && !isChanging) return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
 }

@@ -87,7 +87,9 @@ export function hasLoaded({ run }: UnitMemory, { name, holding, writes }: UnitFi
 export function isBehind(memory: UnitMemory, file: UnitFile): boolean {
   if (memory.run === undefined) return memory.failure !== undefined;
   if (file.holding !== file.wanted && !file.isStuck) return true;
-  return !hasLoaded(memory, file) && !file.isFought && !(file.isStuck && file.writes === undefined);
+  // The limit on restarts applies to repairs. A switch or a rollback to another version always gets its restart.
+  const isOnlyRepaired = memory.run.loaded[file.name]?.holding === file.holding;
+  return !hasLoaded(memory, file) && !(file.isFought && isOnlyRepaired) && !(file.isStuck && file.writes === undefined);
 }
 
 /**
