@@ -31,7 +31,7 @@ export interface FinishedRotation extends Pick<Rotation, 'reason' | 'excluded'> 
   readonly healthOnly?: readonly string[];
   /** Whether its deadline had passed when it finished. */
   readonly isPastDeadline: boolean;
-  /** For the way back to a database's original login: the reasons of the first leg, which disabled the old password. */
+  /** For the return to a database's original login: the reasons of the first leg, which disabled the old password. */
   readonly inherited?: readonly VerificationGap[];
 }
 
