@@ -20,6 +20,7 @@ const quick = [
   'packages/hub/src/operations/issued-login',
   'packages/hub/src/operations/rotate',
   'packages/agent/src/loop',
+  'packages/restarts/src',
   'packages/run/src',
   'tests/callers',
 ]

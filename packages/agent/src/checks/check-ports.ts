@@ -13,3 +13,10 @@ export interface CheckPorts {
   /** Resolves to a text that changes at each start of the unit. It is empty if the unit does not run. */
   readonly currentRunOf: (unit: string) => Promise<string>;
 }
+
+/** The check of a server, as part of the health test of its unit. */
+export interface HealthCheck {
+  readonly secret: string;
+  /** Runs the check with this version, and after a failure with any other accepted one. Resolves to the cause if all fail. */
+  run(version: number | undefined): Promise<string | undefined>;
+}

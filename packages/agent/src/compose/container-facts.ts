@@ -1,6 +1,7 @@
 /** Describes the containers of a Compose service as one unit. */
 import { type Container, invocationOf, isRunning } from '@rollcall/core/internal/units';
-import type { Ending, UnitFacts } from '../units/unit-facts.ts';
+import type { Ending } from '@rollcall/restarts/internal/engine';
+import type { UnitFacts } from '@rollcall/restarts/internal/units';
 
 export interface Occasion {
   readonly nowMs: number;

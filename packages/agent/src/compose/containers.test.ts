@@ -1,10 +1,9 @@
 /** The containers of a service as the facts of a unit, and what `followUnit` makes of those. */
 import type { Container } from '@rollcall/core/internal/units';
+import { RETRY_MS } from '@rollcall/restarts/internal/engine';
+import { followUnit, NEW_UNIT, resumeUnit, type UnitFacts, type UnitMemory } from '@rollcall/restarts/internal/units';
 import { describe, expect, it } from 'vitest';
-import { followUnit, RETRY_MS } from '../units/follow-unit.ts';
 import { withUnits } from '../units/report-units.ts';
-import type { UnitFacts } from '../units/unit-facts.ts';
-import { NEW_UNIT, resume, type UnitMemory } from '../units/unit-memory.ts';
 import { changesNothing, formatReplacingUnit, planReplacement } from './compose-commands.ts';
 import { containerEnding, containerFacts } from './container-facts.ts';
 import { findOtherProxy, findStrandedProxy } from './unseen-changes.ts';
@@ -56,7 +55,7 @@ describe('the facts of containers', () => {
 describe('a service whose file has the new version', () => {
   const file = {
     ...{ name: 'env', path: '/srv/.env', holding: 2, wanted: 2, accepted: [1, 2], writes: 1 },
-    ...{ isStuck: false, isFought: false, isUrgent: false },
+    ...{ isStuck: false, isUrgent: false },
   };
   const settings = (outdated: string[], accepted = '1,2') => ({
     unmounted: ['env'],
@@ -66,7 +65,7 @@ describe('a service whose file has the new version', () => {
   const follow = (facts: UnitFacts, memory: UnitMemory = { ...NEW_UNIT, settings: { env: 1 } }, nowMs = NOW_MS) => {
     const look = { files: [file], facts, hasTurn: true, peers: [], nowMs, startTimeoutMs: 30_000 };
     const step = followUnit(memory, { ...look, activity: undefined, ending: undefined });
-    const reader = { config: { unit: 'compose:shop/web', files: [] }, memory: step.memory, facts, isWriting: false };
+    const reader = { config: { unit: 'compose:shop/web', files: [] }, memory: step.memory, facts };
     return { ...step, report: withUnits({ name: 'env', state: 'reloaded' } as never, file, [reader]) };
   };
   const running = factsOf(container());
@@ -95,7 +94,7 @@ describe('a service whose file has the new version', () => {
     const { memory, report } = follow(facts);
     const named = { problem: 'compose_differs', cause: 'compose:shop/web: its settings have changed' };
     expect(report).toMatchObject({ state: 'reloaded', programs: [{ obstacle: named }] });
-    const reader = { config: { unit: 'compose:shop/web', files: [] }, memory, isWriting: false };
+    const reader = { config: { unit: 'compose:shop/web', files: [] }, memory };
     const next = withUnits({ name: 'env', state: 'reloaded' } as never, { ...file, accepted: [2, 3] }, [
       { ...reader, facts: { ...facts, settings: settings([], '2,3') } },
     ]);
@@ -113,7 +112,7 @@ describe('a service whose file has the new version', () => {
     const before = { activity: { addresses: [], hasProcesses: true }, holdings: { env: 2 } };
     const failure = { cause: '', before, target: '', count: 1, retryAtMs: 0, isReturning: true, isDown: true };
     const requests = [true, false].map(
-      (isQueued) => follow({ ...running, isQueued }, { ...NEW_UNIT, failure }).request,
+      (isQueued) => follow({ ...running, isQueued }, resumeUnit({ seen: {}, failure }, true, NOW_MS)).request,
     );
     expect(requests).toEqual([undefined, 'restart']);
   });
@@ -121,7 +120,7 @@ describe('a service whose file has the new version', () => {
   it('is started if a boot has cut off its restart, and stays stopped if a person has', () => {
     const facts = { ...factsOf(container({ Status: 'exited' }, 'unless-stopped')), settings: settings([]) };
     const { memory } = follow({ ...running, settings: settings(['env']) });
-    expect(follow(facts, resume(memory, false, NOW_MS, RETRY_MS)).request).toBe('restart');
+    expect(follow(facts, resumeUnit(memory, false, NOW_MS)).request).toBe('restart');
     expect(follow(facts).request).toBeUndefined();
   });
 

@@ -9,6 +9,5 @@ export { listAddresses, listKilledChildren, systemd } from '../adapters/units/sy
 export { runUserSystemctl } from '../adapters/units/user-manager.ts';
 export type { RunOutcome } from '../token-files/ports.ts';
 export { SYSTEM_PATH } from '../token-files/reload-program.ts';
-export { judgeRestart } from '../units/judge-restart.ts';
-export { type Activity, factsOf, hasProcess } from '../units/unit-facts.ts';
-export type { Restart } from '../units/unit-memory.ts';
+export { type SystemdTarget, systemdDriver } from '../units/systemd-driver.ts';
+export { findTiedUnits } from '../units/tied-units.ts';

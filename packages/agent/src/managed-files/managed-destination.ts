@@ -163,7 +163,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       ...{ ...plan.learned, holding: plan.holding, holdingBeforePause: undefined, uid },
       ...(isEditedInPause && { isReloadDue: true }),
     });
-    if (plan.action === 'repair') await noteRepair(config);
+    if (plan.action === 'repair') await noteRepair(config, facts);
     const isReloadDue = reloads && record.get().isReloadDue;
     const state = describeFile(facts, plan, isReloadDue, repairsWithin(HOUR_MS));
     if (isReloadDue) return state;
@@ -217,7 +217,6 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     const shown = (one: number): number => (hasList ? one : versionIn(one));
     return {
       ...{ holding: shown(holding), wanted: shown(isDrop(held) ? holding : wantedOf(held)), writes, hasList },
-      isFought: repairsWithin(HOUR_MS) > RESTARTS_PER_HOUR,
       found: { content: cached.content, copies },
       earlier,
       contentWith: (version) => byHolding.get(version)?.content,
@@ -250,7 +249,9 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     return isReplaced;
   }
 
-  function noteRepair({ path }: TokenFileConfig): Promise<void> {
+  /** Records that another tool has reverted the file. During a restart, its own program has probably done that. */
+  async function noteRepair({ path }: TokenFileConfig, { units }: FileFacts): Promise<void> {
+    if (units?.isRestarting) return;
     const hint = `To keep a manual edit, first run ${citeCommand('service pause', path)}.`;
     log.warn('another tool wrote an old version into a managed file, and the agent repaired it', { path, hint });
     return record.update({ repairsAtMs: [...record.get().repairsAtMs, clock.now()].slice(-RESTARTS_PER_HOUR - 1) });

@@ -28,6 +28,8 @@ export interface UnitNeeds {
   readonly awaits: readonly number[];
   /** A daemon runs, so the file changes only in a turn. */
   readonly isRunning: boolean;
+  /** The agent is restarting a daemon, which may save its configuration with the old version when it stops. */
+  readonly isRestarting?: boolean;
 }
 
 export interface FilePlan extends Edition {

@@ -78,6 +78,8 @@ export function createCheckService(
   const currentRun = async (): Promise<string> => (unit === undefined ? '' : checks.currentRunOf(unit));
   let current: Current | undefined;
   let working: Promise<void> | undefined;
+  /** The command failed with every value in the last test, so its failure after a restart would say nothing new. */
+  let wasInconclusive = stored?.cause !== undefined;
 
   function begin(assignment: Assignment): Current {
     const { epoch, revision, send, accept } = assignment;
@@ -180,6 +182,7 @@ export function createCheckService(
     const before = problemOf(state);
     state.findings = recordTest(state.findings, versions, traits, tested || undefined);
     state.cause = result.kind === 'inconclusive' ? result.cause : undefined;
+    wasInconclusive = result.kind === 'inconclusive';
     state.idleSinceMs = clock.monotonic();
     const problem = problemOf(state);
     if (problem !== undefined && problem.code !== before?.code)
@@ -214,6 +217,22 @@ export function createCheckService(
       });
     working = started;
     return started;
+  }
+
+  /** Any accepted version shows that the server works. The regular test then decides which versions it accepts. */
+  async function testHealth(version: number | undefined): Promise<string | undefined> {
+    let cause: string | undefined;
+    await exclusively(async () => {
+      if (current === undefined) return;
+      const { values, versions, run } = current;
+      const accepted = [versions.send, versions.other].toSorted(
+        (a, b) => Number(b === version) - Number(a === version),
+      );
+      const references = accepted.flatMap((one) => (one === undefined ? [] : (values.get(one) ?? [])));
+      const result = await testValues(run, { references, values: [] });
+      cause = result.kind === 'inconclusive' ? result.cause : undefined;
+    });
+    return cause;
   }
 
   function hasResult({ findings, versions }: Current): boolean {
@@ -315,6 +334,7 @@ export function createCheckService(
       const probes = probe === null ? [] : [{ ...probe, passed: state.findings.result === 'passed' }];
       return { name, url: CHECK_URL, probes, problem: code, ...(detail && { detail }) };
     },
+    healthCheckOf: (restarted) => (restarted === unit && !wasInconclusive ? { secret, run: testHealth } : undefined),
     encode() {
       const check = current && {
         settings,

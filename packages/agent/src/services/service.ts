@@ -11,6 +11,7 @@ import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
 import type { AgentProbeAnswer, CoverageGap, ServiceReport, ServiceStatus, TokenReport } from '@rollcall/protocol';
 import { createCallerAddress } from '@rollcall/protocol/internal/network';
+import type { HealthCheck } from '../checks/check-ports.ts';
 import type { CheckedServer } from '../checks/checked-server.ts';
 import { createProbeMarks, NONCE_BYTES, withoutMark } from '../listener/probe-marks.ts';
 import { probeResultOf } from '../listener/probe-plan.ts';
@@ -54,6 +55,8 @@ export interface Service {
   status(): ServiceStatus;
   /** Probes the service now. */
   probe(): Promise<ProbedService>;
+  /** Returns its check, if that was connected with this unit, and its command has worked the last time. */
+  healthCheckOf?(unit: string): HealthCheck | undefined;
   /** Serializes the counts and the matching position in the access log. */
   encode(): JsonObject;
   close(): Promise<void>;

@@ -17,7 +17,7 @@ import type {
   TokenReport,
 } from '@rollcall/protocol';
 import type { CheckConfig } from '@rollcall/protocol/internal/checks';
-import type { CheckPorts } from '../checks/check-ports.ts';
+import type { CheckPorts, HealthCheck } from '../checks/check-ports.ts';
 import { describeServer } from '../checks/checked-server.ts';
 import { memoize } from '../reports/memoize.ts';
 import type { ReportsPort } from '../reports/reports.ts';
@@ -45,6 +45,8 @@ export interface Services {
   readonly status: () => readonly ServiceStatus[];
   /** Probes every service now, or only the named one. */
   readonly probe: (name?: string) => Promise<readonly ProbedService[]>;
+  /** Returns the checks that belong to the health test of this unit. */
+  readonly healthChecksOf: (unit: string) => readonly HealthCheck[];
   /** Makes the next report include every use so far. Otherwise it may be one heartbeat behind. */
   readonly flush?: () => Promise<void>;
   /** Runs until `signal` aborts, then stores the counts. */
@@ -210,6 +212,7 @@ export function createServices(
       const chosen = services.filter(({ config }) => name === undefined || config.name === name);
       return Promise.all(chosen.map((service) => service.probe()));
     },
+    healthChecksOf: (unit) => services.flatMap((service) => service.healthCheckOf?.(unit) ?? []),
     async flush() {
       if (passing === undefined) return;
       // A pass that is running would clear the mark with older counts.

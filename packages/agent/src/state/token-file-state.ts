@@ -34,8 +34,6 @@ export interface InFile {
   /** How often the agent has written the secret there. */
   readonly writes: number;
   readonly hasList: boolean;
-  /** The agent has repaired it so often that its programs no longer restart for that. */
-  readonly isFought: boolean;
   /** The content that the agent has last read, and the secret at its places there. */
   readonly found: { readonly content: Buffer; readonly copies: readonly Copy[] };
   /** The file as it would be with only this version. */

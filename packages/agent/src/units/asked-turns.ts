@@ -8,9 +8,9 @@ import type { JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
 import type { TurnAnswer, TurnRequest } from '@rollcall/protocol/internal/units';
+import { factsOf, type UnitFacts } from '@rollcall/restarts/internal/units';
 import { createWakeup, type ReportsPort } from '../reports/reports.ts';
 import type { AgentState } from '../state/agent-state.ts';
-import { factsOf, type UnitFacts } from './unit-facts.ts';
 import type { Systemd } from './unit-ports.ts';
 import { DEFAULT_START_TIMEOUT_MS } from './watch-unit.ts';
 

@@ -1,18 +1,23 @@
 /** The turn of a unit whose front runs on demand, against a small model of systemd and that front. */
+
+import {
+  followUnit,
+  NEW_UNIT,
+  type UnitFacts,
+  type UnitFile,
+  type UnitMemory,
+} from '@rollcall/restarts/internal/units';
 import type { FrontState } from '@rollcall/run/internal/fronts';
 import { expect, it } from 'vitest';
 import { type Call, callFront, PROVEN_WITHIN_MS, START_EVERY_MS, seeCalledFront } from './call-front.ts';
-import { followUnit } from './follow-unit.ts';
-import type { UnitFacts, UnitFile } from './unit-facts.ts';
-import { NEW_UNIT, type UnitMemory } from './unit-memory.ts';
-import { orderOf } from './use-front.ts';
+import { orderOf } from './order-front.ts';
 
 class Host {
   nowMs = 1_000_000;
   memory: UnitMemory = NEW_UNIT;
   file: UnitFile = {
     ...{ name: 'file', path: '/etc/app.env', holding: 1, wanted: 1, accepted: [1, 2], writes: 0, modifiedAtMs: 0 },
-    ...{ isStuck: false, isFought: false, isUrgent: false },
+    ...{ isStuck: false, isUrgent: false },
   };
   hasTurn = true;
   /** What a start of the front leads to. */
@@ -23,7 +28,6 @@ class Host {
   lacksFront = false;
   call: Call | undefined;
   #run = { number: 1, version: 1 };
-  #isDraining = false;
   #events: string[] = [];
 
   /** Returns what has happened, without repetitions. */
@@ -35,7 +39,7 @@ class Host {
 
   #answer(facts: UnitFacts): FrontState | undefined {
     if (this.call === undefined || this.front === 'absent') return undefined;
-    const { step } = orderOf(this.memory, [this.file], facts, this.#isDraining);
+    const { step } = orderOf(this.memory, [this.file], facts);
     return { isDiverted: this.front === 'diverting', [step === 'drain' ? 'drained' : 'serving']: facts.invocation };
   }
 
@@ -49,9 +53,9 @@ class Host {
     const seen = seeCalledFront(this.call, this.#answer(facts));
     const activity = { addresses: [':80'], hasProcesses: true };
     const look = { ...seen, files, facts, hasTurn, peers: [], nowMs, startTimeoutMs: 30_000, activity };
-    const { memory, awaits, request, isDraining = false } = followUnit(this.memory, look);
-    const { call, act } = callFront(this.call, { memory, files, isDraining, isProven: !!seen.front, nowMs });
-    [this.memory, this.#isDraining, this.call, this.lacksFront] = [memory, isDraining, call, seen.lacksFront];
+    const { memory, awaits, request } = followUnit(this.memory, look);
+    const { call, act } = callFront(this.call, { memory, files, isProven: !!seen.front, nowMs });
+    [this.memory, this.call, this.lacksFront] = [memory, call, seen.lacksFront];
     if (act !== undefined) this.front = act === 'start' ? this.starts : 'absent';
     const holding = awaits?.['file'] ?? this.file.holding;
     const write = holding === this.file.holding ? undefined : `write ${holding}`;
@@ -110,6 +114,6 @@ it('does not stop the server after its front was killed, until another one holds
 });
 
 it('starts no front for a server that needs a closed port', () => {
-  const host = hostWith({ memory: { ...NEW_UNIT, needsClosedPort: true } });
+  const host = hostWith({ memory: { ...NEW_UNIT, traits: ['needsClosedPort'] } });
   expect(host.pass(20, { wanted: 2 })).toBe('write 2,try-restart');
 });

@@ -1,9 +1,9 @@
 /** Decides when the agent starts a front with `--on-demand`, and when it lets that front end. */
+
+import { failureOf } from '@rollcall/restarts/internal/engine';
+import { isBehind, type UnitFile, type UnitInput, type UnitMemory } from '@rollcall/restarts/internal/units';
 import type { FrontState } from '@rollcall/run/internal/fronts';
-import type { Look } from './follow-unit.ts';
-import type { UnitFile } from './unit-facts.ts';
-import { isBehind, type UnitMemory } from './unit-memory.ts';
-import { isHeld } from './use-front.ts';
+import { frontStepOf, isHeld } from './order-front.ts';
 
 /** Lasts while the agent needs the front. A front ends by itself without orders, so nothing of this is stored. */
 export interface Call {
@@ -17,7 +17,6 @@ export interface Call {
 export interface Need {
   readonly memory: UnitMemory;
   readonly files: readonly UnitFile[];
-  readonly isDraining: boolean;
   /** The front answers, and a connection has arrived through its diversion. */
   readonly isProven: boolean;
   readonly nowMs: number;
@@ -36,19 +35,19 @@ export const START_EVERY_MS = { usual: 3_000, overdue: 30_000 } as const;
 export function seeCalledFront(
   call: Call | undefined,
   answer: FrontState | undefined,
-): Required<Pick<Look, 'front' | 'lacksFront' | 'awaitsFront'>> {
+): Required<Pick<UnitInput, 'front' | 'lacksFront' | 'awaitsFront'>> {
   if (answer?.isDiverted) return { front: answer, lacksFront: false, awaitsFront: false };
   const isOverdue = call?.isOverdue === true;
   return { front: undefined, lacksFront: isOverdue, awaitsFront: !isOverdue };
 }
 
-export function callFront(last: Call | undefined, { memory, files, isDraining, isProven, nowMs }: Need): CallStep {
+export function callFront(last: Call | undefined, { memory, files, isProven, nowMs }: Need): CallStep {
   const blocksRestart = last?.isOverdue === true && !isProven && files.some((file) => isBehind(memory, file));
-  const isNeeded = isHeld(memory) && (isDraining || memory.restart !== undefined || blocksRestart);
+  const isNeeded = isHeld(memory) && (frontStepOf(memory.state) !== 'serve' || blocksRestart);
   if (!isNeeded) return last === undefined ? {} : { act: 'leave' };
   if (isProven) return { call: {} };
   const { unprovenSinceMs = nowMs, startedAtMs = Number.NEGATIVE_INFINITY } = last ?? {};
-  const isHurried = memory.failure !== undefined || files.some(({ isUrgent }) => isUrgent);
+  const isHurried = failureOf(memory.state) !== undefined || files.some(({ isUrgent }) => isUrgent);
   const isOverdue = last?.isOverdue || nowMs - unprovenSinceMs >= PROVEN_WITHIN_MS[isHurried ? 'hurried' : 'usual'];
   return nowMs - startedAtMs >= START_EVERY_MS[isOverdue ? 'overdue' : 'usual']
     ? { call: { unprovenSinceMs, isOverdue, startedAtMs: nowMs }, act: 'start' }

@@ -1,6 +1,6 @@
+import { NEW_UNIT } from '@rollcall/restarts/internal/units';
 import { expect, it } from 'vitest';
 import { needsOf } from './file-needs.ts';
-import { NEW_UNIT } from './unit-memory.ts';
 
 const fileOf = (name: string, holding: number, place = 'DB_PASSWORD') =>
   ({ name, path: `/${name}`, secret: 'db', shared: { places: [{ name: place }] }, inFile: { holding } }) as never;

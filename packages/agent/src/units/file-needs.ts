@@ -1,10 +1,10 @@
 /** What the connected units need of one managed file. The files of a login whose user stands apart change together. */
 import { namesUser } from '@rollcall/core/internal/managed-files';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
+import { requestedOf } from '@rollcall/restarts/internal/engine';
+import type { ByFile, UnitFacts, UnitMemory } from '@rollcall/restarts/internal/units';
 import type { UnitNeeds } from '../managed-files/plan-file.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
-import type { UnitFacts } from './unit-facts.ts';
-import type { ByFile, UnitMemory } from './unit-memory.ts';
 
 type Named = Pick<TokenFileState, 'name' | 'path' | 'secret'>;
 type Managed = Named & Pick<TokenFileState, 'shared' | 'inFile'>;
@@ -31,10 +31,13 @@ export function needsOf(file: Named, managed: readonly Managed[], units: readonl
   const [first] = members;
   const all = first === undefined ? [file] : members;
   const awaited = all.flatMap((one) => readersOf(one).flatMap(({ awaits }) => awaits?.[one.name] ?? []));
+  const readers = all.flatMap(readersOf);
+  const isRestarting = ({ memory }: Unit): boolean => requestedOf(memory.state) !== undefined;
   return {
     awaits: first?.inFile && first.name !== file.name ? [first.inFile.holding] : awaited,
-    isRunning: all
-      .flatMap(readersOf)
-      .some(({ facts, memory }) => !facts || (!facts.isJob && (memory.run ?? memory.restart) !== undefined)),
+    isRunning: readers.some(
+      (unit) => !unit.facts || (!unit.facts.isJob && (unit.memory.run !== undefined || isRestarting(unit))),
+    ),
+    ...(readers.some(isRestarting) && { isRestarting: true }),
   };
 }

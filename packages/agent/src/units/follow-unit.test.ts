@@ -1,9 +1,16 @@
 /** The decisions about a connected unit, against a small model of systemd and of the unit's one file. */
+import { failureOf, requestedOf } from '@rollcall/restarts/internal/engine';
+import {
+  followUnit,
+  NEW_UNIT,
+  resumeUnit,
+  type UnitFacts,
+  type UnitFile,
+  type UnitInput,
+  type UnitMemory,
+} from '@rollcall/restarts/internal/units';
 import { describe, expect, it } from 'vitest';
-import { followUnit, type Look, RETRY_MS } from './follow-unit.ts';
 import { withUnits } from './report-units.ts';
-import type { UnitFacts, UnitFile } from './unit-facts.ts';
-import { NEW_UNIT, resume, type UnitMemory } from './unit-memory.ts';
 
 const START_TIMEOUT_MS = 30_000;
 
@@ -12,13 +19,14 @@ class Host {
   memory: UnitMemory = NEW_UNIT;
   file: UnitFile = {
     ...{ name: 'file', path: '/etc/app.env', holding: 1, wanted: 1, accepted: [1, 2], writes: 0, modifiedAtMs: 0 },
-    ...{ isStuck: false, isFought: false, isUrgent: false },
+    ...{ isStuck: false, isUrgent: false },
   };
   hasTurn = false;
-  peers: Look['peers'] = [];
+  peers: UnitInput['peers'] = [];
   state: UnitFacts['state'] = 'running';
   isJob = false;
   remainsActive = false;
+  startFiles: string[] = [];
   wasStopped = false;
   startedAtMs = 1;
   /** The version that each run has read. */
@@ -49,6 +57,7 @@ class Host {
     const { state, isJob, remainsActive, startedAtMs } = this;
     return {
       ...{ state, isJob, remainsActive, startedAtMs, invocation: `run-${this.runs.length}`, stopMs: 90_000 },
+      startFiles: this.startFiles,
       ...{ isOnDemand: false, isQueued: false, hasCrashed: false },
       hangsForMs: state === 'starting' ? this.nowMs - startedAtMs : 0,
       runningForMs: state === 'running' ? this.nowMs - startedAtMs : 0,
@@ -72,7 +81,8 @@ class Host {
       [this.memory, this.#awaits] = [memory, awaits?.['file']];
       if (request === 'restart' || (request && this.state === 'running')) this.start();
       const { holding, wanted, accepted, isStuck } = this.file;
-      const isKept = !this.isJob && (memory.run ?? memory.restart) !== undefined && accepted.includes(holding);
+      const isKept =
+        !this.isJob && (memory.run ?? requestedOf(memory.state)) !== undefined && accepted.includes(holding);
       const next = this.#awaits ?? (isKept ? holding : wanted);
       if (next !== holding && !isStuck) this.write(next);
     }
@@ -83,7 +93,7 @@ class Host {
     const { holding, wanted } = this.file;
     const state = { name: 'file', state: holding === wanted ? 'reloaded' : 'unwritten' };
     const config = { unit: 'app.service', name: 'app', files: [] };
-    const reader = { config, memory: this.memory, facts: this.facts, isWriting: this.#awaits !== undefined };
+    const reader = { config, memory: this.memory, facts: this.facts };
     const { state: shown, problem, cause, programs } = withUnits(state as never, this.file, [reader]);
     return { state: shown, problem, cause, program: programs?.[0]?.state };
   }
@@ -96,7 +106,7 @@ describe('a connected daemon', () => {
   it('is never missing among the programs that its file names', () => {
     const { file, memory, facts } = settled();
     const state = { name: 'file', state: 'reloaded', programs: [{ id: 'run-1' }] } as never;
-    const reader = { config: { unit: 'app.service', files: [] }, memory, isWriting: false };
+    const reader = { config: { unit: 'app.service', files: [] }, memory };
     expect(withUnits(state, file, [{ ...reader, facts }]).programs).toHaveLength(2);
     expect(withUnits(state, file, [{ ...reader, facts: undefined }]).programs).toBeUndefined();
   });
@@ -136,23 +146,41 @@ describe('a connected daemon', () => {
     expect(new Host().switchTo(1, { modifiedAtMs }).pass(1).report.state).toBe(state);
   });
 
-  it('restarts after a repair of its file, unless another tool keeps reverting that', () => {
-    const runsAfterRepair = (isFought: boolean) => {
-      const host = inTurn().switchTo(1, { isFought });
+  /** Returns a host whose file a tool has reverted, and the agent repaired, once a minute. */
+  const afterRepairs = (count: number, changes: Partial<Host> = {}): Host => {
+    const host = Object.assign(new Host(), { hasTurn: true }, changes).switchTo(1, { isOnDisk: true }).pass(1);
+    for (let left = count; left > 0; left -= 1) {
       host.write(1);
-      return [host.pass(20).runs, host.report.state];
-    };
-    expect([runsAfterRepair(false), runsAfterRepair(true)]).toEqual([
-      [[1, 1], 'reloaded'],
-      [[1], 'drifted'],
-    ]);
+      host.pass(60);
+    }
+    return host;
+  };
+
+  it('restarts after a repair of a file that it may have read meanwhile, at most three times an hour', () => {
+    expect([afterRepairs(1).runs, afterRepairs(1).report.state]).toEqual([[1, 1], 'reloaded']);
+    const host = afterRepairs(5);
+    expect([host.runs, host.report.state]).toEqual([[1, 1, 1, 1], 'drifted']);
+    expect([host.pass(3_600).runs.length, host.report.state]).toEqual([5, 'reloaded']);
   });
 
-  it('restarts in its slot for another version, even if another tool keeps reverting its file', () => {
-    const host = new Host().pass(20).switchTo(2, { isFought: true }).pass(1);
+  it('does not restart after repairs of a file that only its start has read', () => {
+    const host = afterRepairs(5, { startFiles: ['/etc/app.env'] });
+    expect([host.runs, host.report.state]).toEqual([[1], 'reloaded']);
+  });
+
+  it('restarts after the repair of such a file if it has started while the file was reverted', () => {
+    const host = afterRepairs(5, { startFiles: ['/etc/app.env'] }).switchTo(1, { isOnDisk: false });
+    host.start();
+    host.pass(40).switchTo(1, { isOnDisk: true }).write(1);
+    expect(host.pass(60).runs).toEqual([1, 1, 1]);
+  });
+
+  it('restarts beyond that limit for another version in its slot, and for a repair after a deadline', () => {
+    const host = Object.assign(afterRepairs(5), { hasTurn: false }).switchTo(2).pass(1);
     expect(host.report).toMatchObject({ state: 'unreloaded', problem: 'token_file_restart_waiting' });
-    const granted = inTurn().switchTo(2, { isFought: true }).pass(40);
-    expect([granted.runs, granted.report.state]).toEqual([[1, 2], 'reloaded']);
+    host.hasTurn = true;
+    expect([host.pass(40).runs.at(-1), host.report.state]).toEqual([2, 'reloaded']);
+    expect(afterRepairs(5).switchTo(1, { isUrgent: true }).pass(40).runs).toHaveLength(5);
   });
 
   it('keeps running while its file cannot be written', () => {
@@ -162,14 +190,14 @@ describe('a connected daemon', () => {
   });
 
   it('waits while another unit has failed with the same file', () => {
-    const host = inTurn({ peers: [{ isReturning: false }] }).pass(60);
+    const host = inTurn({ peers: [{ isRestoringFiles: false }] }).pass(60);
     expect(host.runs).toEqual([1]);
     expect(Object.assign(host, { peers: [] }).pass(20).runs).toEqual([1, 2]);
   });
 
   it('still proves a restart that the previous agent has begun', () => {
     const host = inTurn({ behave: (version) => (version === 2 ? 'exits' : 'listens') }).pass(2);
-    host.memory = resume(JSON.parse(JSON.stringify(host.memory)), true, host.nowMs, RETRY_MS);
+    host.memory = resumeUnit(JSON.parse(JSON.stringify(host.memory)), true, host.nowMs);
     expect(host.pass(20).runs).toEqual([1, 2, 1]);
   });
 });
@@ -255,7 +283,7 @@ describe('a daemon that does not come back', () => {
     ['inactive', [1, 2]],
   ] as const)('is judged after a boot in mid-restart: %s', (state, runs) => {
     const host = inTurn().pass(4);
-    [host.memory, host.state] = [resume(host.memory, false, host.nowMs, RETRY_MS), state];
+    [host.memory, host.state] = [resumeUnit(host.memory, false, host.nowMs), state];
     expect(host.pass(30).runs).toEqual(runs);
   });
 
@@ -338,12 +366,12 @@ describe('a daemon that its reload ends', () => {
 
   it('starts at once with the new version, and is not reloaded again', () => {
     const { request, memory } = reloadAndEnd(false);
-    expect([request, memory.failure, memory.ignoresReload]).toEqual(['restart', undefined, true]);
-    expect(memory.restart).toMatchObject({ from: 'run-1', reloads: undefined, isWayBack: false });
+    expect([request, failureOf(memory.state), memory.traits]).toEqual(['restart', undefined, ['ignoresReload']]);
+    expect(memory.state).toMatchObject({ name: 'restarting', from: 'run-1' });
   });
 
   it('stays down if someone has stopped it', () => {
     const { request, memory } = reloadAndEnd(true);
-    expect([request, memory.restart]).toEqual([undefined, undefined]);
+    expect([request, memory.state.name]).toEqual([undefined, 'idle']);
   });
 });

@@ -1,5 +1,5 @@
 /** Decides whether a daemon's next restart would load an edit: content, apart from secrets, that it has not started with. */
-import type { ByFile, Run } from './unit-memory.ts';
+import type { ByFile, Run } from '@rollcall/restarts/internal/units';
 
 /** A managed file, or the unit file with its drop-ins, at one look. */
 export interface Sighting {

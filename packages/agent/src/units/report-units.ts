@@ -11,11 +11,19 @@ import { isComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ProgramReport } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { failureOf, isActive } from '@rollcall/restarts/internal/engine';
+import {
+  hasLoaded,
+  isBehind,
+  isRateLimited,
+  type Obstacle,
+  type UnitFacts,
+  type UnitFile,
+  type UnitMemory,
+} from '@rollcall/restarts/internal/units';
 import { PAUSED_PROGRAM } from '../pauses/paused-state.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import { WAITING } from '../token-files/token-file-memory.ts';
-import type { Obstacle, UnitFacts, UnitFile } from './unit-facts.ts';
-import { hasLoaded, isBehind, type UnitMemory } from './unit-memory.ts';
 
 export interface Reader {
   readonly config: UnitConfig;
@@ -24,8 +32,8 @@ export interface Reader {
   readonly facts: UnitFacts | undefined;
   readonly problem?: string | undefined;
   readonly lacksFront?: boolean;
-  /** Its turn has begun, and its front is draining or its files are changing. */
-  readonly isWriting: boolean;
+  /** systemd is restarting it, because the agent is restarting a unit to which it is tied. */
+  readonly isRestartedByTie?: boolean;
   readonly reencryption?: Reencryption | undefined;
   readonly pendingEdit?: ProgramReport['pendingEdit'] | undefined;
 }
@@ -71,14 +79,15 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
     .filter((one) => restartsAgain || isPending(one) || one.facts?.obstacle?.problem === 'compose_unusable')
     .flatMap((one) => obstacleOf(one) ?? []);
   if (obstacle !== undefined) return unloaded(reported, obstacle);
-  const failure = daemons.find(({ memory }) => memory.failure)?.memory.failure;
+  const [failure] = daemons.flatMap(({ memory }) => failureOf(memory.state) ?? []);
   if (failure !== undefined) return unloaded(reported, { problem: 'run_restart_failed', cause: failure.cause });
   const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
   if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
   if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
   // The hub gives no restart slot for a drifted file, and a switch or a rollback needs one.
   const isChanging = programs.some((one) => one.isBehind || one.state === 'restarting');
-  if (file.isFought && !isChanging) return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
+  if (daemons.some(({ memory }) => isRateLimited(memory, file)) && !isChanging)
+    return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
 }
@@ -104,7 +113,7 @@ export function withPausedUnits(
 
 function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {
   return (
-    memory.restart !== undefined ||
+    isActive(memory.state) ||
     awaitsSettings(facts, file) ||
     // A stopped unit may have started between the last look and a write.
     memory.seen[file.name]?.writes !== file.writes ||
@@ -113,9 +122,9 @@ function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {
 }
 
 /** An unhealthy unit still restarts in its turn, which may cure it. But it keeps the other instances from restarting. */
-function obstacleOf({ config, facts, memory, isWriting }: Reader): Obstacle | undefined {
+function obstacleOf({ config, facts, memory }: Reader): Obstacle | undefined {
   const sickness = memory.run?.isEmpty ? EMPTY : facts?.isHealthy === false ? UNHEALTHY : undefined;
-  const obstacle = facts?.obstacle ?? ((memory.restart ?? memory.failure) || isWriting ? undefined : sickness);
+  const obstacle = facts?.obstacle ?? (memory.state.name === 'idle' ? sickness : undefined);
   return obstacle && { ...obstacle, cause: `${config.unit}: ${obstacle.cause}` };
 }
 
@@ -141,8 +150,10 @@ function unloaded(state: TokenFileState, reason: Pick<TokenFileState, 'problem' 
 
 function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   const { config, memory, facts, reencryption } = reader;
-  const [{ failure, restartMs }, obstacle] = [memory, obstacleOf(reader)];
-  const holds = config.front !== undefined && !memory.needsClosedPort && !isComposeUnit(config.unit);
+  const { restartMs } = memory;
+  const failure = failureOf(memory.state);
+  const obstacle = obstacleOf(reader);
+  const holds = config.front !== undefined && !memory.traits.includes('needsClosedPort') && !isComposeUnit(config.unit);
   return {
     id: programIdOf(config),
     service: config.name ?? file.name,
@@ -161,9 +172,9 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   };
 }
 
-function stateOf({ memory: { failure, restart, run, isCrashed }, facts, isWriting }: Reader): ProgramState {
-  if (failure !== undefined) return 'failed';
-  if (restart !== undefined || isWriting) return 'restarting';
+function stateOf({ memory: { state, run, isCrashed }, facts, isRestartedByTie }: Reader): ProgramState {
+  if (failureOf(state) !== undefined) return 'failed';
+  if (isActive(state) || isRestartedByTie) return 'restarting';
   if (run?.isEmpty) return 'crashed';
   if (run !== undefined) return run.hasStayedUp && facts?.isHealthy !== false ? 'up' : 'starting';
   return isCrashed ? 'crashed' : 'stopped';

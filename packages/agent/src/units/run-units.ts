@@ -2,6 +2,8 @@
 import { parseComposeUnit, parseUserUnit } from '@rollcall/core/internal/units';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
+import { failureOf, isActive, requestedOf } from '@rollcall/restarts/internal/engine';
+import type { FailedPeer, UnitFile } from '@rollcall/restarts/internal/units';
 import { valuesOf } from '../managed-files/find-places.ts';
 import type { UnitNeeds } from '../managed-files/plan-file.ts';
 import { createWakeup, joinReports, wakingReport } from '../reports/reports.ts';
@@ -10,8 +12,8 @@ import { causeOf } from '../state/files-on-disk.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
 import { needsOf } from './file-needs.ts';
+import { frontStepOf, isHeld } from './order-front.ts';
 import { programIdOf, withPausedUnits, withUnits } from './report-units.ts';
-import type { UnitFile } from './unit-facts.ts';
 import type { KnownFile } from './unit-ports.ts';
 import type { EditWatch } from './watch-edits.ts';
 import { type UnitPorts, WatchedUnit } from './watch-unit.ts';
@@ -44,12 +46,12 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
 
   function toUnitFile({ name, path, secret, inFile, problem, state }: TokenFileState): UnitFile | undefined {
     if (inFile === undefined) return undefined;
-    const { holding, wanted, isFought } = inFile;
+    const { holding, wanted } = inFile;
     // systemd or a command has yet to take the file in, as with `daemon-reload` for a unit file.
     const writes = state === 'unreloaded' ? undefined : inFile.writes;
     const isStuck = problem !== undefined && problem !== 'store_record_unusable';
     const [accepted, isUrgent] = [acceptedOf(secret), grants.urgent.includes(name)];
-    return { name, path, secret, holding, writes, wanted, accepted, isStuck, isFought, isUrgent };
+    return { name, path, secret, holding, writes, wanted, accepted, isStuck, isUrgent };
   }
 
   function know(file: UnitFile): KnownFile | undefined {
@@ -58,7 +60,18 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     if (!assignment || inFile?.holding !== file.holding || inFile.writes !== (file.writes ?? inFile.writes))
       return undefined;
     const hasHash = inFile.found.copies.some(({ hash }) => hash !== undefined);
-    return { ...file, secret, values: valuesOf(assignment), earlier: inFile.earlier, hasHash };
+    const content = inFile.contentWith(file.holding);
+    return { ...file, secret, values: valuesOf(assignment), earlier: inFile.earlier, hasHash, content };
+  }
+
+  /** A front on demand does not run, unless its own unit is restarting. */
+  function frontOf(name: string): string | undefined {
+    const unit = units.find(({ config }) => config.unit === name);
+    return unit !== undefined && !unit.config.onDemand && isHeld(unit.memory) ? unit.config.front : undefined;
+  }
+
+  function isRestartedByTie({ config }: WatchedUnit): boolean {
+    return units.some(({ memory, tiedUnits }) => isActive(memory.state) && tiedUnits.includes(config.unit));
   }
 
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
@@ -73,10 +86,11 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const hasTurn = grants.turns === 'ungranted' || grants.turns?.includes(programIdOf(config)) === true;
     const given = {
       files: own.flatMap((state) => toUnitFile(state) ?? []),
-      hasTurn: hasTurn && !units.some((other) => other !== unit && isInTheWay(other, unit)),
-      peers: peers.flatMap(({ memory: { failure } }) => (failure ? { isReturning: failure.isReturning } : [])),
+      hasTurn: hasTurn && !isRestartedByTie(unit) && !units.some((other) => other !== unit && isInTheWay(other, unit)),
+      peers: peers.flatMap((peer) => describeFailedPeer(peer) ?? []),
+      restarting: units.flatMap((other) => (other !== unit && isActive(other.memory.state) ? other.config.unit : [])),
     };
-    await unit.look(given, know);
+    await unit.look(given, { know, frontOf });
     await edits.look(unit, files.states());
     if (config.verify === undefined) return;
     for (const [secret, same] of Map.groupBy(own, (state) => state.secret)) {
@@ -93,11 +107,17 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     return withUnits(
       state,
       toUnitFile(state),
-      readers.map(({ config, memory, facts, problem, isDraining, lacksFront, keys }) => ({
-        ...{ config, memory, facts, problem, lacksFront },
-        isWriting: isDraining,
-        pendingEdit: edits.pendingOf({ config, memory }),
-        reencryption: config.verify === undefined ? undefined : keys.reportOf(state.secret),
+      readers.map((unit) => ({
+        ...{
+          config: unit.config,
+          memory: unit.memory,
+          facts: unit.facts,
+          problem: unit.problem,
+          lacksFront: unit.lacksFront,
+        },
+        isRestartedByTie: isRestartedByTie(unit),
+        pendingEdit: edits.pendingOf(unit),
+        reencryption: unit.config.verify === undefined ? undefined : unit.keys.reportOf(state.secret),
       })),
     );
   }
@@ -108,7 +128,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const follow = async (some: readonly WatchedUnit[]): Promise<void> => {
       for (const unit of some) {
         // A front opens its port again if its orders pause.
-        if (projectOf(unit) !== undefined && !unit.isDraining && some.some(({ isDraining }) => isDraining)) continue;
+        if (projectOf(unit) !== undefined && !isHolding(unit) && some.some(isHolding)) continue;
         await look(unit, signal).catch((error: unknown) => {
           log.error('the agent failed unexpectedly to follow a unit; report this bug', { cause: causeOf(error) });
         });
@@ -130,6 +150,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       await clock.sleep(units.length === 0 ? IDLE_MS : LOOK_MS, reconfigured.wait());
       reconfigured.wake();
     }
+    await Promise.all(units.map((unit) => unit.release()));
   }
 
   return {
@@ -177,7 +198,20 @@ function queueOf(unit: WatchedUnit): string | undefined {
 
 /** Two containers of a project that are down together can swap their addresses. */
 function isInTheWay(other: WatchedUnit, unit: WatchedUnit): boolean {
-  const { isDraining, facts, memory } = other;
+  const { facts, memory } = other;
   if (facts === undefined || projectOf(unit) === undefined || projectOf(other) !== projectOf(unit)) return false;
-  return !unit.isDraining && (isDraining || (memory.restart !== undefined && (facts.isQueued || !memory.restart.to)));
+  const step = requestedOf(memory.state);
+  const isBeingReplaced = step !== undefined && (facts.isQueued || step.name !== 'verifying');
+  return !isHolding(unit) && (isHolding(other) || isBeingReplaced);
+}
+
+/** Returns whether the unit's front is holding requests, or its files are changing, before its restart. */
+function isHolding({ memory }: WatchedUnit): boolean {
+  return frontStepOf(memory.state) === 'drain';
+}
+
+function describeFailedPeer({ memory: { state } }: WatchedUnit): FailedPeer | undefined {
+  if (failureOf(state) === undefined) return undefined;
+  const step = state.name === 'rollingBack' ? state.step.name : undefined;
+  return { isRestoringFiles: step === 'holding' || step === 'stopping' || step === 'writing' };
 }

@@ -2,12 +2,10 @@
 import type { Earlier, Value } from '@rollcall/core/internal/managed-files';
 import type { Properties } from '@rollcall/core/internal/units';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import type { Activity, Driver, Ending, Request, RestartState } from '@rollcall/restarts/internal/engine';
+import type { UnitFile, UnitMemory, UnitObservation } from '@rollcall/restarts/internal/units';
 import type { FrontState, Order } from '@rollcall/run/internal/fronts';
-import type { Activity, Ending, UnitFacts, UnitFile } from './unit-facts.ts';
-import type { UnitMemory } from './unit-memory.ts';
-
-/** `try-restart` leaves a unit alone that someone has just stopped. `renew` gives a stopped container its new settings. */
-export type Request = 'try-restart' | 'restart' | 'reload' | 'renew';
+import type { RunOptions, RunOutcome } from '../token-files/ports.ts';
 
 /** A file with what finds its secret in a text. */
 export interface KnownFile extends UnitFile {
@@ -15,31 +13,30 @@ export interface KnownFile extends UnitFile {
   readonly values: ReadonlyMap<number, Value>;
   readonly earlier?: readonly Earlier[] | undefined;
   readonly hasHash: boolean;
+  /** What the whole file contains with this holding. Absent if that version is no longer accepted. */
+  readonly content?: Uint8Array | undefined;
 }
 
+/** What a driver needs to know for one observation. */
 export interface Question {
   readonly config: UnitConfig;
   readonly files: readonly KnownFile[];
   readonly memory: UnitMemory;
   readonly mayRestart: boolean;
+  /** Returns the front that holds the requests of another connected unit. */
+  readonly frontOf: (unit: string) => string | undefined;
 }
 
-/** One unit at one look. */
-export interface Sight {
-  readonly facts: UnitFacts;
-  readActivity(): Promise<Activity>;
-  /** `invocation` is the run that has ended. */
-  readEnding(invocation: string | undefined): Promise<Ending>;
-  /** Does not wait for the restart, which the next looks follow. */
-  request(verb: Request): Promise<void>;
+export interface UnitDriver extends Driver<UnitObservation> {
+  /** `renew` gives a stopped container its new settings. */
+  apply(state: RestartState<unknown>, request: Request | 'renew' | undefined): Promise<void>;
 }
 
 /** What starts and stops a unit: systemd, or Compose. */
 export interface Supervisor {
   /** Starts no process. The result changes when the unit starts or ends. */
   glance(config: UnitConfig): Promise<string>;
-  /** Resolves to the reason if it cannot. */
-  show(question: Question): Promise<Sight | string>;
+  driverFor(question: Question): UnitDriver;
 }
 
 export interface KeyCommand {
@@ -64,13 +61,17 @@ export interface Systemd {
   readActivity(properties: Properties): Promise<Activity>;
   /** `invocation` is the run that has ended. */
   readEnding(properties: Properties, invocation: string | undefined): Promise<Ending>;
-  /** Does not wait for the restart, which the next looks follow. */
-  request(verb: Exclude<Request, 'renew'>, unit: string): Promise<void>;
+  /** Does not wait for systemd. `restart` and `start` also start the `tied` units. */
+  request(verb: Request, unit: string, tied?: readonly string[]): Promise<void>;
+  /** Runs a line for the shell as root. */
+  runDrain(unit: string, script: string, limit: Pick<RunOptions, 'timeoutMs' | 'signal'>): Promise<RunOutcome>;
   /** `front` is its unit. Resolves to `undefined` if it does not answer. */
   orderFront(front: string, order: Order): Promise<FrontState | undefined>;
   /** Does not wait for the start, and leaves a running front alone. */
   startFront(front: string): Promise<void>;
   modifiedAtMs(path: string): Promise<number | undefined>;
+  /** Resolves to `undefined` if the file cannot be read. A file of a user unit is read as that user. */
+  readFile(path: string, unit: string): Promise<Buffer | undefined>;
   /** Resolves to its exit status, or to `undefined` if it could not start or was killed. */
   runBeside(command: KeyCommand, signal: AbortSignal): Promise<number | undefined>;
 }

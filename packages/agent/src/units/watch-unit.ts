@@ -1,52 +1,78 @@
-/** Looks at one connected unit, and does what `followUnit` decides. */
+/** Observes one connected unit through its driver, stores what `followUnit` decides, and then acts on it. */
 import { hash } from 'node:crypto';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { baselineOf, failureOf, isActive, isStoppedByEngine, requestedOf } from '@rollcall/restarts/internal/engine';
+import {
+  type ByFile,
+  followUnit,
+  forgetRun,
+  NEW_UNIT,
+  resumeUnit,
+  type StoredMemory,
+  type UnitFacts,
+  type UnitFile,
+  type UnitInput,
+  type UnitMemory,
+} from '@rollcall/restarts/internal/units';
 import type { FrontState } from '@rollcall/run/internal/fronts';
 import { type KeptRecord, keepRecord } from '../token-files/keep-record.ts';
 import type { RecordPorts } from '../token-files/token-file-record.ts';
 import { type Call, callFront, seeCalledFront } from './call-front.ts';
-import { followUnit, type Look, RETRY_MS } from './follow-unit.ts';
 import { KeyCommands } from './key-commands.ts';
-import { hasProcess, type UnitFacts, type UnitFile } from './unit-facts.ts';
-import { type ByFile, forgetRun, NEW_UNIT, resume, type UnitMemory } from './unit-memory.ts';
+import { logChanges } from './log-changes.ts';
+import { orderOf } from './order-front.ts';
+import { type CommandPorts, UnitCommands } from './unit-commands.ts';
 import type { KnownFile, Supervisor, Systemd } from './unit-ports.ts';
-import { orderOf } from './use-front.ts';
 
-export interface UnitPorts extends RecordPorts {
+export interface UnitPorts extends RecordPorts, Pick<CommandPorts, 'checksOf'> {
   readonly clock: Clock;
   readonly log: Log;
   readonly systemd: Systemd;
   readonly supervisorOf: (unit: string) => Promise<Supervisor>;
 }
 
-type Given = Pick<Look, 'files' | 'hasTurn' | 'peers'>;
+/** What the agent knows before it asks the supervisor. A change to any of it causes a new observation. */
+export interface Given extends Pick<UnitInput, 'files' | 'hasTurn' | 'peers'> {
+  /** The other connected units whose restart is in progress. */
+  readonly restarting: readonly string[];
+}
+
+export interface Lookups {
+  /** Returns the file with its values, or `undefined` if it has changed since `Given` was read. */
+  readonly know: (file: UnitFile) => KnownFile | undefined;
+  /** Returns the front that holds the requests of another connected unit. */
+  readonly frontOf: (unit: string) => string | undefined;
+}
 
 interface Stored {
   readonly boot?: string | undefined;
-  readonly memory: UnitMemory;
+  readonly memory: StoredMemory;
 }
 
 export const DEFAULT_START_TIMEOUT_MS = 30_000;
-/** A glance misses what changes without a start or an end, such as a unit's new timer. */
+/** `glance` misses what changes without a start or an exit, such as a unit's new timer. */
 const SHOW_EVERY_MS = 60_000;
-/** How often the agent asks systemd about a unit that is on its way somewhere. */
+/** How often the agent asks the supervisor about a unit whose state is about to change. */
 const BUSY_MS = { restarting: 500, otherwise: 2_000 } as const;
 
 export class WatchedUnit {
   config: UnitConfig;
   memory: UnitMemory = NEW_UNIT;
   facts: UnitFacts | undefined;
+  /** The units that systemd restarts together with this one. */
+  tiedUnits: readonly string[] = [];
   problem: string | undefined;
   awaits: ByFile<number> | undefined;
-  isDraining = false;
   lacksFront = false;
-  /** The agent has stopped following the unit, and has no look in progress. */
+  /** The agent has stopped following the unit, and has no observation in progress. */
   isPaused = false;
   readonly keys: KeyCommands;
   readonly #ports: UnitPorts;
   readonly #record: KeptRecord<Stored>;
+  readonly #commands: UnitCommands;
   #isResumed = false;
+  #isForgotten = false;
   #call: Call | undefined;
   #last: { readonly input: string; readonly atMs: number } | undefined;
 
@@ -54,24 +80,35 @@ export class WatchedUnit {
     this.#ports = ports;
     this.config = config;
     this.keys = new KeyCommands(ports);
+    this.#commands = new UnitCommands(ports);
     const name = `connected-${hash('sha256', config.unit).slice(0, 16)}.json`;
     this.#record = keepRecord<Stored>(ports, name, { memory: NEW_UNIT }, (_stored, changed) => changed);
   }
 
-  /** A unit that is connected again must not continue from what was true before. */
-  forget(): Promise<void> {
-    return this.#record.update({ boot: undefined, memory: NEW_UNIT });
+  /** Deletes what the agent knows, so that a unit that is connected again does not continue from there. */
+  async forget(): Promise<void> {
+    this.#isForgotten = true;
+    await this.release();
+    await this.#record.update({ boot: undefined, memory: NEW_UNIT });
+  }
+
+  /** Aborts the unit's commands, and starts the unit and its tied units if the engine has stopped them. */
+  async release(): Promise<void> {
+    const { state } = this.memory;
+    this.#commands.abort();
+    if (!isStoppedByEngine(state)) return;
+    await this.#ports.systemd.request('start', this.config.unit, Object.keys(baselineOf(state)?.tied ?? {}));
   }
 
   /** Stops following the unit until the next `look`. Its front then behaves as if the agent had stopped. */
   async pause(): Promise<void> {
     if (this.isPaused) return;
     await this.#resume();
+    await this.release();
     this.memory = forgetRun(this.memory);
     this.facts = undefined;
     this.problem = undefined;
     this.awaits = undefined;
-    this.isDraining = false;
     this.lacksFront = false;
     this.#call = undefined;
     this.#last = undefined;
@@ -79,73 +116,96 @@ export class WatchedUnit {
     this.isPaused = true;
   }
 
-  /** `know` adds the values to a file, or returns `undefined` if that has changed since `given`. */
-  async look(given: Given, know: (file: UnitFile) => KnownFile | undefined): Promise<void> {
-    const [{ clock, systemd, supervisorOf }, { config }] = [this.#ports, this];
-    const { front: frontUnit, onDemand = false, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = config;
+  /** Observes the unit if something may have changed, and takes the next step. */
+  async look(given: Given, { know, frontOf }: Lookups): Promise<void> {
+    const { systemd, supervisorOf, log } = this.#ports;
+    const { config } = this;
+    const { startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = config;
     this.isPaused = false;
     await this.#resume();
     const supervisor = await supervisorOf(config.unit);
-    const glances = [await supervisor.glance(config), frontUnit && (await systemd.glance(frontUnit))];
-    const input = JSON.stringify([given, config, glances]);
-    if (input === this.#last?.input && clock.monotonic() - this.#last.atMs < this.#pauseMs()) return;
-    this.#last = { input, atMs: clock.monotonic() };
+    if (!(await this.#isObservationDue(supervisor, given))) return;
 
-    const { run, restart, failure, isCrashed } = this.memory;
+    const { memory } = this;
     const mayRestart = given.hasTurn || given.files.some(({ isUrgent }) => isUrgent);
-    const files = given.files.flatMap((file) => know(file) ?? []);
-    const sight = await supervisor.show({ config, files, memory: this.memory, mayRestart });
-    this.problem = typeof sight === 'string' ? sight : undefined;
-    if (typeof sight === 'string') {
-      [this.facts, this.awaits, this.isDraining] = [undefined, undefined, false];
+    const known = given.files.flatMap((file) => know(file) ?? []);
+    const driver = supervisor.driverFor({ config, files: known, memory, mayRestart, frontOf });
+    const observation = await driver.observe(memory.state);
+    this.problem = typeof observation === 'string' ? observation : undefined;
+    if (typeof observation === 'string') {
+      this.facts = undefined;
+      this.awaits = undefined;
       return;
     }
-    const { facts } = sight;
+    const { facts } = observation;
     // Compose may have read a later content of the files.
     if (facts.hasContainers && !given.files.every(know)) return;
-    const needsActivity =
-      hasProcess(facts) && (mayRestart || facts.remainsActive || (restart ?? failure) !== undefined);
-    const hasEnded = hasProcess(facts)
-      ? restart !== undefined && facts.hasCrashed
-      : !facts.isJob && ((restart ?? run ?? failure) !== undefined || isCrashed === undefined);
-    const order = async (): Promise<FrontState | undefined> =>
-      frontUnit === undefined || (onDemand && this.#call === undefined)
-        ? undefined
-        : systemd.orderFront(frontUnit, orderOf(this.memory, given.files, facts, this.isDraining));
-    const answer = await order();
-    // The front of a container ends with it, and starts again.
-    const isReplaced = facts.hasContainers === true && restart !== undefined;
-    const seen = onDemand
-      ? seeCalledFront(this.#call, answer)
-      : { front: answer, lacksFront: frontUnit !== undefined && answer === undefined && !isReplaced };
-    this.lacksFront = seen.lacksFront;
-    const step = followUnit(this.memory, {
-      ...given,
-      ...seen,
-      files: await Promise.all(given.files.map((file) => this.#withAge(file))),
-      facts,
-      activity: needsActivity ? await sight.readActivity() : undefined,
-      ending: hasEnded ? await sight.readEnding(restart?.to ?? run?.invocation) : undefined,
+    this.tiedUnits = Object.keys(observation.tied ?? {});
+    const answer = await this.#orderFront(given.files, facts);
+    const frontView = this.#viewFront(answer, facts);
+    const step = followUnit(memory, {
+      ...observation,
+      ...frontView,
+      ...this.#commands.follow(memory.state, config, given.files),
+      files: await Promise.all(given.files.map((file) => this.#inspect(file, know))),
+      peers: given.peers,
+      hasTurn: given.hasTurn && !this.tiedUnits.some((unit) => given.restarting.includes(unit)),
       startTimeoutMs,
-      nowMs: clock.monotonic(),
+      drains: config.drain !== undefined,
     });
-    this.#log(step.memory);
-    [this.memory, this.facts, this.awaits] = [step.memory, facts, step.awaits];
-    this.isDraining = step.isDraining === true;
-    // Recorded first, so that the next start of the agent still proves this restart.
+    if (this.#isForgotten) return this.#commands.abort();
+    logChanges(log, config.unit, memory, step.memory);
+    this.memory = step.memory;
+    this.facts = facts;
+    this.awaits = step.awaits;
+    this.lacksFront = frontView.lacksFront;
+    // The record comes first, so that the next start of the agent continues this restart.
     await this.#record.update({ boot: systemd.bootId(), memory: step.memory });
-    await this.#callFront(config, given.files, seen.front !== undefined);
-    if (answer !== undefined) await order();
-    if (step.request !== undefined) await sight.request(step.request);
+    if (this.#isForgotten) return;
+    this.#commands.follow(step.memory.state, config, given.files);
+    await this.#callFront(given.files, frontView.front !== undefined);
+    if (answer !== undefined) await this.#orderFront(given.files, facts);
+    // Without its record, a crash of the agent would leave a stopped unit down. The engine then restarts it instead.
+    const isUnsafeStop = step.request === 'stop' && (this.#record.failure() !== undefined || this.#isForgotten);
+    await driver.apply(step.memory.state, isUnsafeStop ? undefined : step.request);
   }
 
-  async #callFront({ front, onDemand }: UnitConfig, files: readonly UnitFile[], isProven: boolean): Promise<void> {
+  async #isObservationDue(supervisor: Supervisor, given: Given): Promise<boolean> {
+    const { clock, systemd } = this.#ports;
+    const { config } = this;
+    const glances = [await supervisor.glance(config), config.front && (await systemd.glance(config.front))];
+    const input = JSON.stringify([given, config, glances]);
+    if (input === this.#last?.input && clock.monotonic() - this.#last.atMs < this.#pauseMs()) return false;
+    this.#last = { input, atMs: clock.monotonic() };
+    return true;
+  }
+
+  async #orderFront(files: readonly UnitFile[], facts: UnitFacts): Promise<FrontState | undefined> {
+    const { front, onDemand } = this.config;
+    if (front === undefined || (onDemand && this.#call === undefined)) return undefined;
+    return this.#ports.systemd.orderFront(front, orderOf(this.memory, files, facts));
+  }
+
+  #viewFront(answer: FrontState | undefined, facts: UnitFacts): ReturnType<typeof seeCalledFront> {
+    const { front, onDemand } = this.config;
+    if (onDemand) return seeCalledFront(this.#call, answer);
+    // The front of a container exits with it, and starts again.
+    const isReplaced = facts.hasContainers === true && requestedOf(this.memory.state) !== undefined;
+    return {
+      front: answer,
+      lacksFront: front !== undefined && answer === undefined && !isReplaced,
+      awaitsFront: false,
+    };
+  }
+
+  async #callFront(files: readonly UnitFile[], isProven: boolean): Promise<void> {
+    const { front, onDemand } = this.config;
     if (!onDemand || front === undefined) {
       this.#call = undefined;
       return;
     }
-    const [{ clock, systemd }, { memory, isDraining }] = [this.#ports, this];
-    const { call, act } = callFront(this.#call, { memory, files, isDraining, isProven, nowMs: clock.monotonic() });
+    const { clock, systemd } = this.#ports;
+    const { call, act } = callFront(this.#call, { memory: this.memory, files, isProven, nowMs: clock.monotonic() });
     this.#call = call;
     if (act === 'start') await systemd.startFront(front);
     if (act === 'leave') await systemd.orderFront(front, { step: 'leave', invocation: '', versions: {} });
@@ -155,35 +215,29 @@ export class WatchedUnit {
     if (this.#isResumed) return;
     this.#isResumed = true;
     await this.#record.refresh();
-    const [{ boot, memory }, { clock, systemd }] = [this.#record.get(), this.#ports];
-    this.memory = resume(memory, boot === systemd.bootId(), clock.monotonic(), RETRY_MS);
+    const { boot, memory } = this.#record.get();
+    const { clock, systemd } = this.#ports;
+    this.memory = resumeUnit(memory, boot === systemd.bootId(), clock.monotonic());
   }
 
   #pauseMs(): number {
-    const { restart, failure, run } = this.memory;
-    if (restart !== undefined || this.isDraining) return BUSY_MS.restarting;
+    const { state, run } = this.memory;
+    if (isActive(state)) return state.name === 'draining' ? BUSY_MS.otherwise : BUSY_MS.restarting;
     const isSettled = this.facts?.isQueued === false && this.facts.state !== 'stopping' && run?.hasStayedUp !== false;
-    const isRetryDue = failure !== undefined && this.#ports.clock.monotonic() >= failure.retryAtMs;
+    const isRetryDue = this.#ports.clock.monotonic() >= (failureOf(state)?.retryAtMs ?? Number.POSITIVE_INFINITY);
     const isRenewing = run === undefined && Boolean(this.facts?.settings?.outdated.length) && !this.facts?.obstacle;
     return isSettled && !isRetryDue && !isRenewing && !this.lacksFront ? SHOW_EVERY_MS : BUSY_MS.otherwise;
   }
 
-  async #withAge(file: UnitFile): Promise<UnitFile> {
-    if (file.name in this.memory.seen) return file;
-    return { ...file, modifiedAtMs: await this.#ports.systemd.modifiedAtMs(file.path) };
-  }
-
-  #log({ restart, failure }: UnitMemory): void {
-    const [{ log }, { unit }, last] = [this.#ports, this.config, this.memory];
-    if (failure !== undefined && failure.cause !== last.failure?.cause) {
-      const fields = { unit, code: 'run_restart_failed', cause: failure.cause };
-      log.warn('a unit did not come back from its restart; see its journal', fields);
-    } else if (restart === undefined && last.restart !== undefined && failure === undefined)
-      log.info('the restart of a unit has ended', { unit });
-    if (restart !== undefined && restart.askedAtMs !== last.restart?.askedAtMs)
-      log.info(
-        `${restart.reloads ? 'reloading' : 'restarting'} a unit with ${restart.isWayBack ? 'its previous' : 'the current'} versions`,
-        { unit },
-      );
+  /** Resolves to the file with what only the disk can tell. */
+  async #inspect(file: UnitFile, know: Lookups['know']): Promise<UnitFile> {
+    const { systemd } = this.#ports;
+    const modifiedAtMs = file.name in this.memory.seen ? undefined : await systemd.modifiedAtMs(file.path);
+    const content = await systemd.readFile(file.path, this.config.unit);
+    // The agent may have repaired the file since `Given` was read.
+    const current = know(file);
+    if (current === undefined) return { ...file, modifiedAtMs, isOnDisk: false };
+    const isComparable = content !== undefined && current.content !== undefined;
+    return { ...file, modifiedAtMs, isOnDisk: isComparable ? content.equals(current.content) : undefined };
   }
 }

@@ -11,11 +11,12 @@ const ANY = /^/;
 const withForm = (form: RegExp, keys: string): [string, RegExp][] => keys.split(' ').map((key) => [key, form]);
 const FORMS: ReadonlyMap<string, RegExp> = new Map([
   ...withForm(WORD, 'LoadState ActiveState SubState Type Restart RemainAfterExit KillMode CanReload NeedDaemonReload'),
-  ...withForm(WORD, 'RefuseManualStart RefuseManualStop Transient Result UnitFileState'),
+  ...withForm(WORD, 'RefuseManualStart RefuseManualStop Transient Result ReloadResult UnitFileState'),
   ...withForm(NUMBER, 'Job MainPID NRestarts ExecMainCode ExecMainStatus'),
   ...withForm(NUMBER, 'ActiveEnterTimestampMonotonic InactiveExitTimestampMonotonic'),
   ...withForm(TIME, 'ActiveEnterTimestamp InactiveExitTimestamp TimeoutStartUSec TimeoutStopUSec'),
   ...withForm(ANY, 'FragmentPath DropInPaths SourcePath EnvironmentFiles Environment WorkingDirectory TriggeredBy'),
+  ...withForm(ANY, 'RequiredBy RequisiteOf BoundBy ConsistsOf'),
   ['InvocationID', /^[\da-f]{32}$/],
 ]);
 

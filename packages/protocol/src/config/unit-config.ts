@@ -20,6 +20,9 @@ export interface UnitConfig {
   readonly discards?: readonly string[];
   readonly maxUnavailable?: string;
   readonly startTimeoutMs?: number;
+  /** A line for the shell that waits for the unit's running jobs before a restart. */
+  readonly drain?: string;
+  readonly drainTimeoutMs?: number;
   /** Lines for the shell. A unit has both or neither. */
   readonly reencrypt?: string;
   readonly verify?: string;
@@ -29,6 +32,7 @@ export interface UnitConfig {
   readonly onDemand?: boolean;
 }
 
+export const DEFAULT_DRAIN_COMMAND_TIMEOUT_MS = 3_600_000;
 const MAX_FILES = 64;
 
 const service: ConfigKind<string> = {
@@ -100,6 +104,20 @@ const itemTable = {
     kind: duration,
     about: 'How long the unit must stay up after a restart; 30s by default.',
     example: '30s',
+    isAlternative: true,
+  },
+  drain: {
+    key: 'drain',
+    kind: scriptKind,
+    about: 'Runs as root before each restart, and exits when the unit has finished its running jobs.',
+    example: '/usr/local/bin/wait-for-jobs',
+    isAlternative: true,
+  },
+  drainTimeoutMs: {
+    key: 'drain_timeout',
+    kind: duration,
+    about: 'How long that command may take; 1h by default.',
+    example: '1h',
     isAlternative: true,
   },
   reencrypt: {

@@ -4,12 +4,12 @@ import { holdsOnly } from '@rollcall/core/internal/run';
 import { type Container, composeFilesOf, settingsOf } from '@rollcall/core/internal/units';
 import { askEngine, isContainerData, listContainers, readContainerFile } from '@rollcall/platforms/internal/docker';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
+import type { Obstacle } from '@rollcall/restarts/internal/units';
 import { compareSettings, hasUser, type KnownSecret, versionsIn } from '../../compose/compare-settings.ts';
 import { subjectOf, type Target } from '../../compose/compose-commands.ts';
 import { COPIED, type ComposeConfig, formatWith, MOUNTED, wantedSettings } from '../../compose/compose-config.ts';
 import { type Change, listOwnPaths, scopeOf } from '../../compose/layer-data.ts';
 import { findOtherProxy, findStrandedProxy } from '../../compose/unseen-changes.ts';
-import type { Obstacle } from '../../units/unit-facts.ts';
 import { findCompose, isDeployed, readConfig, readProjectConfig, readProxies } from './run-compose.ts';
 import { findTeamCommand } from './watch-team.ts';
 

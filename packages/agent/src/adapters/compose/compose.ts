@@ -1,4 +1,4 @@
-/** Implements the `Supervisor` port for Compose services. */
+/** The engine's driver for Compose services. */
 import { stat } from 'node:fs/promises';
 import {
   type Container,
@@ -10,10 +10,12 @@ import {
 import type { Clock } from '@rollcall/core/ports';
 import { listContainersOf, readControlGroup } from '@rollcall/platforms/internal/docker';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { type Activity, type Ending, type Request, requestedOf } from '@rollcall/restarts/internal/engine';
+import type { Obstacle, UnitFacts, UnitMemory } from '@rollcall/restarts/internal/units';
 import { logOf, planReplacement, subjectOf, type Target } from '../../compose/compose-commands.ts';
 import { containerEnding, containerFacts } from '../../compose/container-facts.ts';
-import type { Activity, Ending, Obstacle, UnitFacts } from '../../units/unit-facts.ts';
-import type { Question, Request, Sight, Supervisor } from '../../units/unit-ports.ts';
+import { type DetailReader, readDetails } from '../../units/read-details.ts';
+import type { Question, Supervisor, UnitDriver } from '../../units/unit-ports.ts';
 import { systemd } from '../units/systemd.ts';
 import { findObstacle, type Reading, readService } from './check-service.ts';
 import { EngineEvents, wasAskedToStop } from './engine-events.ts';
@@ -28,6 +30,12 @@ interface Checked {
   readonly atMs: number;
   readonly reading: Reading | undefined;
   readonly obstacle: Obstacle | undefined;
+}
+
+/** One service at one moment. */
+interface Snapshot extends DetailReader {
+  readonly facts: UnitFacts;
+  request(verb: Request | 'renew'): Promise<void>;
 }
 
 /** A project can have files that the agent does not watch. So a check grows old, except between rotations. */
@@ -58,11 +66,20 @@ export class Compose implements Supervisor {
     return `${this.#events.glance(parseComposeUnit(unit)?.project ?? '')} ${(await Promise.all(stamps)).join()}`;
   }
 
-  show(question: Question): Promise<Sight | string> {
-    return this.#show(question).catch(() => 'Docker does not answer');
+  driverFor(question: Question): UnitDriver {
+    let snapshot: Snapshot | undefined;
+    return {
+      observe: async (state) => {
+        snapshot = await this.#show(question).catch(() => undefined);
+        if (snapshot === undefined) return 'Docker does not answer';
+        const { facts } = snapshot;
+        return { facts, ...(await readDetails(snapshot, facts, state, question)), nowMs: this.#clock.monotonic() };
+      },
+      apply: async (_state, request) => (request === undefined ? undefined : snapshot?.request(request)),
+    };
   }
 
-  async #show(question: Question): Promise<Sight> {
+  async #show(question: Question): Promise<Snapshot> {
     const { config, memory } = question;
     // In this order, the containers are never older than the end of their replacement.
     const replacing = await readReplacing(config.unit);
@@ -75,11 +92,14 @@ export class Compose implements Supervisor {
       invocation: memory.run?.invocation,
     });
     const checked = target && (await this.#check(target, question, facts));
-    const isUnrenewed = replacing === 'failed' && !(memory.restart ?? memory.failure) && facts.state !== 'running';
+    const isUnrenewed = replacing === 'failed' && memory.state.name === 'idle' && facts.state !== 'running';
     const obstacle =
       checked?.obstacle ??
       (isUnrenewed && target && checked?.reading?.outdated.length ? notRenewed(target) : undefined);
-    if (replacing === 'failed' && ((facts.state === 'running' && !memory.restart) || (isUnrenewed && !obstacle)))
+    if (
+      replacing === 'failed' &&
+      ((facts.state === 'running' && !requestedOf(memory.state)) || (isUnrenewed && !obstacle))
+    )
       await forgetReplacing(config.unit);
     // The old container runs again if Compose could not create another.
     const hasCrashed = facts.hasCrashed || replacing === 'failed';
@@ -105,7 +125,7 @@ export class Compose implements Supervisor {
     const [last, atMs] = [this.#checked.get(config.unit), this.#clock.monotonic()];
     // Compose must not be asked about containers that it is changing.
     if (isQueued) return { occasion: '', atMs, reading: undefined, obstacle: undefined };
-    const isRestarting = memory.restart !== undefined && !memory.restart.isAfterBoot;
+    const isRestarting = isBeingReplaced(memory);
     const stamps = files.map(({ name, holding, writes, accepted }) => [name, holding, writes, accepted]);
     const ids = target.containers.map(({ Id, State }) => [Id, State.Status]);
     const occasion = JSON.stringify([config, stamps, ids, isRestarting || (await this.glance(config))]);
@@ -127,12 +147,18 @@ async function check(
   const { config, files, memory } = question;
   const reading = await readService(target, files);
   if ('problem' in reading) return { reading: undefined, obstacle: reading };
-  if (memory.restart !== undefined && !memory.restart.isAfterBoot) return { reading, obstacle: undefined };
+  if (isBeingReplaced(memory)) return { reading, obstacle: undefined };
   if (config.front !== undefined && countReplicas(target.containers) > 1) return { reading, obstacle: ONE_FRONT };
   const obstacle = await findObstacle(target, files, reading);
   // A container that has failed its proof has only its own first files.
-  if (obstacle !== undefined || memory.failure?.isReturning) return { reading, obstacle };
+  if (obstacle !== undefined || memory.state.name === 'rollingBack') return { reading, obstacle };
   return { reading, obstacle: await layers.findObstacle(target, reading, question) };
+}
+
+/** Returns whether the agent has asked for new containers since the last boot, and has yet to verify them. */
+function isBeingReplaced({ state }: UnitMemory): boolean {
+  const step = requestedOf(state);
+  return step !== undefined && step.interruptedBy !== 'boot';
 }
 
 function notRenewed(target: Target): Obstacle {
@@ -150,7 +176,7 @@ function describe({ reading, obstacle }: Checked, { files }: Question): Pick<Uni
 }
 
 async function replace(
-  verb: Request,
+  verb: Request | 'renew',
   target: Target,
   reading: Reading | undefined,
   { unit, front }: UnitConfig,
@@ -178,6 +204,7 @@ async function readActivity(containers: readonly Container[]): Promise<Activity>
   return {
     addresses: [...new Set(ports[0])].filter((port) => ports.every((some) => some.includes(port))),
     hasProcesses: all.length > 0,
+    ephemeral: all[0]?.ephemeral,
   };
 }
 

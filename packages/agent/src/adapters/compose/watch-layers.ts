@@ -1,8 +1,8 @@
 /** Asks for the data in a service's containers as seldom as possible, because the engine reads the whole image for that. */
 import { isRunning } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
+import type { Obstacle } from '@rollcall/restarts/internal/units';
 import type { Target } from '../../compose/compose-commands.ts';
-import type { Obstacle } from '../../units/unit-facts.ts';
 import type { Question } from '../../units/unit-ports.ts';
 import { listLayerData, type Reading } from './check-service.ts';
 

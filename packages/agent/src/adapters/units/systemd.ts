@@ -2,13 +2,15 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { MANAGER_STOPPED, type Properties } from '@rollcall/core/internal/units';
+import { type Activity, portOf } from '@rollcall/restarts/internal/engine';
 import { sendOrder } from '@rollcall/run/internal/fronts';
+import { SYSTEM_PATH } from '../../token-files/reload-program.ts';
 import { findExit, readFields } from '../../token-files/watch-unit.ts';
-import type { Activity } from '../../units/unit-facts.ts';
 import type { Systemd } from '../../units/unit-ports.ts';
 import { listeningAddresses, processName, readBootId } from '../system/read-proc.ts';
 import { systemProcesses as processes } from '../system/system-processes.ts';
-import { runBeside } from './run-side-unit.ts';
+import { systemEdits } from './edit-ports.ts';
+import { runAsRoot, runBeside } from './run-side-unit.ts';
 import { systemctl } from './systemctl.ts';
 import { managerFor } from './unit-managers.ts';
 
@@ -16,7 +18,10 @@ const JOURNALCTL = '/usr/bin/journalctl';
 /** cgroup v2, and the two mounts of systemd's hierarchy beside v1. */
 const CGROUP_ROOTS = ['/sys/fs/cgroup', '/sys/fs/cgroup/unified', '/sys/fs/cgroup/systemd'];
 /** By default, Linux picks a port from here on for a program that asks for any. */
-const FIRST_RANDOM_PORT = 32_768;
+const DEFAULT_FIRST_EPHEMERAL_PORT = 32_768;
+const PORT_RANGE = '/proc/sys/net/ipv4/ip_local_port_range';
+/** The results with which a job of systemd has really run. */
+const JOB_RESULTS = ['done', 'failed', 'timeout', 'dependency'].map((result) => `JOB_RESULT=${result}`);
 
 export const systemd: Systemd = {
   uptimeMs: () => Number(process.hrtime.bigint() / 1_000_000n),
@@ -29,22 +34,29 @@ export const systemd: Systemd = {
     if (LoadState === MANAGER_STOPPED) return { wasStopped: true, exit: undefined };
     await readFields({ processes }, [JOURNALCTL, '--sync']);
     const format = ['--no-pager', '--boot', '--lines=1', '--output=export', '--output-fields=JOB_TYPE'];
-    const matches = [...managerFor(unit).journalMatches(unit), 'JOB_RESULT=done', 'JOB_RESULT=failed'];
+    const matches = [...managerFor(unit).journalMatches(unit), ...JOB_RESULTS];
     const lastJob = await readFields({ processes }, [JOURNALCTL, ...format, ...matches]);
     return {
       wasStopped: lastJob?.['JOB_TYPE'] === 'stop',
       exit: await findExit({ processes }, properties, { InvocationID }),
     };
   },
-  async request(verb, unit) {
-    // Failed starts count against the unit's limit, and its count of crashes must begin at zero.
-    await managerFor(unit).systemctl(['reset-failed'], unit);
+  async request(verb, unit, tied = []) {
+    const affected = verb === 'reload' ? [unit] : [unit, ...tied];
+    // Failed starts count against a unit's limit, and its count of crashes must begin at zero.
+    for (const one of affected) await managerFor(one).systemctl(['reset-failed'], one);
     await managerFor(unit).systemctl([verb, '--no-block'], unit);
+    // systemd restarts only the tied units that are running, and starts none.
+    if (verb === 'restart' || verb === 'start')
+      for (const one of tied) await managerFor(one).systemctl(['start', '--no-block'], one);
   },
   orderFront: sendOrder,
   async startFront(front) {
     await systemctl(['start', '--no-block'], front);
   },
+  readFile: async (path, unit) => (await systemEdits.read(path, unit))?.content,
+  runDrain: (unit, script, limit) =>
+    runAsRoot(['/bin/sh', '-c', script], { ...limit, environment: { PATH: SYSTEM_PATH, ROLLCALL_UNIT: unit } }),
   modifiedAtMs: async (path) => (await stat(path).catch(() => undefined))?.mtimeMs,
   runBeside,
 };
@@ -78,8 +90,12 @@ async function readActivity({ ControlGroup, KillMode, MainPID = '0' }: Propertie
   const pids = await listProcessesOf(ControlGroup);
   // Children that outlive a restart, such as virtual machines, open and close their ports as they like.
   const own = KillMode === 'process' && MainPID !== '0' ? [Number(MainPID)] : pids;
-  const isChosen = (address: string): boolean => Number(address.split(':').at(-1)) < FIRST_RANDOM_PORT;
-  return { addresses: listeningAddresses(own).filter(isChosen), hasProcesses: pids.length > 0 };
+  const all = listeningAddresses(own);
+  const addresses = all.filter((address) => portOf(address) < DEFAULT_FIRST_EPHEMERAL_PORT);
+  const first = Number.parseInt(await readFile(PORT_RANGE, 'latin1').catch(() => ''), 10);
+  const count = new Set(all.map(portOf).filter((port) => port >= first)).size;
+  const isRangeWidened = first < DEFAULT_FIRST_EPHEMERAL_PORT;
+  return { addresses, hasProcesses: pids.length > 0, ...(isRangeWidened && { ephemeral: { first, count } }) };
 }
 
 /** A unit with `Delegate=` has groups below its own. Those may be containers, which are not its program. */

@@ -1,7 +1,7 @@
 /** Chooses what supervises a unit. A host without a Compose service never loads that code. */
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
-import { superviseBySystemd } from '../../units/supervise-by-systemd.ts';
+import { superviseBySystemd } from '../../units/systemd-driver.ts';
 import type { Supervisor } from '../../units/unit-ports.ts';
 import { systemd } from '../units/systemd.ts';
 

@@ -107,7 +107,12 @@ export async function openDependents({ options, place, lock, log, state, ending 
   const destinations = createDestinations({ ...storePorts, ...managedPorts, openStore }, configured, assignments);
   const edits = new EditWatch({ ...storePorts, systemd, edits: systemEdits });
   const units: Units = runUnits(
-    { ...storePorts, systemd, supervisorOf: createSupervisors(storePorts.clock) },
+    {
+      ...storePorts,
+      systemd,
+      supervisorOf: createSupervisors(storePorts.clock),
+      checksOf: (unit) => services.healthChecksOf(unit),
+    },
     destinations,
     assignments,
     edits,
@@ -120,7 +125,7 @@ export async function openDependents({ options, place, lock, log, state, ending 
     ...runs,
     states: (name) => (name === undefined ? explain(runs.states()) : runs.states(name)),
   };
-  const services = await createSystemServices(
+  const services: SystemServices = await createSystemServices(
     { log, place, lock, tokenFiles: tokenFiles.states },
     configured,
     initial,

@@ -1,10 +1,15 @@
-/** Restarts a unit without a wrapper, and judges it as the agent will at each rotation. */
+/** Restarts a unit without a wrapper through the engine, as the agent will at each rotation. */
 
-import type { Restart } from '@rollcall/agent/internal/units';
-import type { Order } from '@rollcall/run/internal/fronts';
+import {
+  begin,
+  type Goal,
+  hasProcess,
+  IDLE,
+  NO_ACTIVITY,
+  runRestart,
+  unitTimings,
+} from '@rollcall/restarts/internal/engine';
 import type { Context } from '../../verb.ts';
-import { orderFront } from '../find/front-state.ts';
-import { readProperties } from '../find/unit-properties.ts';
 
 const POLL_MS = 300;
 
@@ -18,37 +23,23 @@ export async function prepareRestart(
   startTimeoutMs: number,
   front: string | undefined,
 ): Promise<() => Promise<string | undefined>> {
-  const { factsOf, hasProcess, judgeRestart, systemd } = await import('@rollcall/agent/internal/units');
+  const { systemd, systemdDriver } = await import('@rollcall/agent/internal/units');
   const { clock } = context.io;
-  const before = { activity: await systemd.readActivity(await readProperties(context, unit)), holdings: {} };
-  const order = async (step: Order['step'], run?: string) => (front ? orderFront(front, step, run) : undefined);
-  const restartAndJudge = async (): Promise<string | undefined> => {
-    const { InvocationID: from = '' } = await readProperties(context, unit);
-    while (((await order('drain', from)) ?? { drained: from }).drained !== from) await clock.sleep(POLL_MS);
-    await order('restart', from);
-    let restart: Restart = { from, before, isWayBack: false, askedAtMs: clock.monotonic() };
-    await systemd.request('restart', unit);
-    for (; ; await clock.sleep(POLL_MS)) {
-      const properties = await systemd.show(unit);
-      if (properties === undefined) return 'systemctl does not answer.';
-      const facts = factsOf(properties, clock.now(), systemd.uptimeMs());
-      const verdict = judgeRestart(restart, {
-        facts,
-        activity: await systemd.readActivity(properties),
-        ending: hasProcess(facts) && !facts.hasCrashed ? undefined : await systemd.readEnding(properties, restart.to),
-        front: await order('restart', from),
-        startTimeoutMs,
-        nowMs: clock.monotonic(),
-      });
-      if (verdict.is !== 'pending') return verdict.is === 'failed' ? `The program ${verdict.cause}.` : undefined;
-      restart = verdict.restart;
-    }
+  const frontOf = (one: string): string | undefined => (one === unit ? front : undefined);
+  const driver = systemdDriver({ systemd, clock }, { unit, mayRestart: true, frontOf });
+  const first = await driver.observe(IDLE);
+  if (typeof first === 'string') return async () => `${first}.`;
+  const running = Object.entries(first.tied ?? {}).filter(([, program]) => hasProcess(program.facts));
+  const tied = Object.fromEntries(running.map(([name, program]) => [name, program.activity ?? NO_ACTIVITY]));
+  const baseline = { activity: first.activity ?? NO_ACTIVITY, tied, versions: undefined };
+  const goal: Goal<undefined> = {
+    ...{ timings: unitTimings(startTimeoutMs), target: '', isUrgent: false, written: undefined },
+    ...{ isWritten: () => true, canRollBack: () => false },
   };
   return async () => {
-    try {
-      return await restartAndJudge();
-    } finally {
-      await order('serve');
-    }
+    const state = begin<undefined>(IDLE, { baseline, method: 'restart', startsStopped: true });
+    const outcome = await runRestart(state, { driver, clock, pollMs: POLL_MS, goalAt: () => goal });
+    if (typeof outcome === 'string') return `${outcome}.`;
+    return outcome.is === 'failed' ? `The program ${outcome.phrase}.` : undefined;
   };
 }

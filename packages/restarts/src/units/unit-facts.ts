@@ -1,4 +1,4 @@
-/** What the agent knows about a connected unit and its files at one look. */
+/** What one observation shows about a connected unit and its files. */
 import {
   environmentFilesOf,
   isJob,
@@ -7,23 +7,12 @@ import {
   startOf,
   unitFilesOf,
 } from '@rollcall/core/internal/units';
+import type { Status } from '../engine/observation.ts';
 
-export interface UnitFacts {
-  /** `failed` includes the pause before systemd starts a crashed program again. */
-  readonly state: 'starting' | 'running' | 'stopping' | 'inactive' | 'failed';
-  /** systemd's id of the present or last run. Empty for a unit that it has unloaded. */
-  readonly invocation: string;
+export interface UnitFacts extends Status {
+  /** It reads its files at each run, and is never restarted. */
   readonly isJob: boolean;
-  /** A socket or path starts it, so it may end when it is idle. */
-  readonly isOnDemand: boolean;
-  /** systemd has yet to finish a start, stop or restart. */
-  readonly isQueued: boolean;
-  /** systemd has started it again after a crash, since the last start by anyone else. */
-  readonly hasCrashed: boolean;
   readonly startedAtMs: number;
-  readonly runningForMs: number;
-  /** How long it has been starting, if systemd sets no limit to that. Otherwise 0. */
-  readonly hangsForMs: number;
   /** How long systemd waits for it to stop, up to a week. */
   readonly stopMs: number;
   readonly canReload?: boolean;
@@ -32,9 +21,6 @@ export interface UnitFacts {
   /** The files whose content a program gets only at its start. */
   readonly startFiles?: readonly string[];
   /** The rest is only for a Compose service. */
-  readonly hasContainers?: boolean;
-  /** Absent without a health check. */
-  readonly isHealthy?: boolean;
   readonly settings?: Settings | undefined;
   readonly obstacle?: Obstacle | undefined;
 }
@@ -54,20 +40,6 @@ export interface Obstacle {
   readonly cause: string;
 }
 
-/** What shows that a program works, beyond the state of its unit. */
-export interface Activity {
-  readonly addresses: readonly string[];
-  readonly hasProcesses: boolean;
-}
-
-/** How a run has ended. */
-export interface Ending {
-  /** Someone has asked systemd to stop the unit. */
-  readonly wasStopped: boolean;
-  /** Such as `exited with status 1`. */
-  readonly exit: string | undefined;
-}
-
 /** Equal at two moments only if the file has had the same version of its secret in between. */
 export interface FileStamp {
   readonly holding: number;
@@ -85,12 +57,12 @@ export interface UnitFile extends FileStamp {
   readonly accepted: readonly number[];
   /** The file cannot take another version now. */
   readonly isStuck: boolean;
-  /** Another tool keeps writing an old version, and each repair would cost a restart. */
-  readonly isFought: boolean;
   /** A deadline has passed, so the restart needs no turn. */
   readonly isUrgent: boolean;
   /** Known only for a file that the agent has not seen with this unit before. */
   readonly modifiedAtMs?: number | undefined;
+  /** The file contained this version when it was read after `UnitFacts`. Absent if it could not be read. */
+  readonly isOnDisk?: boolean | undefined;
 }
 
 const WEEK_MS = 604_800_000;
@@ -103,6 +75,7 @@ const STATES: Readonly<Record<string, UnitFacts['state']>> = {
   inactive: 'inactive',
 };
 
+/** Returns the facts of a unit from the output of `systemctl show`. `uptimeMs` is the kernel's monotonic clock. */
 export function factsOf(properties: Properties, nowMs: number, uptimeMs: number): UnitFacts {
   const { ActiveState = '', SubState = '', InvocationID = '', TriggeredBy = '', NRestarts = '0' } = properties;
   const state = SubState.includes('auto-restart') ? 'failed' : (STATES[ActiveState] ?? 'failed');
@@ -118,12 +91,9 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     runningForMs: state === 'running' ? ageOf('ActiveEnter') : 0,
     hangsForMs: state === 'starting' && properties['TimeoutStartUSec'] === 'infinity' ? ageOf('InactiveExit') : 0,
     stopMs: Math.ceil(Math.min(WEEK_MS, parseTimeLimit(properties['TimeoutStopUSec'] ?? ''))),
+    hasReloadFailed: (properties['ReloadResult'] ?? 'success') !== 'success',
     canReload: properties['CanReload'] === 'yes',
     remainsActive: properties['RemainAfterExit'] === 'yes',
     startFiles: [...unitFilesOf(properties), ...environmentFilesOf(properties).map(({ pattern }) => pattern)],
   };
-}
-
-export function hasProcess({ state }: UnitFacts): boolean {
-  return state !== 'inactive' && state !== 'failed';
 }

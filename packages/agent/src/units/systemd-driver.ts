@@ -1,0 +1,105 @@
+/** The engine's driver for a unit of systemd, together with the units that systemd restarts when that unit restarts. */
+import type { Properties } from '@rollcall/core/internal/units';
+import type { Clock } from '@rollcall/core/ports';
+import {
+  baselineOf,
+  isActive,
+  type ProgramObservation,
+  type RestartState,
+  stepOf,
+} from '@rollcall/restarts/internal/engine';
+import { factsOf, type UnitFacts } from '@rollcall/restarts/internal/units';
+import type { Order } from '@rollcall/run/internal/fronts';
+import { frontStepOf } from './order-front.ts';
+import { type Interest, readDetails } from './read-details.ts';
+import { findTiedUnits } from './tied-units.ts';
+import type { Supervisor, Systemd, UnitDriver } from './unit-ports.ts';
+
+export interface SystemdDriverPorts {
+  readonly systemd: Systemd;
+  readonly clock: Pick<Clock, 'now' | 'monotonic'>;
+}
+
+export interface SystemdTarget extends Interest {
+  readonly unit: string;
+  /** Returns the front to which the driver sends orders for this unit or a tied one, if it should send any. */
+  readonly frontOf: (unit: string) => string | undefined;
+}
+
+const NO_ANSWER = 'systemctl does not answer';
+
+/** Returns the driver of one unit. Its orders to fronts take precedence over the agent's, as those of a command do. */
+export function systemdDriver({ systemd, clock }: SystemdDriverPorts, target: SystemdTarget): UnitDriver {
+  const { unit: main, frontOf } = target;
+  const factsFrom = (properties: Properties): UnitFacts => factsOf(properties, clock.now(), systemd.uptimeMs());
+  /** The run of each unit at the last observation, and whether an attempt was in progress then. */
+  let observed: { readonly runs: ReadonlyMap<string, string>; readonly wasActive: boolean } | undefined;
+
+  async function orderFront(unit: string, state: RestartState<unknown>, currentRun: string) {
+    const front = frontOf(unit);
+    if (front === undefined) return undefined;
+    const step = stepOf(state);
+    const replacedRun = step && 'from' in step ? (unit === main ? step.from : step.tiedFrom?.[unit]) : undefined;
+    const wanted = frontStepOf(state);
+    // A reload does not affect tied units.
+    const order: Order['step'] = wanted === 'reload' && unit !== main ? 'serve' : wanted;
+    return systemd.orderFront(front, {
+      step: order,
+      invocation: replacedRun ?? currentRun,
+      versions: {},
+      isFromCommand: true,
+    });
+  }
+
+  async function observeUnit<Facts extends UnitFacts>(
+    unit: string,
+    properties: Properties,
+    facts: Facts,
+    state: RestartState<unknown>,
+  ) {
+    const reader = {
+      readActivity: () => systemd.readActivity(properties),
+      readEnding: (run: string | undefined) => systemd.readEnding(properties, run),
+    };
+    const interest = unit === main ? target : { mayRestart: target.mayRestart, isTied: true };
+    const front = isActive(state) ? await orderFront(unit, state, facts.invocation) : undefined;
+    return { facts, front, ...(await readDetails(reader, facts, state, interest)) };
+  }
+
+  return {
+    async observe(state) {
+      const properties = await systemd.show(main);
+      if (properties === undefined) return NO_ANSWER;
+      const facts = factsFrom(properties);
+      const known = Object.keys(baselineOf(state)?.tied ?? {});
+      const members = await findTiedUnits(systemd, main, isActive(state) || facts.isJob ? {} : properties, known);
+      if (members === undefined) return NO_ANSWER;
+      const tied: Record<string, ProgramObservation> = {};
+      for (const [unit, shown] of members) tied[unit] = await observeUnit(unit, shown, factsFrom(shown), state);
+      const runs = Object.entries({ ...tied, [main]: { facts } }).map(
+        ([unit, one]) => [unit, one.facts.invocation] as const,
+      );
+      observed = { runs: new Map(runs), wasActive: isActive(state) };
+      return { ...(await observeUnit(main, properties, facts, state)), tied, nowMs: clock.monotonic() };
+    },
+    async apply(state, request) {
+      if (isActive(state) || observed?.wasActive)
+        for (const [unit, run] of observed?.runs ?? []) await orderFront(unit, state, run);
+      // A unit keeps no settings from one start to the next.
+      if (request === undefined || request === 'renew') return;
+      await systemd.request(request, main, Object.keys(baselineOf(state)?.tied ?? {}));
+    },
+  };
+}
+
+/** Returns systemd as the supervisor of connected units. The agent sends the orders for a unit's own front itself. */
+export function superviseBySystemd(systemd: Systemd, clock: SystemdDriverPorts['clock']): Supervisor {
+  return {
+    glance: ({ unit }) => systemd.glance(unit),
+    driverFor: (question) => {
+      const { unit } = question.config;
+      const frontOf = (other: string): string | undefined => (other === unit ? undefined : question.frontOf(other));
+      return systemdDriver({ systemd, clock }, { ...question, unit, frontOf });
+    },
+  };
+}

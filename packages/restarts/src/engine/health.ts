@@ -1,0 +1,121 @@
+/**
+ * The health test, which decides whether a restart has worked. A program is healthy once a new run listens where the last
+ * one did, has a process, serves its front, passes its check, and has stayed up. The same applies to each tied unit.
+ */
+import { type Activity, hasProcess, type Observation, type ProgramObservation } from './observation.ts';
+import type { Timings } from './timings.ts';
+
+/** What the new run must do to count as ready. */
+export interface Expected {
+  readonly activity: Activity;
+  /** The same for each tied unit that was running before the restart. */
+  readonly tied?: Readonly<Record<string, Activity>> | undefined;
+}
+
+/** The progress of one health test. */
+export interface Progress {
+  /** The run that the restart replaces. */
+  readonly from: string;
+  /** The new run, once it has been observed. */
+  readonly to?: string | undefined;
+  /** Since when the new run and all tied units have been ready. */
+  readonly readyAtMs?: number | undefined;
+}
+
+export type Health =
+  | { readonly is: 'pending'; readonly to: string | undefined; readonly readyAtMs: number | undefined }
+  | { readonly is: 'healthy'; readonly readyAtMs: number }
+  /** Someone has stopped the program, or it has exited because it was idle. */
+  | { readonly is: 'stopped' }
+  /** `cause` completes the sentence "The program ...". `tiedUnit` is set if that unit has failed instead. */
+  | { readonly is: 'failed'; readonly cause: string; readonly tiedUnit?: string };
+
+type Readiness =
+  /** `changing`: the supervisor is still working on the program. `unready`: it runs, and may yet become ready. */
+  { readonly is: 'changing' | 'unready' | 'ready' } | Extract<Health, { is: 'stopped' | 'failed' }>;
+
+/** Returns the result of the health test at one observation. Pass the fields of a pending result into the next call. */
+export function testHealth(progress: Progress, expected: Expected, observation: Observation, timings: Timings): Health {
+  const { facts, nowMs } = observation;
+  const own = testReadiness(progress.from, expected.activity, observation, timings);
+  if (own.is === 'failed' || own.is === 'stopped') return own;
+  const to = isNewRun(progress.from, observation) ? facts.invocation : progress.to;
+  const earlierReadyAtMs = to === progress.to ? progress.readyAtMs : undefined;
+  if (own.is === 'changing') return { is: 'pending', to, readyAtMs: earlierReadyAtMs };
+  const tied = testTiedUnits(expected, observation, timings);
+  if (tied.is === 'failed') return tied;
+  if (own.is !== 'ready' || tied.is !== 'ready') return { is: 'pending', to, readyAtMs: undefined };
+
+  const readyAtMs = earlierReadyAtMs ?? nowMs;
+  const showsReadiness = expected.activity.addresses.length > 0 || facts.isHealthy === true;
+  const verdict = testStay(readyAtMs, showsReadiness ? timings.stayUpMs : timings.stayUpUnseenMs, observation);
+  return verdict ?? { is: 'pending', to, readyAtMs };
+}
+
+/** Returns the result for a run that has been ready since `readyAtMs`, or `undefined` while the test continues. */
+export function testStay(
+  readyAtMs: number,
+  stayUpMs: number,
+  { check, nowMs }: Observation,
+): Extract<Health, { is: 'healthy' | 'failed' }> | undefined {
+  if (check?.is === 'failed') return { is: 'failed', cause: `failed its check (${check.cause})` };
+  return check?.is !== 'running' && nowMs - readyAtMs >= stayUpMs ? { is: 'healthy', readyAtMs } : undefined;
+}
+
+/** Returns whether the supervisor reports another run than `from`. */
+export function isNewRun(from: string, { facts }: ProgramObservation): boolean {
+  return facts.invocation !== '' && facts.invocation !== from;
+}
+
+/** Returns what the program lacks of its expected activity, or `undefined` if it lacks nothing. */
+export function findMissingActivity(expected: Activity, actual: Activity | undefined): string | undefined {
+  if (expected.hasProcesses && actual?.hasProcesses !== true) return 'has no process left';
+  // A fixed port in the kernel's range looks like a random one. Only the number of those ports stays the same.
+  const { first = Number.POSITIVE_INFINITY, count = 0 } = expected.ephemeral ?? {};
+  const hasAsManyEphemeral = (actual?.ephemeral?.count ?? 0) >= count;
+  const isReplaced = (address: string): boolean => hasAsManyEphemeral && portOf(address) >= first;
+  const closed = expected.addresses.find(
+    (address) => actual?.addresses.includes(address) !== true && !isReplaced(address),
+  );
+  return closed && `no longer listens at ${closed}`;
+}
+
+/** Returns the port of an address such as `127.0.0.1:80` or `:80`. */
+export function portOf(address: string): number {
+  return Number(address.split(':').at(-1));
+}
+
+function testReadiness(from: string, expected: Activity, program: ProgramObservation, timings: Timings): Readiness {
+  const { facts, activity, ending, front } = program;
+  const isNew = isNewRun(from, program);
+  const exited: Readiness = { is: 'failed', cause: ending?.exit ?? 'did not stay up' };
+  if (isNew && facts.hasCrashed) return exited;
+  if (isNew && facts.hangsForMs > timings.startedWithinMs) return { is: 'failed', cause: 'did not finish its start' };
+  // The supervisor applies the program's own limits to its stop and its start.
+  if (facts.isQueued || facts.state === 'starting' || facts.state === 'stopping') return { is: 'changing' };
+  if (!hasProcess(facts)) {
+    const isIdle = facts.state === 'inactive' && facts.isOnDemand;
+    return ending?.wasStopped || isIdle ? { is: 'stopped' } : exited;
+  }
+  if (!isNew) return { is: 'failed', cause: `was not restarted by ${facts.hasContainers ? 'Docker' : 'systemd'}` };
+  if (facts.isHealthy === false) return { is: 'failed', cause: 'failed its health check' };
+  const isServed = front === undefined || front.serving === facts.invocation;
+  if (isServed && front?.isWorse) return { is: 'failed', cause: 'answered 401 or 403' };
+  const missing = findMissingActivity(expected, activity) ?? (isServed ? undefined : 'did not answer in time');
+  if (missing === undefined) return { is: 'ready' };
+  const isHopeless = facts.runningForMs > timings.readyWithinMs || activity?.hasProcesses === false;
+  return isHopeless ? { is: 'failed', cause: missing } : { is: 'unready' };
+}
+
+/** A tied unit passes with any run, because systemd may have had no reason to restart it. It also passes if someone has stopped it. */
+function testTiedUnits({ tied = {} }: Expected, observation: Observation, timings: Timings): Readiness {
+  let result: Readiness = { is: 'ready' };
+  for (const [unit, activity] of Object.entries(tied)) {
+    const program = observation.tied?.[unit];
+    const readiness: Readiness = program ? testReadiness('', activity, program, timings) : { is: 'unready' };
+    if (readiness.is === 'failed')
+      return { is: 'failed', cause: `took down ${unit}, which ${readiness.cause}`, tiedUnit: unit };
+    if (readiness.is === 'changing' || readiness.is === 'unready') result = { is: 'unready' };
+  }
+  return result;
+}

@@ -1,0 +1,179 @@
+/**
+ * The states of a restart. docs/ARCHITECTURE.md has the diagram of their transitions. A state is plain data, so its owner
+ * can store it. `Versions` is whatever the owner needs to know about the versions of the program's secrets.
+ */
+import type { Expected } from './health.ts';
+import { RETRY_MS } from './timings.ts';
+
+export type RestartState<Versions> =
+  | { readonly name: 'idle' }
+  | (Step<Versions> & { readonly attempt: Attempt<Versions> })
+  /** An attempt has failed. The program goes through the steps again, with the versions of its baseline. */
+  | { readonly name: 'rollingBack'; readonly step: Step<Versions>; readonly attempt: Rollback<Versions> }
+  /** Lasts until a retry succeeds, or the owner sees that the program has been repaired or stopped. */
+  | { readonly name: 'failed'; readonly baseline: Baseline<Versions>; readonly failure: Failure };
+
+export type Step<Versions> =
+  /** The drain command waits for running jobs. `urgentSinceMs` is when a deadline passed. */
+  | { readonly name: 'draining'; readonly urgentSinceMs?: number | undefined }
+  /** Fronts hold new requests, and wait for the running ones. A `drained` program may be out of service, so a start must follow. */
+  | { readonly name: 'holding'; readonly program: 'serving' | 'drained' }
+  /** The program stops before its files change, because it overwrites them when it stops. */
+  | ({ readonly name: 'stopping' } & Requested)
+  /** The owner writes the files. */
+  | { readonly name: 'writing'; readonly program: 'serving' | 'drained' }
+  | ({ readonly name: 'writing'; readonly program: 'stopped' } & Requested)
+  /** The program reloads. `readyAtMs` is when it showed that it has loaded `written`. */
+  | ({ readonly name: 'reloading'; readonly written: Versions; readonly readyAtMs?: number | undefined } & Requested)
+  /** The supervisor is replacing the run, and no new run exists yet. */
+  | ({ readonly name: 'restarting'; readonly written: Versions; readonly request: StartRequest } & Requested)
+  /** The new run `to` is in its health test. */
+  | ({
+      readonly name: 'verifying';
+      readonly written: Versions;
+      readonly to: string;
+      readonly readyAtMs?: number | undefined;
+    } & Requested);
+
+/** The last request to the supervisor. */
+export interface Requested {
+  /** The run that was current at that time, and that of each tied unit. */
+  readonly from: string;
+  readonly tiedFrom?: Readonly<Record<string, string>> | undefined;
+  readonly askedAtMs: number;
+  /** Set after the owner or the machine has restarted. The request may then have been lost. */
+  readonly interruptedBy?: 'crash' | 'boot' | undefined;
+}
+
+/**
+ * `try-restart` leaves a program alone that someone has just stopped. `restart` also starts a stopped program, and `start`
+ * does only that. Both also start the tied units of the baseline.
+ */
+export type StartRequest = 'try-restart' | 'restart' | 'start';
+export type Request = StartRequest | 'reload' | 'stop';
+
+/** `reload` falls back to a restart unless the owner can prove a reload. `stopFirst` writes the files while the program is stopped. */
+export type Method = 'reload' | 'restart' | 'stopFirst';
+
+/** What worked before the first attempt. */
+export interface Baseline<Versions> extends Expected {
+  readonly versions: Versions;
+}
+
+export interface Attempt<Versions> {
+  readonly baseline: Baseline<Versions>;
+  readonly method: Method;
+  /** The failure that this attempt retries or rolls back. */
+  readonly failure?: Failure | undefined;
+}
+
+export type Rollback<Versions> = Attempt<Versions> & { readonly failure: Failure };
+
+export interface Failure {
+  /** What has failed. `heldPort`: no version has started while a front held the port, so the retry closes the port. */
+  readonly of: 'drain' | 'reload' | 'restart' | 'heldPort';
+  readonly cause: string;
+  /**
+   * What the failure has left behind. With `down`, an inactive program is not one that an operator has stopped.
+   * With `misconfigured`, the program still runs, but its reload fails, so it would not survive a restart.
+   */
+  readonly program: 'down' | 'running' | 'misconfigured';
+  /** Identifies the versions that the attempt wanted, and counts the failures with those. */
+  readonly target: string;
+  readonly count: number;
+  readonly retryAtMs: number;
+}
+
+export const IDLE = { name: 'idle' } as const;
+
+/** Returns the current step of an attempt or a rollback, or `undefined` if none is in progress. */
+export function stepOf<Versions>(state: RestartState<Versions>): Step<Versions> | undefined {
+  if (state.name === 'idle' || state.name === 'failed') return undefined;
+  if (state.name === 'rollingBack') return state.step;
+  const { attempt: _attempt, ...step } = state;
+  return step;
+}
+
+/** Returns the state with another step of the same attempt or rollback. */
+export function withStep<Versions>(state: ActiveState<Versions>, step: Step<Versions>): ActiveState<Versions> {
+  return state.name === 'rollingBack' ? { ...state, step } : { ...step, attempt: state.attempt };
+}
+
+/** Returns the state with another method for the rest of its attempt or rollback, if one is given. */
+export function withMethod<Versions>(state: ActiveState<Versions>, method: Method | undefined): ActiveState<Versions> {
+  return method === undefined ? state : ({ ...state, attempt: { ...state.attempt, method } } as ActiveState<Versions>);
+}
+
+export type ActiveState<Versions> = Exclude<RestartState<Versions>, { readonly name: 'idle' | 'failed' }>;
+
+/** Returns whether an attempt or a rollback is in progress. */
+export function isActive<Versions>(state: RestartState<Versions>): state is ActiveState<Versions> {
+  return state.name !== 'idle' && state.name !== 'failed';
+}
+
+/** Returns the last request of the current attempt, or `undefined` if the supervisor has not received one yet. */
+export function requestedOf<Versions>(state: RestartState<Versions>): (Step<Versions> & Requested) | undefined {
+  const step = stepOf(state);
+  return step !== undefined && 'from' in step ? step : undefined;
+}
+
+/** Returns the last failure, also while it is being retried or rolled back. */
+export function failureOf<Versions>(state: RestartState<Versions>): Failure | undefined {
+  return isActive(state) ? state.attempt.failure : state.name === 'failed' ? state.failure : undefined;
+}
+
+/** Returns what worked before the first attempt, or `undefined` in the state `idle`. */
+export function baselineOf<Versions>(state: RestartState<Versions>): Baseline<Versions> | undefined {
+  return isActive(state) ? state.attempt.baseline : state.name === 'failed' ? state.baseline : undefined;
+}
+
+/** Returns whether the engine has stopped the program, or is stopping it, and has yet to start it again. */
+export function isStoppedByEngine<Versions>(state: RestartState<Versions>): boolean {
+  const name = requestedOf(state)?.name;
+  return name === 'stopping' || name === 'writing';
+}
+
+/** Returns the state without its attempt if that has not affected the program yet. Returns any other state unchanged. */
+export function cancel<Versions>(state: RestartState<Versions>): RestartState<Versions> {
+  if ((state.name !== 'holding' && state.name !== 'writing') || state.program !== 'serving') return state;
+  const { baseline, failure } = state.attempt;
+  return failure === undefined ? IDLE : { name: 'failed', baseline, failure };
+}
+
+/** Returns the state with which a new process continues a stored one. Monotonic times do not outlast a process. */
+export function resume<Versions>(
+  stored: RestartState<Versions>,
+  interruptedBy: 'crash' | 'boot',
+  nowMs: number,
+): RestartState<Versions> {
+  const state = cancel(stored);
+  const resumeFailure = (failure: Failure): Failure => ({
+    ...failure,
+    retryAtMs: nowMs + RETRY_MS,
+    // After a boot, a program is inactive only if it is not enabled.
+    ...(interruptedBy === 'boot' && { program: 'running' }),
+  });
+  if (state.name === 'idle') return state;
+  if (state.name === 'failed') return { ...state, failure: resumeFailure(state.failure) };
+  const step = resumeStep(stepOf(state) as Step<Versions>, interruptedBy, nowMs);
+  if (state.name !== 'rollingBack') {
+    const { failure } = state.attempt;
+    return { ...step, attempt: { ...state.attempt, failure: failure && resumeFailure(failure) } };
+  }
+  const failure = resumeFailure(state.attempt.failure);
+  // The boot has already started the program with whatever its files contained.
+  if (interruptedBy === 'boot' && !('from' in step))
+    return { name: 'failed', baseline: state.attempt.baseline, failure };
+  return { name: 'rollingBack', step, attempt: { ...state.attempt, failure } };
+}
+
+function resumeStep<Versions>(step: Step<Versions>, cause: 'crash' | 'boot', nowMs: number): Step<Versions> {
+  if (step.name === 'draining') return { name: 'draining' };
+  if (!('from' in step)) return step;
+  const interruptedBy = step.interruptedBy === 'boot' ? 'boot' : cause;
+  const requested: Requested = { from: step.from, tiedFrom: step.tiedFrom, askedAtMs: nowMs, interruptedBy };
+  if (step.name !== 'reloading' && step.name !== 'verifying') return { ...step, ...requested };
+  // After a boot, the program's first run stands for the unfinished restart.
+  if (cause === 'boot') return { name: 'restarting', request: 'try-restart', written: step.written, ...requested };
+  return { ...step, askedAtMs: nowMs, readyAtMs: undefined };
+}

@@ -1,0 +1,250 @@
+/** Decides when each step of a restart is complete, and which step follows. An attempt and its rollback use the same steps. */
+import type { Goal, Trait } from './goal.ts';
+import { isNewRun, testHealth, testStay } from './health.ts';
+import { hasProcess, type Observation, type ProgramObservation } from './observation.ts';
+import type { Attempt, Failure, Method, Request, Requested, StartRequest, Step } from './state.ts';
+
+export interface Context<Versions> {
+  readonly attempt: Attempt<Versions>;
+  readonly isRollback: boolean;
+  readonly observation: Observation;
+  readonly goal: Goal<Versions>;
+}
+
+export type StepResult<Versions> = {
+  readonly learned?: Trait | undefined;
+} & /** The step continues at the next observation, after the driver has received `request`. */
+(
+  | { readonly is: 'waiting'; readonly step: Step<Versions>; readonly request?: Request | undefined }
+  /** Another step begins at the same observation. */
+  | { readonly is: 'next'; readonly step: Step<Versions>; readonly method?: Method }
+  | { readonly is: 'healthy'; readonly method: Method; readonly written: Versions; readonly tookMs: number }
+  | { readonly is: 'stopped' }
+  | { readonly is: 'failed'; readonly of: Failure['of']; readonly cause: string; readonly tiedUnit?: string }
+);
+
+type StepNamed<Versions, Name> = Extract<Step<Versions>, { readonly name: Name }>;
+
+/** How long a drain command may continue after a deadline. */
+export const URGENT_DRAIN_MS = 10_000;
+/** How long a stopped program waits for its files. Being down is worse than starting with the previous version. */
+export const WRITTEN_WITHIN_MS = 30_000;
+const RELOAD_FAILED = 'failed to reload, so check its configuration';
+
+/** Returns what follows from one observation during `step`. */
+export function runStep<Versions>(step: Step<Versions>, context: Context<Versions>): StepResult<Versions> {
+  switch (step.name) {
+    case 'draining':
+      return drain(step, context);
+    case 'holding':
+      return hold(step, context);
+    case 'stopping':
+      return stop(step, context);
+    case 'writing':
+      return step.program === 'stopped' ? writeWhileStopped(step, context) : write(step, context);
+    case 'reloading':
+      return reload(step, context);
+    case 'restarting':
+      return restart(step, context);
+    case 'verifying':
+      return verify(step, context);
+  }
+}
+
+/** Returns whether the program's front holds requests during this attempt. */
+export function holdsRequests(failure: Failure | undefined, needsClosedPort: boolean | undefined): boolean {
+  return needsClosedPort !== true && failure?.of !== 'heldPort';
+}
+
+function drain<Versions>(
+  step: StepNamed<Versions, 'draining'>,
+  { observation: { drain: result, facts, nowMs }, goal }: Context<Versions>,
+): StepResult<Versions> {
+  const urgentSinceMs = goal.isUrgent ? (step.urgentSinceMs ?? nowMs) : undefined;
+  const isOverdue = urgentSinceMs !== undefined && nowMs - urgentSinceMs >= URGENT_DRAIN_MS;
+  if (result?.is === 'running' && !isOverdue) return { is: 'waiting', step: { name: 'draining', urgentSinceMs } };
+  // A failed command may have stopped the program. Only the restart brings it back then.
+  if (result?.is === 'failed' && !goal.isUrgent && hasProcess(facts))
+    return { is: 'failed', of: 'drain', cause: `was not restarted, because its drain command ${result.cause}` };
+  return { is: 'next', step: { name: 'holding', program: 'drained' } };
+}
+
+function hold<Versions>(step: StepNamed<Versions, 'holding'>, context: Context<Versions>): StepResult<Versions> {
+  const { attempt, observation } = context;
+  if (step.program === 'serving' && isStoppedByOperator(observation)) return { is: 'stopped' };
+  // Some servers read a changed file at once, so no file changes before the requests are held.
+  if (!areRequestsHeld(context)) return { is: 'waiting', step };
+  if (attempt.method !== 'stopFirst' || !hasProcess(observation.facts))
+    return { is: 'next', step: { name: 'writing', program: step.program } };
+  if (mustKeepRunning(context)) return { is: 'failed', of: 'reload', cause: RELOAD_FAILED };
+  return { is: 'waiting', step: { name: 'stopping', ...requestNow(observation) }, request: 'stop' };
+}
+
+function stop<Versions>(
+  step: StepNamed<Versions, 'stopping'>,
+  { observation }: Context<Versions>,
+): StepResult<Versions> {
+  const { facts, nowMs } = observation;
+  if (facts.isQueued || facts.state === 'stopping') return { is: 'waiting', step };
+  const isStillRunning = hasProcess(facts) && !isNewRun(step.from, observation);
+  if (isStillRunning && step.interruptedBy !== undefined)
+    return { is: 'waiting', step: { ...step, interruptedBy: undefined }, request: 'stop' };
+  // If the program has refused to stop or has started again, the start that follows becomes a restart.
+  const requested = { from: step.from, tiedFrom: step.tiedFrom, askedAtMs: nowMs };
+  return { is: 'waiting', step: { name: 'writing', program: 'stopped', ...requested } };
+}
+
+function write<Versions>(
+  step: Exclude<StepNamed<Versions, 'writing'>, Requested>,
+  context: Context<Versions>,
+): StepResult<Versions> {
+  const { attempt, observation, goal } = context;
+  if (step.program === 'serving' && isStoppedByOperator(observation)) return { is: 'stopped' };
+  if (!areRequestsHeld(context)) return { is: 'waiting', step: { name: 'holding', program: step.program } };
+  if (!goal.isWritten(rollbackVersions(context), false)) return { is: 'waiting', step };
+  if (attempt.method === 'reload' && goal.reload?.isPossible) {
+    const reloading: Step<Versions> = { name: 'reloading', written: goal.written, ...requestNow(observation) };
+    return { is: 'waiting', step: reloading, request: 'reload' };
+  }
+  if (mustKeepRunning(context)) return { is: 'failed', of: 'reload', cause: RELOAD_FAILED };
+  if (step.program === 'drained') return requestStart(hasProcess(observation.facts) ? 'restart' : 'start', context);
+  return requestStart(attempt.failure === undefined ? 'try-restart' : 'restart', context);
+}
+
+function writeWhileStopped<Versions>(
+  step: Step<Versions> & Requested,
+  context: Context<Versions>,
+): StepResult<Versions> {
+  const { observation, goal } = context;
+  const isOverdue = observation.nowMs - step.askedAtMs >= WRITTEN_WITHIN_MS;
+  if (!isOverdue && !goal.isWritten(rollbackVersions(context), true)) return { is: 'waiting', step };
+  if (hasProcess(observation.facts)) return requestStart('restart', context);
+  return requestStart('start', context, { from: step.from, tiedFrom: step.tiedFrom, askedAtMs: observation.nowMs });
+}
+
+function reload<Versions>(step: StepNamed<Versions, 'reloading'>, context: Context<Versions>): StepResult<Versions> {
+  const { observation, goal, isRollback } = context;
+  const { facts, front, nowMs } = observation;
+  if (facts.invocation !== step.from || facts.state === 'stopping' || !hasProcess(facts))
+    return followExitAtReload(step, context);
+  if (facts.isQueued) return { is: 'waiting', step };
+  // A rollback only has to show that the run still uses the previous version.
+  if (facts.hasReloadFailed && !isRollback && !goal.isUrgent)
+    return { is: 'failed', of: 'reload', cause: RELOAD_FAILED };
+  if (goal.reload?.hasLoaded(step.written) !== true) {
+    const isOverdue = nowMs - step.askedAtMs > goal.timings.reloadedWithinMs;
+    return isOverdue ? followIneffectiveReload(context) : { is: 'waiting', step };
+  }
+  if (front?.isWorse) return { is: 'failed', of: 'restart', cause: 'answered 401 or 403' };
+  const { readyAtMs = nowMs, written } = step;
+  const health = testStay(readyAtMs, goal.timings.stayUpReloadedMs, observation);
+  if (health === undefined) return { is: 'waiting', step: { ...step, readyAtMs } };
+  if (health.is === 'failed') return { ...health, of: 'restart' };
+  return { is: 'healthy', method: 'reload', written, tookMs: Math.ceil(readyAtMs - step.askedAtMs) };
+}
+
+/** Some units have an `ExecReload` whose signal terminates their program, as Debian's node_exporter does. */
+function followExitAtReload<Versions>(
+  { from, tiedFrom, askedAtMs, written }: StepNamed<Versions, 'reloading'>,
+  { observation }: Context<Versions>,
+): StepResult<Versions> {
+  const step: Step<Versions> = { name: 'restarting', request: 'restart', from, tiedFrom, askedAtMs, written };
+  const { facts, ending } = observation;
+  if (facts.state === 'stopping') return { is: 'waiting', step: { ...step, name: 'reloading' } };
+  const staysDown = !hasProcess(facts) && !facts.isQueued && ending?.wasStopped !== true;
+  const learned = 'ignoresReload';
+  return staysDown ? { is: 'waiting', step, request: 'restart', learned } : { is: 'next', step, learned };
+}
+
+/** The plan of every connection that reloads says that a restart follows a reload without an effect. */
+function followIneffectiveReload<Versions>(context: Context<Versions>): StepResult<Versions> {
+  const { observation, goal, isRollback } = context;
+  const restartInstead = { is: 'next', step: { name: 'holding', program: 'serving' }, method: 'restart' } as const;
+  if (isRollback || observation.facts.hasReloadFailed) return restartInstead;
+  // A run that used to follow reloads probably has a broken configuration now, and would not survive a restart.
+  if (goal.reload?.hasWorked && !goal.isUrgent)
+    return {
+      is: 'failed',
+      of: 'reload',
+      cause: 'did not follow a reload as it did before, so check its configuration',
+    };
+  return { ...restartInstead, learned: 'ignoresReload' };
+}
+
+function restart<Versions>(step: StepNamed<Versions, 'restarting'>, context: Context<Versions>): StepResult<Versions> {
+  const { observation } = context;
+  const { facts, nowMs } = observation;
+  const repeated = findLostRequest(step, context);
+  if (repeated !== undefined)
+    return { is: 'waiting', step: { ...step, interruptedBy: undefined, askedAtMs: nowMs }, request: repeated };
+  const isDisabled = step.interruptedBy === 'boot' && facts.state === 'inactive' && !facts.isQueued;
+  return isDisabled ? { is: 'stopped' } : verify(step, context);
+}
+
+/** Returns the request to repeat after an interruption. The owner stores each state before it sends the request. */
+function findLostRequest<Versions>(
+  { interruptedBy, request, from }: StepNamed<Versions, 'restarting'>,
+  { attempt, observation }: Context<Versions>,
+): StartRequest | undefined {
+  const { facts } = observation;
+  if (interruptedBy === undefined) return undefined;
+  // Docker takes a container whose restart a boot has interrupted for one that an operator has stopped.
+  if (interruptedBy === 'boot') return facts.hasContainers && !hasProcess(facts) ? 'restart' : undefined;
+  const hasBegun = facts.isQueued || isNewRun(from, observation);
+  if (!hasBegun) return request !== 'start' && isStoppedByOperator(observation) ? undefined : request;
+  const startsTiedUnits = request !== 'try-restart' && Object.keys(attempt.baseline.tied ?? {}).length > 0;
+  return startsTiedUnits ? 'start' : undefined;
+}
+
+function verify<Versions>(
+  step: StepNamed<Versions, 'restarting' | 'verifying'>,
+  { attempt, observation, goal }: Context<Versions>,
+): StepResult<Versions> {
+  const { from, tiedFrom, askedAtMs, written } = step;
+  const health = testHealth(step, attempt.baseline, observation, goal.timings);
+  if (health.is === 'stopped') return health;
+  if (health.is === 'failed') return { ...health, of: 'restart' };
+  if (health.is === 'healthy')
+    return { is: 'healthy', method: 'restart', written, tookMs: Math.ceil(health.readyAtMs - askedAtMs) };
+  const { to, readyAtMs } = health;
+  if (to === undefined) return { is: 'waiting', step };
+  return { is: 'waiting', step: { name: 'verifying', from, tiedFrom, askedAtMs, written, to, readyAtMs } };
+}
+
+function requestStart<Versions>(
+  request: StartRequest,
+  { observation, goal }: Context<Versions>,
+  requested: Requested = requestNow(observation),
+): StepResult<Versions> {
+  return { is: 'waiting', step: { name: 'restarting', request, written: goal.written, ...requested }, request };
+}
+
+function requestNow({ facts, tied, nowMs }: Observation): Requested {
+  const tiedRuns = Object.entries(tied ?? {}).map(([unit, program]) => [unit, program.facts.invocation] as const);
+  const tiedFrom = tiedRuns.length > 0 ? Object.fromEntries(tiedRuns) : undefined;
+  return { from: facts.invocation, tiedFrom, askedAtMs: nowMs };
+}
+
+function rollbackVersions<Versions>({ attempt, isRollback }: Context<Versions>): Versions | undefined {
+  return isRollback ? attempt.baseline.versions : undefined;
+}
+
+/** A program whose reload has failed probably has a broken configuration, so only a deadline may restart it. */
+function mustKeepRunning<Versions>({ attempt, isRollback, observation, goal }: Context<Versions>): boolean {
+  const { facts } = observation;
+  if (goal.isUrgent || attempt.failure?.of !== 'reload' || !hasProcess(facts)) return false;
+  return isRollback ? facts.hasReloadFailed === true : attempt.method === 'reload' || facts.hasReloadFailed === true;
+}
+
+function isStoppedByOperator({ facts, ending }: Observation): boolean {
+  return !hasProcess(facts) && !facts.isQueued && ending?.wasStopped === true;
+}
+
+/** A front that does not answer has no requests to wait for, unless it has yet to start. */
+function areRequestsHeld<Versions>({ attempt, observation, goal }: Context<Versions>): boolean {
+  const isHeld = ({ front, facts }: ProgramObservation): boolean =>
+    front === undefined || front.drained === facts.invocation;
+  if (!Object.values(observation.tied ?? {}).every(isHeld)) return false;
+  if (!holdsRequests(attempt.failure, goal.needsClosedPort)) return true;
+  return observation.front === undefined ? observation.awaitsFront !== true : isHeld(observation);
+}

@@ -1,0 +1,175 @@
+/**
+ * Decides when a connected unit restarts, and runs the engine for it. A unit restarts in its slot if it has not loaded the
+ * wanted version of a file. `track-run.ts` infers what it has loaded, and `track-failure.ts` follows it between restarts.
+ */
+import { advance, begin } from '../engine/advance.ts';
+import type { Outcome, Transition } from '../engine/goal.ts';
+import { hasProcess, NO_ACTIVITY } from '../engine/observation.ts';
+import {
+  type Baseline,
+  baselineOf,
+  cancel,
+  failureOf,
+  isActive,
+  type Method,
+  type Request,
+  stepOf,
+  withMethod,
+  withStep,
+} from '../engine/state.ts';
+import { WRITTEN_WITHIN_MS } from '../engine/steps.ts';
+import { RETRY_MS } from '../engine/timings.ts';
+import { trackFailure } from './track-failure.ts';
+import { trackRun } from './track-run.ts';
+import type { UnitFile } from './unit-facts.ts';
+import { goalOf, neededHoldings, targetOf } from './unit-goal.ts';
+import {
+  type ByFile,
+  byFile,
+  hasLoaded,
+  isBehind,
+  NEW_UNIT,
+  type Stamps,
+  type UnitMemory,
+  withTrait,
+} from './unit-memory.ts';
+import type { UnitInput } from './unit-observation.ts';
+
+export interface UnitStep {
+  readonly memory: UnitMemory;
+  /** The holdings that its files must get before it can restart. */
+  readonly awaits?: ByFile<number> | undefined;
+  /** `renew` gives a stopped container its new settings. */
+  readonly request?: Request | 'renew' | undefined;
+}
+
+const HOUR_MS = 3_600_000;
+
+/** Returns the memory after one observation, and what the agent must do next. */
+export function followUnit(last: UnitMemory, input: UnitInput): UnitStep {
+  const memory = forgetOldRestarts(trackRun(last, input), input);
+  if (input.facts.isJob) return { memory: { ...NEW_UNIT, seen: memory.seen, run: memory.run } };
+  const canceled = cancel(memory.state);
+  if (isActive(canceled)) {
+    const step = continueAttempt(memory, input);
+    return isActive(step.memory.state) ? step : beginIfDue(step.memory, input);
+  }
+  // An attempt that has not affected the program yet continues only while the restart is due.
+  const atRest = trackFailure(last, { ...memory, state: canceled }, input);
+  return isActive(memory.state) && isRestartDue(atRest, input) ? runEngine(memory, input) : beginIfDue(atRest, input);
+}
+
+function forgetOldRestarts(memory: UnitMemory, { nowMs }: UnitInput): UnitMemory {
+  const recent = memory.repairRestartsAtMs?.filter((atMs) => nowMs - atMs < HOUR_MS);
+  return recent === undefined ? memory : { ...memory, repairRestartsAtMs: recent };
+}
+
+function beginIfDue(memory: UnitMemory, input: UnitInput): UnitStep {
+  if (!isRestartDue(memory, input)) return renewStopped(memory, input);
+  const drains = input.drains === true && hasProcess(input.facts);
+  const state = begin(memory.state, {
+    baseline: findBaseline(memory, input),
+    method: chooseMethod(memory, input),
+    drains,
+  });
+  // The driver starts the drain command once it has seen the new state.
+  return runEngine({ ...memory, state }, drains ? { ...input, drain: { is: 'running' } } : input);
+}
+
+function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, peers, nowMs }: UnitInput): boolean {
+  const { run } = memory;
+  const failure = failureOf(memory.state);
+  // An obstacle must not keep a unit down after a failed restart.
+  if (facts.obstacle !== undefined && (failure?.program !== 'down' || hasProcess(facts))) return false;
+  const due = files.filter((file) => failure !== undefined || isBehind(memory, file));
+  const isUrgent = due.some((file) => file.isUrgent);
+  if (due.length === 0 || !(hasTurn || isUrgent)) return false;
+  const mayInterruptStart = facts.state === 'starting' && (isUrgent || failure !== undefined);
+  const isBusy = (facts.isQueued && !mayInterruptStart) || facts.state === 'stopping';
+  if (isBusy || peers.some(({ isRestoringFiles }) => isRestoringFiles)) return false;
+  if (failure !== undefined) return nowMs >= failure.retryAtMs || failure.target !== targetOf(files);
+  // If the same file has just broken another unit, each retry of that unit would restart this one again.
+  return isUrgent || (peers.length === 0 && run?.hasStayedUp === true && !run.isEmpty && !lacksFront);
+}
+
+/** A stopped container would otherwise start with the old version later. It serves nobody, so it needs no slot. */
+function renewStopped(memory: UnitMemory, { facts, files, peers, nowMs }: UnitInput): UnitStep {
+  if (memory.run !== undefined || memory.state.name !== 'idle' || facts.obstacle !== undefined) return { memory };
+  const outdated = files.filter(({ name }) => facts.settings?.outdated.includes(name));
+  const isSettled = !facts.isQueued && peers.length === 0 && outdated.every((one) => one.holding === one.wanted);
+  const isDue = outdated.length > 0 && nowMs - (memory.renewedAtMs ?? Number.NEGATIVE_INFINITY) >= RETRY_MS;
+  return isDue && isSettled ? { memory: { ...memory, renewedAtMs: nowMs }, request: 'renew' } : { memory };
+}
+
+/** A retry keeps the baseline from before the first attempt, and adds the tied units that have started since. */
+function findBaseline(
+  { state, run }: UnitMemory,
+  { activity = NO_ACTIVITY, files, tied = {} }: UnitInput,
+): Baseline<Stamps> {
+  const earlier: Baseline<Stamps> = baselineOf(state) ?? {
+    activity: { ...activity, hasProcesses: activity.hasProcesses || run?.isEmpty === true },
+    versions: byFile(files, ({ name, holding }) => ({ holding: run?.loaded[name]?.holding ?? holding })),
+  };
+  const running = Object.entries(tied).filter(([, program]) => hasProcess(program.facts));
+  if (running.length === 0) return earlier;
+  const current = Object.fromEntries(running.map(([unit, program]) => [unit, program.activity ?? NO_ACTIVITY]));
+  return { ...earlier, tied: { ...current, ...earlier.tied } };
+}
+
+/** A drain command may take the program out of service, and only a restart brings it back. */
+function chooseMethod({ traits }: UnitMemory, { drains }: UnitInput): Method {
+  if (traits.includes('savesAtStop')) return 'stopFirst';
+  return drains || traits.includes('ignoresReload') ? 'restart' : 'reload';
+}
+
+/** If the old run has overwritten a file when it stopped, the new run may have read the old version. The attempt then starts over. */
+function continueAttempt(memory: UnitMemory, input: UnitInput): UnitStep {
+  const { state } = memory;
+  const { facts, files } = input;
+  const step = stepOf(state);
+  const isNewRunUp = facts.state === 'running' && !facts.isQueued && !facts.hasContainers;
+  const isFirstRestart = isActive(state) && state.attempt.method !== 'stopFirst';
+  if (!isFirstRestart || !isNewRunUp || (step?.name !== 'restarting' && step?.name !== 'verifying'))
+    return runEngine(memory, input);
+  const isRepaired = ({ name, holding, writes }: UnitFile): boolean => {
+    const written = step.written[name];
+    return written?.holding === holding && writes !== undefined && writes !== (written.writes ?? writes);
+  };
+  const repaired = files.filter(isRepaired);
+  if (repaired.length === 0) {
+    const mayNeedRepair = files.some(({ isOnDisk, isStuck }) => isOnDisk === false && !isStuck);
+    const waitsForRepair = mayNeedRepair && facts.runningForMs < WRITTEN_WITHIN_MS;
+    return waitsForRepair ? { memory } : runEngine(memory, input);
+  }
+  const learned = withTrait(memory, 'savesAtStop');
+  if (repaired.every((file) => hasLoaded(memory, file))) return runEngine(learned, input);
+  const again = withMethod(withStep(state, { name: 'holding', program: 'drained' }), 'stopFirst');
+  return runEngine({ ...learned, state: again }, input);
+}
+
+function runEngine(before: UnitMemory, input: UnitInput): UnitStep {
+  const transition = advance(before.state, input, goalOf(before, input));
+  const { state, request, outcome, learned } = transition;
+  const memory = countRepairRestart(
+    recordOutcome({ ...withTrait(before, learned), state }, outcome),
+    transition,
+    input,
+  );
+  const rollbackTo = state.name === 'rollingBack' ? state.attempt.baseline.versions : undefined;
+  const awaits = stepOf(state)?.name === 'writing' ? neededHoldings(input.files, rollbackTo) : undefined;
+  return { memory, request, awaits };
+}
+
+function recordOutcome(memory: UnitMemory, outcome: Outcome<Stamps> | undefined): UnitMemory {
+  const { run } = memory;
+  if (outcome?.is !== 'healthy' || run === undefined) return memory;
+  const reloaded = outcome.method === 'reload' && { loaded: { ...run.loaded, ...outcome.written }, hasReloaded: true };
+  return { ...memory, run: { ...run, hasStayedUp: true, ...reloaded }, restartMs: outcome.tookMs };
+}
+
+function countRepairRestart(memory: UnitMemory, { state, request }: Transition<Stamps>, input: UnitInput): UnitMemory {
+  if (request === undefined || state.name !== 'restarting' || state.attempt.failure !== undefined) return memory;
+  const { versions } = state.attempt.baseline;
+  if (input.files.some(({ name, holding }) => holding !== versions[name]?.holding)) return memory;
+  return { ...memory, repairRestartsAtMs: [...(memory.repairRestartsAtMs ?? []), input.nowMs] };
+}
