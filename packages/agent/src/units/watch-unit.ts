@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
-import { baselineOf, failureOf, isActive, isStoppedByEngine, requestedOf } from '@rollcall/restarts/internal/engine';
+import { failureOf, isActive, isStoppedByEngine, requestedOf } from '@rollcall/restarts/internal/engine';
 import {
   type ByFile,
   followUnit,
@@ -94,10 +94,13 @@ export class WatchedUnit {
 
   /** Aborts the unit's commands, and starts the unit and its tied units if the engine has stopped them. */
   async release(): Promise<void> {
-    const { state } = this.memory;
+    const { config, memory } = this;
     this.#commands.abort();
-    if (!isStoppedByEngine(state)) return;
-    await this.#ports.systemd.request('start', this.config.unit, Object.keys(baselineOf(state)?.tied ?? {}));
+    if (!isStoppedByEngine(memory.state)) return;
+    const supervisor = await this.#ports.supervisorOf(config.unit);
+    const driver = supervisor.driverFor({ config, files: [], memory, mayRestart: false, frontOf: () => undefined });
+    await driver.observe(memory.state);
+    await driver.apply(memory.state, 'start');
   }
 
   /** Stops following the unit until the next `look`. Its front then behaves as if the agent had stopped. */

@@ -1,9 +1,11 @@
 /** The interface between the engine and whatever starts and stops a program, and a loop that runs one restart through it. */
 import type { Clock } from '@rollcall/core/ports';
-import { advance } from './advance.ts';
+import { advance, begin } from './advance.ts';
 import type { Goal, Outcome } from './goal.ts';
+import type { Expected } from './health.ts';
 import type { Observation } from './observation.ts';
-import { isActive, type Request, type RestartState } from './state.ts';
+import { IDLE, isActive, type Request, type RestartState } from './state.ts';
+import type { Timings } from './timings.ts';
 
 /** A driver makes no decisions. It runs the drain command, the check and the fronts according to the state that it gets. */
 export interface Driver<Observed extends Observation = Observation> {
@@ -13,36 +15,39 @@ export interface Driver<Observed extends Observation = Observation> {
   apply(state: RestartState<unknown>, request: Request | undefined): Promise<void>;
 }
 
-export interface Run<Versions> {
+export interface Run {
   readonly driver: Driver;
   readonly clock: Pick<Clock, 'sleep'>;
   readonly pollMs: number;
-  /** Returns the goal at an observation in this state. In the state `writing`, it also writes the files. */
-  readonly goalAt: (
-    state: RestartState<Versions>,
-    observation: Observation,
-  ) => Goal<Versions> | Promise<Goal<Versions>>;
-  /** Called when an attempt or its rollback finishes. */
-  readonly onOutcome?: (outcome: Outcome<Versions>) => void;
+  readonly timings: Timings;
 }
 
 /**
- * Follows an attempt and its rollback, for an owner that waits for the result and stores no state. Resolves to the last
- * outcome, or to the driver's reason if the supervisor does not answer.
+ * Restarts a program whose files are already written, for an owner that waits for the result and undoes a failure itself.
+ * Resolves to the outcome, or to the driver's reason if the supervisor does not answer. Rejects if the driver does.
  */
-export async function runRestart<Versions>(
-  initial: RestartState<Versions>,
-  { driver, clock, pollMs, goalAt, onOutcome }: Run<Versions>,
-): Promise<Outcome<Versions> | string> {
-  let state = initial;
-  for (;;) {
-    const observation = await driver.observe(state);
-    if (typeof observation === 'string') return observation;
-    const { state: next, request, outcome } = advance(state, observation, await goalAt(state, observation));
-    state = next;
-    if (outcome !== undefined) onOutcome?.(outcome);
-    await driver.apply(state, request);
-    if (!isActive(state)) return outcome ?? { is: 'stopped' };
-    await clock.sleep(pollMs);
+export async function runRestart(
+  { expected, drains = false }: { readonly expected: Expected; readonly drains?: boolean },
+  { driver, clock, pollMs, timings }: Run,
+): Promise<Outcome<undefined> | string> {
+  const goal: Goal<undefined> = {
+    ...{ timings, target: '', isUrgent: false, written: undefined },
+    ...{ isWritten: () => true, canRollBack: () => false },
+  };
+  const baseline = { ...expected, versions: undefined };
+  let state = begin<undefined>(IDLE, { baseline, method: 'restart', drains, startsStopped: true });
+  try {
+    for (;;) {
+      const observation = await driver.observe(state);
+      if (typeof observation === 'string') return observation;
+      const { state: next, request, outcome } = advance(state, observation, goal);
+      state = next;
+      await driver.apply(state, request);
+      if (!isActive(state)) return outcome ?? { is: 'stopped' };
+      if (request === undefined) await clock.sleep(pollMs);
+    }
+  } finally {
+    // Fronts must not keep holding requests for an attempt that nobody follows.
+    if (isActive(state)) await driver.apply(IDLE, undefined);
   }
 }

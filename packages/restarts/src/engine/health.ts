@@ -2,7 +2,7 @@
  * The health test, which decides whether a restart has worked. A program is healthy once a new run listens where the last
  * one did, has a process, serves its front, passes its check, and has stayed up. The same applies to each tied unit.
  */
-import { type Activity, hasProcess, type Observation, type ProgramObservation } from './observation.ts';
+import { type Activity, hasProcess, NO_ACTIVITY, type Observation, type ProgramObservation } from './observation.ts';
 import type { Timings } from './timings.ts';
 
 /** What the new run must do to count as ready. */
@@ -33,6 +33,13 @@ export type Health =
 type Readiness =
   /** `changing`: the supervisor is still working on the program. `unready`: it runs, and may yet become ready. */
   { readonly is: 'changing' | 'unready' | 'ready' } | Extract<Health, { is: 'stopped' | 'failed' }>;
+
+/** Returns what a new run must do to match the program and the running tied units of this observation. */
+export function expectedFrom({ activity = NO_ACTIVITY, tied = {} }: Observation): Expected {
+  const running = Object.entries(tied).filter(([, program]) => hasProcess(program.facts));
+  if (running.length === 0) return { activity };
+  return { activity, tied: Object.fromEntries(running.map(([unit, one]) => [unit, one.activity ?? NO_ACTIVITY])) };
+}
 
 /** Returns the result of the health test at one observation. Pass the fields of a pending result into the next call. */
 export function testHealth(progress: Progress, expected: Expected, observation: Observation, timings: Timings): Health {
@@ -103,7 +110,7 @@ function testReadiness(from: string, expected: Activity, program: ProgramObserva
   if (isServed && front?.isWorse) return { is: 'failed', cause: 'answered 401 or 403' };
   const missing = findMissingActivity(expected, activity) ?? (isServed ? undefined : 'did not answer in time');
   if (missing === undefined) return { is: 'ready' };
-  const isHopeless = facts.runningForMs > timings.readyWithinMs || activity?.hasProcesses === false;
+  const isHopeless = facts.runningForMs >= timings.readyWithinMs || activity?.hasProcesses === false;
   return isHopeless ? { is: 'failed', cause: missing } : { is: 'unready' };
 }
 

@@ -4,7 +4,8 @@
  */
 import { advance, begin } from '../engine/advance.ts';
 import type { Outcome, Transition } from '../engine/goal.ts';
-import { hasProcess, NO_ACTIVITY } from '../engine/observation.ts';
+import { expectedFrom } from '../engine/health.ts';
+import { hasProcess } from '../engine/observation.ts';
 import {
   type Baseline,
   baselineOf,
@@ -102,18 +103,13 @@ function renewStopped(memory: UnitMemory, { facts, files, peers, nowMs }: UnitIn
 }
 
 /** A retry keeps the baseline from before the first attempt, and adds the tied units that have started since. */
-function findBaseline(
-  { state, run }: UnitMemory,
-  { activity = NO_ACTIVITY, files, tied = {} }: UnitInput,
-): Baseline<Stamps> {
+function findBaseline({ state, run }: UnitMemory, input: UnitInput): Baseline<Stamps> {
+  const { activity, tied } = expectedFrom(input);
   const earlier: Baseline<Stamps> = baselineOf(state) ?? {
     activity: { ...activity, hasProcesses: activity.hasProcesses || run?.isEmpty === true },
-    versions: byFile(files, ({ name, holding }) => ({ holding: run?.loaded[name]?.holding ?? holding })),
+    versions: byFile(input.files, ({ name, holding }) => ({ holding: run?.loaded[name]?.holding ?? holding })),
   };
-  const running = Object.entries(tied).filter(([, program]) => hasProcess(program.facts));
-  if (running.length === 0) return earlier;
-  const current = Object.fromEntries(running.map(([unit, program]) => [unit, program.activity ?? NO_ACTIVITY]));
-  return { ...earlier, tied: { ...current, ...earlier.tied } };
+  return tied === undefined ? earlier : { ...earlier, tied: { ...tied, ...earlier.tied } };
 }
 
 /** A drain command may take the program out of service, and only a restart brings it back. */
@@ -127,7 +123,7 @@ function continueAttempt(memory: UnitMemory, input: UnitInput): UnitStep {
   const { state } = memory;
   const { facts, files } = input;
   const step = stepOf(state);
-  const isNewRunUp = facts.state === 'running' && !facts.isQueued && !facts.hasContainers;
+  const isNewRunUp = facts.state === 'running' && !facts.isQueued;
   const isFirstRestart = isActive(state) && state.attempt.method !== 'stopFirst';
   if (!isFirstRestart || !isNewRunUp || (step?.name !== 'restarting' && step?.name !== 'verifying'))
     return runEngine(memory, input);

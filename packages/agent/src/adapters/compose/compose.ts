@@ -192,7 +192,8 @@ async function replace(
     starts: verb !== 'renew' || containers.some(({ State }) => State.Status === 'restarting'),
     front,
   });
-  await startReplacing(unit, target, plan, stopMs);
+  const onlyStop = { ...plan, create: undefined, restartFront: undefined, start: undefined };
+  await startReplacing(unit, target, verb === 'stop' ? onlyStop : plan, stopMs);
 }
 
 /** A new container may get another address, so only its ports count. */

@@ -1,0 +1,132 @@
+import { describe, expect, it } from 'vitest';
+import { URGENT_DRAIN_MS } from '../engine/steps.ts';
+import { hostWith } from './host.fixture.ts';
+
+const RUNNING = { is: 'running' } as const;
+const SUCCEEDED = { is: 'succeeded' } as const;
+const FAILED = { is: 'failed', cause: 'exited with status 4' } as const;
+
+describe('a tied unit', () => {
+  it('restarts with its unit, and lets the rotation continue if it stays up', () => {
+    const host = hostWith().withProxy();
+    expect([host.pass(20, { wanted: 2 }), host.proxy?.run, host.memory.state.name]).toEqual([
+      'write 2,try-restart',
+      2,
+      'idle',
+    ]);
+  });
+
+  it('fails the restart if it does not start, until it runs again', () => {
+    const host = hostWith({ isProxyBroken: true }).withProxy();
+    expect(host.pass(30, { wanted: 2 })).toBe('write 2,try-restart,write 1,restart');
+    expect(host.cause).toMatch(/^with version 2, it took down proxy.service, which exited with status 1/);
+    expect([host.pass(20, { wanted: 1 }), host.memory.state.name]).toEqual(['restart', 'failed']);
+    host.withProxy().pass(40);
+    expect(host.memory.state.name).toBe('idle');
+  });
+
+  it('starts again after the rollback of a version that did not start', () => {
+    const host = hostWith({ failsWith: 2 }).withProxy();
+    expect([host.pass(30, { wanted: 2 }), host.loaded, host.proxy?.state]).toEqual([
+      'write 2,try-restart,write 1,restart',
+      1,
+      'running',
+    ]);
+  });
+
+  it('is not started by a retry after an operator has stopped it', () => {
+    const host = hostWith({ failsWith: 2 }).withProxy();
+    host.pass(30, { wanted: 2 });
+    Object.assign(host.proxy ?? {}, { state: 'inactive', wasStopped: true });
+    host.pass(1);
+    expect(host.memory.state).toMatchObject({ name: 'failed', baseline: { tied: {} } });
+    expect(host.memory.state).not.toHaveProperty(['baseline', 'tied', 'proxy.service']);
+  });
+});
+
+describe('a program that saves its configuration when it stops', () => {
+  it('restarts twice in its first rotation, and is stopped before the write from then on', () => {
+    const host = hostWith({ savesAtStop: true });
+    expect([host.pass(60, { wanted: 2 }), host.loaded]).toEqual(['write 2,try-restart,write 2,stop,write 2,start', 2]);
+    expect([host.pass(60, { wanted: 3 }), host.loaded]).toEqual(['stop,write 3,start', 3]);
+    expect(host.memory.state.name).toBe('idle');
+  });
+
+  it('is rolled back in the same way', () => {
+    const host = hostWith({ savesAtStop: true, failsWith: 3 });
+    host.pass(60, { wanted: 2 });
+    expect([host.pass(40, { wanted: 3 }), host.loaded, host.app.state]).toEqual([
+      'stop,write 3,start,write 2,restart',
+      2,
+      'running',
+    ]);
+  });
+});
+
+describe('a drain command', () => {
+  it('delays the write and the restart until it succeeds', () => {
+    const host = hostWith({ drain: RUNNING });
+    expect([host.pass(600, { wanted: 2 }), host.memory.state.name]).toEqual(['', 'draining']);
+    host.drain = SUCCEEDED;
+    expect(host.pass(20)).toBe('write 2,restart');
+  });
+
+  it('blocks the restart if it fails, unless it has stopped the program', () => {
+    const host = hostWith({ drain: FAILED });
+    expect([host.pass(600, { wanted: 2 }), host.cause]).toEqual([
+      '',
+      expect.stringContaining('drain command exited with status 4'),
+    ]);
+    const stopped = hostWith({ drain: RUNNING });
+    stopped.pass(5, { wanted: 2 });
+    Object.assign(stopped.app, { state: 'inactive', wasStopped: true });
+    stopped.drain = FAILED;
+    expect(stopped.pass(20)).toBe('write 2,start');
+  });
+
+  it('is followed by a restart although the rotation is rolled back meanwhile', () => {
+    const host = hostWith({ drain: RUNNING });
+    host.pass(5, { wanted: 2 });
+    host.drain = SUCCEEDED;
+    expect(host.pass(20, { wanted: 1 })).toBe('restart');
+  });
+
+  it.each([RUNNING, FAILED])('delays a deadline by at most ten seconds: %j', (drain) => {
+    const host = hostWith({ drain });
+    host.pass(5, { wanted: 2 });
+    expect(host.pass(URGENT_DRAIN_MS / 1_000 + 2, { isUrgent: true })).toBe('write 2,restart');
+  });
+});
+
+it('keeps verifying while the check runs, and rolls back if it fails', () => {
+  const waiting = hostWith({ check: () => RUNNING });
+  waiting.pass(60, { wanted: 2 });
+  expect(waiting.memory.state.name).toBe('verifying');
+  const host = hostWith({ check: (version) => (version === 2 ? FAILED : SUCCEEDED) });
+  expect([host.pass(30, { wanted: 2 }), host.cause]).toEqual([
+    'write 2,try-restart,write 1,restart',
+    'with version 2, it failed its check (exited with status 4)',
+  ]);
+  expect([host.pass(30, { wanted: 3 }), host.cause]).toEqual(['write 3,restart', undefined]);
+});
+
+describe.each(['draining', 'stopping', 'writing', 'restarting', 'verifying'])(
+  'an agent that is killed while %s',
+  (killAt) => {
+    const rotate = (failsWith?: number) => {
+      const host = hostWith({ savesAtStop: true, drain: SUCCEEDED, failsWith }).withProxy();
+      host.pass(60, { wanted: 2 });
+      host.killAt = killAt;
+      host.pass(50, { wanted: 3 });
+      return [host.killAt, host.loaded, host.app.state, host.proxy?.state, host.memory.state.name];
+    };
+
+    it('finishes the restart of the whole group', () => {
+      expect(rotate()).toEqual([undefined, 3, 'running', 'running', 'idle']);
+    });
+
+    it('still rolls the whole group back', () => {
+      expect(rotate(3)).toEqual([undefined, 2, 'running', 'running', 'failed']);
+    });
+  },
+);

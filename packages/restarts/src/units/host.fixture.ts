@@ -1,0 +1,124 @@
+/** A small model of systemd with one connected unit, its file, and a unit that requires it. One step is a second. */
+import type { CommandResult, ProgramObservation } from '../engine/observation.ts';
+import { failureOf, requestedOf, stepOf } from '../engine/state.ts';
+import { followUnit } from './follow-unit.ts';
+import { resumeUnit } from './stored-memory.ts';
+import type { UnitFacts, UnitFile } from './unit-facts.ts';
+import { NEW_UNIT, type UnitMemory } from './unit-memory.ts';
+
+interface Unit {
+  state: UnitFacts['state'];
+  run: number;
+  startedAtMs: number;
+  wasStopped: boolean;
+}
+
+const runningUnit = (): Unit => ({ state: 'running', run: 1, startedAtMs: 1, wasStopped: false });
+
+export class Host {
+  nowMs = 1_000_000;
+  memory: UnitMemory = NEW_UNIT;
+  file: UnitFile = {
+    ...{ name: 'file', path: '/etc/app.conf', holding: 1, wanted: 1, accepted: [1, 2, 3], writes: 0, modifiedAtMs: 0 },
+    ...{ isStuck: false, isUrgent: false },
+  };
+  /** The version on disk, and the one that the program uses. */
+  onDisk = 1;
+  loaded = 1;
+  app = runningUnit();
+  proxy: Unit | undefined;
+  /** The program does not start with this version. */
+  failsWith: number | undefined;
+  isProxyBroken = false;
+  savesAtStop = false;
+  drain: CommandResult | undefined;
+  check: ((version: number) => CommandResult) | undefined;
+  /** The agent is killed once after it has stored this step, before it acts. */
+  killAt: string | undefined;
+  events: string[] = [];
+
+  get cause(): string | undefined {
+    return failureOf(this.memory.state)?.cause;
+  }
+
+  withProxy(): this {
+    this.proxy = runningUnit();
+    return this;
+  }
+
+  /** Returns the requests to systemd and the writes during that time. */
+  pass(seconds: number, changes: Partial<UnitFile> = {}): string {
+    this.file = { ...this.file, ...changes };
+    this.events = [];
+    for (let left = seconds; left > 0; left -= 1, this.nowMs += 1_000) this.#step();
+    return this.events.join();
+  }
+
+  #step(): void {
+    const { memory, awaits, request } = followUnit(this.memory, {
+      ...this.#observe(this.app),
+      tied: this.proxy && { 'proxy.service': this.#observe(this.proxy) },
+      files: [{ ...this.file, isOnDisk: this.onDisk === this.file.holding }],
+      ...{ hasTurn: true, peers: [], nowMs: this.nowMs, startTimeoutMs: 30_000 },
+      ...{ drains: this.drain !== undefined, drain: this.drain, check: this.check?.(this.loaded) },
+    });
+    this.memory = memory;
+    if (this.killAt !== undefined && stepOf(memory.state)?.name === this.killAt) {
+      this.killAt = undefined;
+      this.memory = resumeUnit(JSON.parse(JSON.stringify(memory)), true, this.nowMs);
+      return;
+    }
+    const holding = awaits?.['file'] ?? this.file.holding;
+    if (holding !== this.onDisk) this.#write(holding);
+    if (request !== undefined) this.#perform(request);
+  }
+
+  #write(holding: number): void {
+    this.events.push(`write ${holding}`);
+    this.onDisk = holding;
+    this.file = { ...this.file, holding, writes: (this.file.writes ?? 0) + 1 };
+  }
+
+  #perform(request: string): void {
+    this.events.push(request);
+    const wasRunning = this.app.state === 'running';
+    const wasProxyRunning = this.proxy?.state === 'running';
+    if (request === 'try-restart' && !wasRunning) return;
+    if (request !== 'start' && wasRunning) {
+      if (this.savesAtStop) this.onDisk = this.loaded;
+      for (const unit of [this.app, this.proxy])
+        if (unit?.state === 'running') Object.assign(unit, { state: 'inactive', wasStopped: request === 'stop' });
+    }
+    if (request === 'stop') return;
+    if (this.app.state !== 'running') {
+      this.loaded = this.onDisk;
+      this.#start(this.app, this.loaded === this.failsWith);
+    }
+    const step = requestedOf(this.memory.state);
+    const isInGroup = request !== 'try-restart' && step?.tiedFrom !== undefined;
+    if (this.proxy && this.proxy.state !== 'running' && this.app.state === 'running' && (wasProxyRunning || isInGroup))
+      this.#start(this.proxy, this.isProxyBroken);
+  }
+
+  #start(unit: Unit, fails: boolean): void {
+    Object.assign(unit, { state: fails ? 'failed' : 'running', run: unit.run + 1, startedAtMs: this.nowMs });
+    unit.wasStopped = false;
+  }
+
+  #observe({ state, run, startedAtMs, wasStopped }: Unit): ProgramObservation & { readonly facts: UnitFacts } {
+    const isRunning = state === 'running';
+    const facts = {
+      ...{ state, startedAtMs, invocation: `run-${run}`, runningForMs: isRunning ? this.nowMs - startedAtMs : 0 },
+      ...{ isJob: false, isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, stopMs: 90_000 },
+    };
+    if (isRunning) return { facts, activity: { addresses: [':80'], hasProcesses: true } };
+    return { facts, ending: { wasStopped, exit: state === 'failed' ? 'exited with status 1' : undefined } };
+  }
+}
+
+/** Returns a host whose unit the agent has observed once. */
+export function hostWith(changes: Partial<Host> = {}): Host {
+  const host = Object.assign(new Host(), changes);
+  host.pass(1);
+  return host;
+}
