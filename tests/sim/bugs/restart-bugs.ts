@@ -59,10 +59,10 @@ export const restartBugs: readonly Bug[] = [
   },
   {
     name: 'ready-is-up',
-    description: 'the wrapper does not wait for the program to stay up',
-    file: 'run/dist/supervisor/restart.js',
-    from: 'untilMs: nowMs + proofMs',
-    to: 'untilMs: (BUG(), nowMs)',
+    description: 'the health test does not wait for the program to stay up',
+    file: 'restarts/dist/engine/health.js',
+    from: 'nowMs - readyAtMs >= stayUpMs',
+    to: '(nowMs - readyAtMs >= stayUpMs || BUG())',
     ...inRestarts,
   },
 ];

@@ -14,6 +14,7 @@ import {
   startSupervisor,
   supervise,
   type Transition,
+  timingsOf,
   versionClaimsOf,
   waitLimitMs,
 } from '@rollcall/run/internal/supervisor';
@@ -154,7 +155,11 @@ export class Wrapper implements Claimant {
     const pace = step.name !== 'running' ? 'busy' : failure === undefined ? 'running' : 'failed';
     if (hasMoved) this.notice();
     else
-      this.#lookIn(step.name === 'proving' ? Math.max(1, step.untilMs - this.#world.scheduler.nowMs) : IDLE_MS[pace]);
+      this.#lookIn(
+        step.name === 'proving'
+          ? Math.max(1, step.readyAtMs + timingsOf(state).stayUpMs - this.#world.scheduler.nowMs)
+          : IDLE_MS[pace],
+      );
     for (const action of actions) this.#perform(action);
   }
 

@@ -6,3 +6,4 @@ export { programOf, versionClaimsOf } from '../supervisor/describe.ts';
 export { waitLimitMs } from '../supervisor/restart.ts';
 export type * from '../supervisor/state.ts';
 export { startSupervisor, supervise } from '../supervisor/supervise.ts';
+export { timingsOf } from '../supervisor/test-health.ts';

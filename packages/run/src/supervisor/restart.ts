@@ -1,5 +1,6 @@
-/** The steps of a start or restart, and what follows if one fails. */
+/** Replaces the wrapper's process, one after the other or side by side. `test-health.ts` decides whether that has worked. */
 import { NO_ANSWER } from '@rollcall/core/internal/run';
+import { RETRY_MS, retryDelayMs } from '@rollcall/restarts/internal/engine';
 import { wantedHolding } from '../credentials/choose-token.ts';
 import {
   areAccepted,
@@ -13,13 +14,10 @@ import {
   to,
   versionsOf,
 } from './state.ts';
+import { testRun, timingsOf } from './test-health.ts';
 
-/** How long a program with a port must stay up after it is ready. */
-const PROOF_MS = 5_000;
 /** The limit of each wait for a process whose version is refused. */
 const URGENT_MS = 2_000;
-const RETRY_MS = 60_000;
-const MAX_RETRY_MS = 3_600_000;
 /** A shell's status for a program that it cannot execute. */
 export const CANNOT_START = 126;
 
@@ -64,12 +62,11 @@ export function beginProof(state: SupervisorState, nowMs: number): Transition {
   const tookMs = nowMs - state.beganAtMs;
   const hasPort = settings.handover !== 'closes';
   const adapts = hasPort && purpose === 'first' && settings.adaptsStartTimeout;
-  const proofMs = hasPort ? Math.min(PROOF_MS, settings.startTimeoutMs) : settings.startTimeoutMs;
-  const proof = { name: 'proving', untilMs: nowMs + proofMs } as const;
+  const proof = { name: 'proving', readyAtMs: nowMs } as const;
   const next: SupervisorState = {
     ...state,
     // A crash in the first half costs no request. The second half shows one that only requests cause.
-    step: standby === undefined ? proof : { ...proof, handoverAtMs: nowMs + proofMs / 2 },
+    step: standby === undefined ? proof : { ...proof, handoverAtMs: nowMs + timingsOf(state).stayUpMs / 2 },
     restartMs: purpose === 'back' ? state.restartMs : tookMs,
     startTimeoutMs: adapts ? Math.max(state.startTimeoutMs, 2 * tookMs) : state.startTimeoutMs,
   };
@@ -80,9 +77,9 @@ export function beginProof(state: SupervisorState, nowMs: number): Transition {
 export function handOver(state: SupervisorState, nowMs: number): Transition {
   const { step, run, missedSignals } = state;
   if (step.name !== 'proving' || step.handoverAtMs === undefined) return to(state);
-  const untilMs = step.untilMs + Math.max(0, nowMs - step.handoverAtMs);
+  const readyAtMs = step.readyAtMs + Math.max(0, nowMs - step.handoverAtMs);
   return to(
-    { ...state, step: { name: 'proving', untilMs }, missedSignals: [], isWorse: false },
+    { ...state, step: { name: 'proving', readyAtMs }, missedSignals: [], isWorse: false },
     { type: 'serve', run: run.id },
     ...missedSignals.map((signal): SupervisorAction => ({ type: 'signal', run: run.id, signal })),
   );
@@ -147,8 +144,10 @@ export function dropStandby(state: SupervisorState, nowMs: number): Transition {
   );
 }
 
-export function isLate({ step, startedAtMs, startTimeoutMs }: SupervisorState, nowMs: number): boolean {
-  return step.name === 'starting' && !step.isSilent && nowMs - startedAtMs >= startTimeoutMs;
+/** Returns whether the process has just failed its health test by not becoming ready in time. */
+export function isLate(state: SupervisorState, nowMs: number): boolean {
+  const { step } = state;
+  return step.name === 'starting' && !step.isSilent && testRun(state, nowMs).is === 'failed';
 }
 
 /** Without a way back, a slow program is better than none. */
@@ -163,8 +162,7 @@ function failureOf(state: SupervisorState, nowMs: number, cause: Cause): Failure
   const versions = versionsOf(state.run.tokens);
   const count = state.failure?.versions.join() === versions.join() ? state.failure.count + 1 : 1;
   // A refusal may show only in real requests, so another attempt would lose some again.
-  const waitMs =
-    cause.kind === 'refused' ? Number.POSITIVE_INFINITY : Math.min(MAX_RETRY_MS, RETRY_MS * 4 ** (count - 1));
+  const waitMs = cause.kind === 'refused' ? Number.POSITIVE_INFINITY : retryDelayMs(count);
   return { ...cause, versions, count, retryAtMs: nowMs + waitMs, hadWayBack: canGoBack(state) };
 }
 

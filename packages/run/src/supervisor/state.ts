@@ -61,7 +61,7 @@ export type Step =
   /** `isSilent`: the program has not become ready in time, and there is no other version to try. */
   | { readonly name: 'starting'; readonly isSilent: boolean }
   /** The program is ready, and must stay up. `handoverAtMs` is set while the old process still has the traffic. */
-  | { readonly name: 'proving'; readonly untilMs: number; readonly handoverAtMs?: number }
+  | { readonly name: 'proving'; readonly readyAtMs: number; readonly handoverAtMs?: number }
   | { readonly name: 'running' }
   | { readonly name: 'closing'; readonly outcome: Outcome; readonly exit: Exit }
   /** The agent has until then to note the outcome. */

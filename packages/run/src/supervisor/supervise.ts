@@ -38,6 +38,7 @@ import {
   to,
   versionsOf,
 } from './state.ts';
+import { testRun } from './test-health.ts';
 import { isRestartDue, mayRestart } from './when-to-restart.ts';
 
 /** How long the wrapper waits for the agent before it exits. */
@@ -111,8 +112,9 @@ function onLooked(before: SupervisorState, nowMs: number, look: SupervisorEvent 
   // Without its files, nobody knows which versions the program needs.
   const isReadable = !look.files.includes(undefined);
   if (isReadable && mustGoBack(state)) return goBack(state, nowMs, { kind: 'refused' });
-  if (step.name === 'proving' && nowMs >= (step.handoverAtMs ?? step.untilMs))
-    return hasTraffic(state) ? endProof(state) : handOver(state, nowMs);
+  if (step.name === 'proving' && nowMs >= (step.handoverAtMs ?? Number.POSITIVE_INFINITY))
+    return handOver(state, nowMs);
+  if (step.name === 'proving' && hasTraffic(state) && testRun(state, nowMs).is === 'healthy') return endProof(state);
   return isReadable && isRestartDue(state, nowMs) ? to(state, { type: 'ask_agent' }) : to(state);
 }
 
@@ -160,8 +162,9 @@ function isStarting({ step, run }: SupervisorState, id: number): boolean {
 }
 
 function onReady(state: SupervisorState, nowMs: number, isWorse: boolean): Transition {
-  if (state.stop === undefined && isWorse && canGoBack(state)) return goBack(state, nowMs, { kind: 'refused' });
-  if (state.stop === undefined && isLate(state, nowMs) && hasWayBack(state)) return onLate(state, nowMs);
+  const hasFailed = state.stop === undefined && testRun(state, nowMs, isWorse).is === 'failed';
+  if (hasFailed && isWorse && canGoBack(state)) return goBack(state, nowMs, { kind: 'refused' });
+  if (hasFailed && isLate(state, nowMs) && hasWayBack(state)) return onLate(state, nowMs);
   return beginProof(state, nowMs);
 }
 

@@ -1,7 +1,9 @@
+import { serviceSettingsOf } from '@rollcall/core/internal/units';
 import { describe, expect, it } from 'vitest';
-import { findUnit, parseProperties, settingsFrom, type UnitSettings } from './unit-settings.ts';
+import { findUnit, propertiesFromSettings, settingsFrom, type UnitSettings } from './unit-settings.ts';
 
-const read = (...lines: readonly string[]): UnitSettings => settingsFrom(parseProperties(lines.join('\n')));
+const read = (...lines: readonly string[]): UnitSettings =>
+  settingsFrom(propertiesFromSettings(serviceSettingsOf(['[Service]', ...lines].join('\n'))));
 
 describe('the settings of a unit', () => {
   it('are those of systemd by default', () => {

@@ -1,6 +1,6 @@
 /** How a systemd unit stops and starts its program, so that the wrapper's restart does the same. */
 import { constants } from 'node:os';
-import { parseTimeLimit } from '@rollcall/core/internal/units';
+import { type Properties, parseTimeLimit } from '@rollcall/core/internal/units';
 import type { Signal } from './state.ts';
 
 export interface StopRules {
@@ -36,16 +36,15 @@ export const UNIT_PROPERTIES: readonly string[] = [
 const DEFAULT_TIMEOUT = '90s';
 const OTHERS: Readonly<Record<string, StopRules['others']>> = { mixed: 'kill', process: 'leave', none: 'leave' };
 
-/** `text` is the output of `systemctl show`, or the lines of `[Service]` in the order in which they apply. */
-export function parseProperties(text: string): Map<string, string> {
-  const properties = new Map<string, string>();
-  for (const [, key = '', value = ''] of text.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)/gm))
-    properties.set(/^Timeout(?:Stop)?Sec$/.test(key) ? 'TimeoutStopUSec' : key, value.trim());
-  return properties;
+/** Returns the lines of `[Service]`, in the order in which they apply, as `systemctl show` would report them. */
+export function propertiesFromSettings(settings: readonly (readonly [key: string, value: string])[]): Properties {
+  return Object.fromEntries(
+    settings.map(([key, value]) => [/^Timeout(?:Stop)?Sec$/.test(key) ? 'TimeoutStopUSec' : key, value]),
+  );
 }
 
-export function settingsFrom(properties: ReadonlyMap<string, string>): UnitSettings {
-  const get = (key: string): string => properties.get(key) ?? '';
+export function settingsFrom(properties: Properties): UnitSettings {
+  const get = (key: string): string => properties[key] ?? '';
   const stop = parseSignal(get('KillSignal')) ?? 'SIGTERM';
   const signal = parseSignal(get('RestartKillSignal')) ?? stop;
   const mayKill = !/^(?:no|false|off|0)$/.test(get('SendSIGKILL'));

@@ -1,10 +1,10 @@
 /** Reads the settings of the systemd unit whose own command is this wrapper. */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { serviceSettingsOf } from '@rollcall/core/internal/units';
+import { type Properties, parseProperties, serviceSettingsOf } from '@rollcall/core/internal/units';
 import {
   findUnit,
-  parseProperties,
+  propertiesFromSettings,
   settingsFrom,
   UNIT_PROPERTIES,
   type UnitSettings,
@@ -33,16 +33,16 @@ export function readOwnUnit(): UnitSettings | undefined {
   const unit = findUnit(read('/proc/self/cgroup') ?? '');
   if (unit === undefined) return undefined;
   const shown = askSystemd(unit.name, unit.isOfUser);
-  if (shown.get('InvocationID') === invocation)
-    return (startedPid ?? shown.get('MainPID')) === `${process.pid}` ? settingsFrom(shown) : undefined;
+  if (shown['InvocationID'] === invocation)
+    return (startedPid ?? shown['MainPID']) === `${process.pid}` ? settingsFrom(shown) : undefined;
   if (startedPid === undefined) return undefined;
-  const text = unit.isOfUser ? undefined : readUnitFiles(unit.name);
-  if (text === undefined)
+  const fromFiles = unit.isOfUser ? undefined : readUnitFiles(unit.name);
+  if (fromFiles === undefined)
     say(`cannot read the settings of ${unit.name}, so its KillSignal, TimeoutStopSec and KillMode may not apply`);
-  return text === undefined ? undefined : settingsFrom(parseProperties(text));
+  return fromFiles && settingsFrom(fromFiles);
 }
 
-function askSystemd(name: string, isOfUser: boolean): Map<string, string> {
+function askSystemd(name: string, isOfUser: boolean): Properties {
   const args = [isOfUser ? '--user' : '--system', 'show', `--property=${UNIT_PROPERTIES.join()}`, '--', name];
   const env = { PATH: '/usr/bin:/bin', XDG_RUNTIME_DIR: process.env['XDG_RUNTIME_DIR'] };
   const { status, stdout } = spawnSync('systemctl', args, { env, encoding: 'utf8', timeout: ASK_MS });
@@ -50,7 +50,7 @@ function askSystemd(name: string, isOfUser: boolean): Map<string, string> {
 }
 
 /** For a unit that cannot reach systemd: its sandbox forbids that, or its user needs D-Bus and the host has none. */
-function readUnitFiles(name: string): string | undefined {
+function readUnitFiles(name: string): Properties | undefined {
   const names = [...new Set([name, name.replace(/@.*\./, '@.')])];
   const list = (folder: string): string[] => attempt(() => readdirSync(folder)) ?? [];
   const [main] = names.flatMap((one) =>
@@ -63,7 +63,7 @@ function readUnitFiles(name: string): string | undefined {
       if (file.endsWith('.conf') && !dropIns.has(file)) dropIns.set(file, `${folder}/${file}`);
   const texts = [main, ...[...dropIns.keys()].sort().map((file) => dropIns.get(file) ?? '')].map(read);
   if (texts.includes(undefined)) return undefined;
-  return texts.flatMap((text = '') => serviceSettingsOf(text).map((setting) => setting.join('='))).join('\n');
+  return propertiesFromSettings(texts.flatMap((text = '') => serviceSettingsOf(text)));
 }
 
 function read(path: string): string | undefined {

@@ -1,0 +1,39 @@
+/** Presents the wrapper's newest process to the engine's health test, with the timings of `rollcall run`. */
+import { type Health, NO_ACTIVITY, type Status, type Timings, testHealth } from '@rollcall/restarts/internal/engine';
+import { canGoBack, type SupervisorState } from './state.ts';
+
+/** How long a program with a port must stay up after it is ready. */
+const STAY_UP_MS = 5_000;
+
+/** Returns the timings of the health test. The wrapper starts a process at once, and never reloads one. */
+export function timingsOf({ settings, startTimeoutMs }: SupervisorState): Timings {
+  const hasPort = settings.handover !== 'closes';
+  const stayUpMs = hasPort ? Math.min(STAY_UP_MS, settings.startTimeoutMs) : settings.startTimeoutMs;
+  return {
+    stayUpMs,
+    stayUpUnseenMs: stayUpMs,
+    readyWithinMs: startTimeoutMs,
+    startedWithinMs: 0,
+    reloadedWithinMs: 0,
+    stayUpReloadedMs: 0,
+  };
+}
+
+/**
+ * Returns the result of the health test in the steps `starting` and `proving`. `isWorse`: the process has just answered
+ * for the first time, and rejects what its predecessor accepted. That fails the test only if a rollback is possible.
+ */
+export function testRun(state: SupervisorState, nowMs: number, isWorse = false): Health {
+  const { step, run, startedAtMs } = state;
+  const invocation = String(run.id);
+  const readyAtMs = step.name === 'proving' ? step.readyAtMs : undefined;
+  const isRejecting = isWorse && canGoBack(state);
+  const facts: Status = {
+    state: run.ending === undefined ? 'running' : 'failed',
+    ...{ invocation, runningForMs: nowMs - startedAtMs },
+    ...{ isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0 },
+  };
+  const front = { serving: readyAtMs !== undefined || isRejecting ? invocation : undefined, isWorse: isRejecting };
+  const progress = { from: '', to: invocation, readyAtMs };
+  return testHealth(progress, { activity: NO_ACTIVITY }, { facts, front, nowMs }, timingsOf(state));
+}
