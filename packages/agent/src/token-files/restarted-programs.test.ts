@@ -5,6 +5,7 @@ import type { TokenFileConfig, TokenFileReload } from '@rollcall/protocol';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
 import type { RunOutcome } from './ports.ts';
+import { UNIT_STAYS_UP_MS } from './restart-unit.ts';
 import { findPrograms } from './restarted-programs.ts';
 import {
   FakeProcesses,
@@ -16,7 +17,6 @@ import {
 } from './running-token-files.fixture.ts';
 import { tokenAssignment, tokenFileConfig } from './token-file.fixture.ts';
 import { freshMemory, type Loop } from './token-file-memory.ts';
-import { UNIT_STAYS_UP_MS } from './watch-unit.ts';
 
 let place: Place;
 let processes: FakeProcesses;

@@ -1,16 +1,15 @@
 /** One reload or restart from start to end: the drains, the command, and the proof that a unit has stayed up. */
 import type { Clock, Log } from '@rollcall/core/ports';
 import { isIdentity, type TokenFileReload } from '@rollcall/protocol';
+import { URGENT_DRAIN_MS } from '@rollcall/restarts/internal/engine';
 import { drainProgram, type Failure, failureOf, type ReloadPorts, reloadProgram } from './reload-program.ts';
+import { explainFailedStart, findStopped, restartUnit, runsDaemon } from './restart-unit.ts';
 import type { DaemonRecord } from './stopped-daemons.ts';
 import type { Memory } from './token-file-memory.ts';
-import { explainFailedStart, findStopped, runsDaemon, watchUnit } from './watch-unit.ts';
 
 /** A reload signal returns before the program has read its files. Peers must not rely on the new files until then. */
 export const IDENTITY_RELOAD_SETTLE_MS = 2_000;
 
-/** How long a drain may go on while its program has a revoked token. */
-const URGENT_DRAIN_MS = 10_000;
 const URGENCY_CHECK_MS = 1_000;
 
 export interface RunReloadPorts extends ReloadPorts {
@@ -40,7 +39,7 @@ export async function runReload(
   const { clock } = ports;
   const { signal } = when;
   const file = files.reduce((longest, one) => (timeoutOf(one) > timeoutOf(longest) ? one : longest));
-  const { config, loop } = file;
+  const { config } = file;
   const { reload } = config;
   if (reload === undefined) return { failure: undefined };
   const isManaged = files.every((one) => one.config.inPlace);
@@ -48,27 +47,42 @@ export async function runReload(
     return { failure: await writeFiles(files).then(() => undefined, failureOf) };
   const unit = reload.by === 'unit' && (reload.restart !== undefined || isManaged) ? reload.unit : undefined;
   // Before the drain, which may stop the program.
-  const prove = unit === undefined ? undefined : await prepareProof(ports, unit, ports.daemonOf(unit));
+  const verify = unit === undefined ? undefined : await prepareRestart(ports, unit, ports.daemonOf(unit));
   const startedMs = clock.monotonic();
   const undrained = await drain(ports, files, when);
   if (undrained !== undefined) return { failure: undrained };
+  let tookMs: number | undefined;
+  const perform = async (): Promise<void> => {
+    await writeAndReload(ports, files, file, { ...when, reload });
+    tookMs = Math.ceil(clock.monotonic() - startedMs);
+    if (isIdentity(config.secret)) await clock.sleep(IDENTITY_RELOAD_SETTLE_MS, signal);
+  };
   try {
-    // An unknown owner must not keep the program from losing a revoked token.
-    const ownerId = await loop.destination.ownerOf(config).catch(() => undefined);
-    for (const one of files)
-      await one.loop.destination.beforeReload?.(one.config).catch((error: unknown) => {
-        // A restart with the unchanged file would repeat without end. But a drained program must come back.
-        if (!when.isUrgent() && files.every((other) => other.config.reload?.restart?.drain === undefined)) throw error;
-      });
-    await reloadProgram(ports, { ...config, reload }, { ownerId, signal, timeouts: file.reload.timeouts });
+    const failure = verify === undefined ? await perform().then(() => undefined) : await verify(perform);
+    return { failure, ...(tookMs !== undefined && { tookMs }) };
   } catch (error) {
     const failure = failureOf(error);
     const asksSystemd = unit !== undefined && failure.problem === 'token_file_reload_failed' && !signal.aborted;
     return { failure: (asksSystemd ? await explainFailedStart(ports, unit) : undefined) ?? failure };
   }
-  const tookMs = Math.ceil(clock.monotonic() - startedMs);
-  if (isIdentity(config.secret)) await clock.sleep(IDENTITY_RELOAD_SETTLE_MS, signal);
-  return { failure: await prove?.(), tookMs };
+}
+
+/** Writes what waits for the reload, and runs the reload or restart of `file`. Rejects with a `RollcallError`. */
+async function writeAndReload(
+  ports: RunReloadPorts,
+  files: readonly Memory[],
+  file: Memory,
+  { reload, signal, isUrgent }: Circumstances & { readonly reload: TokenFileReload },
+): Promise<void> {
+  const { config, loop } = file;
+  // An unknown owner must not keep the program from losing a revoked token.
+  const ownerId = await loop.destination.ownerOf(config).catch(() => undefined);
+  for (const one of files)
+    await one.loop.destination.beforeReload?.(one.config).catch((error: unknown) => {
+      // A restart with the unchanged file would repeat without end. But a drained program must come back.
+      if (!isUrgent() && files.every((other) => other.config.reload?.restart?.drain === undefined)) throw error;
+    });
+  await reloadProgram(ports, { ...config, reload }, { ownerId, signal, timeouts: file.reload.timeouts });
 }
 
 /** A stopped unit reads its managed files at its next start. One that the agent has stopped itself must come back. */
@@ -87,18 +101,18 @@ async function writeFiles(files: readonly Memory[]): Promise<void> {
   for (const { loop, config } of files) await loop.destination.beforeReload?.(config);
 }
 
-/** Returns what to call after the restart. A unit may be a job only if the agent knows that it has stopped no daemon. */
-async function prepareProof(
+/** Resolves to a function that restarts the unit and tests its health. A unit may be a job only if the agent knows that it has stopped no daemon. */
+async function prepareRestart(
   ports: RunReloadPorts,
   unit: string,
   record: DaemonRecord,
-): Promise<() => Promise<Failure | undefined>> {
+): Promise<(perform: () => Promise<void>) => Promise<Failure | undefined>> {
   await record.refresh();
   const isDaemon = record.get().mustStayUp || (await runsDaemon(ports, unit));
   if (isDaemon === true) await record.update({ mustStayUp: true, isDaemon });
-  return async () => {
+  return async (perform) => {
     const mayBeJob = isDaemon === false;
-    const failure = await watchUnit(ports, unit, mayBeJob);
+    const failure = await restartUnit(ports, unit, { mayBeJob, perform });
     await record.update({ mustStayUp: failure !== undefined && !mayBeJob });
     return failure;
   };

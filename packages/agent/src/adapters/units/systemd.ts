@@ -5,7 +5,7 @@ import { MANAGER_STOPPED, type Properties } from '@rollcall/core/internal/units'
 import { type Activity, portOf } from '@rollcall/restarts/internal/engine';
 import { sendOrder } from '@rollcall/run/internal/fronts';
 import { SYSTEM_PATH } from '../../token-files/reload-program.ts';
-import { findExit, readFields } from '../../token-files/watch-unit.ts';
+import { findExit, readFields } from '../../token-files/restart-unit.ts';
 import type { Systemd } from '../../units/unit-ports.ts';
 import { listeningAddresses, processName, readBootId } from '../system/read-proc.ts';
 import { systemProcesses as processes } from '../system/system-processes.ts';

@@ -1,11 +1,15 @@
 import { FakeClock } from '@rollcall/core/testing';
 import { expect, it } from 'vitest';
+import { explainFailedStart, restartUnit, runsDaemon, UNIT_STAYS_UP_MS } from './restart-unit.ts';
 import { FakeProcesses } from './running-token-files.fixture.ts';
-import { explainFailedStart, runsDaemon, UNIT_STAYS_UP_MS, watchUnit } from './watch-unit.ts';
 
 const up = { Type: 'simple', ActiveState: 'active', InvocationID: 'a1', ConditionResult: 'yes', Result: 'success' };
 const exited = { ...up, ActiveState: 'failed', Result: 'exit-code', ExecMainCode: 1, ExecMainStatus: 3 };
 const again = { ...up, InvocationID: 'b2', ExecMainCode: 0, ExecMainStatus: 0 };
+
+const watchUnit = (ports: Parameters<typeof restartUnit>[0], unit: string, mayBeJob = false) =>
+  restartUnit(ports, unit, { mayBeJob, perform: async () => undefined });
+const CHECKED = { ConditionResult: 'no', ConditionTimestamp: 'Mon 2027-01-04 12:00:00 UTC' };
 
 /** A systemd that shows `first` until the clock has moved, and then `later`. */
 function systemd(first: object, later = first, journal: object = {}) {
@@ -40,7 +44,7 @@ it.each([
 it.each([
   ['a oneshot service', { ...up, Type: 'oneshot', ActiveState: 'inactive' }, undefined],
   ['a target', { ActiveState: 'active' }, undefined],
-  ['a service whose condition is unmet', { ...up, ActiveState: 'inactive', ConditionResult: 'no' }, undefined],
+  ['a service whose condition is unmet', { ...up, ActiveState: 'inactive', ...CHECKED }, undefined],
   ['a service that has already exited', exited, 'restart_unit: web exited with status 3'],
 ])('does not wait for %s', async (_what, shown, cause) => {
   expect((await watchUnit(systemd(shown), 'web'))?.cause).toBe(cause);

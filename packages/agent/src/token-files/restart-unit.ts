@@ -1,7 +1,16 @@
-/** Asks systemd whether a restarted unit has stayed up or finished its job, and how it ended if not. */
-import { isUserUnit } from '@rollcall/core/internal/units';
+/** The engine's driver for the `restart_unit` of a token file. Such a unit may be a daemon, a job or a target. */
+
+import { isUserUnit, parseProperties } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
 import { readCommand } from '@rollcall/platforms/internal/run-command';
+import {
+  type Driver,
+  NO_ACTIVITY,
+  requestedOf,
+  runRestart,
+  type Status,
+  type Timings,
+} from '@rollcall/restarts/internal/engine';
 import type { Processes } from './ports.ts';
 import { type Failure, SYSTEM_PATH, SYSTEMCTL } from './reload-program.ts';
 
@@ -9,7 +18,17 @@ import { type Failure, SYSTEM_PATH, SYSTEMCTL } from './reload-program.ts';
 export const UNIT_STAYS_UP_MS = 5_000;
 
 /** By default, systemd allows a unit 90 seconds to stop. */
-const CLEANUP_LOOKS = 90_000 / UNIT_STAYS_UP_MS;
+const CLEANUP_MS = 90_000;
+/** `systemctl restart` returns only when the start has finished, and the agent knows no port of such a unit. */
+const TIMINGS: Timings = {
+  ...{ stayUpMs: UNIT_STAYS_UP_MS, stayUpUnseenMs: UNIT_STAYS_UP_MS },
+  ...{ readyWithinMs: 0, startedWithinMs: 0, reloadedWithinMs: 0, stayUpReloadedMs: 0 },
+};
+/** Stands for the unit before its restart, on which no decision depends. */
+const UNOBSERVED: Status = {
+  ...{ state: 'running', invocation: '', runningForMs: 0, hangsForMs: 0 },
+  ...{ isOnDemand: false, isQueued: false, hasCrashed: false },
+};
 
 interface UnitPorts {
   readonly clock: Clock;
@@ -36,7 +55,7 @@ export async function runsDaemon(ports: UnitPorts, unit: string): Promise<boolea
   // The timestamp is rounded down to a second.
   const leftMs = Date.parse(first['ActiveEnterTimestamp'] ?? '') + 1_000 + UNIT_STAYS_UP_MS - ports.clock.now();
   const last = leftMs > 0 ? await showAfter(ports, unit, Math.min(leftMs, UNIT_STAYS_UP_MS)) : first;
-  return last && hasStayedUp(first, last);
+  return last && RUNNING.has(last['ActiveState']) && last['InvocationID'] === first['InvocationID'];
 }
 
 /**
@@ -51,17 +70,57 @@ export async function findStopped(ports: UnitPorts, unit: string): Promise<'daem
   return isPlain ? 'unclear' : 'daemon';
 }
 
-/** Call this after `systemctl restart` has succeeded. A stopping agent waits too, or it would repeat the restart. */
-export async function watchUnit(ports: UnitPorts, unit: string, mayBeJob = false): Promise<Failure | undefined> {
-  const first = await show(ports, unit);
-  if (first !== undefined && (!hasProgram(first) || wasSkipped(first))) return undefined;
-  let last = RUNNING.has(first?.['ActiveState']) ? await showAfter(ports, unit, UNIT_STAYS_UP_MS) : first;
+export interface UnitRestart {
+  /** The agent knows that the unit ran no daemon before, so it may exit with status 0. */
+  readonly mayBeJob: boolean;
+  /** Runs `systemctl restart` to its end. */
+  readonly perform: () => Promise<void>;
+}
+
+/**
+ * Restarts the unit through the engine, and resolves to the failure of its health test, if any. Rejects if `perform` does.
+ * A stopping agent waits too, or it would repeat the restart.
+ */
+export async function restartUnit(ports: UnitPorts, unit: string, restart: UnitRestart): Promise<Failure | undefined> {
+  const run = {
+    driver: createDriver(ports, unit, restart),
+    clock: ports.clock,
+    pollMs: UNIT_STAYS_UP_MS,
+    timings: TIMINGS,
+  };
+  const outcome = await runRestart({ expected: { activity: NO_ACTIVITY } }, run);
+  if (typeof outcome === 'string') return failure(outcome);
+  return outcome.is === 'failed' ? failure(`${unit} ${outcome.phrase}`) : undefined;
+}
+
+function createDriver(ports: UnitPorts, unit: string, { mayBeJob, perform }: UnitRestart): Driver {
+  let first: { readonly shown: Fields; readonly atMs: number } | undefined;
+  return {
+    async observe(state) {
+      if (requestedOf(state) === undefined) return { facts: UNOBSERVED, nowMs: ports.clock.monotonic() };
+      const shown = await show(ports, unit);
+      if (shown === undefined) return `systemctl cannot show the state of ${unit}`;
+      const nowMs = ports.clock.monotonic();
+      first ??= { shown, atMs: nowMs };
+      const facts = statusOf(shown, first.shown, mayBeJob, nowMs - first.atMs);
+      const hasExited = facts.state === 'failed' || facts.hasCrashed;
+      const exit = hasExited ? await findExit(ports, shown, first.shown) : undefined;
+      return { facts, ending: { wasStopped: false, exit }, nowMs };
+    },
+    apply: async (_state, request) => (request === undefined ? undefined : perform()),
+  };
+}
+
+/** `first` is what systemd showed directly after the restart, `sinceMs` ago. */
+function statusOf(shown: Fields, first: Fields, mayBeJob: boolean, sinceMs: number): Status {
+  const status = { ...UNOBSERVED, invocation: first['InvocationID'] ?? 'unknown', runningForMs: sinceMs };
+  const isDone = !hasProgram(first) || wasSkipped(first) || (mayBeJob && hasFinished(shown));
+  if (isDone) return { ...status, state: 'inactive', isOnDemand: true };
+  if (RUNNING.has(shown['ActiveState']))
+    return { ...status, hasCrashed: shown['InvocationID'] !== first['InvocationID'] };
   // A job has no result until its `ExecStopPost=` has run.
-  for (let left = mayBeJob ? CLEANUP_LOOKS : 0; left > 0 && last?.['ActiveState'] === 'deactivating'; left -= 1)
-    last = await showAfter(ports, unit, UNIT_STAYS_UP_MS);
-  if (first === undefined || last === undefined) return failure(`systemctl cannot show the state of ${unit}`);
-  if (hasStayedUp(first, last) || (mayBeJob && hasFinished(last))) return undefined;
-  return failure(`${unit} ${(await findExit(ports, last, first)) ?? 'did not stay up'}`);
+  const isCleaningUp = mayBeJob && shown['ActiveState'] === 'deactivating' && sinceMs <= CLEANUP_MS;
+  return { ...status, state: isCleaningUp ? 'stopping' : 'failed' };
 }
 
 /** Explains why `systemctl restart` has failed, whose own exit status says nothing about the program. */
@@ -84,13 +143,7 @@ function hasTimer({ TriggeredBy = '' }: Fields): boolean {
 
 /** systemd may unload a unit that has exited with 0. That unit shows an unmet condition too, but no time of a check. */
 function wasSkipped({ ActiveState, ConditionResult, ConditionTimestamp }: Fields): boolean {
-  return (
-    ActiveState === 'inactive' && ConditionResult === 'no' && ConditionTimestamp !== '' && ConditionTimestamp !== 'n/a'
-  );
-}
-
-function hasStayedUp(first: Fields, last: Fields): boolean {
-  return RUNNING.has(last['ActiveState']) && last['InvocationID'] === first['InvocationID'];
+  return ActiveState === 'inactive' && ConditionResult === 'no' && (ConditionTimestamp ?? 'n/a') !== 'n/a';
 }
 
 /** A unit that has failed is never `inactive`, but one that SIGTERM has ended is. */
@@ -138,6 +191,5 @@ export async function readFields(
 ): Promise<Fields | undefined> {
   const options = { environment: { PATH: SYSTEM_PATH, TZ: 'UTC' }, timeoutMs: 30_000, maxBytes: 16_384 };
   const { output, failure: failed } = await readCommand((...given) => processes.run(...given), command, options);
-  if (failed !== undefined) return undefined;
-  return Object.fromEntries([...output.toString().matchAll(/^(\w+)=(.*)$/gm)].map(([, name, value]) => [name, value]));
+  return failed === undefined ? parseProperties(output.toString()) : undefined;
 }
