@@ -216,14 +216,35 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect((await file.put(sending(3))).gaps).toBeUndefined();
   });
 
-  it('restarts its program for at most three repairs an hour', async () => {
+  it('restarts its program for at most three repairs an hour, and always for another version', async () => {
     const file = await manage({ restart_unit: 'app.service' });
     await file.put(sending(2));
-    for (const problem of [undefined, undefined, undefined, 'managed_file_reverted']) {
+    await file.destination.markLoaded(file.config);
+    const repair = async () => {
       file.write(textOf(1));
-      expect((await file.put(sending(2))).problem).toBe(problem);
+      const { problem } = await file.put(sending(2));
       expect(file.read()).toBe(textOf(2));
+      return problem;
+    };
+    for (let restarts = 0; restarts < 3; restarts += 1) {
+      expect([await repair(), await repair()]).toEqual([undefined, undefined]);
+      await file.destination.markLoaded(file.config);
     }
+    expect(await repair()).toBe('managed_file_reverted');
+    await file.clock.advance(1_800_000);
+    expect((await file.put(sending(2))).problem).toBe('managed_file_reverted');
+    expect(await file.put(sending(3))).toMatchObject({ state: 'unreloaded', version: 3 });
+  });
+
+  it('restarts its program for a repair again after an hour', async () => {
+    const file = await manage({ restart_unit: 'app.service' });
+    await file.put(sending(2));
+    for (let restarts = 0; restarts < 4; restarts += 1) {
+      await file.destination.markLoaded(file.config);
+      file.write(textOf(1));
+      await file.put(sending(2));
+    }
+    expect((await file.put(sending(2))).state).toBe('drifted');
     await file.clock.advance(3_600_000);
     expect((await file.put(sending(2))).state).toBe('unreloaded');
   });

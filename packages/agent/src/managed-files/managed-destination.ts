@@ -6,6 +6,7 @@ import { type Claim, versionIn } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
+import { REPAIR_RESTARTS_PER_HOUR } from '@rollcall/restarts/internal/units';
 import { loadBcrypt } from '@rollcall/run/internal/templates';
 import { memoize } from '../reports/memoize.ts';
 import type { InFile, TokenFileGap, TokenFileState } from '../state/token-file-state.ts';
@@ -25,7 +26,6 @@ import {
   type FileFacts,
   type FilePlan,
   planFile,
-  RESTARTS_PER_HOUR,
   type UnitNeeds,
   wantedOf,
 } from './plan-file.ts';
@@ -63,6 +63,10 @@ interface FileRecord extends Learned {
   readonly isReloadDue: boolean;
   readonly writes?: number | undefined;
   readonly repairsAtMs: readonly number[];
+  /** The reload is due only because of a repair. */
+  readonly isOnlyRepaired?: boolean | undefined;
+  /** The last reloads or restarts that followed only a repair. */
+  readonly repairRestartsAtMs?: readonly number[] | undefined;
 }
 
 interface Inputs {
@@ -85,6 +89,8 @@ const EMPTY: FileRecord = {
   holdingBeforePause: undefined,
   uid: undefined,
   writes: undefined,
+  isOnlyRepaired: undefined,
+  repairRestartsAtMs: undefined,
 };
 /** A wrapper holds requests while it waits for the file. */
 const CHECK_MS = { usually: 1_000, beforeRestart: 100, whileWatched: limits.tokenFileCheckMs } as const;
@@ -112,6 +118,12 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
   }
 
   const repairsWithin = (ms: number): number => record.get().repairsAtMs.filter((at) => clock.now() - at < ms).length;
+
+  /** Returns how many restarts of the last hour count against the one that is due. Those for another version have no limit. */
+  function countRepairRestarts(): number {
+    const { isOnlyRepaired, repairRestartsAtMs = [] } = record.get();
+    return isOnlyRepaired ? repairRestartsAtMs.filter((at) => clock.now() - at < HOUR_MS).length : 0;
+  }
 
   function heldFor(config: TokenFileConfig): FileAssignment | undefined {
     const held = latest?.assignments.get(config.secret);
@@ -165,7 +177,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     });
     if (plan.action === 'repair') await noteRepair(config, facts);
     const isReloadDue = reloads && record.get().isReloadDue;
-    const state = describeFile(facts, plan, isReloadDue, repairsWithin(HOUR_MS));
+    const state = describeFile(facts, plan, isReloadDue, countRepairRestarts());
     if (isReloadDue) return state;
     // These stop a rotation before any host switches to a version that the file could not take.
     if (facts.error !== undefined) throw facts.error;
@@ -234,15 +246,16 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
   /** The record comes first, so that the agent recognizes the new value after a crash. */
   async function write(file: OpenFile, secondary: SecondaryFile, plan: FilePlan, reloads: boolean): Promise<boolean> {
     const { learned } = plan;
-    const { holding, isReloadDue, writes = 0 } = record.get();
-    await record.update({ ...learned, holding: undefined, isReloadDue: reloads, writes: writes + 1 });
+    const { holding, isReloadDue, isOnlyRepaired, writes = 0 } = record.get();
+    const due = { isReloadDue: reloads, isOnlyRepaired: plan.holding === holding && (!isReloadDue || isOnlyRepaired) };
+    await record.update({ ...learned, ...due, holding: undefined, writes: writes + 1 });
     let isReplaced = false;
     try {
       isReplaced = await replaceWithSecondary(file, secondary, plan);
     } finally {
       if (!isReplaced) {
         proven = undefined;
-        await record.update({ holding, isReloadDue, writes });
+        await record.update({ holding, isReloadDue, isOnlyRepaired, writes });
       }
     }
     hasWritten ||= isReplaced;
@@ -254,7 +267,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     if (units?.isRestarting) return;
     const hint = `To keep a manual edit, first run ${citeCommand('service pause', path)}.`;
     log.warn('another tool wrote an old version into a managed file, and the agent repaired it', { path, hint });
-    return record.update({ repairsAtMs: [...record.get().repairsAtMs, clock.now()].slice(-RESTARTS_PER_HOUR - 1) });
+    return record.update({ repairsAtMs: [clock.now()] });
   }
 
   return {
@@ -305,7 +318,11 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       const held = heldFor(config);
       return `${held && wantedOf(held)} ${record.get().repairsAtMs.at(-1)}`;
     },
-    markLoaded: () => record.update({ isReloadDue: false }),
+    markLoaded() {
+      const { isReloadDue, isOnlyRepaired, repairRestartsAtMs = [] } = record.get();
+      const restarts = [...repairRestartsAtMs, ...(isReloadDue && isOnlyRepaired ? [clock.now()] : [])];
+      return record.update({ isReloadDue: false, repairRestartsAtMs: restarts.slice(-REPAIR_RESTARTS_PER_HOUR) });
+    },
     isEmptied: () => false,
     checksTokens: () => false,
     ownerOf: async () => record.get().uid,

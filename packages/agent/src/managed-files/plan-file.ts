@@ -3,6 +3,7 @@ import { chooseHolding } from '@rollcall/core/internal/managed-files';
 import { type Claim, holdingOf, holdsOnly, versionIn } from '@rollcall/core/internal/run';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment } from '@rollcall/core/seal';
+import { REPAIR_RESTARTS_PER_HOUR } from '@rollcall/restarts/internal/units';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import { highestKnownToHub } from '../token-files/plan-token-file.ts';
 import type { Edition, Editions } from './edit-file.ts';
@@ -36,9 +37,6 @@ export interface FilePlan extends Edition {
   readonly action: 'nothing' | 'write' | 'repair';
   readonly holding: number;
 }
-
-/** After more repairs, the program keeps running with what it has. */
-export const RESTARTS_PER_HOUR = 3;
 
 /** Throws if the file cannot take the version that is due. */
 export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
@@ -75,9 +73,9 @@ export function describeFile(
   { byHolding, held, claims, restart }: FileFacts,
   { holding, content, copies }: FilePlan,
   isReloadDue: boolean,
-  repairsInLastHour: number,
+  repairRestarts: number,
 ): Partial<TokenFileState> {
-  if (isReloadDue && restart !== 'never' && repairsInLastHour > RESTARTS_PER_HOUR)
+  if (isReloadDue && restart !== 'never' && holding === wantedOf(held) && repairRestarts >= REPAIR_RESTARTS_PER_HOUR)
     return { state: 'drifted', problem: 'managed_file_reverted' };
   const isCurrent = byHolding.get(wantedOf(held))?.content.equals(content) === true;
   const isWrapped = claims.some(({ kind }) => kind === 'reads');
