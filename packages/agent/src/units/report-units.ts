@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import {
   DEFAULT_BUDGET,
+  MAX_TIED_UNITS,
   type ProgramState,
   type Reencryption,
   UNIT_ID_PREFIX,
@@ -34,6 +35,7 @@ export interface Reader {
   readonly lacksFront?: boolean;
   /** systemd is restarting it, because the agent is restarting a unit to which it is tied. */
   readonly isRestartedByTie?: boolean;
+  readonly tiedUnits?: ProgramReport['tiedUnits'] | undefined;
   readonly reencryption?: Reencryption | undefined;
   readonly pendingEdit?: ProgramReport['pendingEdit'] | undefined;
 }
@@ -45,6 +47,21 @@ const EMPTY: Obstacle = { problem: 'run_daemon_gone', cause: 'it has no process 
 
 export function programIdOf({ unit }: UnitConfig): string {
   return `${UNIT_ID_PREFIX}${hash('sha256', unit).slice(0, 16)}`;
+}
+
+/** Returns the tied units as a heartbeat lists them. The connected ones come first, because they share the restart slot. */
+export function describeTiedUnits(
+  names: readonly string[],
+  connected: readonly UnitConfig[],
+): ProgramReport['tiedUnits'] {
+  const described = names
+    // The hub refuses a whole heartbeat with another name.
+    .filter((unit) => /^\w[\w:.@\\-]{0,254}$/.test(unit))
+    .map((unit) => {
+      const config = connected.find((one) => one.unit === unit);
+      return config === undefined ? { unit } : { unit, program: programIdOf(config) };
+    });
+  return described.sort((a, b) => Number('program' in b) - Number('program' in a)).slice(0, MAX_TIED_UNITS);
 }
 
 /** `file` is absent while the agent does not know what the managed file has. */
@@ -166,6 +183,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     ...(restartMs !== undefined && { restartMs }),
     ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),
     ...(failure && { cause: failure.cause.replace(/^with version \d+, it /, '') }),
+    ...(reader.tiedUnits?.length && { tiedUnits: reader.tiedUnits }),
     ...(obstacle && { obstacle }),
     ...(reencryption && { reencryption }),
     ...(reader.pendingEdit && { pendingEdit: reader.pendingEdit }),

@@ -13,7 +13,7 @@ import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
 import { needsOf } from './file-needs.ts';
 import { frontStepOf, isHeld } from './order-front.ts';
-import { programIdOf, withPausedUnits, withUnits } from './report-units.ts';
+import { describeTiedUnits, programIdOf, withPausedUnits, withUnits } from './report-units.ts';
 import type { KnownFile } from './unit-ports.ts';
 import type { EditWatch } from './watch-edits.ts';
 import { type UnitPorts, WatchedUnit } from './watch-unit.ts';
@@ -116,6 +116,10 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
           lacksFront: unit.lacksFront,
         },
         isRestartedByTie: isRestartedByTie(unit),
+        tiedUnits: describeTiedUnits(
+          unit.tiedUnits,
+          units.map(({ config }) => config),
+        ),
         pendingEdit: edits.pendingOf(unit),
         reencryption: unit.config.verify === undefined ? undefined : unit.keys.reportOf(state.secret),
       })),

@@ -32,6 +32,9 @@ export function hasEnded(state: ProgramState): boolean {
 /** Begins the id of a connected unit. Its agent names it in any state, for as long as it is connected. */
 export const UNIT_ID_PREFIX = 'unit-';
 
+/** How many tied units a report or a plan lists. */
+export const MAX_TIED_UNITS = 32;
+
 export const DEFAULT_BUDGET = '1';
 /** How many instances of a service may be unavailable: a number, or a share such as `25%`. */
 export const BUDGET_PATTERN: RegExp = /^(?:[1-9]\d{0,4}|(?:[1-9]\d?|100)%)$/;
@@ -62,6 +65,7 @@ export interface Program {
   readonly restartMs?: number | undefined;
   readonly stopMs?: number | undefined;
   readonly unhonored?: { readonly unit: string; readonly settings: string[] } | undefined;
+  readonly tiedUnits?: readonly { readonly unit: string; readonly program?: string | undefined }[] | undefined;
   readonly pendingEdit?: PendingEdit | undefined;
   readonly obstacle?: { readonly problem: string; readonly cause: string } | undefined;
   readonly cause?: string | undefined;

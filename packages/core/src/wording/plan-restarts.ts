@@ -15,6 +15,7 @@ export interface PlannedRestart {
   readonly stopMs?: number;
   readonly unhonored?: { readonly unit: string; readonly settings: readonly string[] };
   readonly front?: string;
+  readonly tiedUnits?: readonly string[];
 }
 
 export function describeRestart(restart: PlannedRestart): string[] {
@@ -29,6 +30,7 @@ export function describeRestart(restart: PlannedRestart): string[] {
     stopMs,
     unhonored,
     front,
+    tiedUnits,
   } = restart;
   const pace = instances === 1 ? '' : `, ${Math.min(atOnce, instances)} at a time`;
   const often = times === 1 ? '' : `, ${times} times each`;
@@ -42,9 +44,15 @@ export function describeRestart(restart: PlannedRestart): string[] {
   return [
     `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`,
     ...(front === undefined ? [] : describeEndings(front, holdsOnDemand)),
+    ...(tiedUnits === undefined ? [] : [describeTiedUnits(tiedUnits)]),
     ...(stopMs === undefined ? [] : [describeStop(stopMs)]),
     ...(unhonored === undefined ? [] : [describeUnhonored(unhonored.unit, unhonored.settings)]),
   ];
+}
+
+/** Returns the sentence, without a period, about the units that systemd restarts together with a connected one. */
+export function describeTiedUnits(units: readonly string[]): string {
+  return `systemd also restarts ${printable(units.join(', '))}, which must become healthy too`;
 }
 
 function describeEndings(front: string, isOnDemand: boolean): string[] {

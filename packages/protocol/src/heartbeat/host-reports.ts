@@ -1,4 +1,5 @@
 /** The evidence in a heartbeat: probes, usage, token files, services and scans. */
+import { MAX_TIED_UNITS } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import {
@@ -134,6 +135,10 @@ export const programReport = Type.Object({
   /** How long systemd waits for it to stop, if that is long. */
   stopMs: Type.Optional(count()),
   unhonored: Type.Optional(unhonoredSettings),
+  /** The running units that systemd restarts together with it. `program` is the id of one that is connected too. */
+  tiedUnits: Type.Optional(
+    Type.Array(Type.Object({ unit: programName(), program: Type.Optional(name()) }), { maxItems: MAX_TIED_UNITS }),
+  ),
   /** A file of its unit has changed since it started, apart from secrets. `sinceMs` is on the host's clock. */
   pendingEdit: Type.Optional(
     Type.Object({

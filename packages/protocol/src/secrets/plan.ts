@@ -4,7 +4,7 @@ import { type Static, Type } from 'typebox';
 import { count } from '../heartbeat/heartbeat.ts';
 import { unhonoredSettings, wrapperNotes } from '../heartbeat/host-reports.ts';
 import { issuerRow } from '../heartbeat/issuer-messages.ts';
-import { digits, name, rotated, sentence, word } from '../schema/text-kinds.ts';
+import { digits, name, programName, rotated, sentence, word } from '../schema/text-kinds.ts';
 import { formatRisk, likelyUse } from './declaration.ts';
 import { acceptance, blocker, unverifiedRow } from './rotations.ts';
 import { unconnectedCallers } from './unconnected-callers.ts';
@@ -79,6 +79,8 @@ export const planAnswer = Type.Object({
         /** How long systemd lets an instance take to stop, if that is long. */
         stopMs: Type.Optional(count()),
         unhonored: Type.Optional(unhonoredSettings),
+        /** The units that systemd restarts together with an instance. */
+        tiedUnits: Type.Optional(Type.Array(programName())),
       }),
     ),
   ),

@@ -56,6 +56,12 @@ export function listAsked(
   }));
 }
 
+/** Returns the instances of other services among `local` that systemd restarts together with `own`. */
+export function listTied(own: HostInstance, local: readonly HostInstance[]): HostInstance[] {
+  const isTied = ({ id }: HostInstance): boolean => own.tiedUnits?.some(({ program }) => program === id) === true;
+  return local.filter((other) => isTied(other) && !other.keys.some((key) => own.keys.includes(key)));
+}
+
 /** Leaves out the token files whose secret is not assigned to the host. */
 function listReported(sources: InstanceSources, entry: HostEntry): HostInstance[] {
   const { tokenFiles, services } = sources.reports.of(entry.id, entry.incarnation);

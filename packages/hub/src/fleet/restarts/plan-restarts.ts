@@ -1,6 +1,6 @@
 /** Which services a rotation would restart, and how long that would take. */
 import { USUAL_RESTART_MS } from '@rollcall/core/internal/restarts';
-import { DEFAULT_BUDGET, handovers, type Program, sizeOfBudget } from '@rollcall/core/internal/run';
+import { DEFAULT_BUDGET, handovers, MAX_TIED_UNITS, type Program, sizeOfBudget } from '@rollcall/core/internal/run';
 import type { Blocker } from '@rollcall/core/rotation';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { filterBySecret } from '../../database/by-secret.ts';
@@ -11,7 +11,7 @@ import type { TokenFileReport } from '../../secrets/evidence/token-file-report.t
 type PlannedRestart = NonNullable<PlanAnswer['restarts']>[number];
 type Restarted = Pick<
   Program,
-  'service' | 'handover' | 'holdsOnDemand' | 'budget' | 'restartMs' | 'stopMs' | 'unhonored'
+  'service' | 'handover' | 'holdsOnDemand' | 'budget' | 'restartMs' | 'stopMs' | 'unhonored' | 'tiedUnits'
 > & {
   readonly times: number;
   readonly front?: (typeof fronts)[number] | undefined;
@@ -36,6 +36,7 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
     const restartMs = instances.reduce((longest, one) => Math.max(longest, one.restartMs ?? 0), 0);
     const stopMs = instances.reduce((longest, one) => Math.max(longest, one.stopMs ?? 0), 0);
     const unhonored = instances.find((one) => one.unhonored)?.unhonored;
+    const tiedUnits = [...new Set(instances.flatMap((one) => one.tiedUnits?.map(({ unit }) => unit) ?? []))].sort();
     const closing = instances.filter(({ handover }) => handover === 'closes');
     const holdsOnDemand = closing.length > 0 && closing.every((one) => one.holdsOnDemand);
     const front = holdsOnDemand ? 'hold' : fronts.find((worst) => instances.some((one) => one.front === worst));
@@ -50,6 +51,7 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
       ...(restartMs > 0 && { restartMs }),
       ...(stopMs > 0 && { stopMs }),
       ...(unhonored && { unhonored }),
+      ...(tiedUnits.length > 0 && { tiedUnits: tiedUnits.slice(0, MAX_TIED_UNITS) }),
     };
   });
   return services.sort((a, b) => a.service.localeCompare(b.service));

@@ -30,6 +30,8 @@ interface Machine {
   hasTurn: boolean;
   restarts: number;
   shutDown?: string[];
+  /** The state of a connected proxy, which uses only the secret `queue`. */
+  proxy?: string;
   /** A command on it wants to restart a unit. */
   asks?: { service?: string; budget?: string } | undefined;
   waitsFor?: string | undefined;
@@ -41,6 +43,9 @@ let machines: [Machine, Machine, Machine];
 const sendsOf = ({ host }: Machine) => SECRETS.map((secret) => host.tokens.get(secret)?.send);
 const holders = () => machines.filter(({ hasTurn }) => hasTurn).map(({ host }) => host.id);
 const blockers = async (secret = 'db') => (await showRotation(hub, secret)).blockers;
+
+const listProxy = ({ proxy }: Machine): ProgramReport[] =>
+  proxy ? [{ id: 'unit-2', service: 'proxy', state: proxy, isBehind: false, handover: 'closes', budget: '1' }] : [];
 
 async function beat(machine: Machine): Promise<void> {
   const { host, program, versions, hasTurn, shutDown = [] } = machine;
@@ -69,7 +74,7 @@ async function beat(machine: Machine): Promise<void> {
       },
       state: isBehind ? ('unreloaded' as const) : ('reloaded' as const),
       ...(isBehind && own.state === 'up' && { problem: 'token_file_restart_waiting' }),
-      programs: program === undefined ? [] : [own],
+      programs: [...(program === undefined ? [] : [own]), ...(secret === 'queue' ? listProxy(machine) : [])],
     };
   });
   const asked = machine.asks && {
@@ -129,6 +134,32 @@ it('restarts one instance at a time, once for two secrets that are due together'
   await rotate('queue');
   expect(await restartAll()).toEqual(['a', 'b', 'c']);
   expect(machines.map(({ versions }) => versions.join())).toEqual(['2,2', '2,2', '2,2']);
+});
+
+it.each([
+  [true, ['a', 'b', 'c']],
+  [false, ['a', 'b+c']],
+])('shares the budget of a connected unit that systemd restarts too: %s', async (isTied, rounds) => {
+  const tiedUnits = isTied ? [{ unit: 'proxy.service', program: 'unit-2' }] : [];
+  for (const machine of machines)
+    Object.assign(machine, { proxy: 'up', program: { budget: '3', handover: 'holds', tiedUnits } });
+  await settle();
+  const plan = describePlan(await planRotation(hub, 'db'), String).join('\n');
+  expect(plan.includes('systemd also restarts proxy.service')).toBe(isTied);
+  await rotate('db', { batch: 3 });
+  expect(await restartAll()).toEqual(rounds);
+});
+
+it('does not restart a unit while the tied unit is down on another host', async () => {
+  const [a, b, c] = machines;
+  const program = { tiedUnits: [{ unit: 'proxy.service', program: 'unit-2' }] };
+  for (const machine of [a, b]) Object.assign(machine, { proxy: 'up', program });
+  c.proxy = 'starting';
+  await rotate('db');
+  await settle();
+  expect(holders()).toEqual([]);
+  c.proxy = 'up';
+  expect(await restartAll()).toEqual(['a', 'b', 'c']);
 });
 
 it('gives commands that connect a service their turns one after another, and names the holder', async () => {

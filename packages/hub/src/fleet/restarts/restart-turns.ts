@@ -16,7 +16,14 @@ import { transact } from '../../database/transaction.ts';
 import type { TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
 import type { HostEntry } from '../registry/host-entry.ts';
 import type { Registry } from '../registry/registry.ts';
-import { type HostInstance, type InstanceSources, listAsked, listInstances, type ServiceIndex } from './instances.ts';
+import {
+  type HostInstance,
+  type InstanceSources,
+  listAsked,
+  listInstances,
+  listTied,
+  type ServiceIndex,
+} from './instances.ts';
 
 interface Deps extends Pick<InstanceSources, 'clock' | 'reports' | 'secrets'> {
   readonly db: Db;
@@ -91,7 +98,7 @@ export class RestartTurns {
     if (problem !== 'token_file_restart_waiting') return undefined;
     return listInstances(this.#sources, entry)
       .filter((own) => own.isBehind && own.tokenFiles.includes(name))
-      .map((own) => this.#findObstacle(own))
+      .map((own) => this.#findGroupObstacle(own))
       .find(
         (other) =>
           other !== undefined && (other.host !== entry.id || other.state === 'crashed' || other.state === 'stopped'),
@@ -193,10 +200,15 @@ export class RestartTurns {
         own.state === 'restarting' || own.state === 'lost' || (own.hasTurn && !own.isBack && own.state !== 'stopped'),
     }));
     const granted: HostInstance[] = [];
+    const shareTurn = (own: HostInstance): void => {
+      for (const tied of listTied(own, local)) local[local.indexOf(tied)] = { ...tied, hasTurn: true };
+    };
+    for (const own of local.filter(({ hasTurn }) => hasTurn)) shareTurn(own);
     for (const [at, own] of local.entries()) {
       if ((held.includes(own.id) && !own.hasTurn) || !this.#mayRestart(own, local)) continue;
       granted.push(own);
       local[at] = { ...own, hasTurn: true };
+      shareTurn(own);
     }
     // This also ends the turns of programs that were stopped or removed, which will never report that they are back.
     const lasts = ({ program }: Turn): boolean => local.some(({ id, hasTurn }) => id === program && hasTurn);
@@ -216,7 +228,19 @@ export class RestartTurns {
     const [nowMs, { heartbeatMs }] = [this.#deps.clock.now(), this.#deps.settings];
     if (isLastMoment(own, own.secrets, nowMs, heartbeatMs)) return !this.#hasFailedPeer(own);
     if (!own.hasTurn && awaitsOtherSecret(own.secrets, nowMs, heartbeatMs)) return false;
-    return this.#findObstacle(own, local) === undefined;
+    return this.#findGroupObstacle(own, local) === undefined;
+  }
+
+  /** A new turn also needs room in the budget of each connected unit that systemd restarts together with `own`. */
+  #findGroupObstacle(
+    own: HostInstance,
+    local: readonly HostInstance[] = this.#instancesOn(own.host),
+  ): Instance | undefined {
+    for (const one of [own, ...(own.hasTurn ? [] : listTied(own, local))]) {
+      const obstacle = this.#findObstacle(one, local);
+      if (obstacle !== undefined) return obstacle;
+    }
+    return undefined;
   }
 
   #hasFailedPeer(own: HostInstance): boolean {

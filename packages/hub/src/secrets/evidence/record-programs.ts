@@ -84,6 +84,7 @@ function toRecord(program: ProgramReport, revision: number | null): ProgramRecor
     ...(program.holdsOnDemand && { holdsOnDemand: true }),
     ...(stopMs && { stopMs }),
     ...(unhonored && { unhonored: { unit: unhonored.unit, settings: unhonored.settings } }),
+    ...(program.tiedUnits && { tiedUnits: program.tiedUnits.map(({ unit, program: id }) => ({ unit, program: id })) }),
     ...(obstacle && { obstacle: { problem: obstacle.problem, cause: obstacle.cause } }),
     ...(edit && {
       pendingEdit: { unit: edit.unit, file: edit.file, sinceMs: edit.sinceMs, onlyWarns: edit.onlyWarns },
