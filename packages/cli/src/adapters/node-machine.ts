@@ -36,6 +36,7 @@ export const nodeMachine: Machine = {
     return (await systemctl(['show', '--property=LoadState'], unit)).trim() !== 'LoadState=not-found';
   },
   systemctl,
+  loadSystemd: async () => (await import('@rollcall/agent/internal/units')).systemd,
   runAs,
   holdInterrupts,
   watchOpeners,

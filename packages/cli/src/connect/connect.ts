@@ -126,9 +126,11 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   const paths = survey.files.map(({ path }) => path);
   const edited = await listChangedSinceStart(context, unit, paths);
   const plain = planPlain(setup, survey, { edited, lines, front: way.front });
-  const { listKilledChildren } = await import('@rollcall/agent/internal/units');
+  const { findTiedUnits, listKilledChildren } = await import('@rollcall/agent/internal/units');
   const killedChildren = await listKilledChildren(unit.properties);
-  return { ...(await withoutRunningFront(plain)), killedChildren, lateKeys, request, setup };
+  const tied = await findTiedUnits(await context.io.machine.loadSystemd(), unit.id, unit.properties);
+  const tiedUnits = [...(tied?.keys() ?? [])];
+  return { ...(await withoutRunningFront(plain)), killedChildren, tiedUnits, lateKeys, request, setup };
 }
 
 /** Plans the same request for the host as it is now. It refuses a wrapper that the first plan did not have. */

@@ -1,5 +1,6 @@
 /** The port through which `hub init`, `agent join` and `service connect` start daemons. */
 
+import type { Systemd } from '@rollcall/agent/internal/units';
 import type { PortListener } from '../connect/plan/judge-ports.ts';
 import type { Answer, Question, UnitSockets } from '../connect/prove/judge-move.ts';
 
@@ -45,6 +46,8 @@ export interface Machine {
   hasUnit(unit: string): Promise<boolean>;
   /** Resolves to its output. Throws `start_failed`. */
   systemctl(action: readonly string[], unit?: string): Promise<string>;
+  /** Resolves to the agent's access to systemd, through which the restart engine works. */
+  loadSystemd(): Promise<Systemd>;
   /** The words that start this `rollcall`. */
   ownCommand(): readonly string[];
   /** The addresses at which any process listens on this TCP port. */

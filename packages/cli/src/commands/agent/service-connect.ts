@@ -25,6 +25,8 @@ const descriptions: Readonly<Record<string, string>> = {
   secret: 'NAME or VARIABLE=NAME (default: each secret of this host that the unit or the files have)',
   to: 'use a wrapper, and move the program to this loopback address, or to {port} if it can run twice',
   hold: 'or hold any TCP connection here during a restart, and check no token; slower than a load balancer that tries another instance',
+  drainTimeout:
+    'time for --drain to finish, an hour unless you set it; without --drain, time for requests to finish and for a wrapped program to stop (default: 30s)',
   name: 'name of the service (default: that of the unit)',
   restart: 'restart the program when its host switches (default, unless the unit is a job)',
 };
@@ -39,7 +41,11 @@ const onDemandOption: VerbOptions = {
   flags: '--on-demand',
   description: 'with --hold, run the front only around a restart; a connection that stays open can lose a request',
 };
-const unitFlags = [...runFlags, onDemandOption, unwrapOption].filter(
+const drainOption: VerbOptions = {
+  flags: '--drain <command>',
+  description: 'shell command that runs as root before each restart, and exits when the running jobs have finished',
+};
+const unitFlags = [...runFlags, drainOption, onDemandOption, unwrapOption].filter(
   (option) => !['secret', 'state', 'config'].includes(optionKeyOf(option)),
 );
 const dropOldKeyOption: VerbOptions = {
@@ -90,6 +96,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   options: [
     ...checkFlags,
     ...runFlags,
+    drainOption,
     onDemandOption,
     unwrapOption,
     ...fileFlags,
@@ -160,6 +167,7 @@ function listOwnFlags(options: ConnectOptions): VerbOptions[] {
 
 function assertFlags(only: Target | undefined, options: ConnectOptions): void {
   if (options.check?.trim() === '') throw usageError('--check needs a command');
+  if (options.drain?.trim() === '') throw usageError('--drain needs a command');
   if (options.check === undefined && (options.secondary ?? options.usageMetric) !== undefined)
     throw usageError(
       `${options.secondary === undefined ? '--usage-metric' : '--secondary'} requires --check`,

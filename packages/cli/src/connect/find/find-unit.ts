@@ -22,6 +22,7 @@ export type Options = RunOptions & {
   readonly dropOldKey?: boolean | undefined;
   readonly unwrap?: boolean | undefined;
   readonly onDemand?: boolean | undefined;
+  readonly drain?: string | undefined;
   readonly reloadUnit?: string | undefined;
   readonly reloadPidFile?: string | undefined;
   readonly reloadCommand?: string | undefined;

@@ -38,6 +38,11 @@ export async function chooseWay(
       reason: `it can have no front, because ${front}, and no wrapper, because ${unwrappable}`,
     });
   const refusal = { reason: reason.replace(/\.$/, '') };
+  if (options.drain !== undefined)
+    throw new RollcallError('unit_needs_wrapper', {
+      ...refusal,
+      hint: `A wrapper runs no drain command. ${survey.from?.isWrapped ? 'Add --unwrap' : 'Remove that cause'}, or leave out --drain.`,
+    });
   if (options.unwrap) throw new RollcallError('unit_needs_wrapper', refusal);
   if ((await readFront(context, setup, unit.id)) !== undefined)
     throw new RollcallError('unit_unsupported', {

@@ -55,7 +55,11 @@ export async function planFront(
   const { ports: own, routes } = isKnown ? from : routesOf(found, proxy !== undefined && !proxy.sharesPort);
   const to: FrontPlan = {
     ...{ format: 1, ...namesOf(id), ports: own, routes, holdLimit, holdTimeoutMs },
-    drainTimeoutMs: readTimeout('--drain-timeout', options.drainTimeout),
+    // The limit of a drain command can be hours, for which the front must not hold requests.
+    drainTimeoutMs: readTimeout(
+      '--drain-timeout',
+      survey.options.drain === undefined ? options.drainTimeout : undefined,
+    ),
     startTimeoutMs: readTimeout('--start-timeout', options.startTimeout),
     ...(survey.options.onDemand && { isOnDemand: true }),
     check: proxy &&

@@ -30,6 +30,8 @@ export interface PlainPlan extends UnitSurvey {
   readonly isStale: boolean;
   /** The names of the processes that a restart kills besides the main one. */
   readonly killedChildren?: readonly string[];
+  /** The running units that systemd restarts together with this one. */
+  readonly tiedUnits?: readonly string[];
 }
 
 /** What a plan needs beyond the survey. */
@@ -74,6 +76,7 @@ export function planPlain(
     ...(survey.reloadedFiles?.some((path) => paths.includes(path)) && { secrets }),
     ...(maxUnavailable && { maxUnavailable }),
     ...(startTimeout && { startTimeoutMs }),
+    ...planDrain(survey),
     ...(reencrypt && verify && { reencrypt, verify }),
     ...(frontUnit && { front: frontUnit }),
     ...(onDemand && { onDemand }),
@@ -95,4 +98,14 @@ export function planPlain(
   const mayProbe = !stale && files.length === 1 && secrets.join() === front?.to.check?.secret;
   const isStale = stale !== undefined;
   return { ...survey, kind: 'plain', to, lines, startTimeoutMs, front, watched, restart, mayProbe, isStale };
+}
+
+function planDrain({
+  unit,
+  options: { drain, drainTimeout },
+}: UnitSurvey): Pick<UnitConfig, 'drain' | 'drainTimeoutMs'> {
+  if (drain === undefined) return {};
+  if (isJob(unit.properties))
+    throw usageError(`${unit.id} is a job, so Rollcall never restarts it`, 'Leave out --drain.');
+  return { drain, ...(drainTimeout && { drainTimeoutMs: readTimeout('--drain-timeout', drainTimeout) }) };
 }

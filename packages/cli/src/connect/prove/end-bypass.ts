@@ -8,6 +8,7 @@ import { inTurn } from '../change/in-turn.ts';
 import { staysBypassed } from '../find/front-state.ts';
 import type { Plan } from '../plan/plan.ts';
 import type { PlainPlan } from '../plan/plan-plain.ts';
+import { configOf } from '../records/connection.ts';
 import { announceRestart, logOf } from './recover.ts';
 import { prepareRestart } from './restart-plain.ts';
 
@@ -24,7 +25,7 @@ export function reachServer(context: Context, plan: Plan<PlainPlan>, front: Fron
   return {
     staysBypassed: () => staysBypassed(context, front),
     inTurn: (change) => inTurn(context, setup, to, options.maxUnavailable, change),
-    prepareRestart: () => prepareRestart(context, to.unit, startTimeoutMs, front.front),
+    prepareRestart: () => prepareRestart(context, setup, { ...configOf(to), startTimeoutMs, front: front.front }),
   };
 }
 

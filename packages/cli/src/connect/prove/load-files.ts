@@ -22,7 +22,7 @@ const START_TIMEOUT_MS = 30_000;
 /** Call it while the server still works. If a reload has terminated the server, the next load starts it again. */
 export async function prepareReload(
   context: Context,
-  { files, check }: Plan<FilesPlan>,
+  { setup, files, check }: Plan<FilesPlan>,
   { path, secret }: SecondaryTrial,
 ): Promise<Load> {
   const { reloadNow } = await import('@rollcall/agent/internal/checks');
@@ -34,7 +34,7 @@ export async function prepareReload(
   const reload: Load = async () => entry && (await reloadNow(entry, uid));
   const unit = check?.subject.unitId;
   if (unit === undefined) return reload;
-  const start = await prepareRestart(context, unit, START_TIMEOUT_MS, undefined);
+  const start = await prepareRestart(context, setup, { unit, startTimeoutMs: START_TIMEOUT_MS, front: undefined });
   const { InvocationID: run } = await readProperties(context, unit);
   let isStopped = false;
   return async () => {
@@ -53,10 +53,14 @@ export const RELOAD_TERMINATES = 'the reload terminated the server';
 /** Call it while the server still works, in its restart slot. */
 export async function prepareRestarts(
   context: Context,
-  { unit, from, files, startTimeoutMs }: PlainPlan,
+  { setup, unit, from, to, files, startTimeoutMs }: Plan<PlainPlan>,
 ): Promise<Load> {
   const { front, onDemand } = from === undefined ? { front: undefined, onDemand: false } : configOf(from);
-  const restart = await prepareRestart(context, unit.id, startTimeoutMs, onDemand ? undefined : front);
+  const restart = await prepareRestart(context, setup, {
+    ...configOf(to),
+    startTimeoutMs,
+    front: onDemand ? undefined : front,
+  });
   return async () => {
     if (files.some(({ isUnitFile }) => isUnitFile)) await reloadUnitFiles(context, unit.id);
     announceRestart(context, unit.id);

@@ -56,7 +56,7 @@ async function proveUnit(
   const restartOnce = async (holder?: string): Promise<void> => {
     if (hasRestarted) return;
     hasRestarted = true;
-    openers = await restart(context, plan, holder, undoFiles);
+    openers = await restart(context, setup, plan, holder, undoFiles);
   };
   const started = front && (await proveFront(context, setup, front, isStale ? restartOnce : undefined));
   const isDue = restarts && !(plan.mayProbe && started?.isProven);
@@ -73,7 +73,8 @@ async function proveUnit(
 /** `front` is the unit that holds the requests meanwhile. */
 async function restart(
   context: Context,
-  { unit: { id }, files, watched, startTimeoutMs }: PlainPlan | ComposePlan,
+  setup: AgentSetup,
+  { unit: { id }, to, files, watched, startTimeoutMs }: PlainPlan | ComposePlan,
   front: string | undefined,
   undoFiles: () => Promise<void>,
 ): Promise<Openers | undefined> {
@@ -81,7 +82,7 @@ async function restart(
   const loadUnitFiles = async (): Promise<void> => {
     if (files.some(({ isUnitFile }) => isUnitFile)) await reloadUnitFiles(context, id);
   };
-  const restartAndJudge = await prepareRestart(context, id, startTimeoutMs, front);
+  const restartAndJudge = await prepareRestart(context, setup, { ...configOf(to), startTimeoutMs, front });
   await loadUnitFiles();
   announceRestart(context, id);
   const { result: cause, openers } = await machine.watchOpeners(watched, restartAndJudge);

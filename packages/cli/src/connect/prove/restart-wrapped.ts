@@ -1,13 +1,24 @@
-/** Restarts a unit whose wrapper has changed, and watches until it has stayed up. */
+/** Restarts a unit whose wrapper has changed, through the engine. The wrapper's own report is part of the health test. */
 
+import { STAY_UP_MS } from '@rollcall/core/internal/units';
+import {
+  type CommandResult,
+  type Driver,
+  type Observation,
+  portOf,
+  type RestartState,
+  requestedOf,
+  runRestart,
+  type Timings,
+  unitTimings,
+} from '@rollcall/restarts/internal/engine';
 import { type Checked, checkServices } from '../../services/check-services.ts';
 import { type AgentSetup, readStatus } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
-import { readProperties } from '../find/unit-properties.ts';
 import { readWrapperStates } from '../find/wrapper-claims.ts';
 import { checksToken, type UnitRecord } from '../records/connection.ts';
 import type { MoveGuard } from './guard-move.ts';
-import { describeEnding, judgeStart } from './judge-start.ts';
+import { prepareDriver } from './unit-driver.ts';
 
 export interface Proof {
   readonly setup: AgentSetup;
@@ -21,15 +32,79 @@ export interface Proof {
 const POLL_MS = 200;
 const CHECK_MS = 15_000;
 
+const REFUSAL =
+  'The program refuses the token. Name the file that it reads, and where requests have the token, such as --header NAME.';
+
 /** Resolves to the problem, if there is one, and throws the errors of the guard. `record` is set for a wrapped unit. */
-export async function restartAndProve(
+export type RestartAndProve = (proof: Proof, record: UnitRecord | undefined) => Promise<string | undefined>;
+
+/** Call while the unit still works. Each call of the result restarts it. */
+export async function prepareWrappedRestart(context: Context, { setup, unit }: Proof): Promise<RestartAndProve> {
+  const { driver: bySystemd, expected: before } = await prepareDriver(context, setup, unit, undefined);
+  return async (proof, record) => {
+    const driver: Driver = {
+      async observe(state) {
+        const observation = await bySystemd.observe(state);
+        return typeof observation === 'string' ? observation : withWrapper(context, proof, record, state, observation);
+      },
+      apply: (state, request) => bySystemd.apply(state, request),
+    };
+    // A wrapper moves the addresses of its program, so only the ports count.
+    const activity = { addresses: (record ?? proof).ports.map((port) => `:${port}`), hasProcesses: false };
+    const run = { driver, clock: context.io.clock, pollMs: POLL_MS, timings: timingsOf(proof) };
+    const outcome = await runRestart({ expected: { ...before, activity } }, run);
+    if (typeof outcome === 'string') return `${outcome}.`;
+    if (outcome.is === 'stopped') return 'The program did not stay up.';
+    if (outcome.is === 'healthy') return checkService(context, proof, record);
+    return (await isRefusing(context, proof, record)) ? REFUSAL : `The program ${outcome.phrase}.`;
+  };
+}
+
+function timingsOf({ startTimeoutMs }: Proof): Timings {
+  const limitMs = startTimeoutMs + STAY_UP_MS;
+  const stay = { stayUpMs: STAY_UP_MS, stayUpUnseenMs: STAY_UP_MS };
+  return { ...unitTimings(startTimeoutMs), ...stay, readyWithinMs: limitMs, startedWithinMs: limitMs };
+}
+
+/** Resolves to the observation with the unit's ports, whoever listens there, and with what its wrapper reports. */
+async function withWrapper(
+  context: Context,
+  proof: Proof,
+  record: UnitRecord | undefined,
+  state: RestartState<unknown>,
+  observation: Observation,
+): Promise<Observation> {
+  const step = requestedOf(state);
+  if (step === undefined) return observation;
+  const { facts, nowMs } = observation;
+  const readyForMs = step.name === 'verifying' && step.readyAtMs !== undefined ? nowMs - step.readyAtMs : undefined;
+  // Strangers may be getting in already, so this must not wait for the end of the health test.
+  if (readyForMs !== undefined) await proof.guard?.checkStrangers();
+  const addresses = (record ?? proof).ports.map((port) => `:${port}`);
+  const listeners = await Promise.all(addresses.map((address) => context.io.machine.listenersAt(portOf(address))));
+  const isOverdue = (readyForMs ?? 0) > timingsOf(proof).readyWithinMs;
+  return {
+    ...observation,
+    // The unit's own limit for a start may be much longer than --start-timeout.
+    facts: { ...facts, hangsForMs: facts.state === 'starting' ? nowMs - step.askedAtMs : 0 },
+    activity: { addresses: addresses.filter((_, at) => listeners[at]?.length !== 0), hasProcesses: true },
+    front: { serving: facts.invocation, isWorse: await isRefusing(context, proof, record) },
+    check: record && (await readWrapper(proof, record, isOverdue)),
+  };
+}
+
+async function readWrapper({ setup }: Proof, { name }: UnitRecord, isOverdue: boolean): Promise<CommandResult> {
+  const states = await readWrapperStates(setup, name);
+  if (states.includes('up') && !states.includes('starting')) return { is: 'succeeded' };
+  return isOverdue ? { is: 'failed', cause: 'it was not ready within --start-timeout' } : { is: 'running' };
+}
+
+/** Resolves to the problem that the guard or `rollcall service check` finds at a unit that has stayed up, if any. */
+async function checkService(
   context: Context,
   proof: Proof,
   record: UnitRecord | undefined,
 ): Promise<string | undefined> {
-  const invocation = await restart(context, proof.unit);
-  const problem = await watch(context, proof, record, invocation);
-  if (problem !== undefined) return problem;
   await proof.guard?.checkSockets();
   if (record === undefined || !checksToken(record)) return undefined;
   const [checked] = await checkServices(context, proof.setup.stateDir, {
@@ -47,59 +122,11 @@ function passes({ check }: Checked): boolean {
   return check.ok || (isRisk && [check.acceptsToken, check.rejectsWrongToken, check.reportsCallers].every(Boolean));
 }
 
-async function watch(
-  context: Context,
-  proof: Proof,
-  record: UnitRecord | undefined,
-  invocation: string | undefined,
-): Promise<string | undefined> {
-  const { machine, clock } = context.io;
-  const { ports } = record ?? proof;
-  const startMs = clock.monotonic();
-  for (let openAtMs: number | undefined; ; await clock.sleep(POLL_MS)) {
-    // Strangers may be getting in already, so this must not wait for the end of the proof.
-    if (openAtMs !== undefined) await proof.guard?.checkStrangers();
-    const properties = await readProperties(context, proof.unit);
-    const ending = describeEnding(properties, invocation) ?? (await findRefusal(context, proof, record));
-    if (ending !== undefined) return ending;
-    const listeners = await Promise.all(ports.map((port) => machine.listenersAt(port)));
-    const verdict = judgeStart({
-      isActivating: properties['ActiveState'] === 'activating',
-      closed: ports.find((_, at) => listeners[at]?.length === 0),
-      states: record ? await readWrapperStates(proof.setup, record.name) : ['up'],
-      ...{ startMs, openAtMs, nowMs: clock.monotonic(), startTimeoutMs: proof.startTimeoutMs },
-    });
-    if (verdict.is !== 'pending') return verdict.is === 'failed' ? verdict.cause : undefined;
-    openAtMs = verdict.openAtMs;
-  }
-}
-
 /** Callers fail meanwhile, so this must not wait for the final check. */
-async function findRefusal(
-  context: Context,
-  { setup }: Proof,
-  record: UnitRecord | undefined,
-): Promise<string | undefined> {
-  if (record === undefined || !checksToken(record)) return undefined;
+async function isRefusing(context: Context, { setup }: Proof, record: UnitRecord | undefined): Promise<boolean> {
+  if (record === undefined || !checksToken(record)) return false;
   const { services = [], tokenFiles = [] } = await readStatus(context, setup.stateDir);
-  const refuses = [...services, ...tokenFiles].some(
+  return [...services, ...tokenFiles].some(
     ({ name, problem }) => name === record.name && problem === 'run_token_refused',
   );
-  return refuses
-    ? 'The program refuses the token. Name the file that it reads, and where requests have the token, such as --header NAME.'
-    : undefined;
-}
-
-/** Resolves to the id of the new invocation. Does not wait for its start, for which a unit may have no time limit. */
-async function restart(context: Context, unit: string): Promise<string | undefined> {
-  const { machine, clock } = context.io;
-  // Failed starts count against the unit's limit. systemd refuses this for a unit that it has unloaded.
-  await machine.systemctl(['reset-failed'], unit).catch(() => undefined);
-  const { InvocationID: former } = await readProperties(context, unit);
-  await machine.systemctl(['restart', '--no-block'], unit);
-  for (; ; await clock.sleep(POLL_MS)) {
-    const { InvocationID = former, Job } = await readProperties(context, unit);
-    if (InvocationID !== former) return InvocationID;
-    if (Job === undefined) return undefined;
-  }
 }

@@ -11,17 +11,19 @@ const passes = async (): Promise<void> => undefined;
 async function change(guard: Partial<MoveGuard>): Promise<[string | undefined, number[]]> {
   let nowMs = 0;
   const restarts: number[] = [];
-  const systemctl = async ([verb]: readonly string[]): Promise<string> => {
-    if (verb === 'restart') restarts.push(nowMs);
-    return `InvocationID=i${restarts.length}\nActiveState=active\nSubState=running\n`;
+  const systemd = {
+    uptimeMs: () => nowMs,
+    show: async () => ({ InvocationID: `i${restarts.length}`, ActiveState: 'active', SubState: 'running' }),
+    readActivity: async () => ({ addresses: [], hasProcesses: true }),
+    request: async () => void restarts.push(nowMs),
   };
   const io = {
-    machine: { systemctl, listenersAt: async () => ['::'] },
-    clock: { monotonic: () => nowMs, sleep: async (ms: number) => (nowMs += ms) },
+    machine: { systemctl: passes, loadSystemd: async () => systemd, listenersAt: async () => ['::'] },
+    clock: { now: () => nowMs, monotonic: () => nowMs, sleep: async (ms: number) => (nowMs += ms) },
     configFiles: { read: passes, put: passes, remove: passes, removeIfEmpty: passes },
   };
   const code = await switchUnit({ io, progress: passes } as unknown as Context, {
-    setup: {} as AgentSetup,
+    setup: { dropIns: [] } as unknown as AgentSetup,
     unit: 'app.service',
     from: undefined,
     to: undefined,

@@ -6,7 +6,7 @@ import type { Context } from '../../verb.ts';
 import { replaceDropIn } from '../change/wrapper-drop-in.ts';
 import type { Connection, UnitRecord } from '../records/connection.ts';
 import { announceRestart, recover } from './recover.ts';
-import { type Proof, restartAndProve } from './restart-wrapped.ts';
+import { type Proof, prepareWrappedRestart } from './restart-wrapped.ts';
 
 export interface Switch extends Proof {
   readonly from: Connection | undefined;
@@ -17,11 +17,12 @@ export interface Switch extends Proof {
 /** Throws `unit_change_undone`, an error of the guard, or `unit_down`. */
 export async function switchUnit(context: Context, change: Switch): Promise<void> {
   const { unit, from, to, restarts } = change;
+  const restartAndProve = restarts ? await prepareWrappedRestart(context, change) : undefined;
   let harm: RollcallError | undefined;
   const attempt = async (proof: Proof, connection: UnitRecord | undefined): Promise<string | undefined> => {
     try {
       await context.io.machine.systemctl(['daemon-reload']);
-      return restarts ? await restartAndProve(context, proof, connection) : undefined;
+      return await restartAndProve?.(proof, connection);
     } catch (error) {
       if (isRollcallError(error, 'unit_strangers_admitted') || isRollcallError(error, 'unit_socket_lost')) harm = error;
       return describeFailure(error).message;

@@ -59,11 +59,12 @@ export function plainConnection(
   config: UnitConfig,
   { secrets, keeps }: Pick<UnitRecord, 'secrets' | 'keeps'>,
 ): Connection {
-  const { unit, name = '', files, startTimeoutMs } = config;
+  const { unit, name = '', files, startTimeoutMs, drainTimeoutMs } = config;
   const record: UnitRecord = { name, secrets, needs: files, keeps, ports: [], to: [] };
   const values: Readonly<Record<string, unknown>> = {
     ...config,
     startTimeoutMs: startTimeoutMs && `${startTimeoutMs}ms`,
+    drainTimeoutMs: drainTimeoutMs && `${drainTimeoutMs}ms`,
   };
   const lines = Object.entries(unitList.items)
     .filter(([field]) => values[field] !== undefined)

@@ -14,16 +14,18 @@ const KEPT = {
 } as const;
 
 /** Those that apply without a wrapper. */
-export function readEarlierOptions(from: Connection): RunOptions {
+export function readEarlierOptions(from: Connection): RunOptions & { readonly drain?: string } {
   if (from.isWrapped) {
     const pairs = Object.entries(KEPT).map(([flag, key]) => [key, readWrapperFlag(from, flag)[0]]);
     return Object.fromEntries(pairs.filter(([, value]) => value !== undefined));
   }
-  const { name, maxUnavailable, startTimeoutMs, reencrypt, verify } = configOf(from);
+  const { name, maxUnavailable, startTimeoutMs, drain, drainTimeoutMs, reencrypt, verify } = configOf(from);
   return {
     ...(name && name !== serviceNameOf({ id: from.unit }) && { name }),
     ...(maxUnavailable && { maxUnavailable }),
     ...(startTimeoutMs && !from.isByFile && { startTimeout: `${startTimeoutMs}ms` }),
+    ...(drain && { drain }),
+    ...(drain && drainTimeoutMs && { drainTimeout: `${drainTimeoutMs}ms` }),
     ...(reencrypt && verify && { reencrypt, verify }),
   };
 }

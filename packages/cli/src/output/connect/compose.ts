@@ -9,6 +9,7 @@ import type { View } from '../page.ts';
 import { describeBypass, describeFront } from './front.ts';
 import { describeManagedFile } from './managed-file.ts';
 import { type Description, type Report, wrapAll } from './parts.ts';
+import { describeDrain } from './plain.ts';
 
 export function describeComposePlan(plan: ComposePlan, view: View): Description {
   const { unit, front, files } = plan;
@@ -17,6 +18,7 @@ export function describeComposePlan(plan: ComposePlan, view: View): Description 
       ...wrapAll(front ? describeFront(front) : [], view),
       ...files.flatMap(describeManagedFile),
       ...wrapAll(describeRotation(plan), view),
+      ...describeDrain(plan),
     ],
     question: riskOf(plan)
       ? `Connect ${shellWord(unit.id)}, and let rotations discard that data?`

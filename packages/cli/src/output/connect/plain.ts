@@ -1,14 +1,16 @@
 /** What `service connect` says about a unit without a wrapper, before and after. */
 
+import { describeTiedUnits } from '@rollcall/core/internal/plan-wording';
 import { isJob } from '@rollcall/core/internal/units';
-import { printable } from '@rollcall/core/wording';
+import { formatSpan, printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
+import { DEFAULT_DRAIN_COMMAND_TIMEOUT_MS } from '@rollcall/protocol/internal/units';
 import type { Connected } from '../../connect/connect.ts';
 import type { Options } from '../../connect/find/find-unit.ts';
 import type { ListLine } from '../../connect/plan/list-lines.ts';
 import { restartOf } from '../../connect/plan/plan.ts';
 import type { PlainPlan } from '../../connect/plan/plan-plain.ts';
-import { hasFront } from '../../connect/records/connection.ts';
+import { configOf, hasFront } from '../../connect/records/connection.ts';
 import { choiceFlags } from '../../services/local-agent.ts';
 import type { Openers } from '../../setup/machine.ts';
 import type { View } from '../page.ts';
@@ -51,10 +53,18 @@ function describeListLine({ path, variable, secret }: ListLine): string {
   return printable(`Add ${variable} to ${path}, for the other version of ${secret}.`);
 }
 
+/** Returns the line of a plan about --drain, if the unit has it. */
+export function describeDrain({ to }: Pick<PlainPlan, 'to'>): string[] {
+  const { drain, drainTimeoutMs = DEFAULT_DRAIN_COMMAND_TIMEOUT_MS } = configOf(to);
+  if (drain === undefined) return [];
+  return [printable(`Before each restart, root runs this command for at most ${formatSpan(drainTimeoutMs)}: ${drain}`)];
+}
+
 function formatPlainPlan(plan: PlainPlan): string[] {
-  const { unit, from, to, files, restart, mayProbe, options, killedChildren = [] } = plan;
+  const { unit, from, to, files, restart, mayProbe, options, killedChildren = [], tiedUnits = [] } = plan;
   const mayReload =
     !hasFront(to) &&
+    options.drain === undefined &&
     options.plannedSecondary === undefined &&
     unit.properties['CanReload'] === 'yes' &&
     files.every(({ isLoaded }) => !isLoaded);
@@ -69,8 +79,10 @@ function formatPlainPlan(plan: PlainPlan): string[] {
     ...(isJob(unit.properties)
       ? []
       : [
-          `At each rotation, systemd restarts ${unit.id} in its turn${options.listen && unit.properties['CanReload'] === 'yes' ? ', unless a probe proves that a reload is enough' : ''}.`,
+          `At each rotation, systemd restarts ${unit.id} in its turn${options.listen && !options.drain && unit.properties['CanReload'] === 'yes' ? ', unless a probe proves that a reload is enough' : ''}.`,
+          ...describeDrain(plan),
           ...describeKilledChildren(killedChildren),
+          ...(tiedUnits.length === 0 ? [] : [`${describeTiedUnits(tiedUnits)}.`]),
         ]),
     ...(restart === undefined
       ? []

@@ -44,7 +44,7 @@ export function chooseWrapper(choice: Choice): string | undefined {
 }
 
 function findFlag({ options }: Choice): Need | undefined {
-  const isIdle = options.drainTimeout !== undefined && (options.listen ?? options.hold) === undefined;
+  const isIdle = options.drainTimeout !== undefined && (options.listen ?? options.hold ?? options.drain) === undefined;
   const [, flag = isIdle ? '--drain-timeout' : undefined] = Object.entries(FLAGS).find(([key]) => key in options) ?? [];
   return flag && { reason: `${flag} needs one`, remedy: `Without ${flag}, the unit stays as it is.` };
 }
