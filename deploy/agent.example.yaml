@@ -130,6 +130,8 @@ join: /etc/rollcall/join-token
 #    # discards: [/var/log]  # For a Compose service: the paths in its container whose data a rotation may discard.
 #    # max_unavailable: 25%  # How many hosts may restart the program at the same time: a number or a share; 1 by default.
 #    # start_timeout: 30s  # How long the unit must stay up after a restart; 30s by default.
+#    # drain: /usr/local/bin/wait-for-jobs  # Runs as root before each restart, and exits when the unit has finished its running jobs.
+#    # drain_timeout: 1h  # How long that command may take; 1h by default.
 #    # reencrypt: ./manage reencrypt  # For a key that encrypts: rewrites all data with the new version.
 #    # verify: ./manage read-all  # Fails unless the key that it gets decrypts all data.
 #    # front: rollcall-front-web.service  # The unit of the front that `service connect` has set up with --listen or --hold.
