@@ -156,6 +156,8 @@ interface SkippedPlace {
 export interface HostScan extends ScanCoverage {
   /** When the hub requested this scan, which is before the scan started. */
   readonly askedAtMs: number;
+  /** The phase restarts the host's programs, and the hub requested this scan before they had all restarted. */
+  readonly predatesRestart?: boolean;
   /** Excludes the agent's token files and copies that an operator dismissed. */
   readonly copies: readonly TokenCopy[];
   /** How many more copies the host has found than it reported, for all of its tokens. */

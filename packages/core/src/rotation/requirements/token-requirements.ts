@@ -286,7 +286,8 @@ export function everyHostSearchedFor(
       appliesTo: ({ kind, isReleased }) => kind === 'host' && !isReleased,
       findMissing: (host) => {
         const { scan } = host;
-        if (scan === null || scan.askedAtMs < dueMs) return reasonOf(host, { code: 'scan_pending' });
+        if (scan === null || scan.askedAtMs < dueMs || scan.predatesRestart)
+          return reasonOf(host, { code: 'scan_pending' });
         return findCopy(rotation, select(scan, rotation, host)) ?? findScanGap(scan);
       },
       ifNoneApplies: null,

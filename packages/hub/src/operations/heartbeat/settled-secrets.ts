@@ -13,6 +13,7 @@ import type { Using } from '../../hub.ts';
 import { type AssignmentEntry, assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { noteTokenUse } from '../../secrets/evidence/note-uses.ts';
 import { listUsage, type VerifierUsage } from '../../secrets/evidence/record-usage.ts';
+import { findDueScan } from '../../secrets/scans/request-scans.ts';
 import type { PresentedToken } from '../../secrets/versions/live-secrets.ts';
 import { hasMissedDisable } from './correct-assignments.ts';
 import { answerProofs } from './verify-proofs.ts';
@@ -135,7 +136,7 @@ function hasOpenWork(hub: Deps, { sender: { entry }, body }: ReceivedHeartbeat):
     // The versions of an overtaken heartbeat are not recorded.
     entry.instances.current?.seq !== body.seq ||
     entry.usedVersions?.secrets.some(({ reversion }) => reversion !== null) === true ||
-    hub.scans.due(entry) !== undefined ||
+    findDueScan(hub, entry) !== undefined ||
     body.scan !== undefined ||
     body.askedTurns !== undefined ||
     typeof body.pods === 'object'

@@ -27,7 +27,7 @@ import {
   suspicionOf,
 } from '../../secrets/scans/dismissed-copies.ts';
 import { showUnsearchable, showUnsearchedLeaks } from '../../secrets/scans/leaked-versions.ts';
-import { reloadScanRequests } from '../../secrets/scans/request-scans.ts';
+import { findDueScan, reloadScanRequests } from '../../secrets/scans/request-scans.ts';
 import { showUnconnectedCallers } from '../../secrets/shared-tokens/caller-hosts.ts';
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
 import { hasOldSetup } from '../../secrets/shared-tokens/strictness.ts';
@@ -111,7 +111,7 @@ function describeHost(
   return {
     host: entry.id,
     isOnline,
-    isPending: scans.due(entry) !== undefined,
+    isPending: findDueScan(hub, entry) !== undefined,
     searchedAt: toTimeOrNull(searchedMs),
     copies: [...show(copies), ...(isLenient ? [] : suspects)],
     ...(isLenient && suspects.length > 0 && { suspects }),

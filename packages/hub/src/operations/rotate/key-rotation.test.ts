@@ -113,7 +113,7 @@ describe('Readable keys', () => {
     await start();
     expect(await settle([a])).toContain('accept, b delivery_unconfirmed');
     b.file = { state: 'unreloaded' };
-    expect(await settle()).toBe('accept, b token_file_not_reloaded');
+    expect(await settle()).toBe('accept, b scan_pending, b token_file_not_reloaded');
     [b.file, b.host.copies] = [{}, [{ secret: 'key', version: 1, place: '/etc/app.env' }]];
     expect(await settle()).toBe('accept, b copy_found');
     b.host.copies = [];

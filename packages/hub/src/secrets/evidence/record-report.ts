@@ -28,6 +28,7 @@ import { recordPause } from './record-pauses.ts';
 import { recordPods } from './record-pods.ts';
 import { recordPrograms, recordReencrypters, withPrograms } from './record-programs.ts';
 import { listUsage, recordUsage } from './record-usage.ts';
+import { withReloadTime } from './restart-wait.ts';
 
 /** Each report is a full snapshot that replaces the previous one. */
 export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHeartbeat): Promise<void> {
@@ -73,11 +74,15 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
         dateRefusal(toProbe(probe), lastProbes.get(probe.secret), heartbeat.time.nowMs),
       ]),
     ),
-    tokenFiles: (body.tokenFiles ?? []).map((file) => ({
-      ...withPrograms(toFileReport(hub, sender, withSocketProblem(file, problems.get(file.name))), programs.get(file)),
-      ...recordReencrypters(file, last.tokenFiles),
-      ...recordPause(hub.secrets.rotation(file.secret), file, last.tokenFiles),
-    })),
+    tokenFiles: (body.tokenFiles ?? []).map((file) => {
+      const rotation = hub.secrets.rotation(file.secret);
+      const reported = toFileReport(hub, sender, withSocketProblem(file, problems.get(file.name)));
+      return {
+        ...withReloadTime(withPrograms(reported, programs.get(file)), last.tokenFiles, rotation, heartbeat.time.nowMs),
+        ...recordReencrypters(file, last.tokenFiles),
+        ...recordPause(rotation, file, last.tokenFiles),
+      };
+    }),
     refused: body.refused.map(({ secret, reason }) => ({ secret, reason, revision: dueRevision(entry, secret) })),
   };
   const mayAccept = followAccepted(hub, entry, body, report);

@@ -9,6 +9,8 @@ export interface TokenFileReport {
   readonly problem: string | null;
   /** The revision for which the agent last reloaded the programs that read the file; `null`: unknown. */
   readonly reloadedRevision: number | null;
+  /** When the hub learned of that reload. Only in the phases whose scans wait for it. */
+  readonly reloadedAtMs?: number;
   /** The version in the file; `null`: none that the hub knows. */
   readonly holds: number | null;
   /** Absent if the agent is too old to say. */

@@ -33,9 +33,9 @@ export interface HostScans {
   reloadRequests(isRotating: (secret: string) => boolean): Promise<void>;
   /**
    * Returns the timestamp of the host's outstanding scan request, to send in the heartbeat response; `undefined` if
-   * there is none.
+   * there is none. `timeFor` can replace the time of one secret's request for this host, or withhold it by returning 0.
    */
-  due(host: SearchedHost): number | undefined;
+  due(host: SearchedHost, timeFor?: (secret: string, askedAtMs: number) => number): number | undefined;
   /** Returns this incarnation's last result. Its `id` is the timestamp of the request it answers. */
   of(host: Omit<SearchedHost, 'assignments'>): StoredScan | undefined;
   write(host: Omit<SearchedHost, 'assignments'>, report: ScanReport): void;
@@ -103,10 +103,13 @@ export async function createHostScans(
       await writeMeta(tx, vault, `scan ${secret}`, String(sinceMs));
       ask(secret, sinceMs);
     },
-    due(host) {
+    due(host, timeFor = (_secret, askedAtMs) => askedAtMs) {
       // Fast path: usually no scan has been requested.
       if (asked.size === 0) return undefined;
-      const times = host.assignments.map(({ secret }) => asked.get(secret) ?? 0);
+      const times = host.assignments.map(({ secret }) => {
+        const askedAtMs = asked.get(secret);
+        return askedAtMs === undefined ? 0 : timeFor(secret, askedAtMs);
+      });
       const sinceMs = Math.max(0, ...times);
       return sinceMs > (find(host)?.id ?? 0) ? sinceMs : undefined;
     },

@@ -11,7 +11,7 @@ import {
 } from '../../fleet/hosts/received-heartbeat.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
-import { assignmentOf } from '../assignments/assignment-entries.ts';
+import { AFTER_RESTART, scansCountFromMs } from '../evidence/restart-wait.ts';
 import { policyOf } from '../policy/policy.ts';
 import { kindOfSecret } from '../versions/live-kind.ts';
 import { sendFingerprints } from './leaked-versions.ts';
@@ -20,6 +20,11 @@ import { listUnconnected } from './unconnected-readers.ts';
 /** Whether the phase ends only after every host that has the token was searched. */
 function needsSearch({ secrets }: Using<'evidence'>, { secret, phase }: Rotation): boolean {
   return kindOfSecret(secrets, secret).searchedIn.includes(phase);
+}
+
+/** Whether the phase needs a search of this host, and no longer waits for a restart there. */
+function needsSearchNow(hub: Using<'evidence'>, host: HostEntry, rotation: Rotation): boolean {
+  return needsSearch(hub, rotation) && scansCountFromMs(hub, host, rotation) !== AFTER_RESTART;
 }
 
 const RECHECK_HEARTBEATS = 30;
@@ -34,10 +39,23 @@ export function reloadScanRequests({ scans, secrets }: Using<'evidence'>): Promi
   return scans.reloadRequests((secret) => secrets.retiring(secret) !== null);
 }
 
+/**
+ * Returns the id of the scan that the host must run now, if any. A phase that waits for a restart on the host postpones
+ * only its own request, and not those of other secrets or of an operator.
+ */
+export function findDueScan(hub: Using<'evidence'>, host: HostEntry): number | undefined {
+  return hub.scans.due(host, (secret, askedAtMs) => {
+    const rotation = hub.secrets.rotation(secret);
+    const fromMs = scansCountFromMs(hub, host, rotation);
+    if (fromMs !== AFTER_RESTART) return Math.max(askedAtMs, fromMs);
+    const isAskedByPhase = rotation !== undefined && askedAtMs === scanDueMs(rotation, askedAtMs);
+    return isAskedByPhase ? 0 : askedAtMs;
+  });
+}
+
 export function requestScan(hub: Using<'evidence'>, heartbeat: RecordedHeartbeat): Part {
   const { sender } = heartbeat;
-  const due = hub.scans.due(sender.entry);
-  if (due !== undefined && awaitsRestart(hub, sender.entry, due)) return '';
+  const due = findDueScan(hub, sender.entry);
   if (due === undefined) return requestRecheck(hub, heartbeat, sender.entry.assignments);
   const forReaders = findReaderScan(hub, sender.entry, sender.entry.assignments, hub.scans.of(sender.entry));
   return toRequest(hub, heartbeat, Math.max(due, forReaders ?? due));
@@ -45,19 +63,6 @@ export function requestScan(hub: Using<'evidence'>, heartbeat: RecordedHeartbeat
 
 function toRequest(hub: Using<'evidence'>, heartbeat: RecordedHeartbeat, id: number | undefined): string {
   return id === undefined ? '' : field('scan', id) + sendFingerprints(hub, heartbeat);
-}
-
-/**
- * Two phases both restart programs and search for copies: accept for a key, and reverting. Until its restart, a program
- * has only the retiring version, and the phase's own search would list it as a copy.
- */
-function awaitsRestart({ reports, secrets }: Using<'evidence'>, host: HostEntry, askedAtMs: number): boolean {
-  return reports.of(host.id, host.incarnation).tokenFiles.some(({ secret, hasList, reloadedRevision }) => {
-    const rotation = secrets.rotation(secret);
-    const restarts = rotation?.phase === 'reverting' || (rotation?.phase === 'accept' && hasList);
-    const isOwnSearch = restarts && askedAtMs === scanDueMs(rotation, askedAtMs);
-    return isOwnSearch && reloadedRevision !== assignmentOf(host, secret)?.wanted?.revision;
-  });
 }
 
 /** For a host that has answered every request. Only its `rotating` secrets can need another scan as time passes. */
@@ -89,7 +94,7 @@ function findRecheck(
   for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
     if (rotation === undefined || (!policyOf(hub, secret).unattended && managedFiles === 0)) continue;
-    if (!needsSearch(hub, rotation)) continue;
+    if (!needsSearchNow(hub, host, rotation)) continue;
     const hasCopy = [...last.copies, ...(last.suspects ?? [])].some(
       (copy) => copy.secret === secret && copy.version === hub.secrets.retiring(secret),
     );

@@ -28,6 +28,7 @@ import { type Membership, readMembership, readMembershipOf } from '../assignment
 import { emptyParticipant } from '../evidence/empty-participant.ts';
 import { REPLICA } from '../evidence/evidence.ts';
 import type { ReportedService, TokenFileReport } from '../evidence/host-reports.ts';
+import { scansCountFromMs } from '../evidence/restart-wait.ts';
 import { observeRegistry, refusalOf } from '../master-key/observe-registry.ts';
 import { probedPhaseOf, probedRevisionOf, probeOf, probeOfReplica } from '../probes/probe-verifiers.ts';
 import { listVerifiers } from '../probes/verifiers.ts';
@@ -161,6 +162,7 @@ function toParticipant(
         ? null
         : {
             ...withoutDismissed(scan, host.id, secret, dismissed),
+            predatesRestart: scan.id < scansCountFromMs(hub, entry, running),
             ...showUnconnected(
               hub,
               scan,

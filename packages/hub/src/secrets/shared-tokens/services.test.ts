@@ -159,7 +159,7 @@ describe('a service', () => {
       return blockers();
     };
     const waiting = await blockersWith({ state: 'unreloaded', problem: 'token_file_restart_waiting' });
-    expect(waiting).toBe('cron-1 token_file_not_reloaded, replica:local quiet_window');
+    expect(waiting).toBe('cron-1 scan_pending, cron-1 token_file_not_reloaded, replica:local quiet_window');
     expect(await blockersWith({ state: 'reloaded' })).toBe('replica:local quiet_window, web-1/api old_version_used');
   });
 
@@ -179,7 +179,7 @@ describe('a service', () => {
     expect(await askedWith({ state: 'reloaded' })).toBeUndefined();
     expect(await askedWith({ state: 'unreloaded', problem: 'token_file_restart_waiting' })).toBeUndefined();
     expect(await blockers()).toContain('cron-1 scan_pending');
-    expect(await askedWith({ state: 'reloaded' })).toBe(hub.secrets.rotation('fleet')?.phaseStartedAtMs);
+    expect(await askedWith({ state: 'reloaded' })).toBe(hub.wall.now());
   });
 
   it('must be probed again for each revision', async () => {
