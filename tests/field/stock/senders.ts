@@ -157,8 +157,15 @@ postconf myhostname=web.example.org inet_interfaces=loopback-only inet_protocols
     name: 'supervisor',
     packages: ['supervisor'],
     unit: 'supervisor.service',
+    // The unit's ExecStop only requests the shutdown, and systemd sends SIGTERM if supervisord still runs afterward.
+    // The job keeps supervisord running until ExecStop has finished, so that every restart has that signal.
     setup: `cat > /srv/poll.py << END
-import os, time, urllib.request as http
+import os, signal, subprocess, sys, time, urllib.request as http
+def stop(*_):
+    while subprocess.getoutput("systemctl show -P SubState supervisor") == "stop":
+        time.sleep(0.1)
+    sys.exit()
+signal.signal(signal.SIGTERM, stop)
 while True:
     http.urlopen(http.Request("http://${RECORDER}/supervisor", headers={"Authorization": os.environ["API_TOKEN"]}))
     time.sleep(1)
