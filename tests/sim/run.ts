@@ -133,8 +133,8 @@ export async function step(world: World, untilMs: number): Promise<void> {
   const name = takeTriggeredTrap();
   if (name !== undefined) throw new Violation('real-world', `${name} was called instead of a port`);
   if (world.violation !== undefined) throw world.violation;
-  if (world.scheduler.steps > (world.replicas.length > 1 ? MOST_STEPS_OF_REPLICAS : MOST_STEPS))
-    throw new Violation('simulator', 'the run does not end');
+  const mostSteps = world.mostSteps ?? (world.replicas.length > 1 ? MOST_STEPS_OF_REPLICAS : MOST_STEPS);
+  if (world.scheduler.steps > mostSteps) throw new Violation('simulator', 'the run does not end');
 }
 
 /** Calls `act` at random intervals with this mean, until faults stop. */

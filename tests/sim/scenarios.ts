@@ -16,7 +16,7 @@ import { runIssued } from './issuers/scenario.ts';
 import { issuerScripts } from './issuers/scripts.ts';
 import { runKeyAbsences, runKeyCommands } from './keys/commands-scenario.ts';
 import { runKeys } from './keys/scenario.ts';
-import { keyScripts } from './keys/scripts.ts';
+import { keyAbsenceScripts, keyScripts } from './keys/scripts.ts';
 import { runLeases } from './leases/scenario.ts';
 import { runRehearsals } from './rehearsals/scenario.ts';
 import { runReplicas } from './replicas/scenario.ts';
@@ -64,7 +64,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   restarts: define(runRestarts, restartScripts),
   keys: define(runKeys, keyScripts),
   'key-commands': define(runKeyCommands),
-  'key-absences': define(runKeyAbsences),
+  'key-absences': define(runKeyAbsences, keyAbsenceScripts),
   dependents: define(runDependents, dependentScripts),
   issuers: define(runIssued, issuerScripts),
   // A control that must fail: a quiet window cannot find callers that pause for longer than the window.

@@ -71,6 +71,8 @@ export class World {
   snapshot: StoreSnapshot = emptySnapshot;
   checks: readonly Check[] = checks;
   faultsStopped = false;
+  /** Replaces the usual limit of steps, after which a run counts as endless. */
+  mostSteps: number | undefined;
   /** Set by a restore or a failover. */
   hasLostRecords = false;
   /** An earlier image of the hub's database. */

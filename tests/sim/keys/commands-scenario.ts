@@ -11,13 +11,19 @@ import type { InitialHub } from '../init-hub.ts';
 import { settle, setUp } from '../restarts/scenario.ts';
 import type { Site } from '../restarts/site.ts';
 import { type RunResult, runIn } from '../run.ts';
-import { NO_SCRIPT } from '../scripts/script.ts';
+import { NO_SCRIPT, type Script } from '../scripts/script.ts';
 import { rotateAroundGuest } from './absences.ts';
 import { readBackup, SPARE, startCommands } from './commands.ts';
 import { createKeySite, rotateWithFaults } from './scenario.ts';
 import { createFile, ENCRYPTS, imported, LIFETIME_MS, LIKELY, SIGNS } from './secrets.ts';
 
 const FAULTY_MS = 300_000;
+const LONG_STORY_MS = 900_000;
+/**
+ * With punctual timers, the hub's jobs take about 60 steps per second of a rotation. This limit covers the time that `settle`
+ * allows, so that a stalled rotation fails there, with its blockers.
+ */
+const MOST_STEPS_OF_ABSENCES = 200_000;
 
 export function runKeyCommands(seed: string, initialHub: InitialHub): Promise<RunResult> {
   const dice = createDice(`${seed} key commands`);
@@ -37,15 +43,17 @@ export function runKeyCommands(seed: string, initialHub: InitialHub): Promise<Ru
   });
 }
 
-export function runKeyAbsences(seed: string, initialHub: InitialHub): Promise<RunResult> {
+export function runKeyAbsences(seed: string, initialHub: InitialHub, script: Script<Site>): Promise<RunResult> {
   const dice = createDice(`${seed} key absences`);
   // Late timers would look like outages of the hub, during which no pool host expires.
-  const { site, writings } = createKeySite(dice, initialHub, NO_SCRIPT, dice.chance(0.7), 1_000);
+  const { site, writings } = createKeySite(dice, initialHub, script, dice.chance(0.7), 1_000);
+  site.world.mostSteps = MOST_STEPS_OF_ABSENCES;
   site.world.tokens?.kinds.set(SPARE, 'neither');
   for (const { managed } of site.hosts) managed.push(createFile(ENCRYPTS));
   return runIn(site.world, seed, async () => {
     await setUp(site, (hub, name) => (name === SIGNS ? createSigningKey : importEncryptionKeys)(site, hub));
     await rotateAroundGuest(site, writings, Number(seed));
+    if (site.world.scheduler.nowMs > LONG_STORY_MS) site.world.coverage.note('a story took over 15 minutes');
   });
 }
 

@@ -1,4 +1,4 @@
-/** The scripts of the scenario `keys`. */
+/** The scripts of the scenarios `keys` and `key-absences`. */
 import { isRotating } from '../restarts/operator.ts';
 import type { Site } from '../restarts/site.ts';
 import type { Cue, Script } from '../scripts/script.ts';
@@ -61,5 +61,15 @@ export const keyScripts: readonly Script<Site>[] = [
       { until: 'a re-encryption missed data' },
     ],
     events: ['data began to rotate: leak', 'restarts, planned: done'],
+  },
+];
+
+/** The seed's number chooses the story of `key-absences`, so these scripts have no cues. */
+export const keyAbsenceScripts: readonly Script<Site>[] = [
+  {
+    // Each instance restarts three times, one at a time, and must stay up for its whole start timeout.
+    name: 'many-restarts',
+    choices: { handovers: ['closes'], budget: '1', instances: 12 },
+    events: ['a story took over 15 minutes'],
   },
 ];
