@@ -37,6 +37,7 @@ export const ceilings: Readonly<Record<string, Ceilings>> = {
   unattended: withoutExemptions,
   wakeups: withoutExemptions,
   rehearsals: withoutExemptions,
+  keys: { 'restarts after a failure': 5 },
   'key-absences': { containment: 5 },
   'key-commands': {
     containment: 2,

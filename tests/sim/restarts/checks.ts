@@ -31,6 +31,10 @@ interface Notes {
   outage?: Fact | undefined;
   /** Since when it has been up. Until the hub has heard of that, it need not know that the instance exists. */
   arrival?: Fact | undefined;
+  /** When its wrapper started. Unset once its program has stayed up. */
+  startedAtMs?: number | undefined;
+  /** When the wrapper exited that the hub counts on. Unset once a later one has stayed up. */
+  missedSinceMs?: number | undefined;
   /** The largest `--batch` during its present turn. */
   batch: number;
 }
@@ -80,10 +84,11 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
       const { wrapper } = instance;
       if (isHealthy(instance)) {
         [notes.isTaken, notes.outage] = [false, undefined];
-        if (wrapper?.state.step.name === 'running') notes.arrival ??= { atMs };
+        if (wrapper?.state.step.name === 'running') this.#onStayedUp(instance);
         if (isRepaired(instance, notes)) notes.failure = undefined;
       } else if (wrapper?.processes.some(({ state }) => state === 'ready')) notes.outage = undefined;
       else notes.outage ??= { atMs };
+      if (wrapper === undefined && (notes.arrival ?? notes.failure)) notes.missedSinceMs ??= atMs;
       if (!isExcluded(this.#world, instance)) continue;
       if (notes.restart) notes.restart.override ??= 'excluded';
       this.forget(instance);
@@ -92,7 +97,7 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
 
   /** The hub no longer has to count the instance, until it has been up again. */
   forget(instance: Instance): void {
-    Object.assign(this.#of(instance), { failure: undefined, arrival: undefined });
+    Object.assign(this.#of(instance), { failure: undefined, arrival: undefined, missedSinceMs: undefined });
   }
 
   /** An operator stops the instance, so Rollcall is not the reason why it is down. */
@@ -109,6 +114,7 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     notes.restart = { from, batch: notes.batch, override };
     world.record(`${instance.name} begins a restart${override ? ` (${override})` : ''}`);
     world.coverage.note(`a restart began: ${instance.service.handover}`);
+    if (!this.#peersOf(instance).every(isAlive)) world.coverage.note('a restart began while an instance was dead');
     if (notes.failure !== undefined) {
       world.coverage.note('a failed restart was tried again');
       return;
@@ -121,6 +127,7 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
   onStarted(instance: Instance, { versions, defect, purpose }: Process): void {
     const notes = this.#of(instance);
     this.#world.record(`${instance.name} starts with ${versions} (${purpose}${defect ? `, ${defect}` : ''})`);
+    if (purpose === 'first') notes.startedAtMs = this.#world.scheduler.nowMs;
     if (purpose === 'back') this.#world.coverage.note('a program went back to its previous versions');
     if (purpose !== 'switch' || notes.restart === undefined) return;
     notes.restart.to = versions;
@@ -146,6 +153,34 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     this.#world.coverage.note(`a restart failed: the program ${defect}`);
     const notes = this.#of(instance);
     notes.failure = { atMs: this.#world.scheduler.nowMs, ...notes.failure, wrapper: instance.wrapper };
+  }
+
+  #onStayedUp(instance: Instance): void {
+    const notes = this.#of(instance);
+    const mistaken = this.#findMistakenFor(instance);
+    if (mistaken !== undefined) {
+      this.#world.record(`${instance.name} counts as the repair of ${mistaken.name}`);
+      applies(this.#world, 'restarts after a failure', 'a sibling counts as the repair');
+      this.onStopped(mistaken);
+    }
+    notes.arrival ??= { atMs: this.#world.scheduler.nowMs };
+    [notes.startedAtMs, notes.missedSinceMs] = [undefined, undefined];
+  }
+
+  /**
+   * Returns the missed instance that the hub takes to be repaired when `instance` has stayed up, if any. Each wrapper has a new
+   * id, so the hub can only count the instances of a host (docs/reference/failures.md#restarts). It mistakes one for another
+   * only if it did not count on `instance`, and `instance` started when the other one was already missed.
+   */
+  #findMistakenFor(instance: Instance): Instance | undefined {
+    const { startedAtMs, arrival } = this.#of(instance);
+    if (startedAtMs === undefined || arrival?.heardAtMs !== undefined) return undefined;
+    const missedSinceMs = (peer: Instance): number => this.#of(peer).missedSinceMs ?? Number.POSITIVE_INFINITY;
+    // The hub keeps those that it has missed the longest.
+    return this.#peersOf(instance)
+      .filter((peer) => peer.host === instance.host && missedSinceMs(peer) <= startedAtMs)
+      .toSorted((a, b) => missedSinceMs(a) - missedSinceMs(b))
+      .at(-1);
   }
 
   #checkBudget(instance: Instance, override: Override | undefined): void {

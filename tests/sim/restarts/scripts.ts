@@ -2,7 +2,7 @@
 import type { Cue, Script } from '../scripts/script.ts';
 import { faultNames, injectFault } from './faults.ts';
 import { exclude, isRotating, repair, rollBack, type StartKind, start } from './operator.ts';
-import type { Defect, Instance } from './services.ts';
+import { type Defect, type Instance, isAlive } from './services.ts';
 import type { Site } from './site.ts';
 
 const DEFECTS: readonly Defect[] = ['exits', 'crashes', 'hangs'];
@@ -27,6 +27,21 @@ const breakReleases: Cue<Site> = {
 const repairReleases: Cue<Site> = {
   act: ({ instances }) => {
     for (const one of instances) one.defect = undefined;
+  },
+};
+
+/** The previous versions do not start either, so the wrapper of a restart exits. */
+const breakEveryStart: Cue<Site> = {
+  act: ({ instances }) => {
+    for (const one of instances) one.defect = { kind: 'exits' };
+  },
+};
+
+/** The operator restarts the wrong instance: the healthy one that shares its host with a dead one. */
+const restartSiblingOfDead: Cue<Site> = {
+  act: (site) => {
+    const host = site.instances.find((one) => !isAlive(one))?.host;
+    for (const one of site.instances) if (one.host === host && isAlive(one)) site.bounce(one);
   },
 };
 
@@ -66,6 +81,20 @@ export const restartScripts: readonly Script<Site>[] = [
       { until: 'operator: roll back', act: (site) => rollBack(site, 'db') },
       repairReleases,
       { until: 'restarts, planned: rolled_back', act: repair, everyMs: 30_000 },
+    ],
+  },
+  {
+    name: 'sibling',
+    knobs: { hosts: 2 },
+    choices: { handovers: ['closes'], budget: '1', instances: 4, hasInit: false },
+    cues: [
+      breakEveryStart,
+      begin('plain', 'db'),
+      { until: 'no init system started a program again' },
+      repairReleases,
+      restartSiblingOfDead,
+      { until: 'check: restarts after a failure: a sibling counts as the repair' },
+      { until: 'a restart began while an instance was dead' },
     ],
   },
   {
