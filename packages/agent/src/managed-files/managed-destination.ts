@@ -229,6 +229,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     const shown = (one: number): number => (hasList ? one : versionIn(one));
     return {
       ...{ holding: shown(holding), wanted: shown(isDrop(held) ? holding : wantedOf(held)), writes, hasList },
+      isFought: repairsWithin(HOUR_MS) > REPAIR_RESTARTS_PER_HOUR,
       found: { content: cached.content, copies },
       earlier,
       contentWith: (version) => byHolding.get(version)?.content,
@@ -267,7 +268,9 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     if (units?.isRestarting) return;
     const hint = `To keep a manual edit, first run ${citeCommand('service pause', path)}.`;
     log.warn('another tool wrote an old version into a managed file, and the agent repaired it', { path, hint });
-    return record.update({ repairsAtMs: [clock.now()] });
+    return record.update({
+      repairsAtMs: [...record.get().repairsAtMs, clock.now()].slice(-REPAIR_RESTARTS_PER_HOUR - 1),
+    });
   }
 
   return {

@@ -34,6 +34,8 @@ export interface InFile {
   /** How often the agent has written the secret there. */
   readonly writes: number;
   readonly hasList: boolean;
+  /** The agent has repaired the file more than three times in the last hour. Only callers of 0.6.0 read this. */
+  readonly isFought: boolean;
   /** The content that the agent has last read, and the secret at its places there. */
   readonly found: { readonly content: Buffer; readonly copies: readonly Copy[] };
   /** The file as it would be with only this version. */
