@@ -1,0 +1,83 @@
+import { setImmediate as settle } from 'node:timers/promises';
+import type { RestartState } from '@rollcall/restarts/internal/engine';
+import type { UnitFile } from '@rollcall/restarts/internal/units';
+import { describe, expect, it } from 'vitest';
+import type { RunOutcome } from '../token-files/ports.ts';
+import { UnitCommands } from './unit-commands.ts';
+
+const config = { unit: 'app.service', drain: 'finish-jobs', drainTimeoutMs: 1_000 };
+const file = { name: 'app', secret: 'api', holding: 2, isUrgent: false } as UnitFile;
+const verifying = { name: 'verifying', from: 'old', to: 'new', askedAtMs: 0, attempt: {} };
+const ready = { ...verifying, readyAtMs: 1 };
+
+function setUp(checkResults: string[] = []) {
+  const drains: { signal: AbortSignal; command: string; end: (outcome: RunOutcome) => void }[] = [];
+  const checked: unknown[] = [];
+  const pauses: number[] = [];
+  const check = {
+    secret: 'api',
+    async run(version: unknown) {
+      checked.push(version);
+      return checkResults.shift();
+    },
+  };
+  const commands = new UnitCommands({
+    clock: { sleep: async (ms) => void pauses.push(ms) },
+    systemd: { runDrain: (_unit, command, options) => new Promise((end) => drains.push({ command, ...options, end })) },
+    checksOf: () => [check],
+  });
+  const follow = (state: object, files = [file]) => commands.follow(state as RestartState<unknown>, config, files);
+  return { drains, checked, pauses, follow };
+}
+
+describe('the drain command', () => {
+  it.each([
+    [{ kind: 'exited', status: 0 }, { is: 'succeeded' }],
+    [
+      { kind: 'exited', status: 3 },
+      { is: 'failed', cause: 'exited with status 3' },
+    ],
+    [{ kind: 'timed_out' }, { is: 'failed', cause: 'timed out' }],
+  ])('runs once, and reports %o', async (outcome, result) => {
+    const { drains, follow } = setUp();
+    const drain = () => follow({ name: 'draining' }).drain;
+    expect([drain(), drain()]).toEqual([{ is: 'running' }, { is: 'running' }]);
+    expect(drains).toMatchObject([{ command: 'finish-jobs', timeoutMs: 1_000 }]);
+    drains[0]?.end(outcome as RunOutcome);
+    await settle();
+    expect(drain()).toEqual(result);
+  });
+
+  it('is aborted when the engine leaves the state, and runs again for the next restart', () => {
+    const { drains, follow } = setUp();
+    for (const name of ['draining', 'holding', 'draining']) follow({ name });
+    expect(drains.map(({ signal }) => signal.aborted)).toEqual([true, false]);
+  });
+});
+
+describe('the check', () => {
+  it('runs with the version of the file once the new run is ready', async () => {
+    const { checked, follow } = setUp();
+    expect([follow(verifying).check, checked]).toEqual([{ is: 'running' }, []]);
+    follow(ready);
+    await settle();
+    expect([follow(ready).check, checked]).toEqual([{ is: 'succeeded' }, [2]]);
+  });
+
+  it.each([
+    [3, { is: 'succeeded' }],
+    [4, { is: 'failed', cause: 'exited with status 1' }],
+  ])('runs four times at most, so %i failures result in %o', async (failures, result) => {
+    const { checked, pauses, follow } = setUp(Array.from({ length: failures }, () => 'exited with status 1'));
+    follow(ready);
+    await settle();
+    expect([follow(ready).check, checked.length, pauses]).toEqual([result, 4, [5_000, 25_000, 60_000]]);
+  });
+
+  it('does not run after a deadline', async () => {
+    const { checked, follow } = setUp();
+    expect(follow(ready, [{ ...file, isUrgent: true }]).check).toBeUndefined();
+    await settle();
+    expect(checked).toEqual([]);
+  });
+});
