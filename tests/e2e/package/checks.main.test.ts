@@ -83,7 +83,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
   it('rotates by reloads, as its own user, and sees exactly two rejected values', async () => {
     const server = await deploy('variable');
     const processes = await server.processes();
-    expect(await server.connect('--secondary SECOND --yes')).toContain('never restart it');
+    expect(await server.connect('--secondary SECOND --yes')).toMatch(/never\s+restart\s+it/);
     const rejected = await server.countRejected();
     await server.start();
     await server.finished();
@@ -136,6 +136,23 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     await server.start();
     await server.finished();
     expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual(['401', '200']);
+  });
+
+  it('whose reload stops working blocks a planned rotation, and restarts at the deadline of a leak', async () => {
+    const server = await deploy('deaf');
+    expect(await server.connect('--secondary SECOND --yes')).toMatch(/restarts\s+once/);
+    const processes = await server.processes();
+    await machine.run(`touch ${server.file}.no-reload`);
+    await server.start();
+    await eventually(`${server.status} | grep 'rejects version 2'`);
+    // Longer than the agent waits for a reload after a deadline.
+    await machine.run('sleep 20');
+    expect([await server.processes(), await server.ask(server.first)]).toEqual([processes, '200']);
+
+    await machine.run('rollcall rotation start deaf --reason leak --deadline 10s --auto all --yes');
+    await eventually(`curl -so /dev/null -w '%{http_code}' -H 'X-Token: ${server.first}' ${server.url} | grep 401`);
+    expect(await server.ask(await server.current())).toBe('200');
+    expect(await server.processes()).not.toBe(processes);
   });
 
   it('keeps the old version while its counter rises, and while the counter cannot be read', async () => {

@@ -34,7 +34,7 @@ sub answer {
 }
 
 load();
-$SIG{HUP} = { 'ignores-reload' => 'IGNORE', 'dies-at-reload' => 'DEFAULT' }->{$quirk} // \&load;
+$SIG{HUP} = { 'ignores-reload' => 'IGNORE', 'dies-at-reload' => 'DEFAULT' }->{$quirk} // sub { load() unless -e "$path.no-reload" };
 $SIG{PIPE} = 'IGNORE';
 $SIG{USR1} = sub { $secondary_hits = 0 };
 exec 'sleep', '7200' if fork() == 0;

@@ -105,7 +105,7 @@ describe.skipIf(!canBootMachines)('a user unit', { timeout: 600_000 }, () => {
   it.concurrent('with a secondary is only reloaded', async () => {
     const server = await deploy('reloaded', (_, start) => `ExecStart=${start}\nExecReload=sh -c 'kill -HUP $MAINPID'`);
     const pid = await server.pid();
-    expect(await server.connect(`${server.check} --secondary SECOND`)).toContain('never restart it');
+    expect(await server.connect(`${server.check} --secondary SECOND`)).toMatch(/never\s+restart\s+it/);
     await server.rotate();
     expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual(['401', '200']);
     expect(await server.pid()).toBe(pid);

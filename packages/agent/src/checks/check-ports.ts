@@ -12,6 +12,8 @@ export interface CheckPorts {
   readonly readMetric: (url: string, selector: string) => Promise<Reading>;
   /** Resolves to a text that changes at each start of the unit. It is empty if the unit does not run. */
   readonly currentRunOf: (unit: string) => Promise<string>;
+  /** Restarts the unit, and resolves to the cause if it has not stayed up. Never rejects. */
+  readonly restart?: (unit: string) => Promise<string | undefined>;
 }
 
 /** The check of a server, as part of the health test of its unit. */

@@ -39,6 +39,9 @@ interface Server {
   isCounting: boolean;
   isPageDown: boolean;
   run: string;
+  restarts: number;
+  /** Not even a restart loads the files. */
+  keepsVersions: boolean;
 }
 
 function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT) {
@@ -46,7 +49,7 @@ function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT
   const random = seededRandom('checks');
   const server: Server = {
     ...{ versions: [1], isDown: false, acceptsAnything: false, run: 'first' },
-    ...{ counter: 0, isCounting: true, isPageDown: false },
+    ...{ counter: 0, isCounting: true, isPageDown: false, restarts: 0, keepsVersions: false },
   };
   const logged: unknown[] = [];
   const record = (...line: unknown[]) => void logged.push(line);
@@ -71,6 +74,11 @@ function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT
         ? { kind: 'failed', cause: 'status 503' }
         : { kind: 'read', value: server.counter || undefined },
     currentRunOf: async () => server.run,
+    async restart() {
+      server.restarts += 1;
+      if (!server.keepsVersions) server.versions = [held.send];
+      return undefined;
+    },
   };
 
   function start(changes: Partial<CheckConfig>): void {
@@ -117,6 +125,11 @@ function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT
     setPaused(isPaused: boolean): void {
       pause = isPaused ? { state: 'drifted', pausedAs: 'hostd.service' } : {};
     },
+    setUrgent: (...names: string[]) => services.setUrgent?.(names),
+    failReload(): void {
+      loadedRevision = held.revision;
+      pause = { state: 'unreloaded' };
+    },
     assign(assignment: Assignment): void {
       held = assignment;
       services.hold(holding([held]));
@@ -161,6 +174,76 @@ describe('the check of a paused program', () => {
     host.setPaused(false);
     expect(await host.wait()).toMatch(/^1 2/);
     expect(host.status()).toMatchObject({ passed: true, problem: null });
+  });
+});
+
+describe('a server that still accepts the old version after its reload', () => {
+  const reload = { by: 'unit', unit: UNIT.unit, timeoutMs: 1_000 } as const;
+  const LEAK = tokenRevision(2, [2]);
+
+  async function leak(file: TokenFileConfig = { ...FILE_WITH_SECONDARY, reload }) {
+    const host = createHost(file);
+    await host.enter(IDLE);
+    await host.enter(LEAK, [1], HOUR_MS);
+    return host;
+  }
+
+  it('restarts only after the deadline, and is then tested again', async () => {
+    const host = await leak();
+    expect(host.server.restarts).toBe(0);
+    host.setUrgent(CHECK.name);
+    await host.wait();
+    expect([host.server.restarts, host.status()?.passed]).toEqual([1, true]);
+    expect(host.report().probe).toMatchObject({ accepts: [2], refuses: [1] });
+  });
+
+  it('restarts once, even if that does not help and the assignment changes', async () => {
+    const host = await leak();
+    host.server.keepsVersions = true;
+    host.setUrgent(CHECK.name);
+    await host.wait(HOUR_MS);
+    await host.enter(tokenRevision(3, [2]), [1], HOUR_MS);
+    expect([host.server.restarts, host.status()?.problem]).toEqual([1, 'check_failed']);
+  });
+
+  it.each([
+    [[1], 1],
+    [[2], 0],
+  ])('and whose reload fails, while it accepts %j, restarts %i times', async (versions, restarts) => {
+    const host = createHost({ ...FILE_WITH_SECONDARY, reload });
+    await host.enter(IDLE);
+    host.assign(LEAK);
+    host.failReload();
+    host.server.versions = versions;
+    host.setUrgent(FILE_WITH_SECONDARY.name);
+    await host.wait(HOUR_MS);
+    expect(host.server.restarts).toBe(restarts);
+  });
+
+  it('does not restart if an operator has reloaded it since the last test', async () => {
+    const host = await leak();
+    host.reload();
+    host.setUrgent(CHECK.name);
+    await host.wait();
+    expect(host.server.restarts).toBe(0);
+  });
+
+  it('does not restart during a pause, but afterwards', async () => {
+    const host = await leak();
+    host.setPaused(true);
+    host.setUrgent(CHECK.name);
+    await host.wait(HOUR_MS);
+    expect(host.server.restarts).toBe(0);
+    host.setPaused(false);
+    await host.wait();
+    expect(host.server.restarts).toBe(1);
+  });
+
+  it('does not restart a unit without a secondary, which may be only a client', async () => {
+    const host = await leak({ ...PLAIN_FILE, reload });
+    host.setUrgent(CHECK.name);
+    await host.wait(HOUR_MS);
+    expect(host.server.restarts).toBe(0);
   });
 });
 

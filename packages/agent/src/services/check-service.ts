@@ -12,6 +12,7 @@ import type { ProbeReport, ServiceReport } from '@rollcall/protocol';
 import type { CheckPorts } from '../checks/check-ports.ts';
 import { createWrongValue } from '../checks/check-values.ts';
 import type { CheckedServer } from '../checks/checked-server.ts';
+import { DeadlineRestart } from '../checks/deadline-restart.ts';
 import {
   AFTER_RESTART_MS,
   beginAskedTest,
@@ -76,6 +77,8 @@ export function createCheckService(
   const stored = [readStoredCheck(kept)].find((one) => one?.settings === settings);
   const nonce = encodeBase64url(random(NONCE_BYTES));
   const currentRun = async (): Promise<string> => (unit === undefined ? '' : checks.currentRunOf(unit));
+  const deadlineRestart = config.reloadedUnit ? new DeadlineRestart(ports, config.reloadedUnit) : undefined;
+  let isUrgent = false;
   let current: Current | undefined;
   let working: Promise<void> | undefined;
   /** The command failed with every value in the last test, so its failure after a restart would say nothing new. */
@@ -206,6 +209,19 @@ export function createCheckService(
     if (clock.monotonic() >= dueAtMs) await test(state);
   }
 
+  /** Returns the retired values for which the unit must restart if the server still accepts them. */
+  function findOverdueValues({ assignment, findings, versions, values }: Current): ReadonlyMap<number, string> {
+    const isWritten = ({ state, revision }: TokenFileState): boolean =>
+      (state === 'reloaded' || state === 'unreloaded') && revision === assignment.revision;
+    const isOverdue = isUrgent && pausedAs() === undefined && listFiles().every(isWritten);
+    const due = deadlineRestart?.listDue(isOverdue, listUnconfirmed(findings, versions)) ?? [];
+    return new Map([...values].filter(([version]) => due.includes(version)));
+  }
+
+  async function restartAfterDeadline(state: Current, values: ReadonlyMap<number, string>): Promise<void> {
+    if (await deadlineRestart?.run(values, state.run)) requireNewTest(state);
+  }
+
   /** Runs one task at a time, so that the server never sees two tests at once. */
   function exclusively(task: () => Promise<void>): Promise<void> {
     const started = (working?.then(task) ?? task())
@@ -273,12 +289,17 @@ export function createCheckService(
       if (assignment === current?.assignment) return;
       current = assignment === undefined || isDrop(assignment) ? undefined : begin(assignment);
     },
+    setUrgent(names) {
+      isUrgent = [name, ...config.fileNames].some((one) => names.includes(one));
+    },
     async step() {
       const state = current;
       if (state === undefined || working !== undefined) return;
       // An operator may change a paused server, so earlier results say nothing about it.
       if (pausedAs() !== undefined) requireNewTest(state);
-      if (state.findings.result !== 'passed' && !isLoaded(state)) state.idleSinceMs = clock.monotonic();
+      const overdue = findOverdueValues(state);
+      if (overdue.size > 0) void exclusively(() => restartAfterDeadline(state, overdue));
+      else if (state.findings.result !== 'passed' && !isLoaded(state)) state.idleSinceMs = clock.monotonic();
       // A slow command must not delay the other services.
       else void exclusively(() => work(state));
     },

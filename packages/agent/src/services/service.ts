@@ -41,6 +41,8 @@ export type ProbedService = NonNullable<AgentProbeAnswer['services']>[number];
 export interface Service {
   readonly config: ServiceTokenFile | CheckedServer;
   hold(assignments: ReadonlyMap<string, Assignment>): void;
+  /** Sets the names that the hub lists in `urgentRestart`. */
+  setUrgent?(names: readonly string[]): void;
   /** Opens the sockets, reads the access log and starts a probe, each if it is due. */
   step(): Promise<void>;
   /** The monotonic time from which `step` starts the first probe of a new revision. */

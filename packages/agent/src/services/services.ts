@@ -40,6 +40,8 @@ interface ServicesPorts extends ServicePorts {
 export interface Services {
   /** Sets the host's assignments. Every accepted version must already be on disk. */
   readonly hold: (assignments: ReadonlyMap<string, Assignment>) => void;
+  /** Sets the token files and checks whose programs may accept a version after its deadline. */
+  readonly setUrgent?: (names: readonly string[]) => void;
   readonly configure: (tokenFiles: readonly TokenFileConfig[], checks?: readonly CheckConfig[]) => void;
   readonly reports: ReportsPort;
   readonly status: () => readonly ServiceStatus[];
@@ -179,6 +181,9 @@ export function createServices(
       assignments = next;
       for (const service of services) service.hold(next);
       isWriteDue = true;
+    },
+    setUrgent(names) {
+      for (const service of services) service.setUrgent?.(names);
     },
     configure: (tokenFiles, checks = []) => {
       wanted = servicesOf(tokenFiles, checks);

@@ -265,7 +265,7 @@ export const heartbeatAnswer = Type.Object({
   sendPods: Type.Optional(Type.Boolean()),
   /** Token files whose programs this host may restart now. */
   restart: Type.Optional(Type.Array(name())),
-  /** The part of `restart` whose programs may accept a revoked token, so they restart even if their drain fails. */
+  /** The token files and checks whose programs may accept a revoked token, so they restart even if their drain fails. */
   urgentRestart: Type.Optional(Type.Array(name())),
   /** The ids of the programs that may restart now. Absent before 0.5. */
   turns: Type.Optional(Type.Array(name())),

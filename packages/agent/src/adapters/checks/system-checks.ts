@@ -7,4 +7,5 @@ export const systemChecks: CheckPorts = {
   run: async (...args) => (await import('./run-check.ts')).runCheck(...args),
   readMetric: async (...args) => (await import('./read-metric.ts')).readMetric(...args),
   currentRunOf: async (unit) => (isComposeUnit(unit) ? '' : systemd.glance(unit)),
+  restart: async (unit) => (await import('./restart-now.ts')).restartNow(unit),
 };

@@ -96,6 +96,7 @@ export async function createSystemServices(
     update: (next) => {
       state = next;
       hold(assignmentsInUse(next));
+      services.setUrgent?.(next.urgentRestart ?? []);
     },
     run: async (signal) => {
       await run(signal);

@@ -29,7 +29,7 @@ export function readCheckEntries({ dropIns }: AgentSetup): CheckEntry[] {
   });
 }
 
-/** Returns the checks of the secrets that a unit gets by a reload. No connection lists those, so the agent never restarts it for them. */
+/** Returns the checks of the secrets that a unit gets by a reload. No connection lists those, so no planned rotation restarts it. */
 export function listReloadedChecks(setup: AgentSetup, unit: string, connections: readonly Connection[]): CheckConfig[] {
   const restarted = connections.find((one) => one.unit === unit)?.secrets ?? [];
   return readCheckEntries(setup)

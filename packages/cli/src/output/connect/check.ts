@@ -17,6 +17,8 @@ const CALLERS_UNSEEN =
   'Without --usage-metric, nothing shows who still sends the old version to this server. Rotations wait in observe until you accept the risk usage_unreported.';
 const WRONG_VALUES =
   'Each rotation sends two values that the server should reject: one before any caller switches, and the old version at the end.';
+const DEADLINE_RESTART =
+  'If it still accepts the old version after a deadline, such as that of a leak, it restarts once.';
 
 /** Adds the check to the description of the program. */
 export function withCheck(plan: Plan, check: CheckPlan, program: Description, view: View): Description {
@@ -24,7 +26,7 @@ export function withCheck(plan: Plan, check: CheckPlan, program: Description, vi
   const { secret, healthOnly, usageMetric, metricsUrl } = entry.config;
   const name = subject.unitId ?? 'the server';
   const lines = [
-    ...(trial === undefined ? [] : describeTrial(plan, name, trial)),
+    ...(trial === undefined ? [] : describeTrial(plan, subject.unitId, trial)),
     ...(healthOnly
       ? [HEALTH_ONLY]
       : [
@@ -43,7 +45,8 @@ export function withCheck(plan: Plan, check: CheckPlan, program: Description, vi
   };
 }
 
-function describeTrial(plan: Plan, name: string, trial: SecondaryTrial): string[] {
+function describeTrial(plan: Plan, unit: string | undefined, trial: SecondaryTrial): string[] {
+  const name = unit ?? 'the server';
   const { secondary, trialPath, path } = trial;
   const isSelfLoading = plan.kind === 'files' && String(plan.settings['reload_command']) === NO_RELOAD;
   const load =
@@ -60,7 +63,10 @@ function describeTrial(plan: Plan, name: string, trial: SecondaryTrial): string[
   return [
     `During a rotation, the second accepted version goes into ${location}.`,
     ...(plan.kind === 'files'
-      ? [`Rotations ${isSelfLoading ? 'do not reload or' : `reload ${name}, and never`} restart it.`]
+      ? [
+          `Planned rotations ${isSelfLoading ? 'do not reload or' : `reload ${name}, and never`} restart it.`,
+          ...(unit === undefined ? [] : [DEADLINE_RESTART]),
+        ]
       : []),
     `To prove that now, Rollcall puts a random trial token there, ${load}, and removes the token. The server should reject up to three more values.`,
     ...(secondary.kind === 'list'

@@ -39,19 +39,28 @@ export function grantRestarts(
     .then(answer);
 }
 
-/** Returns names of token files. Reads only this host's state and the cache, so no other host can delay the restart. */
-function listUrgentRestarts(hub: Using<'evidence'>, entry: HostEntry, { tokenFiles = [] }: HeartbeatBody): string[] {
-  return tokenFiles.flatMap(({ name, secret, state, revision }) => {
+/**
+ * Returns the names of the token files and checks whose programs may accept a version after its deadline. Reads only this
+ * host's state and the cache, so no other host can delay the restart.
+ */
+function listUrgentRestarts(hub: Using<'evidence'>, entry: HostEntry, body: HeartbeatBody): string[] {
+  const { tokenFiles = [], services = [] } = body;
+  const isOverdue = (secret: string, accept: readonly number[], mayAccept: readonly number[]): boolean => {
+    const facts = { accept, mayAccept, versions: hub.secrets.versions(secret), rotation: hub.secrets.rotation(secret) };
+    return skipsRestartQueue(facts, hub.clock.now());
+  };
+  const files = tokenFiles.filter(({ secret, state, revision }) => {
     const assignment = assignmentOf(entry, secret);
-    if (assignment?.wanted === undefined) return [];
+    if (assignment?.wanted === undefined) return false;
     // An outdated file gets its delivery in the same response, so the restart needs no further heartbeat.
-    if (state !== 'unreloaded' && revision === assignment.wanted.revision) return [];
-    const facts = {
-      accept: assignment.wanted.accept,
-      mayAccept: versionsOnHost(hub, entry, assignment),
-      versions: hub.secrets.versions(secret),
-      rotation: hub.secrets.rotation(secret),
-    };
-    return skipsRestartQueue(facts, hub.clock.now()) ? [name] : [];
+    if (state !== 'unreloaded' && revision === assignment.wanted.revision) return false;
+    return isOverdue(secret, assignment.wanted.accept, versionsOnHost(hub, entry, assignment));
   });
+  // A check shows that a reload has had no effect. A host that only loses the secret leaves its server's files as they are.
+  const checks = services.filter(({ secret, check, probe }) => {
+    if (check === undefined || probe === null) return false;
+    const accept = assignmentOf(entry, secret)?.wanted?.accept ?? [];
+    return accept.length > 0 && isOverdue(secret, accept, probe.accepts);
+  });
+  return [...files, ...checks].map(({ name }) => name);
 }

@@ -57,6 +57,20 @@ it('marks a restart as urgent from the deadline, also for the host that has the 
     expect(await answerTo(hostile, failing)).toMatchObject({ restart: ['api'], urgentRestart: ['api'] });
 });
 
+it('marks a check as urgent if its server accepts a version after the deadline', async () => {
+  const listUrgent = async (accepts: number[]) => {
+    const { revision = 0 } = honest.tokens.get('fleet') ?? {};
+    const at = new Date(hub.clock.now()).toISOString();
+    const probe = { secret: 'fleet', revision, accepts, refuses: [], randomRefused: true, at };
+    const services = [{ name: 'api-check', secret: 'fleet', check: 'two_versions', probe, usage: null }];
+    return (await honest.heartbeat(hub, { body: { tokenFiles: [], services }, tokens: [] })).urgentRestart ?? [];
+  };
+  await start('leak', hub.clock.now() + HOUR_MS);
+  expect(await listUrgent([1])).toEqual([]);
+  await pass(HOUR_MS);
+  expect([await listUrgent([1]), await listUrgent([2])]).toEqual([['api-check'], []]);
+});
+
 it.each(['leak', 'planned'] as const)('restarts without a turn from the deadline of a %s rotation', async (reason) => {
   await start(reason, hub.clock.now() + HOUR_MS);
   await pass(HOUR_MS - 1);
