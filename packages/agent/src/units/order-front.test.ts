@@ -122,6 +122,13 @@ it('never restarts a server whose first reload exits with an error, and continue
   expect([host.switchTo(2), host.memory.state.name, host.run]).toEqual(['write 2,reload', 'idle', 1]);
 });
 
+it('restarts that server after its repair if it turns out to ignore reloads', () => {
+  const host = hostWith({ isMisconfigured: true, followsReload: false });
+  expect(host.switchTo(2)).toBe('write 2,reload,write 1,reload');
+  Object.assign(host, { isMisconfigured: false, hasReloadFailed: false });
+  expect([host.switchTo(2), host.version]).toEqual(['write 2,reload,restart', 2]);
+});
+
 it('does not restart that server either when its front can no longer prove a reload', () => {
   const host = hostWith({ isMisconfigured: true });
   host.switchTo(2);

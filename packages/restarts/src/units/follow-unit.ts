@@ -159,7 +159,14 @@ function runEngine(before: UnitMemory, input: UnitInput): UnitStep {
 function recordOutcome(memory: UnitMemory, outcome: Outcome<Stamps> | undefined): UnitMemory {
   const { run } = memory;
   if (outcome?.is !== 'healthy' || run === undefined) return memory;
-  const reloaded = outcome.method === 'reload' && { loaded: { ...run.loaded, ...outcome.written }, hasReloaded: true };
+  // The rollback of a failed reload keeps the run on its version, so it does not show that reloads work.
+  const hasNewVersion = Object.entries(outcome.written).some(
+    ([name, file]) => file.holding !== run.loaded[name]?.holding,
+  );
+  const reloaded = outcome.method === 'reload' && {
+    loaded: { ...run.loaded, ...outcome.written },
+    hasReloaded: run.hasReloaded === true || hasNewVersion,
+  };
   return { ...memory, run: { ...run, hasStayedUp: true, ...reloaded }, restartMs: outcome.tookMs };
 }
 
