@@ -94,6 +94,7 @@ function failAttempt<Versions>(
     of,
     cause: goal.describeFailure?.(phrase, baseline.versions) ?? phrase,
     program: of === 'restart' ? 'down' : survivorOf(observation),
+    run: observation.facts.invocation,
     target: goal.target,
     count,
     retryAtMs: observation.nowMs + retryDelayMs(count),
@@ -116,7 +117,8 @@ function failRollback<Versions>(
   observation: Observation,
   goal: Goal<Versions>,
 ): Transition<Versions> {
-  const { baseline, failure: first } = attempt;
+  const { baseline } = attempt;
+  const first: Failure = { ...attempt.failure, run: observation.facts.invocation };
   const cause = `${first.cause}, and does not work with the previous one either`;
   // A front must never be what keeps its server down, so the first such failure is retried at once with a closed port.
   const wasHeld = observation.front !== undefined && holdsRequests(first, goal.needsClosedPort);

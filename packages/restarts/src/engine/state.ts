@@ -78,6 +78,8 @@ export interface Failure {
    * With `misconfigured`, the program still runs, but its reload fails, so it would not survive a restart.
    */
   readonly program: 'down' | 'running' | 'misconfigured';
+  /** The run that the last failed step has left behind. If it stays up, that does not mean that someone has repaired the program. */
+  readonly run?: string | undefined;
   /** Identifies the versions that the attempt wanted, and counts the failures with those. */
   readonly target: string;
   readonly count: number;

@@ -25,6 +25,15 @@ describe('a tied unit', () => {
     expect(host.memory.state.name).toBe('idle');
   });
 
+  it.each([
+    ['after a rollback', [1, 2], 'write 2,try-restart,write 1,restart', 'write 2,restart,write 1,restart'],
+    ['if no rollback is possible', [2], 'write 2,try-restart', 'restart'],
+  ])('does not shorten the pauses between retries while it stays down, %s', (_title, accepted, attempt, retry) => {
+    const host = hostWith({ isProxyBroken: true }).withProxy();
+    expect(host.pass(55, { wanted: 2, accepted })).toBe(attempt);
+    expect(host.pass(240)).toBe(retry);
+  });
+
   it('starts again after the rollback of a version that did not start', () => {
     const host = hostWith({ failsWith: 2 }).withProxy();
     expect([host.pass(30, { wanted: 2 }), host.loaded, host.proxy?.state]).toEqual([

@@ -26,7 +26,8 @@ function trackRepair(last: UnitMemory, memory: UnitMemory, input: UnitInput): Un
   if (state.name !== 'failed' || run?.hasStayedUp !== true) return memory;
   if (state.baseline.activity.hasProcesses && activity?.hasProcesses === false) return memory;
   const baseline = withoutStoppedUnits(state.baseline, input);
-  const isNewRun = last.run?.invocation !== run.invocation || !last.run.hasStayedUp;
+  const hasJustStayedUp = last.run?.invocation !== run.invocation || !last.run.hasStayedUp;
+  const isNewRun = hasJustStayedUp && run.invocation !== state.failure.run;
   const isCurrent = files.every((file) => file.holding === file.wanted && hasLoaded(memory, file));
   const listens = findMissingActivity({ ...baseline.activity, hasProcesses: false }, activity) === undefined;
   if (isCurrent && (listens || isNewRun) && areTiedUnitsUp(baseline, input)) return { ...memory, state: IDLE };
