@@ -51,7 +51,8 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const writes = state === 'unreloaded' ? undefined : inFile.writes;
     const isStuck = problem !== undefined && problem !== 'store_record_unusable';
     const [accepted, isUrgent] = [acceptedOf(secret), grants.urgent.includes(name)];
-    return { name, path, secret, holding, writes, wanted, accepted, isStuck, isUrgent };
+    const isLost = problem === 'managed_file_no_copy';
+    return { name, path, secret, holding, writes, wanted, accepted, isStuck, isLost, isUrgent };
   }
 
   function know(file: UnitFile): KnownFile | undefined {

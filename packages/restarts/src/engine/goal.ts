@@ -15,6 +15,8 @@ export interface Goal<Versions> {
   isWritten(rollbackTo: Versions | undefined, isStopped: boolean): boolean;
   /** Returns whether the files can return to these versions, and whether that would change them. */
   canRollBack(to: Versions): boolean;
+  /** Returns a phrase if the new run has damaged a file that changed since `baseline`. The attempt then fails, even if that run is healthy. */
+  findDamage?(baseline: Versions): string | undefined;
   /** Turns a phrase such as `exited with status 1` into the cause of a failure. By default, the phrase is the cause. */
   describeFailure?(phrase: string, baseline: Versions): string;
   /** The program starts only while its port is closed, so its front does not hold requests. */

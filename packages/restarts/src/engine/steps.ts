@@ -203,8 +203,11 @@ function verify<Versions>(
   const health = testHealth(step, attempt.baseline, observation, goal.timings);
   if (health.is === 'stopped') return health;
   if (health.is === 'failed') return { ...health, of: 'restart' };
-  if (health.is === 'healthy')
+  if (health.is === 'healthy') {
+    const damage = goal.findDamage?.(attempt.baseline.versions);
+    if (damage !== undefined) return { is: 'failed', of: 'restart', cause: damage };
     return { is: 'healthy', method: 'restart', written, tookMs: Math.ceil(health.readyAtMs - askedAtMs) };
+  }
   const { to, readyAtMs } = health;
   if (to === undefined) return { is: 'waiting', step };
   return { is: 'waiting', step: { name: 'verifying', from, tiedFrom, askedAtMs, written, to, readyAtMs } };

@@ -72,6 +72,24 @@ describe('a program that saves its configuration when it stops', () => {
   });
 });
 
+describe('a program that replaces the new secret in its file with a hash', () => {
+  const LOST = { isLost: true, isStuck: true };
+
+  it('fails its restart, and does not restart again until the file is repaired', () => {
+    const host = hostWith();
+    expect(host.pass(3, { wanted: 2 })).toBe('write 2,try-restart');
+    expect([host.pass(7_200, LOST), host.cause]).toEqual(['', expect.stringContaining('removed the secret')]);
+    host.pass(5, { isLost: false, isStuck: false });
+    expect(host.memory.state.name).toBe('idle');
+  });
+
+  it('is not blamed for a file that loses the secret after the restart has passed', () => {
+    const host = hostWith();
+    host.pass(60, { wanted: 2 });
+    expect([host.pass(60, LOST), host.memory.state.name]).toEqual(['', 'idle']);
+  });
+});
+
 describe('a drain command', () => {
   it('delays the write and the restart until it succeeds', () => {
     const host = hostWith({ drain: RUNNING });

@@ -85,6 +85,8 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
   const due = files.filter((file) => failure !== undefined || isBehind(memory, file));
   const isUrgent = due.some((file) => file.isUrgent);
   if (due.length === 0 || !(hasTurn || isUrgent)) return false;
+  // No retry can give the program a version that is not in its file.
+  if (failure !== undefined && hasProcess(facts) && !isUrgent && files.some(({ isLost }) => isLost)) return false;
   const mayInterruptStart = facts.state === 'starting' && (isUrgent || failure !== undefined);
   const isBusy = (facts.isQueued && !mayInterruptStart) || facts.state === 'stopping';
   if (isBusy || peers.some(({ isRestoringFiles }) => isRestoringFiles)) return false;

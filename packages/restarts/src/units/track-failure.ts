@@ -28,7 +28,7 @@ function trackRepair(last: UnitMemory, memory: UnitMemory, input: UnitInput): Un
   const baseline = withoutStoppedUnits(state.baseline, input);
   const hasJustStayedUp = last.run?.invocation !== run.invocation || !last.run.hasStayedUp;
   const isNewRun = hasJustStayedUp && run.invocation !== state.failure.run;
-  const isCurrent = files.every((file) => file.holding === file.wanted && hasLoaded(memory, file));
+  const isCurrent = files.every((file) => file.holding === file.wanted && !file.isLost && hasLoaded(memory, file));
   const listens = findMissingActivity({ ...baseline.activity, hasProcesses: false }, activity) === undefined;
   if (isCurrent && (listens || isNewRun) && areTiedUnitsUp(baseline, input)) return { ...memory, state: IDLE };
   const isReloadRepaired = state.failure.program === 'misconfigured' && !facts.hasReloadFailed;

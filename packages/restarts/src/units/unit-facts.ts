@@ -57,6 +57,8 @@ export interface UnitFile extends FileStamp {
   readonly accepted: readonly number[];
   /** The file cannot take another version now. */
   readonly isStuck: boolean;
+  /** The file no longer contains a version that the agent knows. */
+  readonly isLost?: boolean | undefined;
   /** A deadline has passed, so the restart needs no turn. */
   readonly isUrgent: boolean;
   /** Known only for a file that the agent has not seen with this unit before. */

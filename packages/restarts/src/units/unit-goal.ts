@@ -6,6 +6,8 @@ import type { UnitFile } from './unit-facts.ts';
 import { type ByFile, byFile, hasLoaded, type Stamps, stampsOf, type UnitMemory } from './unit-memory.ts';
 import type { UnitInput } from './unit-observation.ts';
 
+const REMOVED = 'removed the secret from its file, perhaps to store a hash instead';
+
 /** Returns the goal of a unit at this observation. */
 export function goalOf(memory: UnitMemory, input: UnitInput): Goal<Stamps> {
   const { facts, files, startTimeoutMs } = input;
@@ -25,6 +27,8 @@ export function goalOf(memory: UnitMemory, input: UnitInput): Goal<Stamps> {
       return files.every(isReady) && !(facts.hasContainers && facts.isQueued);
     },
     canRollBack: (to) => files.some((file) => rollbackHoldingOf(to, file) !== file.holding),
+    findDamage: (baseline) =>
+      files.some(({ name, holding, isLost }) => isLost && holding !== baseline[name]?.holding) ? REMOVED : undefined,
     describeFailure(phrase, baseline) {
       const changed = files.find(({ name, holding }) => holding !== baseline[name]?.holding) ?? files[0];
       return `with version ${versionIn(changed?.holding ?? 0)}, it ${phrase}`;
