@@ -51,7 +51,7 @@ import { withoutRunningFront } from './plan/plan-front.ts';
 import { planPlaces } from './plan/plan-places.ts';
 import { type PlainPlan, planPlain } from './plan/plan-plain.ts';
 import { planWrapper, type WrapperPlan } from './plan/wrapper/plan-wrapper.ts';
-import { proveFiles } from './prove/prove-files.ts';
+import { proveFiles, watchHashedFiles } from './prove/prove-files.ts';
 import { type Proven, provePlain } from './prove/prove-plain.ts';
 import { type Baseline, findExposed, proveWrapper, readBaseline } from './prove/prove-wrapper.ts';
 import { tryReload } from './prove/try-reload.ts';
@@ -202,12 +202,16 @@ async function changeAndProvePlain(
   const { setup, to, files, front } = plan;
   await manageFiles(context, setup, files, added);
   if (front !== undefined) await startFront(context, setup, front);
+  const assertNoHashRewritten = await watchHashedFiles(context, plan.unit.id, files);
   const proven = await provePlain(context, setup, plan, async () => {
     await undoFiles(context, setup, plan, added);
     await undoLines?.();
   });
   // A unit that has just lost its wrapper cannot get it back here.
-  if (proven.hasRestarted && !plan.from?.isWrapped) await proveFiles(context, setup, plan.unit.id, [...added.keys()]);
+  if (proven.hasRestarted && !plan.from?.isWrapped) {
+    await proveFiles(context, setup, plan.unit.id, [...added.keys()]);
+    await assertNoHashRewritten();
+  }
   // Only a proven unit may take part in a rotation.
   await putConnection(context, setup, to);
   return proven;
