@@ -20,6 +20,7 @@ const UNITS: Readonly<Record<string, readonly string[]>> = {
     `ExecStart=sh -c 'test -e /srv/typo || exec setsid -f sleep 1h'`,
   ],
   hashing: [`ExecStart=sh -c '! test -e /srv/hash || echo PASSWORD=hashed > /etc/hashing.conf; exec sleep 1h'`],
+  saving: ['ExecStart=sleep 1h', `ExecStop=sh -c '! test -e /srv/save || sed -i "" /etc/saving.conf'`],
 };
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
@@ -86,5 +87,15 @@ describe.skipIf(!canBootMachines)('an active unit', { timeout: 600_000, concurre
     await expect(machine.run(connect)).rejects.toThrow('managed_file_no_copy');
     await machine.run('systemctl is-active hashing; ! rollcall agent status | grep hashing.conf');
     await machine.run(`${write}; rm /srv/hash; ${connect}`);
+  });
+
+  it('is not connected if it rewrites a file whose secret is a password hash', async () => {
+    const connect = `${CONNECT} saving /etc/saving.conf`;
+    await machine.run(`echo 'PASSWORD={${first('saving')}Ab3dEf7h' > /etc/saving.conf; touch /srv/save
+      rollcall secret import saving --env-file /etc/saving.conf --variable PASSWORD --format keep`);
+    await eventually('rollcall agent status | grep -w saving');
+    await expect(machine.run(connect)).rejects.toThrow('managed_file_unsupported');
+    await machine.run('systemctl is-active saving; ! rollcall agent status | grep saving.conf');
+    await machine.run(`rm /srv/save; ${connect}`);
   });
 });
