@@ -30,6 +30,8 @@ import type { RunResult } from './run.ts';
 import { NO_SCRIPT, type Script } from './scripts/script.ts';
 import { runTurnover } from './turnover/scenario.ts';
 import { turnoverScripts } from './turnover/scripts.ts';
+import { runConnectedUnits } from './units/scenario.ts';
+import { unitScripts } from './units/scripts.ts';
 import { runWakeups } from './wakeups/scenario.ts';
 
 interface Scenario {
@@ -62,6 +64,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   'lost-leak': define(runLostLeak),
   rehearsals: define(runRehearsals),
   restarts: define(runRestarts, restartScripts),
+  units: define(runConnectedUnits, unitScripts),
   keys: define(runKeys, keyScripts),
   'key-commands': define(runKeyCommands),
   'key-absences': define(runKeyAbsences, keyAbsenceScripts),

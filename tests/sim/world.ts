@@ -232,6 +232,7 @@ export class World {
   }
 
   afterStep(): void {
+    for (const { onEveryStep } of this.checks) if (onEveryStep !== undefined) this.#examine(() => onEveryStep(this));
     for (const { hub } of this.replicas)
       if (hub !== undefined) for (const check of this.checks) this.#examine(() => check.onStep?.(this, hub));
   }

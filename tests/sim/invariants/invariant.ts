@@ -38,6 +38,8 @@ export interface Check {
   /** A caller got a response from the hub or from the listener of a host. */
   readonly onCalled?: (world: World, call: Call, status: number) => void;
   readonly onStep?: (world: World, hub: Hub) => void;
+  /** Unlike `onStep`, it also runs while the hub is down. */
+  readonly onEveryStep?: (world: World) => void;
 }
 
 export type Guarantee =

@@ -7,6 +7,7 @@ import type { DiskOperation } from '../machines/disk.ts';
 import type { Integration } from '../machines/service.ts';
 import type { Subject } from '../replicas/scenario.ts';
 import type { TokenKnobs } from '../token-knobs.ts';
+import type { ServiceChoices } from '../units/services.ts';
 
 export interface Choices {
   // Several scenarios
@@ -81,6 +82,8 @@ export interface Choices {
   readonly budget?: string;
   /** Of each service. */
   readonly instances?: number;
+  // units
+  readonly service?: ServiceChoices;
   // keys
   /** How the first re-encryptions end. */
   readonly reencryptions?: readonly ('succeeded' | 'failed' | 'missed data')[];

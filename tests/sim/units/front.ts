@@ -1,0 +1,190 @@
+/**
+ * A front beside a unit. It follows the real decisions of `follow-order.ts` in the same way as `adapters/divert/beside.ts`,
+ * and replaces the sockets and probes with the state of the fake process.
+ */
+
+import {
+  afterSilence,
+  afterStall,
+  duringTrial,
+  fatesOf,
+  findRefused,
+  isAnswerCurrent,
+  isReloading,
+  isSpent,
+  nextAction,
+  replaces,
+  type Served,
+  toldVersion,
+  type View,
+} from '@rollcall/run/internal/front-decisions';
+import type { FrontState, Order } from '@rollcall/run/internal/fronts';
+import type { World } from '../world.ts';
+import type { Unit } from './unit.ts';
+
+/** The flags `--hold`, `--hold --on-demand` and `--listen`. */
+export type FrontKind = 'hold' | 'on demand' | 'listen';
+
+/** What happens to a request that arrives now. `direct`: the kernel passes it to the server's own port. */
+export type Treatment = 'forwarded' | 'held' | 'direct' | 'refused';
+
+/** The default of `--hold-timeout`. */
+export const HOLD_TIMEOUT_MS = 90_000;
+const LONGEST_REQUEST_MS = 4_000;
+const URGENT_DRAIN_MS = 2_000;
+/** While an order can lapse, the front looks at least this often. */
+const LOOK_MS = 2_000;
+
+export class FakeFront {
+  /** Differs between the runs of one front. */
+  readonly invocation: string;
+  /** When the requests that the front has forwarded are all answered. */
+  answeredAtMs = 0;
+  /** Since when it has been holding requests. */
+  holdsSinceMs: number | undefined;
+  readonly #world: World;
+  readonly #server: Unit;
+  readonly #kind: FrontKind;
+  readonly #secret: string | undefined;
+  #order: { readonly given: Order; readonly atMs: number; readonly sinceMs: number } | undefined;
+  #heardAtMs: number;
+  #isTrial: boolean;
+  #hasEnded = false;
+  #isServerGone = false;
+  #isForwarding = false;
+  #isProven = false;
+  #served: Served | undefined;
+  /** A drain or a probe is in progress. */
+  #isBusy = false;
+  #nextLookAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(world: World, server: Unit, kind: FrontKind, secret: string | undefined) {
+    this.invocation = String(world.scheduler.steps);
+    this.#world = world;
+    this.#server = server;
+    this.#kind = kind;
+    this.#secret = kind === 'listen' ? secret : undefined;
+    this.#heardAtMs = world.scheduler.nowMs;
+    this.#isTrial = kind === 'on demand';
+    this.notice();
+  }
+
+  /** A front on demand exits when it is no longer needed. */
+  get hasEnded(): boolean {
+    const silentMs = this.#world.scheduler.nowMs - this.#heardAtMs;
+    this.#hasEnded ||= this.#kind === 'on demand' && isSpent(this.#view().order, silentMs);
+    return this.#hasEnded;
+  }
+
+  get treatment(): Treatment {
+    const { present } = fatesOf({
+      role: this.#kind === 'listen' ? 'guards' : 'holds',
+      isAside: this.#isTrial || this.#order?.given.step === 'leave',
+      server: this.#isServerGone ? 'gone' : 'expected',
+      hasDisabledVersion: false,
+      isStopping: this.hasEnded,
+    });
+    if (present !== 'divert') return present === 'pass' ? 'direct' : 'refused';
+    return this.#isForwarding ? 'forwarded' : 'held';
+  }
+
+  kill(): void {
+    this.#hasEnded = true;
+  }
+
+  follow(given: Order): FrontState | undefined {
+    if (this.hasEnded) return undefined;
+    const [last, atMs] = [this.#order, this.#world.scheduler.nowMs];
+    this.#heardAtMs = atMs;
+    const sinceMs = last?.given.step === given.step ? last.sinceMs : atMs;
+    if (replaces(given, this.#view().order)) this.#order = { given, atMs, sinceMs };
+    if (this.hasEnded) return {};
+    const view = this.#view();
+    const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(view)];
+    if (JSON.stringify(given) !== JSON.stringify(last?.given) || action !== 'keep') this.notice();
+    return {
+      secret: this.#secret,
+      ...(served && { serving: served.invocation, version: served.version }),
+      isProven: this.#isProven,
+      isWorse: findRefused(view) !== undefined,
+      ...((action === 'wait' || action === 'end_streams') && { drained: given.invocation }),
+      isDiverted: !this.#isTrial,
+      hasBypass: false,
+    };
+  }
+
+  /** The server or the order has changed, which the real front sees within 200 ms. */
+  notice(): void {
+    this.#lookIn(this.#world.dice.below(200));
+  }
+
+  #lookIn(ms: number): void {
+    const { scheduler } = this.#world;
+    const atMs = scheduler.nowMs + ms;
+    if (this.#nextLookAtMs <= atMs) return;
+    this.#nextLookAtMs = atMs;
+    scheduler.after(ms, 'a front looks', () => {
+      if (this.#nextLookAtMs !== atMs) return;
+      this.#nextLookAtMs = Number.POSITIVE_INFINITY;
+      if (!this.hasEnded && !this.#isBusy) this.#step();
+    });
+  }
+
+  #step(): void {
+    const { scheduler, dice } = this.#world;
+    const view = this.#view();
+    const action = nextAction(view);
+    this.#isServerGone = action === 'close';
+    if (action === 'close') this.holdsSinceMs = undefined;
+    if (action === 'pause' || action === 'drain') {
+      if (this.#isForwarding) this.answeredAtMs = scheduler.nowMs + dice.below(LONGEST_REQUEST_MS);
+      this.#isForwarding = false;
+      this.holdsSinceMs ??= scheduler.nowMs;
+      const limitMs = action === 'pause' ? 0 : view.order?.isUrgent ? URGENT_DRAIN_MS : LONGEST_REQUEST_MS;
+      this.#afterWork(Math.min(limitMs, Math.max(0, this.answeredAtMs - scheduler.nowMs)), () => {
+        this.#served = undefined;
+      });
+    } else if (action === 'find') this.#find(view);
+    else if ((view.order?.step ?? 'serve') !== 'serve') this.#lookIn(LOOK_MS);
+  }
+
+  #find(view: View): void {
+    const told = toldVersion(view);
+    const version = this.#secret === undefined ? undefined : this.#server.process?.versions.get(this.#secret);
+    // After a reload, only the new version counts.
+    if (this.#secret !== undefined && isReloading(view) && version !== told) {
+      this.#lookIn(LOOK_MS);
+      return;
+    }
+    this.#afterWork(this.#world.dice.below(500), () => {
+      if (!isAnswerCurrent(view, this.#view())) return;
+      this.#isProven = this.#secret !== undefined;
+      this.#served = { invocation: view.invocation, told, version, isProven: this.#isProven };
+      this.#isForwarding = true;
+      this.#isTrial = false;
+      this.holdsSinceMs = undefined;
+    });
+  }
+
+  #afterWork(ms: number, finish: () => void): void {
+    this.#isBusy = true;
+    this.#world.scheduler.after(ms, 'a front has drained or probed', () => {
+      this.#isBusy = false;
+      finish();
+      this.#lookIn(25);
+    });
+  }
+
+  #view(): View {
+    const { nowMs } = this.#world.scheduler;
+    const server = {
+      invocation: this.#server.runningInvocation,
+      isListening: this.#server.process?.state === 'listening',
+    };
+    const { given, atMs = 0, sinceMs = 0 } = this.#order ?? {};
+    const heard = given && afterSilence(given, nowMs - atMs, server, HOLD_TIMEOUT_MS);
+    const lasting = heard && afterStall(heard, nowMs - sinceMs, server, HOLD_TIMEOUT_MS);
+    const order = lasting && this.#isTrial ? duringTrial(lasting) : lasting;
+    return { ...server, order, secret: this.#secret, served: this.#served };
+  }
+}

@@ -1,0 +1,79 @@
+/** Draws the services of a run. */
+import type { World } from '../world.ts';
+import type { FrontKind } from './front.ts';
+import type { TieKind, UnitFile } from './unit.ts';
+
+export interface Service {
+  readonly name: string;
+  readonly unitFile: UnitFile;
+  /** A service without secrets is not connected. */
+  readonly secrets: readonly string[];
+  readonly budget: number;
+  readonly front: FrontKind | undefined;
+  /** The program writes the versions that it uses into its file when it stops. */
+  readonly savesAtStop: boolean;
+  readonly hasDrainCommand: boolean;
+}
+
+/** What a script can fix about the service `app`. It then has a port, a budget of one, and only the listed features. */
+export interface ServiceChoices {
+  readonly type?: UnitFile['type'];
+  readonly restartAfterMs?: number;
+  readonly front?: FrontKind;
+  readonly tie?: TieKind;
+  readonly savesAtStop?: true;
+  readonly hasDrainCommand?: true;
+}
+
+/** Returns the service `app`, and in some runs a service `proxy` that is tied to it. */
+export function drawServices({ dice, knobs }: World, secrets: readonly string[]): Service[] {
+  const fixed = knobs.choices.service;
+  const { type, restartAfterMs, front, tie, savesAtStop, hasDrainCommand } = fixed ?? {
+    type: dice.pick(['simple', 'notify'] as const),
+    restartAfterMs: dice.pick([undefined, 100, 5_000]),
+    front: dice.pick([undefined, undefined, 'hold', 'on demand', 'listen', 'listen'] as const),
+    tie: dice.chance(0.5) ? dice.pick(['Requires', 'BindsTo', 'PartOf'] as const) : undefined,
+    savesAtStop: dice.chance(0.15),
+    hasDrainCommand: dice.chance(0.2),
+  };
+  const hasPort = fixed !== undefined || front !== undefined || dice.chance(0.6);
+  const app: Service = {
+    name: 'app',
+    unitFile: {
+      name: 'app.service',
+      type: type ?? 'simple',
+      restartAfterMs,
+      canReload: front === 'listen' || dice.chance(0.5),
+      port: hasPort ? 8_100 : undefined,
+      // Without a port, nothing shows that a start is slow, so it must fit into the start timeout.
+      bootMs: fixed ? 2_000 : dice.pick([200, 2_000, hasPort ? 20_000 : 9_000]),
+      stopMs: fixed ? 1_000 : dice.pick([50, 1_000, 25_000]),
+    },
+    secrets,
+    budget: fixed === undefined && knobs.hosts > 2 && dice.chance(0.3) ? 2 : 1,
+    front,
+    savesAtStop: savesAtStop === true,
+    hasDrainCommand: hasDrainCommand === true,
+  };
+  if (tie === undefined) return [app];
+  const isConnected = fixed === undefined && dice.chance(0.3);
+  const proxy: Service = {
+    name: 'proxy',
+    unitFile: {
+      name: 'proxy.service',
+      type: dice.pick(['simple', 'notify'] as const),
+      restartAfterMs: dice.pick([undefined, 5_000]),
+      canReload: true,
+      port: 8_180,
+      bootMs: dice.pick([200, 2_000]),
+      stopMs: dice.pick([50, 5_000]),
+      tie: { kind: tie, to: app.unitFile.name },
+    },
+    secrets: isConnected ? secrets.slice(-1) : [],
+    budget: app.budget,
+    front: isConnected ? dice.pick([undefined, 'hold', 'on demand'] as const) : undefined,
+    savesAtStop: false,
+    hasDrainCommand: false,
+  };
+  return [app, proxy];
+}

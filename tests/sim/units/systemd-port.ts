@@ -1,0 +1,64 @@
+/** The agent's `Systemd` port for a fake host. A call that starts a process takes time before and after its effect. */
+import type { Systemd } from '@rollcall/agent/internal/simulator';
+import type { World } from '../world.ts';
+import type { UnitHost } from './host.ts';
+import { showUnit } from './show-unit.ts';
+import type { Unit } from './unit.ts';
+
+/** `onCall` runs at each call that starts a process. */
+export function createSystemdPort(world: World, host: UnitHost, onCall: () => void): Systemd {
+  const { scheduler, dice } = world;
+  const { systemd, machine } = host;
+  const wallOffsetMs = (): number => machine.clock.now() - scheduler.nowMs;
+  const unitOf = (name = ''): Unit => systemd.units.get(name) as Unit;
+  const serverOf = (front: string) => host.instances.find(({ frontUnit }) => frontUnit === front);
+
+  async function run<Result>(what: string, act: () => Result): Promise<Result> {
+    onCall();
+    const latencyMs = (): number => dice.below(dice.chance(0.02) ? 1_000 : 20);
+    await scheduler.park(what, latencyMs());
+    const result = act();
+    await scheduler.park(`${what} exits`, latencyMs());
+    return result;
+  }
+
+  return {
+    uptimeMs: () => scheduler.nowMs - systemd.bootedAtMs,
+    bootId: () => `boot-${systemd.boots}`,
+    async glance(name) {
+      const front = serverOf(name)?.front;
+      return systemd.units.get(name)?.runningInvocation ?? (front?.hasEnded === false ? front.invocation : '');
+    },
+    show: (name) => run('systemctl show', () => showUnit(systemd, unitOf(name), wallOffsetMs())),
+    async readActivity({ Id }) {
+      await scheduler.park('reads a control group');
+      const { process, file } = unitOf(Id);
+      const listens = process?.state === 'listening' && file.port !== undefined;
+      return { addresses: listens ? [`0.0.0.0:${file.port}`] : [], hasProcesses: process !== undefined };
+    },
+    readEnding: ({ Id, Result }) =>
+      run('journalctl', () => ({
+        wasStopped: unitOf(Id).lastJob === 'stop',
+        exit: Result === 'exit-code' ? 'exited with status 1' : undefined,
+      })),
+    async request(verb, name) {
+      await run('systemctl reset-failed', () => systemd.resetFailed(unitOf(name)));
+      await run(`systemctl ${verb}`, () => {
+        world.record(`${host.name}: the agent requests ${verb} ${name}`);
+        world.coverage.note(`the agent requested ${verb}`);
+        // A shutdown's jobs cannot be replaced.
+        if (host.power === 'on') systemd.enqueue(verb, [unitOf(name)], 'rollcall');
+      });
+    },
+    async orderFront(front, order) {
+      await scheduler.park('orders a front');
+      return serverOf(front)?.front?.follow(order);
+    },
+    startFront: (front) => run('systemctl start', () => host.startFront(serverOf(front))),
+    async modifiedAtMs(path) {
+      const { file } = host.instances.find((one) => one.file.path === path) ?? {};
+      return file && wallOffsetMs() + file.modifiedAtMs;
+    },
+    runBeside: async () => 0,
+  };
+}
