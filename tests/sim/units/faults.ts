@@ -46,6 +46,11 @@ const faults = {
     appliesTo: ({ unit }) => unit.file.tie !== undefined,
     inject: (site, instance, lastsMs) => setForAWhile(site, instance, lastsMs, 'hasBrokenEdit', true),
   },
+  'a drain command misbehaves': {
+    appliesTo: ({ service }) => service.hasDrainCommand,
+    inject: (site, instance, lastsMs) =>
+      setForAWhile(site, instance, lastsMs, 'drainFault', site.world.dice.pick(['is slow', 'fails', 'hangs'] as const)),
+  },
   'a tool reverts a file': {
     appliesTo: isConnected,
     inject({ world }, { name, file, host }, lastsMs) {
@@ -105,7 +110,8 @@ function drawFault({ world }: UnitSite, instance: Instance): FaultName {
   return world.dice.weigh(faultNames, (name) => weigh(faults[name])) as FaultName;
 }
 
-function drawDefect({ world }: UnitSite, { unit: { file } }: Instance): { readonly kind: Defect } {
+function drawDefect({ world }: UnitSite, { unit: { file }, service }: Instance): { readonly kind: Defect } {
+  if (service.hasCheck && world.dice.chance(0.4)) return { kind: 'answers with errors' };
   const showsHang = file.port !== undefined || file.type === 'notify';
   return { kind: world.dice.pick(showsHang ? ['exits', 'crashes', 'hangs'] : ['exits', 'crashes']) };
 }

@@ -34,14 +34,17 @@ export class UnitHost {
     this.machine.integration = (...args) => startAgent(world, this, ...args);
     this.instances = services.map((service) => new Instance(world, service, this));
     this.systemd = new FakeSystemd(world, name, {
-      onStopping: (unit, process, cause) =>
-        observer.onStopping(this.instances.find((one) => one.unit === unit) as Instance, process, cause),
+      onStopping: (unit, process, cause) => observer.onStopping(this.instanceOf(unit.file.name), process, cause),
       onChange: () => {
         this.clocks?.units.notice();
         for (const { front } of this.instances) front?.notice();
       },
     });
     for (const { unit } of this.instances) this.systemd.units.set(unit.file.name, unit);
+  }
+
+  instanceOf(unit: string): Instance {
+    return this.instances.find((one) => one.unit.file.name === unit) as Instance;
   }
 
   /** A managed file has changed. */

@@ -19,7 +19,8 @@ export class Instance implements Program {
   hasBrokenEdit = false;
   /** A reload succeeds, and loads nothing. */
   ignoresReload = false;
-  drainFault: 'slow' | 'fails' | 'hangs' | undefined;
+  drainFault: 'is slow' | 'fails' | 'hangs' | undefined;
+  lastDrain: 'unfinished' | 'succeeded' | 'failed' | undefined;
   readonly #world: World;
 
   constructor(world: World, service: Service, host: UnitHost) {

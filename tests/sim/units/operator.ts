@@ -68,11 +68,11 @@ export function runSystemctl(site: UnitSite, verb: 'start' | 'stop' | 'restart',
   host.systemd.enqueue(verb, [unit], 'operator');
 }
 
-/** Restarts each unit that is down or hangs, but leaves a host alone while Rollcall is the reason for an outage there. */
+/** Restarts each unit that is down or broken, but leaves a host alone while Rollcall is the reason for an outage there. */
 export function repairUnits(site: UnitSite): void {
   for (const { instances } of site.hosts) {
     if (instances.some((one) => site.outages.open.has(one) || one.unit.job !== undefined)) continue;
-    const broken = instances.find(({ unit }) => unit.process === undefined || unit.process.defect === 'hangs');
+    const broken = instances.find(({ unit }) => unit.process === undefined || unit.process.defect !== undefined);
     if (broken !== undefined && broken.defect === undefined && !broken.hasBrokenEdit)
       runSystemctl(site, 'restart', broken);
   }

@@ -148,6 +148,22 @@ export const unitScripts: readonly Script<UnitSite>[] = [
     ],
   },
   {
+    name: 'commands',
+    ...SMALL,
+    choices: { secrets: [SECRET], service: { hasDrainCommand: true, hasCheck: true } },
+    cues: [
+      change('app', { drainFault: 'fails' }),
+      failWithNextVersion('answers with errors'),
+      rotate('planned'),
+      { until: 'a drain command fails' },
+      change('app', { drainFault: 'is slow' }),
+      { until: 'a drain command is slow' },
+      { until: "a unit's check failed" },
+      { until: "a unit's check passed" },
+      repair,
+    ],
+  },
+  {
     name: 'faults',
     knobs: { hosts: 3 },
     choices: { secrets: [SECRET], service: { restartAfterMs: 100, front: 'hold' } },

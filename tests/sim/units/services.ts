@@ -13,6 +13,7 @@ export interface Service {
   /** The program writes the versions that it uses into its file when it stops. */
   readonly savesAtStop: boolean;
   readonly hasDrainCommand: boolean;
+  readonly hasCheck: boolean;
 }
 
 /** What a script can fix about the service `app`. It then has a port, a budget of one, and only the listed features. */
@@ -23,18 +24,20 @@ export interface ServiceChoices {
   readonly tie?: TieKind;
   readonly savesAtStop?: true;
   readonly hasDrainCommand?: true;
+  readonly hasCheck?: true;
 }
 
 /** Returns the service `app`, and in some runs a service `proxy` that is tied to it. */
 export function drawServices({ dice, knobs }: World, secrets: readonly string[]): Service[] {
   const fixed = knobs.choices.service;
-  const { type, restartAfterMs, front, tie, savesAtStop, hasDrainCommand } = fixed ?? {
+  const { type, restartAfterMs, front, tie, savesAtStop, hasDrainCommand, hasCheck } = fixed ?? {
     type: dice.pick(['simple', 'notify'] as const),
     restartAfterMs: dice.pick([undefined, 100, 5_000]),
     front: dice.pick([undefined, undefined, 'hold', 'on demand', 'listen', 'listen'] as const),
     tie: dice.chance(0.5) ? dice.pick(['Requires', 'BindsTo', 'PartOf'] as const) : undefined,
     savesAtStop: dice.chance(0.15),
     hasDrainCommand: dice.chance(0.2),
+    hasCheck: dice.chance(0.25),
   };
   const hasPort = fixed !== undefined || front !== undefined || dice.chance(0.6);
   const app: Service = {
@@ -54,6 +57,7 @@ export function drawServices({ dice, knobs }: World, secrets: readonly string[])
     front,
     savesAtStop: savesAtStop === true,
     hasDrainCommand: hasDrainCommand === true,
+    hasCheck: hasCheck === true,
   };
   if (tie === undefined) return [app];
   const isConnected = fixed === undefined && dice.chance(0.3);
@@ -71,9 +75,11 @@ export function drawServices({ dice, knobs }: World, secrets: readonly string[])
     },
     secrets: isConnected ? secrets.slice(-1) : [],
     budget: app.budget,
-    front: isConnected ? dice.pick([undefined, 'hold', 'on demand'] as const) : undefined,
+    // The agent starts a front on demand only for a restart of that front's own unit.
+    front: isConnected ? dice.pick([undefined, 'hold', 'hold'] as const) : undefined,
     savesAtStop: false,
     hasDrainCommand: false,
+    hasCheck: false,
   };
   return [app, proxy];
 }

@@ -5,7 +5,7 @@ import { UnitHost } from './host.ts';
 import type { Instance } from './instance.ts';
 import { Outages } from './outages.ts';
 import { drawServices, type Service } from './services.ts';
-import { checkBudget, checkFailedReload } from './stop-checks.ts';
+import { checkBudget, checkDrain, checkFailedReload } from './stop-checks.ts';
 import type { Cause, Process } from './unit.ts';
 import { checkFinishedRotations, checkLeakDeadlines } from './version-checks.ts';
 
@@ -49,6 +49,7 @@ export class UnitSite {
       this.world.coverage.note(`a restart stopped a unit with ${instance.unit.file.tie?.kind}`);
     checkBudget(this.world, this.outages, outage);
     checkFailedReload(this.world, instance, process, outage);
+    checkDrain(this.world, instance, outage);
     this.fronts.onStopping(instance, outage);
   }
 }

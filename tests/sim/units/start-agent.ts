@@ -6,6 +6,7 @@ import {
   isStateConfirmed,
   runUnits,
   superviseBySystemd,
+  type UnitPorts,
   type Units,
 } from '@rollcall/agent/internal/simulator';
 import type { TokenFileConfig } from '@rollcall/protocol';
@@ -13,6 +14,7 @@ import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import { DIRECTORY } from '../machines/disk.ts';
 import type { StartIntegration } from '../machines/integration.ts';
 import type { World } from '../world.ts';
+import { DRAIN_TIMEOUT_MS, listChecks } from './commands.ts';
 import type { ConfigFile } from './config-file.ts';
 import type { UnitHost } from './host.ts';
 import { IdleClock } from './idle-clock.ts';
@@ -74,7 +76,13 @@ export function startAgent(
     },
   });
   const supervisor = superviseBySystemd(systemd, clock);
-  const unitPorts = { ...ports, clock: unitClock, systemd, supervisorOf: async () => supervisor };
+  const unitPorts: UnitPorts = {
+    ...ports,
+    clock: unitClock,
+    systemd,
+    supervisorOf: async () => supervisor,
+    checksOf: (unit) => listChecks(world, host.instanceOf(unit)),
+  };
   const units: Units = runUnits(unitPorts, files, durable.assignments, edits);
   units.configure(connected.map(toUnitConfig));
 
@@ -122,6 +130,7 @@ function toUnitConfig({ service, file, frontUnit }: Instance): UnitConfig {
     name: service.name,
     files: [file.path],
     maxUnavailable: String(service.budget),
+    ...(service.hasDrainCommand && { drain: 'wait-for-jobs', drainTimeoutMs: DRAIN_TIMEOUT_MS }),
     ...(service.front && { front: frontUnit }),
     ...(service.front === 'on demand' && { onDemand: true }),
   };

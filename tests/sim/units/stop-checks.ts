@@ -1,4 +1,4 @@
-/** Checks each stop of a process by Rollcall: it keeps to the restart budget, and spares a program whose reload has failed. */
+/** Checks each stop of a process by Rollcall: it keeps to the restart budget, waits for the drain command, and spares a program whose reload has failed. */
 import { Violation } from '../engine/scheduler.ts';
 import { applies } from '../exemptions.ts';
 import type { World } from '../world.ts';
@@ -24,4 +24,10 @@ export function checkFailedReload(world: World, instance: Instance, process: Pro
   if (!applies(world, 'failed reload', process.hasFailedReload ? deadline : undefined)) return;
   if (process.hasFailedReload)
     world.fail(new Violation('failed reload', `Rollcall stops ${instance.name}, although its last reload has failed`));
+}
+
+export function checkDrain(world: World, instance: Instance, { by, deadline, wasHealthy }: Outage): void {
+  if (!instance.service.hasDrainCommand || by !== instance || !wasHealthy || !applies(world, 'drain', deadline)) return;
+  if (instance.lastDrain !== 'succeeded')
+    world.fail(new Violation('drain', `Rollcall stops ${instance.name}, although its drain command has not succeeded`));
 }

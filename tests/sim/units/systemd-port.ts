@@ -1,8 +1,10 @@
 /** The agent's `Systemd` port for a fake host. A call that starts a process takes time before and after its effect. */
 import type { Systemd } from '@rollcall/agent/internal/simulator';
 import type { World } from '../world.ts';
+import { runDrain } from './commands.ts';
 import type { UnitHost } from './host.ts';
 import { showUnit } from './show-unit.ts';
+import type { Verb } from './systemd.ts';
 import type { Unit } from './unit.ts';
 
 /** `onCall` runs at each call that starts a process. */
@@ -20,6 +22,14 @@ export function createSystemdPort(world: World, host: UnitHost, onCall: () => vo
     const result = act();
     await scheduler.park(`${what} exits`, latencyMs());
     return result;
+  }
+
+  function queueJob(verb: Verb, name: string): Promise<void> {
+    return run(`systemctl ${verb}`, () => {
+      world.record(`${host.name}: the agent requests ${verb} ${name}`);
+      // The jobs of a shutdown cannot be replaced.
+      if (host.power === 'on') systemd.enqueue(verb, [unitOf(name)], 'rollcall');
+    });
   }
 
   return {
@@ -41,14 +51,22 @@ export function createSystemdPort(world: World, host: UnitHost, onCall: () => vo
         wasStopped: unitOf(Id).lastJob === 'stop',
         exit: Result === 'exit-code' ? 'exited with status 1' : undefined,
       })),
-    async request(verb, name) {
-      await run('systemctl reset-failed', () => systemd.resetFailed(unitOf(name)));
-      await run(`systemctl ${verb}`, () => {
-        world.record(`${host.name}: the agent requests ${verb} ${name}`);
-        world.coverage.note(`the agent requested ${verb}`);
-        // A shutdown's jobs cannot be replaced.
-        if (host.power === 'on') systemd.enqueue(verb, [unitOf(name)], 'rollcall');
-      });
+    // The same commands as in `adapters/units/systemd.ts`.
+    async request(verb, name, tied = []) {
+      world.coverage.note(`the agent requested ${verb}`);
+      for (const one of verb === 'reload' ? [name] : [name, ...tied])
+        await run('systemctl reset-failed', () => systemd.resetFailed(unitOf(one)));
+      await queueJob(verb, name);
+      if (verb === 'restart' || verb === 'start') for (const one of tied) await queueJob('start', one);
+    },
+    async runDrain(name, _script, limit) {
+      const outcome = await runDrain(world, host.instanceOf(name), limit);
+      onCall();
+      return outcome;
+    },
+    async readFile(path) {
+      await scheduler.park('reads a file');
+      return host.instances.find(({ file }) => file.path === path)?.file.content;
     },
     async orderFront(front, order) {
       await scheduler.park('orders a front');

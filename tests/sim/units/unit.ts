@@ -3,8 +3,8 @@
 /** Who has caused a job. `systemd` acts after a crash, and at a boot or shutdown. */
 export type Cause = 'rollcall' | 'operator' | 'systemd';
 
-/** `exits` before it is ready, `crashes` some seconds later, or `hangs` and never listens. */
-export type Defect = 'exits' | 'crashes' | 'hangs';
+/** `exits` before it is ready, `crashes` some seconds later, or `hangs` and never listens. Only a check notices the last one. */
+export type Defect = 'exits' | 'crashes' | 'hangs' | 'answers with errors';
 
 export type TieKind = 'Requires' | 'BindsTo' | 'PartOf';
 
