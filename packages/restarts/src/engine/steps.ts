@@ -29,6 +29,8 @@ export const URGENT_DRAIN_MS = 10_000;
 /** How long a stopped program waits for its files. Being down is worse than starting with the previous version. */
 export const WRITTEN_WITHIN_MS = 30_000;
 const RELOAD_FAILED = 'failed to reload, so check its configuration';
+/** For a program that runs after an interruption. Its front has received no orders meanwhile, and may serve it again. */
+const HOLD_AGAIN = { is: 'next', step: { name: 'holding', program: 'drained' } } as const;
 
 /** Returns what follows from one observation during `step`. */
 export function runStep<Versions>(step: Step<Versions>, context: Context<Versions>): StepResult<Versions> {
@@ -85,9 +87,7 @@ function stop<Versions>(
 ): StepResult<Versions> {
   const { facts, nowMs } = observation;
   if (facts.isQueued || facts.state === 'stopping') return { is: 'waiting', step };
-  const isStillRunning = hasProcess(facts) && !isNewRun(step.from, observation);
-  if (isStillRunning && step.interruptedBy !== undefined)
-    return { is: 'waiting', step: { ...step, interruptedBy: undefined }, request: 'stop' };
+  if (step.interruptedBy !== undefined && hasProcess(facts)) return HOLD_AGAIN;
   // If the program has refused to stop or has started again, the start that follows becomes a restart.
   const requested = { from: step.from, tiedFrom: step.tiedFrom, askedAtMs: nowMs };
   return { is: 'waiting', step: { name: 'writing', program: 'stopped', ...requested } };
@@ -115,6 +115,7 @@ function writeWhileStopped<Versions>(
   context: Context<Versions>,
 ): StepResult<Versions> {
   const { observation, goal } = context;
+  if (step.interruptedBy !== undefined && hasProcess(observation.facts)) return HOLD_AGAIN;
   const isOverdue = observation.nowMs - step.askedAtMs >= WRITTEN_WITHIN_MS;
   if (!isOverdue && !goal.isWritten(rollbackVersions(context), true)) return { is: 'waiting', step };
   if (hasProcess(observation.facts)) return requestStart('restart', context);
@@ -174,6 +175,9 @@ function restart<Versions>(step: StepNamed<Versions, 'restarting'>, context: Con
   const { observation } = context;
   const { facts, nowMs } = observation;
   const repeated = findLostRequest(step, context);
+  const wouldStopProgram = repeated !== undefined && repeated !== 'start' && hasProcess(facts);
+  if (wouldStopProgram && !areRequestsHeld(context))
+    return { is: 'next', step: { name: 'holding', program: repeated === 'try-restart' ? 'serving' : 'drained' } };
   if (repeated !== undefined)
     return { is: 'waiting', step: { ...step, interruptedBy: undefined, askedAtMs: nowMs }, request: repeated };
   const isDisabled = step.interruptedBy === 'boot' && facts.state === 'inactive' && !facts.isQueued;
