@@ -2,7 +2,7 @@
 import { Violation } from '../engine/scheduler.ts';
 import { applies } from '../exemptions.ts';
 import type { World } from '../world.ts';
-import { HOLD_TIMEOUT_MS } from './front.ts';
+import { DEFAULT_HOLD_TIMEOUT_MS } from './front.ts';
 import type { Instance } from './instance.ts';
 import type { Outage } from './outages.ts';
 import type { Process } from './unit.ts';
@@ -53,14 +53,16 @@ export class FrontCheck {
       const { treatment = 'direct', holdsSinceMs = Number.POSITIVE_INFINITY } = instance.front ?? {};
       if (treatment !== 'held' && instance.unit.isHealthy) this.#restarting.delete(instance);
       else if (treatment !== 'held') this.#fail(instance, `requests are ${treatment} before the server listens`);
-      else if (this.#world.scheduler.nowMs - holdsSinceMs > HOLD_TIMEOUT_MS)
+      else if (this.#world.scheduler.nowMs - holdsSinceMs > instance.service.holdTimeoutMs)
         this.#fail(instance, 'held requests expire');
     }
   }
 
   #findExemption(instance: Instance): string | undefined {
+    // systemd cannot restart only a given run, so a request also stops a run that someone else has just started.
+    if (instance.unit.process?.wasUnseenAtRequest) return 'someone else has just started the unit';
     const killedAtMs = this.#killedAtMs.get(instance) ?? Number.NEGATIVE_INFINITY;
-    if (this.#world.scheduler.nowMs - killedAtMs < HOLD_TIMEOUT_MS) return 'the front was killed';
+    if (this.#world.scheduler.nowMs - killedAtMs < DEFAULT_HOLD_TIMEOUT_MS) return 'the front was killed';
     return (this.#failed.get(instance)?.size ?? 0) >= 2 ? 'after a failed rollback' : undefined;
   }
 

@@ -29,7 +29,7 @@ export type FrontKind = 'hold' | 'on demand' | 'listen';
 export type Treatment = 'forwarded' | 'held' | 'direct' | 'refused';
 
 /** The default of `--hold-timeout`. */
-export const HOLD_TIMEOUT_MS = 90_000;
+export const DEFAULT_HOLD_TIMEOUT_MS = 90_000;
 const LONGEST_REQUEST_MS = 4_000;
 const URGENT_DRAIN_MS = 2_000;
 /** While an order can lapse, the front looks at least this often. */
@@ -46,6 +46,7 @@ export class FakeFront {
   readonly #server: Unit;
   readonly #kind: FrontKind;
   readonly #secret: string | undefined;
+  readonly #holdTimeoutMs: number;
   #order: { readonly given: Order; readonly atMs: number; readonly sinceMs: number } | undefined;
   #heardAtMs: number;
   #isTrial: boolean;
@@ -58,12 +59,13 @@ export class FakeFront {
   #isBusy = false;
   #nextLookAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(world: World, server: Unit, kind: FrontKind, secret: string | undefined) {
+  constructor(world: World, server: Unit, kind: FrontKind, secret: string | undefined, holdTimeoutMs: number) {
     this.invocation = String(world.scheduler.steps);
     this.#world = world;
     this.#server = server;
     this.#kind = kind;
     this.#secret = kind === 'listen' ? secret : undefined;
+    this.#holdTimeoutMs = holdTimeoutMs;
     this.#heardAtMs = world.scheduler.nowMs;
     this.#isTrial = kind === 'on demand';
     this.notice();
@@ -182,8 +184,8 @@ export class FakeFront {
       isListening: this.#server.process?.state === 'listening',
     };
     const { given, atMs = 0, sinceMs = 0 } = this.#order ?? {};
-    const heard = given && afterSilence(given, nowMs - atMs, server, HOLD_TIMEOUT_MS);
-    const lasting = heard && afterStall(heard, nowMs - sinceMs, server, HOLD_TIMEOUT_MS);
+    const heard = given && afterSilence(given, nowMs - atMs, server, this.#holdTimeoutMs);
+    const lasting = heard && afterStall(heard, nowMs - sinceMs, server, this.#holdTimeoutMs);
     const order = lasting && this.#isTrial ? duringTrial(lasting) : lasting;
     return { ...server, order, secret: this.#secret, served: this.#served };
   }

@@ -73,7 +73,7 @@ export class UnitHost {
     const { front: kind, secrets } = instance?.service ?? {};
     if (instance === undefined || kind === undefined || this.power !== 'on') return;
     if (instance.front?.hasEnded === false) return;
-    instance.front = new FakeFront(this.#world, instance.unit, kind, secrets?.[0]);
+    instance.front = new FakeFront(this.#world, instance.unit, kind, secrets?.[0], instance.service.holdTimeoutMs);
     this.clocks?.units.notice();
   }
 }

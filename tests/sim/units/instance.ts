@@ -49,6 +49,7 @@ export class Instance implements Program {
       hasForeignVersion: this.file.isForeign,
       loadedAtMs: nowMs,
       hasFailedReload: false,
+      wasUnseenAtRequest: false,
     };
   }
 

@@ -1,6 +1,6 @@
 /** Draws the services of a run. */
 import type { World } from '../world.ts';
-import type { FrontKind } from './front.ts';
+import { DEFAULT_HOLD_TIMEOUT_MS, type FrontKind } from './front.ts';
 import type { TieKind, UnitFile } from './unit.ts';
 
 export interface Service {
@@ -10,6 +10,7 @@ export interface Service {
   readonly secrets: readonly string[];
   readonly budget: number;
   readonly front: FrontKind | undefined;
+  readonly holdTimeoutMs: number;
   /** The program writes the versions that it uses into its file when it stops. */
   readonly savesAtStop: boolean;
   readonly hasDrainCommand: boolean;
@@ -40,21 +41,28 @@ export function drawServices({ dice, knobs }: World, secrets: readonly string[])
     hasCheck: dice.chance(0.25),
   };
   const hasPort = fixed !== undefined || front !== undefined || dice.chance(0.6);
+  const canReload = front === 'listen' || dice.chance(0.5);
+  // Without a port, nothing shows that a start is slow, so it must fit into the start timeout.
+  const bootMs = fixed ? 2_000 : dice.pick([200, 2_000, hasPort ? 20_000 : 9_000]);
+  const stopMs = fixed ? 1_000 : dice.pick([50, 1_000, 25_000]);
+  // A program that saves at its stop restarts twice the first time. docs/reference/units.md requires a timeout for both.
+  const needsLongerHold = savesAtStop === true && 2 * (stopMs + bootMs) >= DEFAULT_HOLD_TIMEOUT_MS;
+  const holdTimeoutMs = needsLongerHold ? 2 * DEFAULT_HOLD_TIMEOUT_MS : DEFAULT_HOLD_TIMEOUT_MS;
   const app: Service = {
     name: 'app',
     unitFile: {
       name: 'app.service',
       type: type ?? 'simple',
       restartAfterMs,
-      canReload: front === 'listen' || dice.chance(0.5),
+      canReload,
       port: hasPort ? 8_100 : undefined,
-      // Without a port, nothing shows that a start is slow, so it must fit into the start timeout.
-      bootMs: fixed ? 2_000 : dice.pick([200, 2_000, hasPort ? 20_000 : 9_000]),
-      stopMs: fixed ? 1_000 : dice.pick([50, 1_000, 25_000]),
+      bootMs,
+      stopMs,
     },
     secrets,
     budget: fixed === undefined && knobs.hosts > 2 && dice.chance(0.3) ? 2 : 1,
     front,
+    holdTimeoutMs,
     savesAtStop: savesAtStop === true,
     hasDrainCommand: hasDrainCommand === true,
     hasCheck: hasCheck === true,
@@ -77,6 +85,7 @@ export function drawServices({ dice, knobs }: World, secrets: readonly string[])
     budget: app.budget,
     // The agent starts a front on demand only for a restart of that front's own unit.
     front: isConnected ? dice.pick([undefined, 'hold', 'hold'] as const) : undefined,
+    holdTimeoutMs,
     savesAtStop: false,
     hasDrainCommand: false,
     hasCheck: false,

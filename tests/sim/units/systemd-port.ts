@@ -5,7 +5,7 @@ import { runDrain } from './commands.ts';
 import type { UnitHost } from './host.ts';
 import { showUnit } from './show-unit.ts';
 import type { Verb } from './systemd.ts';
-import type { Unit } from './unit.ts';
+import type { Process, Unit } from './unit.ts';
 
 /** `onCall` runs at each call that starts a process. */
 export function createSystemdPort(world: World, host: UnitHost, onCall: () => void): Systemd {
@@ -14,6 +14,7 @@ export function createSystemdPort(world: World, host: UnitHost, onCall: () => vo
   const wallOffsetMs = (): number => machine.clock.now() - scheduler.nowMs;
   const unitOf = (name = ''): Unit => systemd.units.get(name) as Unit;
   const serverOf = (front: string) => host.instances.find(({ frontUnit }) => frontUnit === front);
+  const seen = new WeakSet<Process>();
 
   async function run<Result>(what: string, act: () => Result): Promise<Result> {
     onCall();
@@ -27,6 +28,8 @@ export function createSystemdPort(world: World, host: UnitHost, onCall: () => vo
   function queueJob(verb: Verb, name: string): Promise<void> {
     return run(`systemctl ${verb}`, () => {
       world.record(`${host.name}: the agent requests ${verb} ${name}`);
+      for (const { process } of systemd.units.values())
+        if (process !== undefined && verb !== 'start') process.wasUnseenAtRequest = !seen.has(process);
       // The jobs of a shutdown cannot be replaced.
       if (host.power === 'on') systemd.enqueue(verb, [unitOf(name)], 'rollcall');
     });
@@ -39,7 +42,12 @@ export function createSystemdPort(world: World, host: UnitHost, onCall: () => vo
       const front = serverOf(name)?.front;
       return systemd.units.get(name)?.runningInvocation ?? (front?.hasEnded === false ? front.invocation : '');
     },
-    show: (name) => run('systemctl show', () => showUnit(systemd, unitOf(name), wallOffsetMs())),
+    show: (name) =>
+      run('systemctl show', () => {
+        const unit = unitOf(name);
+        if (unit.process !== undefined) seen.add(unit.process);
+        return showUnit(systemd, unit, wallOffsetMs());
+      }),
     async readActivity({ Id }) {
       await scheduler.park('reads a control group');
       const { process, file } = unitOf(Id);

@@ -18,6 +18,8 @@ export interface Process {
   hasForeignVersion: boolean;
   loadedAtMs: number;
   hasFailedReload: boolean;
+  /** It started between the agent's last observation of its unit and the agent's last request to stop a unit. */
+  wasUnseenAtRequest: boolean;
 }
 
 export interface Job {
