@@ -27,6 +27,8 @@ interface Notes {
   isTaken: boolean;
   /** A process of a restart has ended by its defect. `wrapper`: where that last happened. */
   failure?: (Fact & { readonly wrapper: Wrapper | undefined }) | undefined;
+  /** The wrapper whose restart has failed, until it has the current versions. Unlike `failure`, this outlasts an exclusion. */
+  failedIn?: Wrapper | undefined;
   /** Why it is not healthy does not matter. */
   outage?: Fact | undefined;
   /** Since when it has been up. Until the hub has heard of that, it need not know that the instance exists. */
@@ -86,6 +88,7 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
         [notes.isTaken, notes.outage] = [false, undefined];
         if (wrapper?.state.step.name === 'running') this.#onStayedUp(instance);
         if (isRepaired(instance, notes)) notes.failure = undefined;
+        if (hasCurrentProcess(instance)) notes.failedIn = undefined;
       } else if (wrapper?.processes.some(({ state }) => state === 'ready')) notes.outage = undefined;
       else notes.outage ??= { atMs };
       if (wrapper === undefined && (notes.arrival ?? notes.failure)) notes.missedSinceMs ??= atMs;
@@ -119,6 +122,10 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
       world.coverage.note('a failed restart was tried again');
       return;
     }
+    if (notes.failedIn !== undefined && notes.failedIn === instance.wrapper) {
+      world.coverage.note('a failed restart was tried again after an exclusion');
+      return;
+    }
     const failed = this.#peersOf(instance).find((peer) => knows(instance, this.#of(peer).failure));
     if (applies(world, 'restarts after a failure', override === 'past a deadline' ? override : undefined) && failed)
       this.#fail(`${instance.name} begins a restart, although the hub has heard that ${failed.name} failed`);
@@ -149,9 +156,11 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     if (defect === undefined) return;
     this.#world.record(`${instance.name} has ended with ${versions}`);
     const isInStop = instance.wrapper?.state.stop !== undefined;
-    if (purpose !== 'switch' || isInStop || isExcluded(this.#world, instance)) return;
-    this.#world.coverage.note(`a restart failed: the program ${defect}`);
+    if (purpose !== 'switch' || isInStop) return;
     const notes = this.#of(instance);
+    notes.failedIn = instance.wrapper;
+    if (isExcluded(this.#world, instance)) return;
+    this.#world.coverage.note(`a restart failed: the program ${defect}`);
     notes.failure = { atMs: this.#world.scheduler.nowMs, ...notes.failure, wrapper: instance.wrapper };
   }
 
@@ -266,7 +275,12 @@ function isRepaired(instance: Instance, { failure }: Notes): boolean {
   const { wrapper } = instance;
   if (failure === undefined || wrapper === undefined) return false;
   const hasStayedUp = wrapper !== failure.wrapper && wrapper.state.step.name === 'running';
-  return hasStayedUp || wrapper.processes.some((one) => !one.defect && areCurrent(instance, one.versions));
+  return hasStayedUp || hasCurrentProcess(instance);
+}
+
+/** Whether the instance has a working process with the versions that it needs. */
+function hasCurrentProcess(instance: Instance): boolean {
+  return instance.wrapper?.processes.some((one) => !one.defect && areCurrent(instance, one.versions)) === true;
 }
 
 /** Whether the hub had heard of the fact when it last told this instance's agent what to do. */

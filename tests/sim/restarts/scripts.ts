@@ -45,6 +45,15 @@ const restartSiblingOfDead: Cue<Site> = {
   },
 };
 
+function hasFailed({ wrapper }: Instance): boolean {
+  return wrapper?.state.failure !== undefined;
+}
+
+const excludeFailedHost: Cue<Site> = {
+  until: 'operator: exclude a host',
+  act: (site) => exclude(site, 'db', site.instances.find(hasFailed)?.host.name ?? 'agent-1'),
+};
+
 /** The fault hits the next instance that restarts. */
 function duringRestart(name: string): Cue<Site> {
   const restarting = ({ instances }: Site): Site['instances'] =>
@@ -95,6 +104,19 @@ export const restartScripts: readonly Script<Site>[] = [
       restartSiblingOfDead,
       { until: 'check: restarts after a failure: a sibling counts as the repair' },
       { until: 'a restart began while an instance was dead' },
+    ],
+  },
+  {
+    name: 'retry-after-exclusion',
+    knobs: { hosts: 2 },
+    choices: { handovers: ['holds'], budget: '1', instances: 2 },
+    cues: [
+      breakReleases,
+      begin('batch', 'db'),
+      { until: 'a program went back to its previous versions' },
+      excludeFailedHost,
+      { until: ({ instances }) => instances.every(hasFailed) },
+      { until: 'a failed restart was tried again after an exclusion' },
     ],
   },
   {
