@@ -328,6 +328,38 @@ const withRestarts: MustOccur = {
   ],
 };
 
+const withUnits: MustOccur = {
+  minSeeds: 60,
+  events: [
+    'all units use the current versions',
+    ...['planned: done', 'planned: rolled_back', 'leak: done'].map((end) => `units, ${end}`),
+    ...['try-restart', 'restart', 'reload', 'stop', 'start'].map((verb) => `the agent requested ${verb}`),
+    ...['hold', 'on demand', 'listen'].map((front) => `a front held the requests: ${front}`),
+    ...['Requires', 'BindsTo', 'PartOf'].map((tie) => `a restart stopped a unit with ${tie}`),
+    ...['exits', 'crashes', 'hangs'].map((defect) => `a unit failed: its program ${defect}`),
+    ...['worked', 'failed', 'had no effect'].map((outcome) => `a reload ${outcome}`),
+    ...['fails', 'is slow'].map((outcome) => `a drain command ${outcome}`),
+    ...['passed', 'failed'].map((outcome) => `a unit's check ${outcome}`),
+    'a program overwrote its file when it stopped',
+    'a tied unit lost its start job',
+    'systemd restarted a crashed unit',
+    'check: failed reload: past a deadline',
+    ...[
+      'a program is killed',
+      'a tool reverts a file',
+      'an operator restarts a unit',
+      'an operator stops a unit',
+      'a front is killed',
+      'an agent crashes at an await',
+      'an agent is down',
+      'the hub is down',
+      'a host is offline',
+      'a host loses power',
+      'a host reboots',
+    ].map((name) => `fault: ${name}`),
+  ],
+};
+
 /** Every scenario but the controls. */
 export const mustOccur: Readonly<Record<string, MustOccur>> = {
   fleet: inFleet,
@@ -361,6 +393,7 @@ export const mustOccur: Readonly<Record<string, MustOccur>> = {
   'lost-leak': { minSeeds: 4, events: ['callers switched from a revoked version', 'the tokens of a fleet converged'] },
   rehearsals: { minSeeds: 6, events: ['a rehearsal ended: completed'] },
   restarts: withRestarts,
+  units: withUnits,
   keys: {
     minSeeds: 30,
     events: [

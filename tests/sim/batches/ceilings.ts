@@ -46,6 +46,14 @@ export const ceilings: Readonly<Record<string, Ceilings>> = {
     'restart budget': 20,
     'restarts after a failure': 5,
   },
+  units: {
+    containment: 5,
+    drain: 40,
+    'end of a version': 35,
+    'failed reload': 15,
+    'held requests': 55,
+    'restart budget': 40,
+  },
   restarts: {
     containment: 2,
     'end of a version': 15,

@@ -21,6 +21,7 @@ import { stateBugs } from './state-bugs.ts';
 import { storeBugs } from './store-bugs.ts';
 import { tokenBugs } from './token-bugs.ts';
 import { trustBugs } from './trust-bugs.ts';
+import { unitBugs } from './unit-bugs.ts';
 
 export const bugs: readonly Bug[] = [
   ...trustBugs,
@@ -37,6 +38,7 @@ export const bugs: readonly Bug[] = [
   ...replicaBugs,
   ...rehearsalBugs,
   ...restartBugs,
+  ...unitBugs,
   ...keyBugs,
   ...issuerBugs,
   ...storeBugs,

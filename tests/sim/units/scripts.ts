@@ -173,6 +173,7 @@ export const unitScripts: readonly Script<UnitSite>[] = [
         duringRestart,
       ),
       ...(['a tool reverts a file', 'a program is killed', 'a front is killed'] as const).map(atOnce),
+      ...(['the hub is down', 'a host is offline', 'an agent is down'] as const).map(atOnce),
       ...(['an operator stops a unit', 'a host loses power'] as const).map(atOnce),
     ],
   },

@@ -1,0 +1,10 @@
+import { it } from 'vitest';
+import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+
+it('restarts connected units within their budget, and loses no request behind a front', TIMEOUT, () => {
+  expectScenarioToPass('units', { sweep: 60 });
+});
+
+it('catches a health test that ignores tied units', TIMEOUT, () => {
+  expectBugToBeCaught('tied-units-untested', 10);
+});
