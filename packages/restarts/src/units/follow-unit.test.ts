@@ -61,6 +61,15 @@ describe('a program that saves its configuration when it stops', () => {
     expect(host.memory.state.name).toBe('idle');
   });
 
+  it('is not stopped before the front of a tied unit has finished its requests', () => {
+    const host = hostWith({ savesAtStop: true }).withProxy();
+    host.pass(60, { wanted: 2 });
+    host.isProxyBusy = true;
+    expect(host.pass(10, { wanted: 3 })).toBe('');
+    host.isProxyBusy = false;
+    expect(host.pass(20)).toBe('stop,write 3,start');
+  });
+
   it('is rolled back in the same way', () => {
     const host = hostWith({ savesAtStop: true, failsWith: 3 });
     host.pass(60, { wanted: 2 });

@@ -73,6 +73,8 @@ function beginIfDue(memory: UnitMemory, input: UnitInput): UnitStep {
     method: chooseMethod(memory, input),
     drains,
   });
+  // The driver asks the fronts of tied units only during an attempt, so this observation does not show their requests.
+  if (Object.keys(input.tied ?? {}).length > 0) return { memory: { ...memory, state } };
   // The driver starts the drain command once it has seen the new state.
   return runEngine({ ...memory, state }, drains ? { ...input, drain: { is: 'running' } } : input);
 }

@@ -1,6 +1,6 @@
 /** A small model of systemd with one connected unit, its file, and a unit that requires it. One step is a second. */
 import type { CommandResult, ProgramObservation } from '../engine/observation.ts';
-import { failureOf, requestedOf, stepOf } from '../engine/state.ts';
+import { failureOf, isActive, requestedOf, stepOf } from '../engine/state.ts';
 import { followUnit } from './follow-unit.ts';
 import { resumeUnit } from './stored-memory.ts';
 import type { UnitFacts, UnitFile } from './unit-facts.ts';
@@ -30,6 +30,8 @@ export class Host {
   /** The program does not start with this version. */
   failsWith: number | undefined;
   isProxyBroken = false;
+  /** The proxy has a front, and a request there is still running. */
+  isProxyBusy = false;
   savesAtStop = false;
   drain: CommandResult | undefined;
   check: ((version: number) => CommandResult) | undefined;
@@ -55,9 +57,10 @@ export class Host {
   }
 
   #step(): void {
+    const front = this.isProxyBusy && isActive(this.memory.state) ? {} : undefined;
     const { memory, awaits, request } = followUnit(this.memory, {
       ...this.#observe(this.app),
-      tied: this.proxy && { 'proxy.service': this.#observe(this.proxy) },
+      tied: this.proxy && { 'proxy.service': { ...this.#observe(this.proxy), front } },
       files: [{ ...this.file, isOnDisk: this.onDisk === this.file.holding }],
       ...{ hasTurn: true, peers: [], nowMs: this.nowMs, startTimeoutMs: 30_000 },
       ...{ drains: this.drain !== undefined, drain: this.drain, check: this.check?.(this.loaded) },
