@@ -200,7 +200,8 @@ export class FakeSystemd {
       if (tied.file.tie?.kind === 'PartOf' || tied.job?.type !== 'start') continue;
       this.#record(tied, 'stays down, because a required start has failed');
       this.#world.coverage.note('a tied unit lost its start job');
-      tied.job = undefined;
+      // The journal records the job with the result `dependency`.
+      finishJob(tied);
     }
   }
 
