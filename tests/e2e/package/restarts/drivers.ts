@@ -1,0 +1,174 @@
+/** The four ways in which Rollcall restarts a program, how an operator sets up each, and how they differ. */
+import type { Host } from './host.ts';
+import { Program } from './program.ts';
+import { Secret } from './secret.ts';
+import { startUnit } from './start-unit.ts';
+
+export type State =
+  | 'idle'
+  | 'draining'
+  | 'holding'
+  | 'stopping'
+  | 'writing'
+  | 'reloading'
+  | 'restarting'
+  | 'verifying'
+  | 'rollingBack'
+  | 'failed';
+
+/**
+ * What a case needs beyond a restart: a drain command, a program that opens its file itself, held requests, or a reload.
+ * A driver ignores a need that it cannot meet.
+ */
+export type Need = 'drain' | 'file' | 'front' | 'reload';
+
+export interface Driver {
+  readonly name: string;
+  /** How long a new process with a port must stay up. */
+  readonly staysUpSeconds: number;
+  /** Whether it notices that a new process does not listen. */
+  readonly seesPorts: boolean;
+  /** Whether it returns to the previous version without an operator. */
+  readonly rollsBack: boolean;
+  /** Whether a reload can replace the restart. */
+  readonly reloads: boolean;
+  /** Whether it always stops the program before it writes the file. Otherwise the stop is a part of `restarting`. */
+  readonly stopsFirst: boolean;
+  /** Whether a restart continues after a kill of the agent. Otherwise the next agent repeats it. */
+  readonly resumes: boolean;
+  /** The states that a restart by this driver never has. */
+  readonly lacks: readonly State[];
+  /** Returns the `unit` under which the agent logs the states. Absent if the agent logs none. */
+  readonly formatUnit?: (name: string) => string;
+  /** Returns the command with which an operator restarts the program. */
+  readonly formatRestart: (name: string) => string;
+  /** Starts the program, and connects it. */
+  readonly deploy: (program: Program, need?: Need) => Promise<void>;
+}
+
+const restartUnit = (name: string): string => `systemctl reset-failed ${name}; systemctl restart ${name}`;
+
+export const DRIVERS: readonly Driver[] = [
+  {
+    name: 'systemd',
+    staysUpSeconds: 11,
+    seesPorts: true,
+    rollsBack: true,
+    reloads: true,
+    stopsFirst: false,
+    resumes: true,
+    lacks: [],
+    formatUnit: (name) => `${name}.service`,
+    formatRestart: restartUnit,
+    deploy: deployUnit,
+  },
+  {
+    name: 'compose',
+    staysUpSeconds: 11,
+    seesPorts: true,
+    rollsBack: true,
+    reloads: false,
+    stopsFirst: false,
+    resumes: true,
+    lacks: ['stopping', 'reloading'],
+    formatUnit: (name) => `compose:${name}/app`,
+    formatRestart: (name) => `docker restart ${name}-app-1`,
+    deploy: deployContainer,
+  },
+  {
+    name: 'wrapper',
+    staysUpSeconds: 5,
+    seesPorts: true,
+    rollsBack: true,
+    reloads: false,
+    stopsFirst: true,
+    resumes: true,
+    lacks: ['draining', 'reloading'],
+    formatRestart: restartUnit,
+    deploy: deployWrapped,
+  },
+  {
+    name: 'restart_unit',
+    staysUpSeconds: 5,
+    seesPorts: false,
+    rollsBack: false,
+    reloads: false,
+    stopsFirst: false,
+    resumes: false,
+    lacks: ['holding', 'stopping', 'reloading', 'rollingBack'],
+    formatRestart: restartUnit,
+    deploy: deployWithRestartUnit,
+  },
+];
+
+/** Returns a connected program with its own secret. Its events begin after it was connected. */
+export async function deployProgram(host: Host, driver: Driver, id: string, need?: Need): Promise<Program> {
+  const program = new Program(host, new Secret(host, `${driver.name}-${id}`.replace('_', '-').toLowerCase()));
+  await program.secret.import();
+  await driver.deploy(program, need);
+  await program.waitUntilServing('old');
+  program.reset(program.oldToken);
+  return program;
+}
+
+type Flags = Partial<Record<Need, string>>;
+
+const formatDrain = (program: Program): string => `--drain '${program.formatStep('drain')}' --drain-timeout 10m`;
+
+async function deployUnit(program: Program, need?: Need): Promise<void> {
+  const { host, name, file, port } = program;
+  await startUnit(program, { opensFile: need === 'file' || need === 'reload' });
+  const flags: Flags = {
+    drain: formatDrain(program),
+    file,
+    front: `--hold 127.0.0.1:${port} --drain-timeout 10m --hold-timeout 10m`,
+    reload: `${file} --listen 127.0.0.1:${port} --share-port --hold-timeout 10m`,
+  };
+  await host.run(`rollcall service connect ${name} ${(need && flags[need]) ?? ''} --yes`);
+}
+
+async function deployContainer(program: Program, need?: Need): Promise<void> {
+  const { host, name, file, port, directory } = program;
+  const app = {
+    image: 'app',
+    command: program.formatCommand().split(' '),
+    env_file: file,
+    environment: { ADDRESS: '0.0.0.0' },
+    volumes: ['/usr:/usr:ro', `${directory}:${directory}`],
+    network_mode: 'bridge',
+    ports: [`127.0.0.1:${port}:${port}`],
+    stop_grace_period: '15m',
+  };
+  program.writeToken(program.secret.first);
+  host.write(`/srv/${name}/compose.yaml`, JSON.stringify({ services: { app } }, null, 2));
+  await host.run(`cd /srv/${name}; /usr/local/bin/docker-compose up --detach`);
+  await program.waitUntilServing('old');
+  const flags: Flags = { drain: formatDrain(program), front: `--listen :${port} --share-port --drain-timeout 10m` };
+  await host.run(`rollcall service connect compose:${name}/app ${(need && flags[need]) ?? ''} --yes`);
+}
+
+async function deployWrapped(program: Program): Promise<void> {
+  const { host, name, port } = program;
+  await startUnit(program);
+  // The start timeout is that of the other drivers, so that a slow machine does not look like a hang.
+  const limits = '--start-timeout 90s --drain-timeout 10m --hold-timeout 10m';
+  await host.run(
+    `rollcall service connect ${name} --hold 127.0.0.1:${port} --to 127.0.0.1:${host.takePort()} ${limits} --yes`,
+  );
+}
+
+/** `service connect --restart-unit` creates a connected unit, so only the agent's configuration selects this driver. */
+async function deployWithRestartUnit(program: Program, need?: Need): Promise<void> {
+  const { host, name, file, secret } = program;
+  await startUnit(program);
+  const tokenFile = {
+    name,
+    path: file,
+    in_place: true,
+    secret: secret.name,
+    restart_unit: `${name}.service`,
+    ...(need === 'drain' && { drain_command: program.formatStep('drain').split(' ') }),
+  };
+  host.write(`/etc/rollcall/agent.d/${name}.yaml`, JSON.stringify({ token_files: [tokenFile] }));
+  await host.run('rollcall agent reload');
+}
