@@ -228,6 +228,17 @@ describe('a server that still accepts the old version after its reload', () => {
     expect(host.server.restarts).toBe(0);
   });
 
+  it('restarts later if the server does not answer at the deadline', async () => {
+    const host = await leak();
+    host.server.isDown = true;
+    host.setUrgent(CHECK.name);
+    await host.wait();
+    expect(host.server.restarts).toBe(0);
+    host.server.isDown = false;
+    await host.wait(120_000);
+    expect(host.server.restarts).toBe(1);
+  });
+
   it('does not restart during a pause, but afterwards', async () => {
     const host = await leak();
     host.setPaused(true);

@@ -219,7 +219,8 @@ export function createCheckService(
   }
 
   async function restartAfterDeadline(state: Current, values: ReadonlyMap<number, string>): Promise<void> {
-    if (await deadlineRestart?.run(values, state.run)) requireNewTest(state);
+    const sent = state.values.get(state.versions.send) ?? '';
+    if (await deadlineRestart?.run(values, sent, state.run)) requireNewTest(state);
   }
 
   /** Runs one task at a time, so that the server never sees two tests at once. */
