@@ -22,6 +22,8 @@ export interface SystemdDriverPorts {
 
 export interface SystemdTarget extends Interest {
   readonly unit: string;
+  /** A deadline has passed, so fronts do not wait long for running requests. */
+  readonly isUrgent?: boolean;
   /** Returns the front to which the driver sends orders for this unit or a tied one, if it should send any. */
   readonly frontOf: (unit: string) => string | undefined;
 }
@@ -48,6 +50,7 @@ export function systemdDriver({ systemd, clock }: SystemdDriverPorts, target: Sy
       invocation: replacedRun ?? currentRun,
       versions: {},
       isFromCommand: true,
+      ...(target.isUrgent && { isUrgent: true }),
     });
   }
 
@@ -72,7 +75,8 @@ export function systemdDriver({ systemd, clock }: SystemdDriverPorts, target: Sy
       if (properties === undefined) return NO_ANSWER;
       const facts = factsFrom(properties);
       const known = Object.keys(baselineOf(state)?.tied ?? {});
-      const members = await findTiedUnits(systemd, main, isActive(state) || facts.isJob ? {} : properties, known);
+      const discovers = !facts.isJob && (!isActive(state) || state.name === 'draining');
+      const members = await findTiedUnits(systemd, main, discovers ? properties : {}, known);
       if (members === undefined) return NO_ANSWER;
       const tied: Record<string, ProgramObservation> = {};
       for (const [unit, shown] of members) tied[unit] = await observeUnit(unit, shown, factsFrom(shown), state);
@@ -99,7 +103,8 @@ export function superviseBySystemd(systemd: Systemd, clock: SystemdDriverPorts['
     driverFor: (question) => {
       const { unit } = question.config;
       const frontOf = (other: string): string | undefined => (other === unit ? undefined : question.frontOf(other));
-      return systemdDriver({ systemd, clock }, { ...question, unit, frontOf });
+      const isUrgent = question.files.some((file) => file.isUrgent);
+      return systemdDriver({ systemd, clock }, { ...question, unit, frontOf, isUrgent });
     },
   };
 }

@@ -40,6 +40,11 @@ it('keeps reporting a known member of the group after it has failed', async () =
   expect(await find(units, ['proxy.service'])).toEqual(['proxy.service']);
 });
 
+it.each(['masked', 'not-found'])('leaves out a known member that is %s', async (LoadState) => {
+  const units = { 'app.service': running, 'proxy.service': { ActiveState: 'failed', LoadState } };
+  expect(await find(units, ['proxy.service'])).toEqual([]);
+});
+
 it('returns no group if systemd does not answer for one member', async () => {
   expect(await find({ 'app.service': { ...running, RequiredBy: 'proxy.service' } })).toBeUndefined();
 });

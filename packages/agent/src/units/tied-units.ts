@@ -9,7 +9,7 @@ const MAX_TIED_USER_UNITS = 16;
 
 /**
  * Resolves to the properties of each running daemon or target that is tied to `unit`, directly or through others, and to
- * those of each unit in `known`. Resolves to `undefined` if systemd does not answer. `properties` are those of `unit`.
+ * those of each unit in `known` that still exists. Resolves to `undefined` if systemd does not answer. `properties` are those of `unit`.
  */
 export async function findTiedUnits(
   systemd: Pick<Systemd, 'show'>,
@@ -30,7 +30,8 @@ export async function findTiedUnits(
     if (shown === undefined) return undefined;
     // systemd passes a restart on only through units that are running.
     const isRunning = RUNNING.includes(shown['ActiveState'] ?? '') && !shown['SubState']?.includes('auto-restart');
-    if (known.includes(candidate) || (isRunning && !isJob(shown))) tied.set(candidate, shown);
+    const isRemoved = !isRunning && ['not-found', 'masked'].includes(shown['LoadState'] ?? '');
+    if ((known.includes(candidate) && !isRemoved) || (isRunning && !isJob(shown))) tied.set(candidate, shown);
     if (isRunning && discovers) for (const next of listDependents(unit, shown)) candidates.add(next);
   }
   return tied;

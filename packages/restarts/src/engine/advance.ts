@@ -93,14 +93,15 @@ function failAttempt<Versions>(
   const failure: Failure = {
     of,
     cause: goal.describeFailure?.(phrase, baseline.versions) ?? phrase,
-    program: of === 'restart' ? 'down' : survivorOf(observation),
+    program: of === 'drain' || of === 'reload' ? survivorOf(observation) : 'down',
     run: observation.facts.invocation,
     target: goal.target,
     count,
     retryAtMs: observation.nowMs + retryDelayMs(count),
   };
   const outcome = { is: 'failed', phrase, failure } as const;
-  if (of === 'drain' || !goal.canRollBack(baseline.versions))
+  // No run has tried the new version if the drain has failed or the start was refused.
+  if (of === 'drain' || of === 'start' || !goal.canRollBack(baseline.versions))
     return { state: { name: 'failed', baseline, failure }, outcome };
   // A run that has survived its reload returns by another reload. Any other run is replaced.
   const attempt = {
@@ -122,10 +123,10 @@ function failRollback<Versions>(
   const cause = `${first.cause}, and does not work with the previous one either`;
   // A front must never be what keeps its server down, so the first such failure is retried at once with a closed port.
   const wasHeld = observation.front !== undefined && holdsRequests(first, goal.needsClosedPort);
-  const suspectsFront = wasHeld && first.count === 1 && tiedUnit === undefined;
+  const suspectsFront = wasHeld && first.count === 1 && tiedUnit === undefined && of === 'restart';
   const down: Failure = suspectsFront
     ? { ...first, cause, program: 'down', of: 'heldPort', retryAtMs: observation.nowMs }
-    : { ...first, cause, program: 'down', of: 'restart' };
+    : { ...first, cause, program: 'down', of };
   const failure = of === 'reload' ? { ...first, program: survivorOf(observation) } : down;
   return { state: { name: 'failed', baseline, failure }, outcome: { is: 'failed', phrase, failure } };
 }

@@ -20,6 +20,8 @@ export interface Progress {
   readonly to?: string | undefined;
   /** Since when the new run and all tied units have been ready. */
   readonly readyAtMs?: number | undefined;
+  /** The runs of the tied units that the restart itself has stopped. */
+  readonly stoppedRuns?: Readonly<Record<string, string>> | undefined;
 }
 
 export type Health =
@@ -28,7 +30,10 @@ export type Health =
   /** Someone has stopped the program, or it has exited because it was idle. */
   | { readonly is: 'stopped' }
   /** `cause` completes the sentence "The program ...". `tiedUnit` is set if that unit has failed instead. */
-  | { readonly is: 'failed'; readonly cause: string; readonly tiedUnit?: string };
+  | { readonly is: 'failed'; readonly cause: string; readonly tiedUnit?: string; readonly of?: 'check' };
+
+/** The cause if the supervisor has refused a start, for example because a unit file is broken. */
+export const NOT_STARTED = 'was stopped, and could not be started again';
 
 type Readiness =
   /** `changing`: the supervisor is still working on the program. `unready`: it runs, and may yet become ready. */
@@ -49,7 +54,7 @@ export function testHealth(progress: Progress, expected: Expected, observation: 
   const to = isNewRun(progress.from, observation) ? facts.invocation : progress.to;
   const earlierReadyAtMs = to === progress.to ? progress.readyAtMs : undefined;
   if (own.is === 'changing') return { is: 'pending', to, readyAtMs: earlierReadyAtMs };
-  const tied = testTiedUnits(expected, observation, timings);
+  const tied = testTiedUnits(progress, expected, observation, timings);
   if (tied.is === 'failed') return tied;
   if (own.is !== 'ready' || tied.is !== 'ready') return { is: 'pending', to, readyAtMs: undefined };
 
@@ -65,7 +70,7 @@ export function testStay(
   stayUpMs: number,
   { check, nowMs }: Observation,
 ): Extract<Health, { is: 'healthy' | 'failed' }> | undefined {
-  if (check?.is === 'failed') return { is: 'failed', cause: `failed its check (${check.cause})` };
+  if (check?.is === 'failed') return { is: 'failed', of: 'check', cause: `failed its check (${check.cause})` };
   return check?.is !== 'running' && nowMs - readyAtMs >= stayUpMs ? { is: 'healthy', readyAtMs } : undefined;
 }
 
@@ -114,15 +119,32 @@ function testReadiness(from: string, expected: Activity, program: ProgramObserva
   return isHopeless ? { is: 'failed', cause: missing } : { is: 'unready' };
 }
 
-/** A tied unit passes with any run, because systemd may have had no reason to restart it. It also passes if someone has stopped it. */
-function testTiedUnits({ tied = {} }: Expected, observation: Observation, timings: Timings): Readiness {
+function testTiedUnits(progress: Progress, expected: Expected, observation: Observation, timings: Timings): Readiness {
   let result: Readiness = { is: 'ready' };
-  for (const [unit, activity] of Object.entries(tied)) {
-    const program = observation.tied?.[unit];
-    const readiness: Readiness = program ? testReadiness('', activity, program, timings) : { is: 'unready' };
+  for (const [unit, activity] of Object.entries(expected.tied ?? {})) {
+    const readiness = testTiedUnit(progress.stoppedRuns?.[unit], activity, observation.tied?.[unit], timings);
     if (readiness.is === 'failed')
       return { is: 'failed', cause: `took down ${unit}, which ${readiness.cause}`, tiedUnit: unit };
     if (readiness.is === 'changing' || readiness.is === 'unready') result = { is: 'unready' };
   }
   return result;
+}
+
+/**
+ * A tied unit passes with any run, because systemd may have had no reason to restart it. It also passes if an operator has
+ * stopped or removed it, or if it is a task without a port that has finished.
+ */
+function testTiedUnit(
+  stoppedRun: string | undefined,
+  expected: Activity,
+  program: ProgramObservation | undefined,
+  timings: Timings,
+): Readiness {
+  if (program === undefined) return { is: 'stopped' };
+  const { facts, ending } = program;
+  const readiness = testReadiness('', expected, program, timings);
+  const isStillStopped = stoppedRun !== undefined && ending?.wasStopped === true && !isNewRun(stoppedRun, program);
+  if (readiness.is === 'stopped' && isStillStopped) return { is: 'failed', cause: NOT_STARTED };
+  const hasFinished = facts.state === 'inactive' && facts.mayFinish === true && expected.addresses.length === 0;
+  return readiness.is === 'failed' && hasFinished ? { is: 'stopped' } : readiness;
 }

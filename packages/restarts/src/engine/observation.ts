@@ -8,6 +8,8 @@ export interface Status {
   readonly invocation: string;
   /** The program may exit when it has nothing to do, as one that a socket starts does. */
   readonly isOnDemand: boolean;
+  /** Nothing in its settings marks the program as a daemon, so it may be a task that exits when its work is done. */
+  readonly mayFinish?: boolean;
   /** The supervisor has yet to finish a start, stop, restart or reload. */
   readonly isQueued: boolean;
   /** The supervisor has started the program again after a crash, since the last start that anyone requested. */

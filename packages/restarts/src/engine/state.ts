@@ -70,8 +70,11 @@ export interface Attempt<Versions> {
 export type Rollback<Versions> = Attempt<Versions> & { readonly failure: Failure };
 
 export interface Failure {
-  /** What has failed. `heldPort`: no version has started while a front held the port, so the retry closes the port. */
-  readonly of: 'drain' | 'reload' | 'restart' | 'heldPort';
+  /**
+   * What has failed. `start`: the supervisor has refused to start a program that the attempt had stopped.
+   * `heldPort`: no version has started while a front held the port, so the retry closes the port.
+   */
+  readonly of: 'drain' | 'reload' | 'restart' | 'start' | 'check' | 'heldPort';
   readonly cause: string;
   /**
    * What the failure has left behind. With `down`, an inactive program is not one that an operator has stopped.
@@ -129,10 +132,18 @@ export function baselineOf<Versions>(state: RestartState<Versions>): Baseline<Ve
   return isActive(state) ? state.attempt.baseline : state.name === 'failed' ? state.baseline : undefined;
 }
 
-/** Returns whether the engine has stopped the program, or is stopping it, and has yet to start it again. */
+/** Returns whether the engine or the drain command may have stopped the program, and no start has been requested since. */
 export function isStoppedByEngine<Versions>(state: RestartState<Versions>): boolean {
-  const name = requestedOf(state)?.name;
-  return name === 'stopping' || name === 'writing';
+  const step = stepOf(state);
+  if (step === undefined) return false;
+  return step.name === 'draining' || step.name === 'stopping' || ('program' in step && step.program !== 'serving');
+}
+
+/** Returns whether a restart has been requested, and its new run has not been ready yet. */
+export function isReplacingRun<Versions>(
+  step: Step<Versions> | undefined,
+): step is Extract<Step<Versions>, { readonly name: 'restarting' | 'verifying' }> {
+  return step?.name === 'restarting' || (step?.name === 'verifying' && step.readyAtMs === undefined);
 }
 
 /** Returns the state without its attempt if that has not affected the program yet. Returns any other state unchanged. */

@@ -1,6 +1,6 @@
 /** Decides when each step of a restart is complete, and which step follows. An attempt and its rollback use the same steps. */
 import type { Goal, Trait } from './goal.ts';
-import { isNewRun, testHealth, testStay } from './health.ts';
+import { isNewRun, NOT_STARTED, testHealth, testStay } from './health.ts';
 import { hasProcess, type Observation, type ProgramObservation } from './observation.ts';
 import type { Attempt, Failure, Method, Request, Requested, StartRequest, Step } from './state.ts';
 
@@ -139,7 +139,7 @@ function reload<Versions>(step: StepNamed<Versions, 'reloading'>, context: Conte
   const { readyAtMs = nowMs, written } = step;
   const health = testStay(readyAtMs, goal.timings.stayUpReloadedMs, observation);
   if (health === undefined) return { is: 'waiting', step: { ...step, readyAtMs } };
-  if (health.is === 'failed') return { ...health, of: 'restart' };
+  if (health.is === 'failed') return { of: 'restart', ...health };
   return { is: 'healthy', method: 'reload', written, tookMs: Math.ceil(readyAtMs - step.askedAtMs) };
 }
 
@@ -204,9 +204,11 @@ function verify<Versions>(
   { attempt, observation, goal }: Context<Versions>,
 ): StepResult<Versions> {
   const { from, tiedFrom, askedAtMs, written } = step;
-  const health = testHealth(step, attempt.baseline, observation, goal.timings);
-  if (health.is === 'stopped') return health;
-  if (health.is === 'failed') return { ...health, of: 'restart' };
+  const stoppedRuns = attempt.method === 'stopFirst' ? tiedFrom : undefined;
+  const health = testHealth({ ...step, stoppedRuns }, attempt.baseline, observation, goal.timings);
+  if (health.is === 'stopped')
+    return isStartRefused(step, observation) ? { is: 'failed', of: 'start', cause: NOT_STARTED } : health;
+  if (health.is === 'failed') return { of: 'restart', ...health };
   if (health.is === 'healthy') {
     const damage = goal.findDamage?.(attempt.baseline.versions);
     if (damage !== undefined) return { is: 'failed', of: 'restart', cause: damage };
@@ -215,6 +217,15 @@ function verify<Versions>(
   const { to, readyAtMs } = health;
   if (to === undefined) return { is: 'waiting', step };
   return { is: 'waiting', step: { name: 'verifying', from, tiedFrom, askedAtMs, written, to, readyAtMs } };
+}
+
+/** Without a new run, the last stop is the one that preceded the request to start, and not that of an operator. */
+function isStartRefused<Versions>(
+  step: StepNamed<Versions, 'restarting' | 'verifying'>,
+  observation: Observation,
+): boolean {
+  const hasRequestedStart = step.name === 'restarting' && step.request === 'start';
+  return hasRequestedStart && !observation.facts.isOnDemand && !isNewRun(step.from, observation);
 }
 
 function requestStart<Versions>(

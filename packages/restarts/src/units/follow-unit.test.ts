@@ -27,7 +27,7 @@ describe('a tied unit', () => {
 
   it.each([
     ['after a rollback', [1, 2], 'write 2,try-restart,write 1,restart', 'write 2,restart,write 1,restart'],
-    ['if no rollback is possible', [2], 'write 2,try-restart', 'restart'],
+    ['if no rollback is possible', [2], 'write 2,try-restart', 'start'],
   ])('does not shorten the pauses between retries while it stays down, %s', (_title, accepted, attempt, retry) => {
     const host = hostWith({ isProxyBroken: true }).withProxy();
     expect(host.pass(55, { wanted: 2, accepted })).toBe(attempt);
@@ -43,9 +43,56 @@ describe('a tied unit', () => {
     ]);
   });
 
+  it('is only started again while its unit already runs with the wanted version', () => {
+    const host = hostWith({ isProxyBroken: true }).withProxy();
+    host.pass(40, { wanted: 2 });
+    const { run } = host.app;
+    expect(new Set(host.pass(7_200, { wanted: 1 }).split(','))).toEqual(new Set(['start']));
+    host.isProxyBroken = false;
+    host.pass(3_700);
+    expect([host.app.run, host.proxy?.state, host.memory.state.name]).toEqual([run, 'running', 'idle']);
+  });
+
+  it('leaves the group when an operator resets it after its failure', () => {
+    const host = hostWith({ isProxyBroken: true }).withProxy();
+    host.pass(40, { wanted: 2 });
+    Object.assign(host.proxy ?? {}, { state: 'inactive' });
+    expect([host.pass(600, { wanted: 1 }), host.memory.state.name]).toEqual(['', 'idle']);
+  });
+
+  it('is started after its unit has been repaired, if systemd had stopped it with that unit', () => {
+    const host = hostWith().withProxy();
+    host.pass(4, { wanted: 2, accepted: [2] });
+    Object.assign(host.app, { state: 'failed' });
+    Object.assign(host.proxy ?? {}, { state: 'inactive', wasStopped: true });
+    host.pass(5);
+    Object.assign(host.app, { state: 'running', run: 9, startedAtMs: host.nowMs });
+    expect([host.pass(40), host.proxy?.state, host.memory.state.name]).toEqual(['start', 'running', 'idle']);
+  });
+
+  it.each([
+    [true, 'idle'],
+    [false, 'failed'],
+  ])('may exit with 0 during the test only if it can be a task: %s', (areTasks, state) => {
+    const host = hostWith({ areTasks }).withProxy();
+    host.pass(5, { wanted: 2 });
+    Object.assign(host.proxy ?? {}, { state: 'inactive' });
+    host.pass(40);
+    expect(host.memory.state.name).toBe(state);
+  });
+
+  it('joins the group if it starts during a drain', () => {
+    const host = hostWith({ drain: RUNNING, isProxyBroken: true });
+    host.pass(60, { wanted: 2 });
+    host.withProxy().pass(60);
+    host.drain = SUCCEEDED;
+    host.pass(30);
+    expect(host.cause).toContain('took down proxy.service');
+  });
+
   it('is not started by a retry after an operator has stopped it', () => {
     const host = hostWith({ failsWith: 2 }).withProxy();
-    host.pass(30, { wanted: 2 });
+    host.pass(40, { wanted: 2 });
     Object.assign(host.proxy ?? {}, { state: 'inactive', wasStopped: true });
     host.pass(1);
     expect(host.memory.state).toMatchObject({ name: 'failed', baseline: { tied: {} } });
@@ -68,6 +115,24 @@ describe('a program that saves its configuration when it stops', () => {
     expect(host.pass(10, { wanted: 3 })).toBe('');
     host.isProxyBusy = false;
     expect(host.pass(20)).toBe('stop,write 3,start');
+  });
+
+  it.each(['app', 'proxy'] as const)('fails its restart until systemd starts the stopped %s', (refuses) => {
+    const host = hostWith({ savesAtStop: true }).withProxy();
+    host.pass(60, { wanted: 2 });
+    host.refuses = refuses;
+    host.pass(600, { wanted: 3 });
+    expect(host.cause).toContain('could not be started again');
+    host.refuses = undefined;
+    host.pass(3_700);
+    expect([host.loaded, host.app.state, host.proxy?.state, host.cause]).toEqual([3, 'running', 'running', undefined]);
+  });
+
+  it('is not confused with a tool that reverts the file after the new run is ready', () => {
+    const host = hostWith();
+    host.pass(6, { wanted: 2 });
+    host.pass(60, { writes: 7 });
+    expect(host.memory.traits).toEqual([]);
   });
 
   it('is rolled back in the same way', () => {
@@ -120,6 +185,14 @@ describe('a drain command', () => {
     expect(stopped.pass(20)).toBe('write 2,start');
   });
 
+  it('that has failed is followed by a restart after a rollback, because it may have paused the program', () => {
+    const host = hostWith({ drain: FAILED });
+    host.pass(30, { wanted: 2 });
+    expect([host.pass(30, { wanted: 1 }), host.cause]).toEqual(['', expect.stringContaining('drain command')]);
+    host.drain = SUCCEEDED;
+    expect([host.pass(300), host.cause]).toEqual(['restart', undefined]);
+  });
+
   it('is followed by a restart although the rotation is rolled back meanwhile', () => {
     const host = hostWith({ drain: RUNNING });
     host.pass(5, { wanted: 2 });
@@ -144,6 +217,22 @@ it('keeps verifying while the check runs, and rolls back if it fails', () => {
     'with version 2, it failed its check (exited with status 4)',
   ]);
   expect([host.pass(30, { wanted: 3 }), host.cause]).toEqual(['write 3,restart', undefined]);
+});
+
+it('stays failed after a failed check that has no rollback, until a new run passes', () => {
+  const host = hostWith({ check: () => FAILED });
+  host.pass(55, { wanted: 2, accepted: [2] });
+  expect(host.cause).toContain('failed its check');
+  host.check = () => SUCCEEDED;
+  expect([host.pass(30), host.cause]).toEqual(['restart', undefined]);
+});
+
+it('restarts a run that someone else has started, although the limit on restarts for repairs is reached', () => {
+  const host = hostWith();
+  const repair = () => host.pass(60, { writes: (host.file.writes ?? 0) + 1 });
+  expect([repair(), repair(), repair(), repair()]).toEqual(['try-restart', 'try-restart', 'try-restart', '']);
+  Object.assign(host.app, { run: 9, startedAtMs: host.nowMs });
+  expect(repair()).toBe('try-restart');
 });
 
 describe.each(['draining', 'stopping', 'writing', 'restarting', 'verifying'])(

@@ -12,6 +12,7 @@ import {
   cancel,
   failureOf,
   isActive,
+  isReplacingRun,
   type Method,
   type Request,
   stepOf,
@@ -19,8 +20,9 @@ import {
   withStep,
 } from '../engine/state.ts';
 import { WRITTEN_WITHIN_MS } from '../engine/steps.ts';
-import { RETRY_MS } from '../engine/timings.ts';
-import { trackFailure } from './track-failure.ts';
+import { RETRY_MS, retryDelayMs } from '../engine/timings.ts';
+import { hasRecovered, trackFailure } from './track-failure.ts';
+import { trackGroup, withRunningUnits } from './track-group.ts';
 import { trackRun } from './track-run.ts';
 import type { UnitFile } from './unit-facts.ts';
 import { goalOf, neededHoldings, targetOf } from './unit-goal.ts';
@@ -48,7 +50,7 @@ const HOUR_MS = 3_600_000;
 
 /** Returns the memory after one observation, and what the agent must do next. */
 export function followUnit(last: UnitMemory, input: UnitInput): UnitStep {
-  const memory = forgetOldRestarts(trackRun(last, input), input);
+  const memory = trackGroup(forgetOldRestarts(last, trackRun(last, input), input), input);
   if (input.facts.isJob) return { memory: { ...NEW_UNIT, seen: memory.seen, run: memory.run } };
   const canceled = cancel(memory.state);
   if (isActive(canceled)) {
@@ -60,18 +62,22 @@ export function followUnit(last: UnitMemory, input: UnitInput): UnitStep {
   return isActive(memory.state) && isRestartDue(atRest, input) ? runEngine(memory, input) : beginIfDue(atRest, input);
 }
 
-function forgetOldRestarts(memory: UnitMemory, { nowMs }: UnitInput): UnitMemory {
-  const recent = memory.repairRestartsAtMs?.filter((atMs) => nowMs - atMs < HOUR_MS);
+/** A run that someone else has started may have read a reverted file, so the limit on restarts must not apply to it. */
+function forgetOldRestarts(last: UnitMemory, memory: UnitMemory, { nowMs }: UnitInput): UnitMemory {
+  const isForeignRun = !isActive(last.state) && memory.run?.invocation !== last.run?.invocation;
+  const recent = memory.repairRestartsAtMs?.filter((atMs) => !isForeignRun && nowMs - atMs < HOUR_MS);
   return recent === undefined ? memory : { ...memory, repairRestartsAtMs: recent };
 }
 
 function beginIfDue(memory: UnitMemory, input: UnitInput): UnitStep {
+  if (hasRecovered(memory, input)) return startTiedUnits(memory, input);
   if (!isRestartDue(memory, input)) return renewStopped(memory, input);
   const drains = input.drains === true && hasProcess(input.facts);
   const state = begin(memory.state, {
     baseline: findBaseline(memory, input),
     method: chooseMethod(memory, input),
     drains,
+    startsStopped: failureOf(memory.state)?.of === 'start',
   });
   // The driver asks the fronts of tied units only during an attempt, so this observation does not show their requests.
   if (Object.keys(input.tied ?? {}).length > 0) return { memory: { ...memory, state } };
@@ -97,6 +103,17 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
   return isUrgent || (peers.length === 0 && run?.hasStayedUp === true && !run.isEmpty && !lacksFront);
 }
 
+/** Retries only the tied units of a unit that already runs with the wanted versions. That stops nothing, so it needs no slot. */
+function startTiedUnits(memory: UnitMemory, { facts, nowMs }: UnitInput): UnitStep {
+  const { state } = memory;
+  if (state.name !== 'failed' || facts.state !== 'running' || facts.isQueued || nowMs < state.failure.retryAtMs)
+    return { memory };
+  const count = state.failure.count + 1;
+  const failure = { ...state.failure, count, retryAtMs: nowMs + retryDelayMs(count) };
+  // The driver resets a failed unit before it starts it, which must not look like an operator's reset.
+  return { memory: { ...memory, state: { ...state, failure }, tiedStates: undefined }, request: 'start' };
+}
+
 /** A stopped container would otherwise start with the old version later. It serves nobody, so it needs no slot. */
 function renewStopped(memory: UnitMemory, { facts, files, peers, nowMs }: UnitInput): UnitStep {
   if (memory.run !== undefined || memory.state.name !== 'idle' || facts.obstacle !== undefined) return { memory };
@@ -108,12 +125,12 @@ function renewStopped(memory: UnitMemory, { facts, files, peers, nowMs }: UnitIn
 
 /** A retry keeps the baseline from before the first attempt, and adds the tied units that have started since. */
 function findBaseline({ state, run }: UnitMemory, input: UnitInput): Baseline<Stamps> {
-  const { activity, tied } = expectedFrom(input);
+  const { activity } = expectedFrom(input);
   const earlier: Baseline<Stamps> = baselineOf(state) ?? {
     activity: { ...activity, hasProcesses: activity.hasProcesses || run?.isEmpty === true },
     versions: byFile(input.files, ({ name, holding }) => ({ holding: run?.loaded[name]?.holding ?? holding })),
   };
-  return tied === undefined ? earlier : { ...earlier, tied: { ...tied, ...earlier.tied } };
+  return withRunningUnits(earlier, input);
 }
 
 /** A drain command may take the program out of service, and only a restart brings it back. */
@@ -129,8 +146,7 @@ function continueAttempt(memory: UnitMemory, input: UnitInput): UnitStep {
   const step = stepOf(state);
   const isNewRunUp = facts.state === 'running' && !facts.isQueued;
   const isFirstRestart = isActive(state) && state.attempt.method !== 'stopFirst';
-  if (!isFirstRestart || !isNewRunUp || (step?.name !== 'restarting' && step?.name !== 'verifying'))
-    return runEngine(memory, input);
+  if (!isFirstRestart || !isNewRunUp || !isReplacingRun(step)) return runEngine(memory, input);
   const isRepaired = ({ name, holding, writes }: UnitFile): boolean => {
     const written = step.written[name];
     return written?.holding === holding && writes !== undefined && writes !== (written.writes ?? writes);

@@ -1,6 +1,6 @@
 /** A small model of systemd with one connected unit, its file, and a unit that requires it. One step is a second. */
 import type { CommandResult, ProgramObservation } from '../engine/observation.ts';
-import { failureOf, isActive, requestedOf, stepOf } from '../engine/state.ts';
+import { baselineOf, failureOf, isActive, stepOf } from '../engine/state.ts';
 import { followUnit } from './follow-unit.ts';
 import { resumeUnit } from './stored-memory.ts';
 import type { UnitFacts, UnitFile } from './unit-facts.ts';
@@ -32,6 +32,10 @@ export class Host {
   isProxyBroken = false;
   /** The proxy has a front, and a request there is still running. */
   isProxyBusy = false;
+  /** systemd refuses to start this unit. */
+  refuses: 'app' | 'proxy' | undefined;
+  /** The units are not enabled, and have no port. */
+  areTasks = false;
   savesAtStop = false;
   drain: CommandResult | undefined;
   check: ((version: number) => CommandResult) | undefined;
@@ -92,13 +96,13 @@ export class Host {
       for (const unit of [this.app, this.proxy])
         if (unit?.state === 'running') Object.assign(unit, { state: 'inactive', wasStopped: request === 'stop' });
     }
-    if (request === 'stop') return;
+    if (request === 'stop' || this.refuses === 'app') return;
     if (this.app.state !== 'running') {
       this.loaded = this.onDisk;
       this.#start(this.app, this.loaded === this.failsWith);
     }
-    const step = requestedOf(this.memory.state);
-    const isInGroup = request !== 'try-restart' && step?.tiedFrom !== undefined;
+    if (this.refuses === 'proxy') return;
+    const isInGroup = request !== 'try-restart' && baselineOf(this.memory.state)?.tied?.['proxy.service'] !== undefined;
     if (this.proxy && this.proxy.state !== 'running' && this.app.state === 'running' && (wasProxyRunning || isInGroup))
       this.#start(this.proxy, this.isProxyBroken);
   }
@@ -113,8 +117,9 @@ export class Host {
     const facts = {
       ...{ state, startedAtMs, invocation: `run-${run}`, runningForMs: isRunning ? this.nowMs - startedAtMs : 0 },
       ...{ isJob: false, isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, stopMs: 90_000 },
+      mayFinish: this.areTasks,
     };
-    if (isRunning) return { facts, activity: { addresses: [':80'], hasProcesses: true } };
+    if (isRunning) return { facts, activity: { addresses: this.areTasks ? [] : [':80'], hasProcesses: true } };
     return { facts, ending: { wasStopped, exit: state === 'failed' ? 'exited with status 1' : undefined } };
   }
 }

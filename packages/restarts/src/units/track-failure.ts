@@ -1,60 +1,58 @@
 /** Follows a unit between its restarts: notices a crash, and what an operator or a rollback of the rotation does about a failure. */
 import { findMissingActivity } from '../engine/health.ts';
-import { hasProcess } from '../engine/observation.ts';
-import { type Baseline, type Failure, IDLE } from '../engine/state.ts';
-import { hasLoaded, type Stamps, type UnitMemory } from './unit-memory.ts';
+import { type Failure, IDLE } from '../engine/state.ts';
+import { areTiedUnitsUp } from './track-group.ts';
+import { hasLoaded, type UnitMemory } from './unit-memory.ts';
 import type { UnitInput } from './unit-observation.ts';
 
 /** Returns the memory of a unit in the state `idle` or `failed` after this observation. `last` is the memory before it. */
 export function trackFailure(last: UnitMemory, memory: UnitMemory, input: UnitInput): UnitMemory {
-  return memory.run === undefined ? trackExit(last, memory, input) : trackRepair(last, memory, input);
+  if (memory.run === undefined) return trackExit(last, memory, input);
+  const next = trackRepair(last, memory, input);
+  const isGroupUp = next.state.name === 'failed' && areTiedUnitsUp(next.state.baseline, input);
+  return isGroupUp && hasRecovered(next, input) ? { ...next, state: IDLE } : next;
+}
+
+/** Returns whether a unit in the state `failed` works again with the wanted versions. Its tied units may still be down. */
+export function hasRecovered(memory: UnitMemory, { files, activity }: UnitInput): boolean {
+  const { state, run } = memory;
+  if (state.name !== 'failed' || run?.hasStayedUp !== true) return false;
+  const { baseline, failure } = state;
+  // Its ports do not show that a program fails its check, or that a drain command has left it out of service.
+  const needsNewRun = failure.of === 'drain' || (failure.of === 'check' && failure.program === 'down');
+  if (needsNewRun && run.invocation === failure.run) return false;
+  const isCurrent = files.every((file) => file.holding === file.wanted && !file.isLost && hasLoaded(memory, file));
+  const expected = { ...baseline.activity, hasProcesses: baseline.activity.hasProcesses && activity !== undefined };
+  return isCurrent && findMissingActivity(expected, activity) === undefined;
 }
 
 function trackExit(last: UnitMemory, memory: UnitMemory, { facts, ending }: UnitInput): UnitMemory {
   if (facts.isQueued) return memory;
   const { state } = memory;
+  const failure = state.name === 'failed' ? state.failure : undefined;
   const hasFailed = facts.state === 'failed' && (ending ? !ending.wasStopped : (last.isCrashed ?? true));
-  const isLeftDown = state.name === 'failed' && state.failure.program === 'down' && ending?.wasStopped !== true;
+  // After a refused start, the last stop was part of the restart.
+  const isStoppedByOperator = ending?.wasStopped === true && failure?.of !== 'start';
+  const isLeftDown = failure?.program === 'down' && !isStoppedByOperator;
   // Only an operator takes a unit from failed to inactive.
   const staysFailed = hasFailed || (isLeftDown && !last.isCrashed);
   return { ...memory, state: staysFailed ? state : IDLE, isCrashed: hasFailed };
 }
 
-function trackRepair(last: UnitMemory, memory: UnitMemory, input: UnitInput): UnitMemory {
-  const { files, facts, activity, nowMs } = input;
+/** If someone has started or reloaded a failed unit, perhaps with a fix or on another port, its retry is due at once. */
+function trackRepair(last: UnitMemory, memory: UnitMemory, { facts, activity, nowMs }: UnitInput): UnitMemory {
   const { state, run } = memory;
   if (state.name !== 'failed' || run?.hasStayedUp !== true) return memory;
-  if (state.baseline.activity.hasProcesses && activity?.hasProcesses === false) return memory;
-  const baseline = withoutStoppedUnits(state.baseline, input);
+  const { baseline } = state;
+  if (baseline.activity.hasProcesses && activity?.hasProcesses === false) return memory;
   const hasJustStayedUp = last.run?.invocation !== run.invocation || !last.run.hasStayedUp;
   const isNewRun = hasJustStayedUp && run.invocation !== state.failure.run;
-  const isCurrent = files.every((file) => file.holding === file.wanted && !file.isLost && hasLoaded(memory, file));
-  const listens = findMissingActivity({ ...baseline.activity, hasProcesses: false }, activity) === undefined;
-  if (isCurrent && (listens || isNewRun) && areTiedUnitsUp(baseline, input)) return { ...memory, state: IDLE };
   const isReloadRepaired = state.failure.program === 'misconfigured' && !facts.hasReloadFailed;
-  if (!isNewRun && !isReloadRepaired) return { ...memory, state: { ...state, baseline } };
-  // Someone has started or reloaded it, perhaps with a fix or on another port. So its configuration loads again.
-  const of = state.failure.of === 'reload' ? 'restart' : state.failure.of;
+  if (!isNewRun && !isReloadRepaired) return memory;
+  const of = state.failure.of === 'reload' || state.failure.of === 'start' ? 'restart' : state.failure.of;
   const failure: Failure = { ...state.failure, of, program: 'running', retryAtMs: nowMs };
   return {
     ...memory,
     state: { ...state, baseline: { ...baseline, activity: activity ?? baseline.activity }, failure },
   };
-}
-
-/** A retry must not start a tied unit that an operator has stopped since. */
-function withoutStoppedUnits(baseline: Baseline<Stamps>, { tied }: UnitInput): Baseline<Stamps> {
-  if (baseline.tied === undefined) return baseline;
-  const isStopped = (unit: string): boolean => {
-    const { facts, ending } = tied?.[unit] ?? {};
-    return facts !== undefined && !hasProcess(facts) && !facts.isQueued && ending?.wasStopped === true;
-  };
-  return { ...baseline, tied: Object.fromEntries(Object.entries(baseline.tied).filter(([unit]) => !isStopped(unit))) };
-}
-
-function areTiedUnitsUp(baseline: Baseline<Stamps>, { tied }: UnitInput): boolean {
-  return Object.entries(baseline.tied ?? {}).every(([unit, expected]) => {
-    const program = tied?.[unit];
-    return program?.facts.state === 'running' && findMissingActivity(expected, program.activity) === undefined;
-  });
 }

@@ -87,6 +87,7 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     invocation: InvocationID,
     isJob: isJob(properties),
     isOnDemand: /\.(?:socket|path)\b/.test(TriggeredBy),
+    mayFinish: properties['Restart'] === 'no' && properties['UnitFileState'] !== 'enabled',
     isQueued: properties['Job'] !== undefined,
     hasCrashed: NRestarts !== '0',
     startedAtMs: startOf(properties, nowMs, uptimeMs),

@@ -1,5 +1,6 @@
 /** What the agent remembers about a connected unit, also through its own restart, and what follows from that. */
 import type { Trait } from '../engine/goal.ts';
+import type { Status } from '../engine/observation.ts';
 import { failureOf, IDLE, type RestartState } from '../engine/state.ts';
 import type { FileStamp, UnitFile } from './unit-facts.ts';
 
@@ -25,9 +26,11 @@ export interface UnitMemory {
   readonly run?: Run | undefined;
   /** It has exited by itself, outside a restart. */
   readonly isCrashed?: boolean | undefined;
+  /** The state of each tied unit at the last observation, while a restart or its failure lasts. */
+  readonly tiedStates?: Readonly<Record<string, Status['state']>> | undefined;
   /** How long its last restart took. */
   readonly restartMs?: number | undefined;
-  /** The restarts of the last hour that only followed the repair of a file. */
+  /** The restarts of the last hour that only followed the repair of a file, since anyone else last started the unit. */
   readonly repairRestartsAtMs?: readonly number[] | undefined;
   /** What the settings of its containers contained when they last agreed with the files. */
   readonly settings?: ByFile<number> | undefined;
