@@ -1,5 +1,6 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileIdOf } from '@rollcall/core/internal/managed-files';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Token } from '../../plan.ts';
@@ -27,6 +28,30 @@ it('keeps a program from restarting until an agent manages its file, and then wa
   expect(readClaims(path)).toContainEqual({ kind: 'awaits', version: 2, id: fileIdOf(env), detail: 0 });
   writeFileSync(env, `TOKEN=${next.token}`);
   expect(await requested).toBeUndefined();
+});
+
+it('waits for an agent that is missing during a restart, but not for one that cannot write the file', async () => {
+  const directory = realpathSync(mkdtempSync(`${tmpdir()}/rollcall-files-`));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [path, env] = [`${directory}/token`, `${directory}/env`];
+  const old = { version: 1, token: 'the-first-token-of-the-fleet' };
+  const next = { version: 2, token: 'the-second-token-of-the-fleet' };
+  mkdirSync(path);
+  writeFileSync(`${path}/tokens.json`, JSON.stringify({ secret: 'fleet', send: 2, accept: [next, old], disabled: [] }));
+  writeFileSync(`${path}.run`, '');
+  writeFileSync(env, `TOKEN=${next.token}`);
+  const files = new ProgramFiles({ secret: 'fleet', path, agentPath: path, variable: undefined }, [env]);
+  files.follow(next);
+
+  const rollback = files.request(old);
+  new Claims(path).set([{ kind: 'tracks', version: 0, id: 0 }]);
+  await sleep(100);
+  writeFileSync(env, `TOKEN=${old.token}`);
+  expect(await rollback).toBeUndefined();
+
+  const retry = files.request(next);
+  writeFileSync(env, `TOKEN=${next.token}`);
+  expect(await retry).toEqual({ path: env, holding: 1 });
 });
 
 it('waits until the agent says that it has written a hash, and does not pass on an old one', async () => {

@@ -76,8 +76,14 @@ export class ProgramFiles {
     this.#awaited = token;
     this.#claim();
     const endMs = performance.now() + WAIT_MS;
-    while (this.#listOutdated(token).some(({ path }) => this.#isManaged(path)) && performance.now() < endMs)
+    let hasLostAgent = false;
+    while (performance.now() < endMs) {
+      // A restart begins only while an agent runs. The next agent needs a moment before it claims the files again.
+      hasLostAgent ||= this.#running !== undefined && !this.#hasAgent();
+      const outdated = this.#listOutdated(token);
+      if (outdated.length === 0 || !(hasLostAgent || outdated.some(({ path }) => this.#isManaged(path)))) break;
       await sleep(LOOK_MS);
+    }
     [this.#awaited, this.#running] = [undefined, token];
     this.#claim();
     return this.#listOutdated(token)[0];
@@ -108,6 +114,10 @@ export class ProgramFiles {
 
   #listPaths(): string[] {
     return this.#paths.map((path) => attempt(() => realpathSync(path)) ?? path);
+  }
+
+  #hasAgent(): boolean {
+    return readClaims(this.#secret.path).some(({ kind }) => kind === 'tracks');
   }
 
   #isManaged(path: string): boolean {
