@@ -209,6 +209,7 @@ describe('the blockers of a shared token', () => {
     ['no end of an unreadable quiet window', 'observe', participant('a', { evidence: recorded(Number.NaN, now) }), { code: 'quiet_window' }],
     ['where a copy is, and how many more there are', 'observe', participant('a', searched(2, 1, 1)), { code: 'copy_found', version: 1, place: '/etc/1', more: 1, others: [{ place: '/etc/1' }] }],
     ['first a token file with an error', 'observe', participant('a', { tokenFiles: [{ ...reloaded, name: 'cron' }, { ...reloaded, problem: 'disk_full' }] }), { code: 'token_file_outdated', version: 2, tokenFile: 'nginx', problem: 'disk_full' }],
+    ['an error before an update in progress', 'accept', participant('a', { tokenFiles: [{ ...outdated, name: 'env', problem: 'unreloaded' }, { ...outdated, problem: 'run_restart_failed' }] }), { code: 'token_file_not_reloaded', tokenFile: 'nginx', problem: 'run_restart_failed' }],
     ['a token file without an error', 'accept', participant('a', { tokenFiles: [reloaded, { ...outdated, name: 'cron' }] }), { code: 'token_file_not_reloaded', tokenFile: 'cron' }],
   ])('say %s (%s)', (_what, phase, participant, reason) => {
     const blockers = find(tokenRotation(phase), [participant]);

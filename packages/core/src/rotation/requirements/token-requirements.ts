@@ -20,6 +20,7 @@ import {
   type TokenFileState,
 } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
+import { needsFix } from '../model/verdict.ts';
 import { isHalfOver } from '../model/window.ts';
 import type { Requirement, RequirementFactory } from './check-requirements.ts';
 
@@ -238,9 +239,9 @@ function findOldCaller(
   excused: EvidencePolicy['excused'],
 ): Reason | null {
   // The judgment of a caller does not include its requests to listeners.
-  const needsFix = (key: string): boolean =>
+  const isUnresolved = (key: string): boolean =>
     (callersBehind?.has(key) ?? true) && (kind === 'host' || !excused?.has(key));
-  const newest = sources.find((source) => source.proven !== true && needsFix(callerKey(source)));
+  const newest = sources.find((source) => source.proven !== true && isUnresolved(callerKey(source)));
   if (newest === undefined) return null;
   const { address, userAgent, atMs } = newest;
   return { code: 'old_version_used', version, address, userAgent, atMs, ...until };
@@ -309,6 +310,11 @@ export function everyReaderKnown(rotation: Rotation): Requirement<Participant> {
   };
 }
 
+/** Returns whether the file's problem needs a fix, unlike an update that is still in progress. */
+function hasError({ problem }: TokenFileState): boolean {
+  return problem !== null && problem !== WAITING && needsFix({ code: 'token_file_not_reloaded', problem });
+}
+
 /** Reports only one token file for each host, preferably one with an error. */
 function everyTokenFile(missing: Reason, isDone: (tokenFile: TokenFileState) => boolean): Requirement<Participant> {
   return {
@@ -316,7 +322,8 @@ function everyTokenFile(missing: Reason, isDone: (tokenFile: TokenFileState) => 
     findMissing: (participant) => {
       if (participant.tokenFiles === null) return reasonOf(participant, { code: 'report_missing' });
       const behind = participant.tokenFiles.filter((tokenFile) => !isDone(tokenFile));
-      const first = behind.find(({ problem }) => problem !== null) ?? behind[0];
+      const withProblem = behind.filter(({ problem }) => problem !== null);
+      const first = withProblem.find(hasError) ?? withProblem[0] ?? behind[0];
       if (first === undefined) return null;
       const wait = findTurnWait(first);
       if (wait !== undefined) return reasonOf(participant, wait);
