@@ -1,8 +1,8 @@
-/** Connected units that make a restart dangerous, on two hosts with real systemd. Each test asks the programs for the result. */
+/** Connected units that make a restart dangerous, on hosts with real systemd. Each test asks the programs for the result. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { during, sleep } from '../harness/wait-until.ts';
 import { canBootMachines } from './machines.ts';
-import { connectUnit, startTiedUnit } from './restarts/connect-unit.ts';
+import { connectGroup, connectUnit } from './restarts/connect-unit.ts';
 import { Host } from './restarts/host.ts';
 import { completeRotation, EXITED, expectBlocked, expectRolledBack, expectRotated } from './restarts/outcomes.ts';
 import { Program } from './restarts/program.ts';
@@ -18,13 +18,22 @@ vi.setConfig({ maxConcurrency: 100 });
 describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, concurrent: true }, () => {
   const web1 = new Host('web-1');
   const web2 = new Host('web-2', web1);
-  beforeAll(() => web1.boot().then(() => web2.boot()), 1_200_000);
-  afterAll(() => web2.stop().then(() => web1.stop()), 300_000);
+  /** Has its own network, in which the kernel may choose any port for a listener. */
+  const wide = new Host('wide');
+  beforeAll(async () => {
+    for (const host of [web1, web2, wide]) await host.boot();
+    // The reserved ports keep the host's own connections away from the ports that the programs listen at.
+    await wide.run(`cd /proc/sys/net/ipv4
+      echo 1024 65535 > ip_local_port_range; echo 7443,8000-8099 > ip_local_reserved_ports`);
+  }, 1_200_000);
+  afterAll(async () => {
+    for (const host of [wide, web2, web1]) await host.stop();
+  }, 300_000);
 
-  async function createProgram(name: string): Promise<Program> {
-    const secret = new Secret(web1, name.toLowerCase());
+  async function createProgram(name: string, host = web1): Promise<Program> {
+    const secret = new Secret(host, name.toLowerCase());
     await secret.import();
-    return new Program(web1, secret);
+    return new Program(host, secret);
   }
 
   async function createInstances(name: string): Promise<[Program, Program]> {
@@ -34,14 +43,13 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
   }
 
   describe.each(['Requires', 'BindsTo', 'PartOf'])('with a unit that has %s on it', (dependency) => {
-    const deploy = async (program: Program): Promise<Program> => {
-      await connectUnit(program);
-      return startTiedUnit(program, dependency);
-    };
+    const deploy = (program: Program): Promise<Program> => connectGroup(program, dependency);
 
-    it('is rotated on both hosts if that unit is healthy', async () => {
+    it('lists that unit in the plan, and is rotated on both hosts if that unit is healthy', async () => {
       const instances = await createInstances(`healthy-${dependency}`);
       const tiedUnits = await Promise.all(instances.map(deploy));
+      const { name } = instances[0];
+      await web1.waitForOutput(`rollcall rotation plan ${name}`, new RegExp(`also restarts ${name}-tied\\.service`));
       await instances[0].secret.rotate();
       for (const program of instances) await expectRotated(program);
       for (const tied of tiedUnits) expect([await tied.request('/has'), tied.listStarts()]).toEqual(['200', ['old']]);
@@ -118,7 +126,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     expect([await ask(secret.first), await ask(readToken()), await showRun()]).toEqual(['401', '200', run]);
   });
 
-  it('keeps running while a tool reverts its file, and still restarts at the deadline of a leak', async () => {
+  it('keeps running while a tool reverts its file, and still restarts after a leak', async () => {
     const program = await createProgram('reverted');
     await connectUnit(program);
     await completeRotation(program);
@@ -138,8 +146,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
   it('gets its file while it is stopped if it saves that file when it stops', async () => {
     const program = await createProgram('saving');
     program.inject('saves-at-stop');
-    await connectUnit(program, program.file, { opensFile: true });
-    const tied = await startTiedUnit(program, 'Requires');
+    const tied = await connectGroup(program, 'Requires', program.file, { opensFile: true });
     expect((await completeRotation(program)).length).toBeLessThanOrEqual(2);
 
     const finishStop = program.close('stop');
@@ -150,6 +157,27 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     await expectRotated(program);
     expect(program.listStarts()).toEqual(['new']);
     expect(await tied.request('/has')).toBe('200');
+  });
+
+  describe('with a random port below 32768', () => {
+    async function deploy(name: string): Promise<Program> {
+      const program = await createProgram(name, wide);
+      program.inject('has-random-port');
+      await connectUnit(program);
+      return program;
+    }
+
+    it('passes the health test with another random port', async () => {
+      expect(await completeRotation(await deploy('healthy'))).toEqual(['new']);
+    });
+
+    it('fails the health test without its fixed port', async () => {
+      const program = await deploy('closed');
+      program.inject('never-listens', 'new');
+      await program.secret.rotate();
+      await expectBlocked(program, /no longer listens at/);
+      await expectRolledBack(program);
+    });
   });
 
   describe('with --drain', () => {

@@ -76,19 +76,19 @@ export const CASES: readonly Case[] = [
   },
   {
     id: 'reload',
-    title: 'keeps a program running whose reload fails',
+    title: 'never restarts a program because its reload has failed',
     need: 'reload',
-    async run(program, driver) {
+    async run(program, { reloadFailure }) {
       const repair = program.inject('fails-reload');
       await program.secret.rotate();
-      if (driver.reloads) {
-        await expectBlocked(program, /failed to reload/);
+      if (reloadFailure !== undefined) {
+        await expectBlocked(program, reloadFailure);
         expect(await program.ask()).toBe(program.oldToken);
         expect(new Set(program.listEvents())).toEqual(new Set(['reload']));
         repair();
       }
       await expectRotated(program);
-      if (driver.reloads) expect(program.listStarts()).toEqual([]);
+      if (reloadFailure !== undefined) expect(program.listStarts()).toEqual([]);
       else expect(program.listEvents()).toEqual(['stop old', 'start new']);
     },
   },

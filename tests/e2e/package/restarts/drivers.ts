@@ -30,8 +30,8 @@ export interface Driver {
   readonly seesPorts: boolean;
   /** Whether it returns to the previous version without an operator. */
   readonly rollsBack: boolean;
-  /** Whether a reload can replace the restart. */
-  readonly reloads: boolean;
+  /** The cause that it reports if a reload fails. Absent if it never reloads a program. */
+  readonly reloadFailure?: RegExp;
   /** Whether it always stops the program before it writes the file. Otherwise the stop is a part of `restarting`. */
   readonly stopsFirst: boolean;
   /** Whether a restart continues after a kill of the agent. Otherwise the next agent repeats it. */
@@ -54,7 +54,7 @@ export const DRIVERS: readonly Driver[] = [
     staysUpSeconds: 11,
     seesPorts: true,
     rollsBack: true,
-    reloads: true,
+    reloadFailure: /failed to reload/,
     stopsFirst: false,
     resumes: true,
     lacks: [],
@@ -67,7 +67,6 @@ export const DRIVERS: readonly Driver[] = [
     staysUpSeconds: 11,
     seesPorts: true,
     rollsBack: true,
-    reloads: false,
     stopsFirst: false,
     resumes: true,
     lacks: ['stopping', 'reloading'],
@@ -80,7 +79,6 @@ export const DRIVERS: readonly Driver[] = [
     staysUpSeconds: 5,
     seesPorts: true,
     rollsBack: true,
-    reloads: false,
     stopsFirst: true,
     resumes: true,
     lacks: ['draining', 'reloading'],
@@ -92,10 +90,10 @@ export const DRIVERS: readonly Driver[] = [
     staysUpSeconds: 5,
     seesPorts: false,
     rollsBack: false,
-    reloads: false,
+    reloadFailure: /token_file_reload_failed/,
     stopsFirst: false,
     resumes: false,
-    lacks: ['holding', 'stopping', 'reloading', 'rollingBack'],
+    lacks: ['holding', 'stopping', 'rollingBack'],
     formatRestart: restartUnit,
     deploy: deployWithRestartUnit,
   },
@@ -157,16 +155,19 @@ async function deployWrapped(program: Program): Promise<void> {
   );
 }
 
-/** `service connect --restart-unit` creates a connected unit, so only the agent's configuration selects this driver. */
+/**
+ * `service connect --restart-unit` creates a connected unit, so only the agent's configuration selects this driver.
+ * The same driver runs `reload_unit`, and never restarts such a program.
+ */
 async function deployWithRestartUnit(program: Program, need?: Need): Promise<void> {
   const { host, name, file, secret } = program;
-  await startUnit(program);
+  await startUnit(program, { opensFile: need === 'reload' });
   const tokenFile = {
     name,
     path: file,
     in_place: true,
     secret: secret.name,
-    restart_unit: `${name}.service`,
+    [need === 'reload' ? 'reload_unit' : 'restart_unit']: `${name}.service`,
     ...(need === 'drain' && { drain_command: program.formatStep('drain').split(' ') }),
   };
   host.write(`/etc/rollcall/agent.d/${name}.yaml`, JSON.stringify({ token_files: [tokenFile] }));

@@ -20,8 +20,8 @@ export type Fault =
   | 'has-random-port'
   | `fails-${Step}`;
 
-/** A command of `step.sh`. It has no token, so its faults and gates take no age. */
-type Step = 'drain' | 'reload';
+/** A command of `step.sh`. It has no token, so its faults and gates take no age. `reload` and `reloaded` surround the signal of a reload. */
+type Step = 'drain' | 'reload' | 'reloaded';
 
 /** A point at which the program waits while the gate is closed. It tells systemd that it has started between `start` and `listen`. */
 export type Gate = Step | 'start' | 'listen' | 'request' | 'stop';

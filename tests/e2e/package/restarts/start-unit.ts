@@ -24,6 +24,7 @@ export async function startUnit(program: Program, options: UnitOptions = {}): Pr
     `ExecStart=${program.formatCommand(opensFile ? file : '')}`,
     `ExecReload=${program.formatStep('reload')}`,
     "ExecReload=/bin/sh -c 'kill -HUP $MAINPID'",
+    `ExecReload=${program.formatStep('reloaded')}`,
     ...service,
   ];
   program.writeToken(program.secret.first);
