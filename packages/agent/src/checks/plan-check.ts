@@ -114,7 +114,9 @@ export function recordTest(
   const accepts = [...findings.accepts.filter(isUntouched), ...tested.accepts];
   const refuses = [...findings.refuses.filter(isUntouched), ...tested.refuses];
   const hasRejected = tested.refuses.length > 0 || tested.acceptsWrongValue === false;
-  const hasResultForOther = other !== undefined && [...accepts, ...refuses].includes(other);
+  // A server with one version accepts one before its switch and the other afterwards, so both results must be from one test.
+  const hasTestedBoth = other !== undefined && !isUntouched(other);
+  const acceptsBoth = hasTestedBoth ? [send, other].every((one) => tested.accepts.includes(one)) : findings.acceptsBoth;
   const next: Findings = {
     ...findings,
     accepts,
@@ -123,7 +125,7 @@ export function recordTest(
     confirmedRetired: [...new Set([...findings.confirmedRetired, ...retired.filter((one) => refuses.includes(one))])],
     controlledVersion: hasRejected ? Math.max(send, other ?? 0) : findings.controlledVersion,
     acceptsAnything: !hasRejected && (tested.acceptsWrongValue ?? findings.acceptsAnything),
-    acceptsBoth: hasResultForOther ? accepts.includes(send) && accepts.includes(other) : findings.acceptsBoth,
+    acceptsBoth,
   };
   const hasPassed =
     listRequired(versions, traits).every((version) => accepts.includes(version)) &&

@@ -324,6 +324,15 @@ describe('the values that a check sends', () => {
     expect(await host.probe()).toMatchObject({ problem: 'check_failed', probes: [{ accepts: [2], refuses: [1] }] });
   });
 
+  it('do not show two versions if the server accepts one before its switch, and the other afterwards', async () => {
+    const host = createHost(PLAIN_FILE);
+    await host.enter(ACCEPT, [1]);
+    await host.enter(SWITCH, [1], 2_000);
+    host.reload([2]);
+    await host.wait();
+    expect([host.status()?.passed, host.report().check]).toEqual([true, 'one_version']);
+  });
+
   it('are sent three times before a server with one version is reported to reject the new one', async () => {
     const host = createHost(PLAIN_FILE);
     await host.enter(ACCEPT, [1]);
