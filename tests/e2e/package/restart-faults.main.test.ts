@@ -7,6 +7,7 @@ import { Host } from './restarts/host.ts';
 import { completeRotation, EXITED, expectBlocked, expectRolledBack, expectRotated } from './restarts/outcomes.ts';
 import { Program } from './restarts/program.ts';
 import { Secret } from './restarts/secret.ts';
+import { startUnit } from './restarts/start-unit.ts';
 
 /** Several heartbeats, in which a restart that must not happen would have begun. */
 const WATCH_MS = 10_000;
@@ -76,6 +77,26 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
       await tied.waitUntilServing('old');
       expect(tied.listEvents()).toContain('stop old');
     });
+  });
+
+  it('with restart_unit blocks the rotation while a tied unit is down, and does not keep restarting', async () => {
+    const program = await createProgram('configured');
+    const { name, file, secret } = program;
+    const tied = new Program(web1, new Secret(web1, `${name}-tied`));
+    await startUnit(program);
+    await startUnit(tied, { unit: [`Requires=${name}.service`, `After=${name}.service`] });
+    const tokenFile = { name, path: file, in_place: true, secret: secret.name, restart_unit: `${name}.service` };
+    web1.write(`/etc/rollcall/agent.d/${name}.yaml`, JSON.stringify({ token_files: [tokenFile] }));
+    await web1.run('rollcall agent reload');
+    await program.waitUntilServing('old');
+    program.reset(program.oldToken);
+    const repair = tied.inject('crashes-at-start');
+    await secret.rotate();
+    await expectBlocked(program, /took down configured-tied/);
+    await during(WATCH_MS, () => expect(program.listStarts()).toEqual(['new']));
+    repair();
+    await expectRotated(program);
+    expect(await tied.request('/has')).toBe('200');
   });
 
   it('has the front of a tied unit hold its requests', async () => {

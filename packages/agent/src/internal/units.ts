@@ -10,6 +10,5 @@ export { runUserSystemctl } from '../adapters/units/user-manager.ts';
 export type { RunOutcome } from '../token-files/ports.ts';
 export { SYSTEM_PATH } from '../token-files/reload-program.ts';
 export { systemdDriver } from '../units/systemd-driver.ts';
-export { findTiedUnits } from '../units/tied-units.ts';
 export { UnitCommands } from '../units/unit-commands.ts';
 export type { Systemd } from '../units/unit-ports.ts';

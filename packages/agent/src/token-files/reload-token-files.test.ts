@@ -175,6 +175,7 @@ it('a program that cannot reload waits for its turn, is drained, and then restar
   running.tokenFiles.mayRestart(['web']);
   await running.until('web', { state: 'reloaded' });
   expect(processes.ran).toEqual([
+    expect.stringMatching(/systemctl .* show .*RequiredBy.* -- web$/),
     expect.stringMatching(/systemctl .* show .* -- web$/),
     '/bin/drain',
     '/usr/bin/systemctl --no-ask-password --no-pager restart -- web',

@@ -1,8 +1,7 @@
 /** The engine's driver for the `restart_unit` of a token file. Such a unit may be a daemon, a job or a target. */
 
-import { isUserUnit, parseProperties } from '@rollcall/core/internal/units';
+import { isUserUnit } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
-import { readCommand } from '@rollcall/platforms/internal/run-command';
 import {
   type Driver,
   NO_ACTIVITY,
@@ -12,7 +11,9 @@ import {
   type Timings,
 } from '@rollcall/restarts/internal/engine';
 import type { Processes } from './ports.ts';
-import { type Failure, SYSTEM_PATH, SYSTEMCTL } from './reload-program.ts';
+import { readFields } from './read-fields.ts';
+import { type Failure, SYSTEMCTL } from './reload-program.ts';
+import { startGroup, watchGroup } from './restart-group.ts';
 
 /** For `Type=simple`, `systemctl restart` succeeds as soon as the process exists, even if it exits a second later. */
 export const UNIT_STAYS_UP_MS = 5_000;
@@ -75,6 +76,8 @@ export interface UnitRestart {
   readonly mayBeJob: boolean;
   /** Runs `systemctl restart` to its end. */
   readonly perform: () => Promise<void>;
+  /** The units that systemd restarts together with it. Each must stay up too. */
+  readonly tied?: readonly string[];
 }
 
 /**
@@ -88,26 +91,33 @@ export async function restartUnit(ports: UnitPorts, unit: string, restart: UnitR
     pollMs: UNIT_STAYS_UP_MS,
     timings: TIMINGS,
   };
-  const outcome = await runRestart({ expected: { activity: NO_ACTIVITY } }, run);
+  const tied = Object.fromEntries((restart.tied ?? []).map((other) => [other, NO_ACTIVITY]));
+  const outcome = await runRestart({ expected: { activity: NO_ACTIVITY, tied } }, run);
   if (typeof outcome === 'string') return failure(outcome);
   return outcome.is === 'failed' ? failure(`${unit} ${outcome.phrase}`) : undefined;
 }
 
-function createDriver(ports: UnitPorts, unit: string, { mayBeJob, perform }: UnitRestart): Driver {
+function createDriver(ports: UnitPorts, unit: string, { mayBeJob, perform, tied: group = [] }: UnitRestart): Driver {
+  const observeGroup = watchGroup(ports, group);
   let first: { readonly shown: Fields; readonly atMs: number } | undefined;
   return {
     async observe(state) {
       if (requestedOf(state) === undefined) return { facts: UNOBSERVED, nowMs: ports.clock.monotonic() };
       const shown = await show(ports, unit);
-      if (shown === undefined) return `systemctl cannot show the state of ${unit}`;
+      const tied = await observeGroup();
+      if (shown === undefined || tied === undefined) return `systemctl cannot show the state of ${unit}`;
       const nowMs = ports.clock.monotonic();
       first ??= { shown, atMs: nowMs };
       const facts = statusOf(shown, first.shown, mayBeJob, nowMs - first.atMs);
       const hasExited = facts.state === 'failed' || facts.hasCrashed;
       const exit = hasExited ? await findExit(ports, shown, first.shown) : undefined;
-      return { facts, ending: { wasStopped: false, exit }, nowMs };
+      return { facts, ending: { wasStopped: false, exit }, tied, nowMs };
     },
-    apply: async (_state, request) => (request === undefined ? undefined : perform()),
+    async apply(_state, request) {
+      if (request === undefined) return;
+      await perform();
+      await startGroup(ports, group);
+    },
   };
 }
 
@@ -183,13 +193,4 @@ async function showAfter(ports: UnitPorts, unit: string, ms: number): Promise<Fi
 function show(ports: UnitPorts, unit: string): Promise<Fields | undefined> {
   if (isUserUnit(unit) && ports.processes.userUnits) return ports.processes.userUnits.show(unit);
   return readFields(ports, [...SYSTEMCTL, 'show', `--property=${PROPERTIES}`, '--', unit]);
-}
-
-export async function readFields(
-  { processes }: Pick<UnitPorts, 'processes'>,
-  command: readonly string[],
-): Promise<Fields | undefined> {
-  const options = { environment: { PATH: SYSTEM_PATH, TZ: 'UTC' }, timeoutMs: 30_000, maxBytes: 16_384 };
-  const { output, failure: failed } = await readCommand((...given) => processes.run(...given), command, options);
-  return failed === undefined ? parseProperties(output.toString()) : undefined;
 }

@@ -105,7 +105,10 @@ it('drains for each file of a unit, and restarts it once', async () => {
   // A hub from before 0.5 names one file at a time.
   running.tokenFiles.mayRestart(['b'], [], 'ungranted');
   await untilPrograms({ state: 'up', isBehind: false }, { state: 'up', isBehind: false });
-  expect([processes.ranFor.slice(1, 3), restarts()]).toEqual([['a', 'b'], 1]);
+  expect([processes.ranFor.filter((_name, at) => processes.ran[at] === '/bin/drain'), restarts()]).toEqual([
+    ['a', 'b'],
+    1,
+  ]);
 
   grant(running);
   running.tokenFiles.hold(holding(second));

@@ -1,8 +1,10 @@
 /** One reload or restart from start to end: the drains, the command, and the proof that a unit has stayed up. */
+import { hash } from 'node:crypto';
 import type { Clock, Log } from '@rollcall/core/ports';
 import { isIdentity, type TokenFileReload } from '@rollcall/protocol';
 import { URGENT_DRAIN_MS } from '@rollcall/restarts/internal/engine';
 import { drainProgram, type Failure, failureOf, type ReloadPorts, reloadProgram } from './reload-program.ts';
+import { findGroup, startGroup } from './restart-group.ts';
 import { explainFailedStart, findStopped, restartUnit, runsDaemon } from './restart-unit.ts';
 import type { DaemonRecord } from './stopped-daemons.ts';
 import type { Memory } from './token-file-memory.ts';
@@ -47,7 +49,8 @@ export async function runReload(
     return { failure: await writeFiles(files).then(() => undefined, failureOf) };
   const unit = reload.by === 'unit' && (reload.restart !== undefined || isManaged) ? reload.unit : undefined;
   // Before the drain, which may stop the program.
-  const verify = unit === undefined ? undefined : await prepareRestart(ports, unit, ports.daemonOf(unit));
+  const verify = unit === undefined ? undefined : await prepareRestart(ports, unit, files, when);
+  if (typeof verify === 'object') return { failure: verify };
   const startedMs = clock.monotonic();
   const undrained = await drain(ports, files, when);
   if (undrained !== undefined) return { failure: undrained };
@@ -101,19 +104,35 @@ async function writeFiles(files: readonly Memory[]): Promise<void> {
   for (const { loop, config } of files) await loop.destination.beforeReload?.(config);
 }
 
-/** Resolves to a function that restarts the unit and tests its health. A unit may be a job only if the agent knows that it has stopped no daemon. */
+/**
+ * Resolves to a function that restarts the unit and tests its health. A unit may be a job only if the agent knows that it
+ * has stopped no daemon. Resolves to a failure if the unit already runs with these versions, and only a tied unit is down.
+ */
 async function prepareRestart(
-  ports: RunReloadPorts,
+  ports: RunReloadPorts & { readonly daemonOf: (unit: string) => DaemonRecord },
   unit: string,
-  record: DaemonRecord,
-): Promise<(perform: () => Promise<void>) => Promise<Failure | undefined>> {
+  files: readonly Memory[],
+  { isUrgent }: Circumstances,
+): Promise<Failure | ((perform: () => Promise<void>) => Promise<Failure | undefined>)> {
+  const record = ports.daemonOf(unit);
   await record.refresh();
-  const isDaemon = record.get().mustStayUp || (await runsDaemon(ports, unit));
+  const { mustStayUp, group: earlier } = record.get();
+  const { units: tied, failed } = await findGroup(ports, unit, earlier?.units ?? []);
+  const versions = hash('sha256', files.map(({ loop, config }) => loop.destination.storedVersion(config)).join('\n'));
+  if (failed !== undefined && versions === earlier?.versions && !isUrgent()) {
+    await startGroup(ports, tied);
+    return {
+      problem: 'token_file_reload_failed',
+      cause: `restart_unit: ${unit} took down ${failed}, which has failed`,
+    };
+  }
+  const isDaemon = mustStayUp || (await runsDaemon(ports, unit));
   if (isDaemon === true) await record.update({ mustStayUp: true, isDaemon });
+  await record.update({ group: tied.length > 0 ? { units: tied, versions } : undefined });
   return async (perform) => {
     const mayBeJob = isDaemon === false;
-    const failure = await restartUnit(ports, unit, { mayBeJob, perform });
-    await record.update({ mustStayUp: failure !== undefined && !mayBeJob });
+    const failure = await restartUnit(ports, unit, { mayBeJob, perform, tied });
+    await record.update({ mustStayUp: failure !== undefined && !mayBeJob, ...(!failure && { group: undefined }) });
     return failure;
   };
 }

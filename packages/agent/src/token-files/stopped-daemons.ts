@@ -10,6 +10,8 @@ interface Daemon {
   readonly mustStayUp: boolean;
   /** The agent has seen it stay up, so it is no job. */
   readonly isDaemon?: boolean;
+  /** The units that were tied to it in a restart that has not succeeded yet, and a digest of the versions of that restart. */
+  readonly group?: { readonly units: readonly string[]; readonly versions: string } | undefined;
 }
 
 export type DaemonRecord = KeptRecord<Daemon>;

@@ -8,11 +8,10 @@ import {
   type RestartState,
   stepOf,
 } from '@rollcall/restarts/internal/engine';
-import { factsOf, type UnitFacts } from '@rollcall/restarts/internal/units';
+import { factsOf, findTiedUnits, type UnitFacts } from '@rollcall/restarts/internal/units';
 import type { Order } from '@rollcall/run/internal/fronts';
 import { frontStepOf } from './order-front.ts';
 import { type Interest, readDetails } from './read-details.ts';
-import { findTiedUnits } from './tied-units.ts';
 import type { Supervisor, Systemd, UnitDriver } from './unit-ports.ts';
 
 export interface SystemdDriverPorts {

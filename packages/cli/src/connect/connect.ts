@@ -11,6 +11,7 @@
  */
 
 import { isComposeUnit, needsRestart } from '@rollcall/core/internal/units';
+import { findTiedUnits } from '@rollcall/restarts/internal/units';
 import { assertNotPaused } from '../pause/read-pauses.ts';
 import { type AgentSetup, reread, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
@@ -126,7 +127,7 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   const paths = survey.files.map(({ path }) => path);
   const edited = await listChangedSinceStart(context, unit, paths);
   const plain = planPlain(setup, survey, { edited, lines, front: way.front });
-  const { findTiedUnits, listKilledChildren } = await import('@rollcall/agent/internal/units');
+  const { listKilledChildren } = await import('@rollcall/agent/internal/units');
   const killedChildren = await listKilledChildren(unit.properties);
   const tied = await findTiedUnits(await context.io.machine.loadSystemd(), unit.id, unit.properties);
   const tiedUnits = [...(tied?.keys() ?? [])];

@@ -1,6 +1,7 @@
 /** When a connected unit or a Compose service restarts, and what the agent remembers about it. */
 export * from '../units/follow-unit.ts';
 export * from '../units/stored-memory.ts';
+export * from '../units/tied-units.ts';
 export * from '../units/unit-facts.ts';
 export * from '../units/unit-memory.ts';
 export * from '../units/unit-observation.ts';

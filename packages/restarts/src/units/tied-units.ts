@@ -1,6 +1,5 @@
 /** Finds the units that systemd stops and restarts together with a unit, because they have `Requires`, `Requisite`, `BindsTo` or `PartOf` on it. */
 import { isJob, type Properties, parseUserUnit, splitWords } from '@rollcall/core/internal/units';
-import type { Systemd } from './unit-ports.ts';
 
 const DEPENDENTS = ['RequiredBy', 'RequisiteOf', 'BoundBy', 'ConsistsOf'] as const;
 const RUNNING = ['active', 'reloading', 'refreshing', 'activating'];
@@ -12,7 +11,7 @@ const MAX_TIED_USER_UNITS = 16;
  * those of each unit in `known` that still exists. Resolves to `undefined` if systemd does not answer. `properties` are those of `unit`.
  */
 export async function findTiedUnits(
-  systemd: Pick<Systemd, 'show'>,
+  systemd: { show(unit: string): Promise<Properties | undefined> },
   unit: string,
   properties: Properties,
   known: readonly string[] = [],
