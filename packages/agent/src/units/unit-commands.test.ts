@@ -74,10 +74,11 @@ describe('the check', () => {
     expect([follow(ready).check, checked.length, pauses]).toEqual([result, 4, [5_000, 25_000, 60_000]]);
   });
 
-  it('does not run after a deadline', async () => {
+  it('runs after a deadline only with the wanted version', async () => {
     const { checked, follow } = setUp();
-    expect(follow(ready, [{ ...file, isUrgent: true }]).check).toBeUndefined();
+    expect(follow(ready, [{ ...file, wanted: 3, isUrgent: true }]).check).toBeUndefined();
+    follow(ready, [{ ...file, wanted: 2, isUrgent: true }]);
     await settle();
-    expect(checked).toEqual([]);
+    expect(checked).toEqual([2]);
   });
 });

@@ -62,11 +62,11 @@ export class UnitCommands {
     );
   }
 
-  /** After a deadline, no rollback is possible, and the server of a client may not accept the new version yet. */
+  /** A deadline does not wait for the check of a run that must be replaced anyway. */
   #followCheck(state: RestartState<unknown>, unit: string, files: readonly UnitFile[]): CommandResult | undefined {
     const step = requestedOf(state);
-    const checks =
-      step === undefined || files.some(({ isUrgent }) => isUrgent) ? [] : (this.#ports.checksOf?.(unit) ?? []);
+    const isOverdue = files.some(({ isUrgent, holding, wanted }) => isUrgent && holding !== wanted);
+    const checks = step === undefined || isOverdue ? [] : (this.#ports.checksOf?.(unit) ?? []);
     if (step === undefined || checks.length === 0) return this.#check.abort();
     const key = `${step.askedAtMs} ${step.name === 'verifying' ? step.to : step.from}`;
     const isReady = (step.name === 'verifying' || step.name === 'reloading') && step.readyAtMs !== undefined;

@@ -219,6 +219,16 @@ it('keeps verifying while the check runs, and rolls back if it fails', () => {
   expect([host.pass(30, { wanted: 3 }), host.cause]).toEqual(['write 3,restart', undefined]);
 });
 
+it('does not take a new run that listens nowhere for a repair', () => {
+  const host = hostWith({ failsWith: 2 });
+  host.pass(10, { wanted: 2, accepted: [2] });
+  host.hangs = true;
+  Object.assign(host.app, { state: 'running', run: 9, startedAtMs: host.nowMs });
+  expect([host.pass(40), host.memory.state.name]).toEqual(['', 'failed']);
+  host.hangs = false;
+  expect([host.pass(2), host.memory.state.name]).toEqual(['', 'idle']);
+});
+
 it('stays failed after a failed check that has no rollback, until a new run passes', () => {
   const host = hostWith({ check: () => FAILED });
   host.pass(55, { wanted: 2, accepted: [2] });

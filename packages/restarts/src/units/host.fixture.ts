@@ -36,6 +36,8 @@ export class Host {
   refuses: 'app' | 'proxy' | undefined;
   /** The units are not enabled, and have no port. */
   areTasks = false;
+  /** The units run, but do not listen. */
+  hangs = false;
   savesAtStop = false;
   drain: CommandResult | undefined;
   check: ((version: number) => CommandResult) | undefined;
@@ -119,7 +121,8 @@ export class Host {
       ...{ isJob: false, isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, stopMs: 90_000 },
       mayFinish: this.areTasks,
     };
-    if (isRunning) return { facts, activity: { addresses: this.areTasks ? [] : [':80'], hasProcesses: true } };
+    if (isRunning)
+      return { facts, activity: { addresses: this.areTasks || this.hangs ? [] : [':80'], hasProcesses: true } };
     return { facts, ending: { wasStopped, exit: state === 'failed' ? 'exited with status 1' : undefined } };
   }
 }

@@ -45,6 +45,8 @@ function trackRepair(last: UnitMemory, memory: UnitMemory, { facts, activity, no
   if (state.name !== 'failed' || run?.hasStayedUp !== true) return memory;
   const { baseline } = state;
   if (baseline.activity.hasProcesses && activity?.hasProcesses === false) return memory;
+  // A run that listens nowhere hangs. It has not moved to another port.
+  if (baseline.activity.addresses.length > 0 && activity?.addresses.length === 0) return memory;
   const hasJustStayedUp = last.run?.invocation !== run.invocation || !last.run.hasStayedUp;
   const isNewRun = hasJustStayedUp && run.invocation !== state.failure.run;
   const isReloadRepaired = state.failure.program === 'misconfigured' && !facts.hasReloadFailed;
