@@ -53,12 +53,13 @@ const faults = {
   },
   'a tool reverts a file': {
     appliesTo: isConnected,
-    inject({ world }, { name, file, host }, lastsMs) {
+    inject({ world }, { name, file, host, unit }, lastsMs) {
       const content = world.dice.pick(file.history);
       const revert = (): void => {
         if (world.faultsStopped || host.power !== 'on') return;
         world.record(`a tool writes the file of ${name}`);
         file.overwrite(content);
+        unit.process?.mayHaveRead.push(file.readVersions());
       };
       revert();
       for (let left = world.dice.pick([0, 1, 5]); left > 0; left -= 1)

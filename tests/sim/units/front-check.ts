@@ -15,6 +15,8 @@ export class FrontCheck {
   readonly #failed = new Map<Instance, Set<Process | undefined>>();
   /** When an instance's front was last killed. */
   readonly #killedAtMs = new Map<Instance, number>();
+  /** When a fault last excused the requests that an instance's front was holding. */
+  readonly #excusedAtMs = new Map<Instance, number>();
 
   constructor(world: World) {
     this.#world = world;
@@ -33,7 +35,10 @@ export class FrontCheck {
 
   /** A fault or an operator keeps the restart on this instance's host from working, so requests may be lost. */
   excuse({ host }: Instance): void {
-    for (const instance of host.instances) this.#restarting.delete(instance);
+    for (const instance of host.instances) {
+      this.#restarting.delete(instance);
+      this.#excusedAtMs.set(instance, this.#world.scheduler.nowMs);
+    }
   }
 
   onProcessFailed(instance: Instance): void {
@@ -51,9 +56,10 @@ export class FrontCheck {
     for (const instance of instances) if (instance.unit.process?.defect) this.onProcessFailed(instance);
     for (const instance of this.#restarting) {
       const { treatment = 'direct', holdsSinceMs = Number.POSITIVE_INFINITY } = instance.front ?? {};
+      const sinceMs = Math.max(holdsSinceMs, this.#excusedAtMs.get(instance) ?? 0);
       if (treatment !== 'held' && instance.unit.isHealthy) this.#restarting.delete(instance);
       else if (treatment !== 'held') this.#fail(instance, `requests are ${treatment} before the server listens`);
-      else if (this.#world.scheduler.nowMs - holdsSinceMs > instance.service.holdTimeoutMs)
+      else if (this.#world.scheduler.nowMs - sinceMs > instance.service.holdTimeoutMs)
         this.#fail(instance, 'held requests expire');
     }
   }

@@ -139,7 +139,9 @@ export class FakeFront {
     this.#isServerGone = action === 'close';
     if (action === 'close') this.holdsSinceMs = undefined;
     if (action === 'pause' || action === 'drain') {
-      if (this.#isForwarding) this.answeredAtMs = scheduler.nowMs + dice.below(LONGEST_REQUEST_MS);
+      // The requests to a process that has exited have failed with it.
+      if (this.#isForwarding && this.#served?.invocation === view.invocation)
+        this.answeredAtMs = scheduler.nowMs + dice.below(LONGEST_REQUEST_MS);
       this.#isForwarding = false;
       this.holdsSinceMs ??= scheduler.nowMs;
       const limitMs = action === 'pause' ? 0 : view.order?.isUrgent ? URGENT_DRAIN_MS : LONGEST_REQUEST_MS;

@@ -50,6 +50,7 @@ export class Instance implements Program {
       loadedAtMs: nowMs,
       hasFailedReload: false,
       wasUnseenAtRequest: false,
+      mayHaveRead: [],
     };
   }
 

@@ -44,9 +44,8 @@ export class Outages {
     const anchor = instance.host.instances.find(({ unit }) => unit.file.name === instance.unit.file.tie?.to);
     const isPropagated = anchor?.unit.job?.cause === 'rollcall' && ['stop', 'restart'].includes(anchor.unit.job.type);
     const by = anchor !== undefined && isPropagated ? anchor : instance;
-    const [deadline] = [by.unit.process?.versions, this.#reported.get(by)].flatMap(
-      (versions) => (versions && findDeadline(this.#world, by, versions)) ?? [],
-    );
+    const suspected = [by.unit.process?.versions, this.#reported.get(by), ...(by.unit.process?.mayHaveRead ?? [])];
+    const [deadline] = suspected.flatMap((versions) => (versions && findDeadline(this.#world, by, versions)) ?? []);
     const outage = { by, deadline, wasHealthy: process.state === 'listening' && process.defect === undefined };
     // The stop of a broken process continues the outage that it is part of.
     if (outage.wasHealthy || !this.open.has(instance)) this.open.set(instance, outage);
