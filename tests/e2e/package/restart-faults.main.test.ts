@@ -105,21 +105,21 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     await connectUnit(tied, `--hold 127.0.0.1:${tied.port}`, {
       unit: ['Requires=backend.service', 'After=backend.service'],
     });
-    const callDuringRestart = async (restart: () => Promise<unknown>): Promise<string[]> => {
-      tied.reset(tied.oldToken);
-      const finishStart = tied.close('listen');
-      const stopCalling = tied.callRepeatedly();
-      await restart();
-      await tied.waitForEvent('waits-at-listen old');
-      await sleep(2_000);
-      finishStart();
-      await tied.waitUntilServing('old');
-      return stopCalling();
-    };
-    expect(await callDuringRestart(() => program.secret.rotate())).toEqual(['200']);
+    const finishStart = tied.close('listen');
+    const stopCalling = tied.callRepeatedly();
+    await program.secret.rotate();
+    await tied.waitForEvent('waits-at-listen old');
+    await sleep(2_000);
+    const lateStatus = tied.request('/has');
+    await sleep(2_000);
+    finishStart();
+    expect([await lateStatus, await stopCalling()]).toEqual(['200', ['200']]);
     await expectRotated(program);
-    // Control: nothing holds requests during an operator's own restart.
-    expect(await callDuringRestart(() => web1.run('systemctl restart backend'))).toContain('000');
+
+    // Control: during an operator's own restart, the port closes once the front has noticed that the server is gone.
+    tied.close('listen');
+    await web1.run('systemctl restart backend');
+    await web1.waitForOutput(`curl -sSm 5 -o /dev/null 127.0.0.1:${tied.port}/has`, /^curl: \((7|52|56)\)/);
   });
 
   it('keeps nginx running while a broken file makes its reload fail, and continues after the repair', async () => {
