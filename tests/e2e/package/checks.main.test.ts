@@ -149,7 +149,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     await machine.run('sleep 20');
     expect([await server.processes(), await server.ask(server.first)]).toEqual([processes, '200']);
 
-    await machine.run('rollcall rotation start deaf --reason leak --deadline 10s --auto all --yes');
+    await machine.run('rollcall rotation start deaf --reason leak --deadline 20s --auto all --yes');
     await eventually(`curl -so /dev/null -w '%{http_code}' -H 'X-Token: ${server.first}' ${server.url} | grep 401`);
     expect(await server.ask(await server.current())).toBe('200');
     expect(await server.processes()).not.toBe(processes);
