@@ -6,6 +6,7 @@ import {
   isActive,
   type ProgramObservation,
   type RestartState,
+  requestedOf,
   stepOf,
 } from '@rollcall/restarts/internal/engine';
 import { factsOf, findTiedUnits, type UnitFacts } from '@rollcall/restarts/internal/units';
@@ -74,7 +75,7 @@ export function systemdDriver({ systemd, clock }: SystemdDriverPorts, target: Sy
       if (properties === undefined) return NO_ANSWER;
       const facts = factsFrom(properties);
       const known = Object.keys(baselineOf(state)?.tied ?? {});
-      const discovers = !facts.isJob && (!isActive(state) || state.name === 'draining');
+      const discovers = !facts.isJob && requestedOf(state) === undefined;
       const members = await findTiedUnits(systemd, main, discovers ? properties : {}, known);
       if (members === undefined) return NO_ANSWER;
       const tied: Record<string, ProgramObservation> = {};

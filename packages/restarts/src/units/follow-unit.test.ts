@@ -90,6 +90,17 @@ describe('a tied unit', () => {
     expect(host.cause).toContain('took down proxy.service');
   });
 
+  it('joins the group if it starts while a front still waits for requests', () => {
+    const host = hostWith({ isProxyBusy: true }).withProxy();
+    Object.assign(host.proxy ?? {}, { state: 'inactive' });
+    host.pass(5, { wanted: 2 });
+    host.withProxy().pass(5);
+    expect(host.memory.state).toMatchObject({
+      name: 'holding',
+      attempt: { baseline: { tied: { 'proxy.service': {} } } },
+    });
+  });
+
   it('is not started by a retry after an operator has stopped it', () => {
     const host = hostWith({ failsWith: 2 }).withProxy();
     host.pass(40, { wanted: 2 });

@@ -1,18 +1,20 @@
-/** Keeps the tied units of a baseline current while a drain or a failure lasts, which can take hours. */
+/** Keeps the tied units of a baseline current while a restart waits or has failed, which can last for hours. */
 import { expectedFrom, findMissingActivity } from '../engine/health.ts';
-import { type Baseline, baselineOf } from '../engine/state.ts';
-import type { Stamps, UnitMemory } from './unit-memory.ts';
+import { type Baseline, baselineOf, isActive, requestedOf } from '../engine/state.ts';
+import type { Stamps, UnitMemory, UnitState } from './unit-memory.ts';
 import type { UnitInput } from './unit-observation.ts';
 
-/** Returns the memory with the tied units that have started during a drain, and without those that an operator has given up after a failure. */
+/** Returns the memory with the tied units that have started before the first request, and without those that an operator has given up after a failure. */
 export function trackGroup(memory: UnitMemory, input: UnitInput): UnitMemory {
   const { state } = memory;
   const baseline = baselineOf(state);
   if (baseline === undefined) return memory.tiedStates === undefined ? memory : { ...memory, tiedStates: undefined };
   const states = Object.entries(input.tied ?? {}).map(([unit, { facts }]) => [unit, facts.state] as const);
   const next = states.length === 0 ? memory : { ...memory, tiedStates: Object.fromEntries(states) };
-  if (state.name === 'draining')
-    return { ...next, state: { ...state, attempt: { ...state.attempt, baseline: withRunningUnits(baseline, input) } } };
+  if (isActive(state) && requestedOf(state) === undefined) {
+    const attempt = { ...state.attempt, baseline: withRunningUnits(baseline, input) };
+    return { ...next, state: { ...state, attempt } as UnitState };
+  }
   if (state.name !== 'failed' || baseline.tied === undefined) return next;
   const kept = Object.entries(baseline.tied).filter(([unit]) => !isGivenUp(unit, memory, input));
   return { ...next, state: { ...state, baseline: { ...baseline, tied: Object.fromEntries(kept) } } };
