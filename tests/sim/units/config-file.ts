@@ -6,6 +6,8 @@ export class ConfigFile {
   readonly path: string;
   content: Buffer = Buffer.alloc(0);
   modifiedAtMs = 0;
+  /** The versions before the last change. */
+  previousVersions: ReadonlyMap<string, number> = new Map();
   /** Another program than the agent has changed it last. */
   isForeign = false;
   hasBeenOverwritten = false;
@@ -77,6 +79,7 @@ export class ConfigFile {
   }
 
   #write(content: Buffer, isForeign: boolean): void {
+    this.previousVersions = this.readVersions();
     this.content = content;
     this.isForeign = isForeign;
     this.hasBeenOverwritten ||= isForeign;

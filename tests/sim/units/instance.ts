@@ -6,6 +6,9 @@ import type { UnitHost } from './host.ts';
 import type { Service } from './services.ts';
 import { type Defect, type Process, type Program, Unit } from './unit.ts';
 
+/** If a process starts sooner after a write, the agent may not have seen the stopped unit with the new content. */
+const OBSERVED_WITHIN_MS = 3_000;
+
 export class Instance implements Program {
   readonly name: string;
   readonly service: Service;
@@ -50,7 +53,7 @@ export class Instance implements Program {
       loadedAtMs: nowMs,
       hasFailedReload: false,
       wasUnseenAtRequest: false,
-      mayHaveRead: [],
+      mayHaveRead: nowMs - this.file.modifiedAtMs < OBSERVED_WITHIN_MS ? [this.file.previousVersions] : [],
     };
   }
 

@@ -42,12 +42,16 @@ export function rotateOrRollBack(site: UnitSite): void {
   else if (dice.chance(0.3)) rollBack(site, secret);
 }
 
-/** Accepts the items at which a rotation asks whether a tool or a program will revert a file again. */
+/** Accepts the items at which a rotation asks whether a tool or a program will revert a file again, and follows the hint of a file that blocks it. */
 export function acceptRevertedFiles(site: UnitSite): void {
   const isReverted = site.instances.some(({ file }) => file.hasBeenOverwritten);
   for (const secret of site.secrets.filter((one) => isReverted && isRotating(site, one)))
     command(site, 'review a rotation', async (hub) => {
-      const { unverified } = await showRotation(hub, secret);
+      const { unverified, blockers } = await showRotation(hub, secret);
+      const blocked = blockers.filter(({ problem }) => problem === 'managed_file_reverted');
+      for (const one of site.instances)
+        if (blocked.some(({ who, path }) => who === one.host.name && path === one.file.path))
+          runSystemctl(site, 'restart', one);
       if (unverified?.some(({ code }) => code === 'file_reverted'))
         await acceptUnverified(hub, secret, { code: 'file_reverted', reason: 'the tool is fixed' }, operator);
     });

@@ -20,7 +20,7 @@ export interface Process {
   hasFailedReload: boolean;
   /** It started between the agent's last observation of its unit and the agent's last request to stop a unit. */
   wasUnseenAtRequest: boolean;
-  /** The versions that a tool has written into its file while it ran. Rollcall cannot know that it has not read them. */
+  /** The other versions that its file had just before its start, or has had since. Rollcall cannot know that it has not read them. */
   readonly mayHaveRead: Process['versions'][];
 }
 
