@@ -26,7 +26,8 @@ function setUp(checkResults: string[] = []) {
     systemd: { runDrain: (_unit, command, options) => new Promise((end) => drains.push({ command, ...options, end })) },
     checksOf: () => [check],
   });
-  const follow = (state: object, files = [file]) => commands.follow(state as RestartState<unknown>, config, files);
+  const follow = (state: object, files = [file], run?: string) =>
+    commands.follow(state as RestartState<unknown>, config, files, run);
   return { drains, checked, pauses, follow };
 }
 
@@ -72,6 +73,14 @@ describe('the check', () => {
     follow(ready);
     await settle();
     expect([follow(ready).check, checked.length, pauses]).toEqual([result, 4, [5_000, 25_000, 60_000]]);
+  });
+
+  it('runs once for a run that someone has started after a failure', async () => {
+    const { checked, follow } = setUp();
+    const check = (run?: string) => follow({ name: 'failed', failure: { run: 'broken' } }, [file], run).check;
+    expect([check(), check('broken'), check('new')]).toEqual([undefined, undefined, { is: 'running' }]);
+    await settle();
+    expect([check('new'), checked]).toEqual([{ is: 'succeeded' }, [2]]);
   });
 
   it('runs after a deadline only with the wanted version', async () => {

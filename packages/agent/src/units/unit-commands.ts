@@ -33,13 +33,21 @@ export class UnitCommands {
     this.#ports = ports;
   }
 
-  /** Starts what this state needs, aborts what it no longer needs, and returns the results so far. */
+  /**
+   * Starts what this state needs, aborts what it no longer needs, and returns the results so far. `steadyRun` is the
+   * current run if it has stayed up. After a failure, it must pass the check before it counts as a repair.
+   */
   follow(
     state: RestartState<unknown>,
     config: Pick<UnitConfig, 'unit' | 'drain' | 'drainTimeoutMs'>,
     files: readonly UnitFile[],
+    steadyRun?: string,
   ): Pick<Observation, 'drain' | 'check'> {
-    return { drain: this.#followDrain(state, config), check: this.#followCheck(state, config.unit, files) };
+    const isRepair = state.name === 'failed' && steadyRun !== undefined && steadyRun !== state.failure.run;
+    const check = isRepair
+      ? this.#checkRepair(steadyRun, config.unit, files)
+      : this.#followCheck(state, config.unit, files);
+    return { drain: this.#followDrain(state, config), check };
   }
 
   /** Aborts both commands. */
@@ -72,6 +80,12 @@ export class UnitCommands {
     const isReady = (step.name === 'verifying' || step.name === 'reloading') && step.readyAtMs !== undefined;
     if (!isReady && !this.#check.has(key)) return RUNNING;
     return this.#check.run(key, (signal) => this.#runChecks(checks, files, signal));
+  }
+
+  #checkRepair(run: string, unit: string, files: readonly UnitFile[]): CommandResult | undefined {
+    const checks = this.#ports.checksOf?.(unit) ?? [];
+    if (checks.length === 0) return this.#check.abort();
+    return this.#check.run(`repair ${run}`, (signal) => this.#runChecks(checks, files, signal));
   }
 
   async #runChecks(

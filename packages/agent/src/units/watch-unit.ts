@@ -146,10 +146,11 @@ export class WatchedUnit {
     this.tiedUnits = Object.keys(observation.tied ?? {});
     const answer = await this.#orderFront(given.files, facts);
     const frontView = this.#viewFront(answer, facts);
+    const steadyRun = facts.runningForMs >= startTimeoutMs ? facts.invocation : undefined;
     const step = followUnit(memory, {
       ...observation,
       ...frontView,
-      ...this.#commands.follow(memory.state, config, given.files),
+      ...this.#commands.follow(memory.state, config, given.files, steadyRun),
       files: await Promise.all(given.files.map((file) => this.#inspect(file, know))),
       peers: given.peers,
       hasTurn: given.hasTurn && !this.tiedUnits.some((unit) => given.restarting.includes(unit)),
@@ -165,7 +166,7 @@ export class WatchedUnit {
     // The record comes first, so that the next start of the agent continues this restart.
     await this.#record.update({ boot: systemd.bootId(), memory: step.memory });
     if (this.#isForgotten) return;
-    this.#commands.follow(step.memory.state, config, given.files);
+    this.#commands.follow(step.memory.state, config, given.files, steadyRun);
     await this.#callFront(given.files, frontView.front !== undefined);
     if (answer !== undefined) await this.#orderFront(given.files, facts);
     // Without its record, a crash of the agent would leave a stopped unit down. The engine then restarts it instead.

@@ -240,6 +240,19 @@ it('does not take a new run that listens nowhere for a repair', () => {
   expect([host.pass(2), host.memory.state.name]).toEqual(['', 'idle']);
 });
 
+it.each([
+  [SUCCEEDED, '', 'idle'],
+  [FAILED, 'restart', 'failed'],
+])('takes a run that someone else has started for a repair only after its check: %j', (result, requests, state) => {
+  const host = hostWith({ failsWith: 2, check: () => RUNNING });
+  host.pass(10, { wanted: 2, accepted: [2] });
+  host.failsWith = undefined;
+  Object.assign(host.app, { state: 'running', run: 9, startedAtMs: host.nowMs });
+  expect([host.pass(45), host.memory.state.name]).toEqual(['', 'failed']);
+  host.check = () => result;
+  expect([host.pass(5), host.memory.state.name]).toEqual([requests, state]);
+});
+
 it('stays failed after a failed check that has no rollback, until a new run passes', () => {
   const host = hostWith({ check: () => FAILED });
   host.pass(55, { wanted: 2, accepted: [2] });

@@ -22,7 +22,7 @@ import {
 import { WRITTEN_WITHIN_MS } from '../engine/steps.ts';
 import { RETRY_MS, retryDelayMs } from '../engine/timings.ts';
 import { hasRecovered, trackFailure } from './track-failure.ts';
-import { trackGroup, withRunningUnits } from './track-group.ts';
+import { areTiedUnitsUp, trackGroup, withRunningUnits } from './track-group.ts';
 import { trackRun } from './track-run.ts';
 import type { UnitFile } from './unit-facts.ts';
 import { goalOf, neededHoldings, targetOf } from './unit-goal.ts';
@@ -104,10 +104,11 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
 }
 
 /** Retries only the tied units of a unit that already runs with the wanted versions. That stops nothing, so it needs no slot. */
-function startTiedUnits(memory: UnitMemory, { facts, nowMs }: UnitInput): UnitStep {
+function startTiedUnits(memory: UnitMemory, input: UnitInput): UnitStep {
   const { state } = memory;
-  if (state.name !== 'failed' || facts.state !== 'running' || facts.isQueued || nowMs < state.failure.retryAtMs)
-    return { memory };
+  const { facts, nowMs } = input;
+  if (state.name !== 'failed' || areTiedUnitsUp(state.baseline, input)) return { memory };
+  if (facts.state !== 'running' || facts.isQueued || nowMs < state.failure.retryAtMs) return { memory };
   const count = state.failure.count + 1;
   const failure = { ...state.failure, count, retryAtMs: nowMs + retryDelayMs(count) };
   // The driver resets a failed unit before it starts it, which must not look like an operator's reset.

@@ -10,13 +10,14 @@ export function trackFailure(last: UnitMemory, memory: UnitMemory, input: UnitIn
   if (memory.run === undefined) return trackExit(last, memory, input);
   const next = trackRepair(last, memory, input);
   const isGroupUp = next.state.name === 'failed' && areTiedUnitsUp(next.state.baseline, input);
-  return isGroupUp && hasRecovered(next, input) ? { ...next, state: IDLE } : next;
+  const isChecked = input.check?.is !== 'running';
+  return isGroupUp && isChecked && hasRecovered(next, input) ? { ...next, state: IDLE } : next;
 }
 
-/** Returns whether a unit in the state `failed` works again with the wanted versions. Its tied units may still be down. */
-export function hasRecovered(memory: UnitMemory, { files, activity }: UnitInput): boolean {
+/** Returns whether a unit in the state `failed` works again with the wanted versions. Its check may still be running, and its tied units down. */
+export function hasRecovered(memory: UnitMemory, { files, activity, check }: UnitInput): boolean {
   const { state, run } = memory;
-  if (state.name !== 'failed' || run?.hasStayedUp !== true) return false;
+  if (state.name !== 'failed' || run?.hasStayedUp !== true || check?.is === 'failed') return false;
   const { baseline, failure } = state;
   // Its ports do not show that a program fails its check, or that a drain command has left it out of service.
   const needsNewRun = failure.of === 'drain' || (failure.of === 'check' && failure.program === 'down');
