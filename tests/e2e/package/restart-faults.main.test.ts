@@ -79,6 +79,20 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     });
   });
 
+  it('continues without a tied unit that an operator gives up after a retry', async () => {
+    const program = await createProgram('abandoned');
+    const tied = await connectGroup(program, 'Requires');
+    tied.inject('crashes-at-start');
+    await program.secret.rotate();
+    await expectBlocked(program, /unit_tied_down/);
+    // The restart, its rollback, and the first retry.
+    await vi.waitFor(() => expect(tied.listStarts()).toHaveLength(3), { timeout: 300_000, interval: 1_000 });
+    await sleep(WATCH_MS);
+    await web1.run(`systemctl stop ${tied.name}; systemctl reset-failed ${tied.name}`);
+    await expectRotated(program);
+    expect([program.listStarts(), tied.listStarts().length]).toEqual([['new', 'old', 'new'], 3]);
+  });
+
   it('with restart_unit blocks the rotation while a tied unit is down, and does not keep restarting', async () => {
     const program = await createProgram('configured');
     const { name, file, secret } = program;
@@ -229,7 +243,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
         const program = await deploy(name, timeout);
         const repair = breakDrain(program);
         await program.secret.rotate();
-        await expectBlocked(program, /its drain command/);
+        await expectBlocked(program, /unit_drain_failed.*its drain command|its drain command.*unit_drain_failed/);
         expect([await program.ask(), program.listStarts()]).toEqual([program.oldToken, []]);
         repair();
         await expectRotated(program);

@@ -209,6 +209,16 @@ export const rotations: Ledger = {
   },
   run_version_retired: wrapped('%s: the program is restarted'),
   run_restart_failed: wrapped('%s: the program is restarted'),
+  unit_tied_down: {
+    file: 'tests/e2e/package/restart-faults.main.test.ts',
+    title: 'continues without a tied unit that an operator gives up after a retry',
+    traffic: false,
+  },
+  unit_drain_failed: {
+    file: 'tests/e2e/package/restart-faults.main.test.ts',
+    title: 'blocks a planned rotation without a restart if the command %s',
+    traffic: false,
+  },
   run_daemon_gone: {
     file: 'tests/e2e/package/misleading-units.test.ts',
     title: 'has not come back while systemd calls it active without a process, as with an init script',

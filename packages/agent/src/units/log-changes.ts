@@ -2,13 +2,16 @@
 import type { Log } from '@rollcall/core/ports';
 import { failureOf, requestedOf } from '@rollcall/restarts/internal/engine';
 import type { UnitMemory } from '@rollcall/restarts/internal/units';
+import { describeFailure } from './report-units.ts';
 
 /** Logs each difference between two consecutive memories of a unit. */
 export function logChanges(log: Log, unit: string, last: UnitMemory, next: UnitMemory): void {
   const { state } = next;
-  const cause = failureOf(state)?.cause;
-  if (cause !== undefined && cause !== failureOf(last.state)?.cause)
-    log.warn('a unit did not come back from its restart; see its journal', { unit, code: 'run_restart_failed', cause });
+  const { problem: code, cause } = describeFailure(next) ?? {};
+  if (cause !== undefined && cause !== failureOf(last.state)?.cause) {
+    if (code === 'unit_drain_failed') log.warn('the drain command of a unit failed; correct it', { unit, code, cause });
+    else log.warn('a unit did not come back from its restart; see its journal', { unit, code, cause });
+  }
   if (next.traits.includes('savesAtStop') && !last.traits.includes('savesAtStop'))
     log.info('a unit overwrites its file when it stops, so the agent now writes that file while the unit is stopped', {
       unit,

@@ -1,5 +1,6 @@
 /** Adds the connected units of a managed file to its state. The file is loaded once none of them is behind it. */
 import { hash } from 'node:crypto';
+import type { ErrorCode } from '@rollcall/core/errors';
 import {
   DEFAULT_BUDGET,
   MAX_TIED_UNITS,
@@ -17,6 +18,7 @@ import {
   hasLoaded,
   isBehind,
   isRateLimited,
+  listTiedUnitsDown,
   type Obstacle,
   type UnitFacts,
   type UnitFile,
@@ -96,8 +98,8 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
     .filter((one) => restartsAgain || isPending(one) || one.facts?.obstacle?.problem === 'compose_unusable')
     .flatMap((one) => obstacleOf(one) ?? []);
   if (obstacle !== undefined) return unloaded(reported, obstacle);
-  const [failure] = daemons.flatMap(({ memory }) => failureOf(memory.state) ?? []);
-  if (failure !== undefined) return unloaded(reported, { problem: 'run_restart_failed', cause: failure.cause });
+  const [failure] = daemons.flatMap(({ memory }) => describeFailure(memory) ?? []);
+  if (failure !== undefined) return unloaded(reported, failure);
   const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
   if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
   if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
@@ -107,6 +109,19 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
     return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
+}
+
+/** Returns the error for a failed restart. A failed drain and a tied unit that is down each need another remedy. */
+export function describeFailure(
+  memory: UnitMemory,
+): { readonly problem: ErrorCode; readonly cause: string } | undefined {
+  const failure = failureOf(memory.state);
+  if (failure === undefined) return undefined;
+  const { of, cause } = failure;
+  if (of === 'drain') return { problem: 'unit_drain_failed', cause };
+  const isOnlyTied = memory.state.name === 'failed' && memory.run !== undefined;
+  const [down] = isOnlyTied ? listTiedUnitsDown(memory).filter((unit) => cause.includes(unit)) : [];
+  return { problem: down === undefined ? 'run_restart_failed' : 'unit_tied_down', cause };
 }
 
 /** Adds its units to the state of a paused file. The state has no problem until the agent has stopped following all of them. */

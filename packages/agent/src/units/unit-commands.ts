@@ -4,6 +4,7 @@ import type { Clock } from '@rollcall/core/ports';
 import { DEFAULT_DRAIN_COMMAND_TIMEOUT_MS, type UnitConfig } from '@rollcall/protocol/internal/units';
 import {
   type CommandResult,
+  cancel,
   type Observation,
   type RestartState,
   requestedOf,
@@ -43,7 +44,8 @@ export class UnitCommands {
     files: readonly UnitFile[],
     steadyRun?: string,
   ): Pick<Observation, 'drain' | 'check'> {
-    const isRepair = state.name === 'failed' && steadyRun !== undefined && steadyRun !== state.failure.run;
+    const atRest = cancel(state);
+    const isRepair = atRest.name === 'failed' && steadyRun !== undefined && steadyRun !== atRest.failure.run;
     const check = isRepair
       ? this.#checkRepair(steadyRun, config.unit, files)
       : this.#followCheck(state, config.unit, files);

@@ -7,6 +7,7 @@ import {
   type ByFile,
   followUnit,
   forgetRun,
+  listTiedUnitsDown,
   NEW_UNIT,
   resumeUnit,
   type StoredMemory,
@@ -230,6 +231,8 @@ export class WatchedUnit {
     const isSettled = this.facts?.isQueued === false && this.facts.state !== 'stopping' && run?.hasStayedUp !== false;
     const isRetryDue = this.#ports.clock.monotonic() >= (failureOf(state)?.retryAtMs ?? Number.POSITIVE_INFINITY);
     const isRenewing = run === undefined && Boolean(this.facts?.settings?.outdated.length) && !this.facts?.obstacle;
+    // No glance shows that an operator has reset a tied unit.
+    if (listTiedUnitsDown(this.memory).length > 0) return BUSY_MS.otherwise;
     return isSettled && !isRetryDue && !isRenewing && !this.lacksFront ? SHOW_EVERY_MS : BUSY_MS.otherwise;
   }
 

@@ -11,6 +11,7 @@ import {
   isActive,
   type Method,
   type RestartState,
+  requestedOf,
   type Step,
   stepOf,
   withMethod,
@@ -49,7 +50,9 @@ export function advance<Versions>(
   const { state: next, ...effects } = follow(state, result, observation, goal);
   // A step that begins now may already be complete, as `holding` is without a front.
   const hasBegunStep = result.is === 'next' || (result.is === 'failed' && next.name === 'rollingBack');
-  const later = hasBegunStep ? advance(next, observation, goal) : { state: next };
+  const later: Transition<Versions> = hasBegunStep ? advance(next, observation, goal) : { state: next };
+  // A driver looks for new tied units only between requests, and no unit may be stopped that it would not start again.
+  if (later.request === 'stop' && requestedOf(state) !== undefined) return { ...effects, state: next };
   return { ...effects, ...later, learned: later.learned ?? result.learned ?? effects.learned };
 }
 

@@ -41,7 +41,7 @@ type Readiness =
 
 /** Returns what a new run must do to match the program and the running tied units of this observation. */
 export function expectedFrom({ activity = NO_ACTIVITY, tied = {} }: Observation): Expected {
-  const running = Object.entries(tied).filter(([, program]) => hasProcess(program.facts));
+  const running = Object.entries(tied).filter(([, { facts }]) => hasProcess(facts) || facts.isQueued);
   if (running.length === 0) return { activity };
   return { activity, tied: Object.fromEntries(running.map(([unit, one]) => [unit, one.activity ?? NO_ACTIVITY])) };
 }

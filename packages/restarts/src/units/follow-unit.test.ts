@@ -26,7 +26,7 @@ describe('a tied unit', () => {
   });
 
   it.each([
-    ['after a rollback', [1, 2], 'write 2,try-restart,write 1,restart', 'write 2,restart,write 1,restart'],
+    ['after a rollback', [1, 2], 'write 2,try-restart,write 1,restart', 'start'],
     ['if no rollback is possible', [2], 'write 2,try-restart', 'start'],
   ])('does not shorten the pauses between retries while it stays down, %s', (_title, accepted, attempt, retry) => {
     const host = hostWith({ isProxyBroken: true }).withProxy();
@@ -53,6 +53,14 @@ describe('a tied unit', () => {
     expect([host.app.run, host.proxy?.state, host.memory.state.name]).toEqual([run, 'running', 'idle']);
   });
 
+  it('lets the rotation continue soon after an operator has repaired it', () => {
+    const host = hostWith({ isProxyBroken: true }).withProxy();
+    host.pass(400, { wanted: 2 });
+    host.isProxyBroken = false;
+    Object.assign(host.proxy ?? {}, { state: 'running', startedAtMs: host.nowMs });
+    expect([host.pass(30), host.memory.state.name]).toEqual(['write 2,restart', 'idle']);
+  });
+
   it('leaves the group when an operator resets it after its failure', () => {
     const host = hostWith({ isProxyBroken: true }).withProxy();
     host.pass(40, { wanted: 2 });
@@ -67,7 +75,7 @@ describe('a tied unit', () => {
     Object.assign(host.proxy ?? {}, { state: 'inactive', wasStopped: true });
     host.pass(5);
     Object.assign(host.app, { state: 'running', run: 9, startedAtMs: host.nowMs });
-    expect([host.pass(40), host.proxy?.state, host.memory.state.name]).toEqual(['start', 'running', 'idle']);
+    expect([host.pass(50), host.proxy?.state, host.memory.state.name]).toEqual(['start', 'running', 'idle']);
   });
 
   it.each([

@@ -4,7 +4,7 @@
  */
 import { advance, begin } from '../engine/advance.ts';
 import type { Outcome, Transition } from '../engine/goal.ts';
-import { expectedFrom } from '../engine/health.ts';
+import { expectedFrom, findMissingActivity } from '../engine/health.ts';
 import { hasProcess } from '../engine/observation.ts';
 import {
   type Baseline,
@@ -22,7 +22,7 @@ import {
 import { WRITTEN_WITHIN_MS } from '../engine/steps.ts';
 import { RETRY_MS, retryDelayMs } from '../engine/timings.ts';
 import { hasRecovered, trackFailure } from './track-failure.ts';
-import { areTiedUnitsUp, trackGroup, withRunningUnits } from './track-group.ts';
+import { listTiedUnitsDown, trackGroup, withRunningUnits } from './track-group.ts';
 import { trackRun } from './track-run.ts';
 import type { UnitFile } from './unit-facts.ts';
 import { goalOf, neededHoldings, targetOf } from './unit-goal.ts';
@@ -70,7 +70,7 @@ function forgetOldRestarts(last: UnitMemory, memory: UnitMemory, { nowMs }: Unit
 }
 
 function beginIfDue(memory: UnitMemory, input: UnitInput): UnitStep {
-  if (hasRecovered(memory, input)) return startTiedUnits(memory, input);
+  if (hasRecovered(memory, input) || awaitsTiedUnits(memory, input)) return startTiedUnits(memory, input);
   if (!isRestartDue(memory, input)) return renewStopped(memory, input);
   const drains = input.drains === true && hasProcess(input.facts);
   const state = begin(memory.state, {
@@ -103,16 +103,28 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
   return isUrgent || (peers.length === 0 && run?.hasStayedUp === true && !run.isEmpty && !lacksFront);
 }
 
-/** Retries only the tied units of a unit that already runs with the wanted versions. That stops nothing, so it needs no slot. */
-function startTiedUnits(memory: UnitMemory, input: UnitInput): UnitStep {
-  const { state } = memory;
-  const { facts, nowMs } = input;
-  if (state.name !== 'failed' || areTiedUnitsUp(state.baseline, input)) return { memory };
+/** Returns whether a restart of the unit could not help yet, because it works and a tied unit is still down. */
+function awaitsTiedUnits(memory: UnitMemory, { files, activity }: UnitInput): boolean {
+  const { state, run } = memory;
+  if (state.name !== 'failed' || run?.hasStayedUp !== true || listTiedUnitsDown(memory).length === 0) return false;
+  const isUnchanged = state.failure.target === targetOf(files) && !files.some(({ isUrgent }) => isUrgent);
+  return isUnchanged && findMissingActivity(state.baseline.activity, activity) === undefined;
+}
+
+/** Retries only the tied units that are down. That stops nothing, so it needs no slot. */
+function startTiedUnits(memory: UnitMemory, { facts, nowMs }: UnitInput): UnitStep {
+  const { state, tiedStates } = memory;
+  const stopped = listTiedUnitsDown(memory).filter((unit) => tiedStates?.[unit] !== 'starting');
+  if (state.name !== 'failed' || stopped.length === 0) return { memory };
   if (facts.state !== 'running' || facts.isQueued || nowMs < state.failure.retryAtMs) return { memory };
   const count = state.failure.count + 1;
   const failure = { ...state.failure, count, retryAtMs: nowMs + retryDelayMs(count) };
   // The driver resets a failed unit before it starts it, which must not look like an operator's reset.
-  return { memory: { ...memory, state: { ...state, failure }, tiedStates: undefined }, request: 'start' };
+  const reset = Object.fromEntries(stopped.map((unit) => [unit, 'inactive'] as const));
+  return {
+    memory: { ...memory, state: { ...state, failure }, tiedStates: { ...tiedStates, ...reset } },
+    request: 'start',
+  };
 }
 
 /** A stopped container would otherwise start with the old version later. It serves nobody, so it needs no slot. */
@@ -161,7 +173,7 @@ function continueAttempt(memory: UnitMemory, input: UnitInput): UnitStep {
   const learned = withTrait(memory, 'savesAtStop');
   if (repaired.every((file) => hasLoaded(memory, file))) return runEngine(learned, input);
   const again = withMethod(withStep(state, { name: 'holding', program: 'drained' }), 'stopFirst');
-  return runEngine({ ...learned, state: again }, input);
+  return { memory: { ...learned, state: again } };
 }
 
 function runEngine(before: UnitMemory, input: UnitInput): UnitStep {

@@ -28,7 +28,9 @@ export async function findTiedUnits(
     const shown = await systemd.show(candidate);
     if (shown === undefined) return undefined;
     // systemd passes a restart on only through units that are running.
-    const isRunning = RUNNING.includes(shown['ActiveState'] ?? '') && !shown['SubState']?.includes('auto-restart');
+    const isAboutToStart = shown['ActiveState'] === 'inactive' && shown['Job'] !== undefined;
+    const isRunning =
+      isAboutToStart || (RUNNING.includes(shown['ActiveState'] ?? '') && !shown['SubState']?.includes('auto-restart'));
     const isRemoved = !isRunning && ['not-found', 'masked'].includes(shown['LoadState'] ?? '');
     if ((known.includes(candidate) && !isRemoved) || (isRunning && !isJob(shown))) tied.set(candidate, shown);
     if (isRunning && discovers) for (const next of listDependents(unit, shown)) candidates.add(next);

@@ -1,7 +1,7 @@
 /** Follows a unit between its restarts: notices a crash, and what an operator or a rollback of the rotation does about a failure. */
 import { findMissingActivity } from '../engine/health.ts';
 import { type Failure, IDLE } from '../engine/state.ts';
-import { areTiedUnitsUp } from './track-group.ts';
+import { listTiedUnitsDown } from './track-group.ts';
 import { hasLoaded, type UnitMemory } from './unit-memory.ts';
 import type { UnitInput } from './unit-observation.ts';
 
@@ -9,15 +9,15 @@ import type { UnitInput } from './unit-observation.ts';
 export function trackFailure(last: UnitMemory, memory: UnitMemory, input: UnitInput): UnitMemory {
   if (memory.run === undefined) return trackExit(last, memory, input);
   const next = trackRepair(last, memory, input);
-  const isGroupUp = next.state.name === 'failed' && areTiedUnitsUp(next.state.baseline, input);
+  const isGroupUp = listTiedUnitsDown(next).length === 0;
   const isChecked = input.check?.is !== 'running';
   return isGroupUp && isChecked && hasRecovered(next, input) ? { ...next, state: IDLE } : next;
 }
 
 /** Returns whether a unit in the state `failed` works again with the wanted versions. Its check may still be running, and its tied units down. */
-export function hasRecovered(memory: UnitMemory, { files, activity, check }: UnitInput): boolean {
+export function hasRecovered(memory: UnitMemory, { files, activity }: UnitInput): boolean {
   const { state, run } = memory;
-  if (state.name !== 'failed' || run?.hasStayedUp !== true || check?.is === 'failed') return false;
+  if (state.name !== 'failed' || run?.hasStayedUp !== true) return false;
   const { baseline, failure } = state;
   // Its ports do not show that a program fails its check, or that a drain command has left it out of service.
   const needsNewRun = failure.of === 'drain' || (failure.of === 'check' && failure.program === 'down');
@@ -41,10 +41,15 @@ function trackExit(last: UnitMemory, memory: UnitMemory, { facts, ending }: Unit
 }
 
 /** If someone has started or reloaded a failed unit, perhaps with a fix or on another port, its retry is due at once. */
-function trackRepair(last: UnitMemory, memory: UnitMemory, { facts, activity, nowMs }: UnitInput): UnitMemory {
+function trackRepair(last: UnitMemory, memory: UnitMemory, input: UnitInput): UnitMemory {
+  const { facts, activity, check, nowMs } = input;
   const { state, run } = memory;
   if (state.name !== 'failed' || run?.hasStayedUp !== true) return memory;
   const { baseline } = state;
+  if (check?.is === 'failed') {
+    const failure: Failure = { ...state.failure, of: 'check', program: 'down', run: run.invocation };
+    return { ...memory, state: { ...state, failure } };
+  }
   if (baseline.activity.hasProcesses && activity?.hasProcesses === false) return memory;
   // A run that listens nowhere hangs. It has not moved to another port.
   if (baseline.activity.addresses.length > 0 && activity?.addresses.length === 0) return memory;

@@ -1,15 +1,22 @@
 /** Keeps the tied units of a baseline current while a restart waits or has failed, which can last for hours. */
 import { expectedFrom, findMissingActivity } from '../engine/health.ts';
+import { type Activity, NO_ACTIVITY, type ProgramObservation, type Status } from '../engine/observation.ts';
 import { type Baseline, baselineOf, isActive, requestedOf } from '../engine/state.ts';
+import { unitTimings } from '../engine/timings.ts';
 import type { Stamps, UnitMemory, UnitState } from './unit-memory.ts';
 import type { UnitInput } from './unit-observation.ts';
 
-/** Returns the memory with the tied units that have started before the first request, and without those that an operator has given up after a failure. */
+/**
+ * Returns the memory with the state of each tied unit. The group gains the units that start before a request, and after a
+ * failure loses those that an operator gives up. Once the last member that was down is up or gone, a retry is due.
+ */
 export function trackGroup(memory: UnitMemory, input: UnitInput): UnitMemory {
   const { state } = memory;
   const baseline = baselineOf(state);
   if (baseline === undefined) return memory.tiedStates === undefined ? memory : { ...memory, tiedStates: undefined };
-  const states = Object.entries(input.tied ?? {}).map(([unit, { facts }]) => [unit, facts.state] as const);
+  const states = Object.entries(input.tied ?? {}).map(
+    ([unit, program]) => [unit, stateOf(program, baseline.tied?.[unit], input)] as const,
+  );
   const next = states.length === 0 ? memory : { ...memory, tiedStates: Object.fromEntries(states) };
   if (isActive(state) && requestedOf(state) === undefined) {
     const attempt = { ...state.attempt, baseline: withRunningUnits(baseline, input) };
@@ -17,7 +24,11 @@ export function trackGroup(memory: UnitMemory, input: UnitInput): UnitMemory {
   }
   if (state.name !== 'failed' || baseline.tied === undefined) return next;
   const kept = Object.entries(baseline.tied).filter(([unit]) => !isGivenUp(unit, memory, input));
-  return { ...next, state: { ...state, baseline: { ...baseline, tied: Object.fromEntries(kept) } } };
+  const failed = { ...state, baseline: { ...baseline, tied: Object.fromEntries(kept) } };
+  const isRepaired = listTiedUnitsDown(memory).length > 0 && listTiedUnitsDown({ ...next, state: failed }).length === 0;
+  // The main unit may need no restart at all, which shows once it has stayed up.
+  const retryAtMs = input.nowMs + (memory.run?.hasStayedUp === false ? input.startTimeoutMs : 0);
+  return { ...next, state: isRepaired ? { ...failed, failure: { ...state.failure, retryAtMs } } : failed };
 }
 
 /** Returns the baseline with each tied unit that is running now. */
@@ -26,12 +37,20 @@ export function withRunningUnits(baseline: Baseline<Stamps>, input: UnitInput): 
   return tied === undefined ? baseline : { ...baseline, tied: { ...tied, ...baseline.tied } };
 }
 
-/** Returns whether each tied unit of the baseline runs as it did before. */
-export function areTiedUnitsUp(baseline: Baseline<Stamps>, { tied }: UnitInput): boolean {
-  return Object.entries(baseline.tied ?? {}).every(([unit, expected]) => {
-    const program = tied?.[unit];
-    return program?.facts.state === 'running' && findMissingActivity(expected, program.activity) === undefined;
-  });
+/** Returns the members of the group that did not run as before at the last observation. */
+export function listTiedUnitsDown({ state, tiedStates }: UnitMemory): string[] {
+  return Object.keys(baselineOf(state)?.tied ?? {}).filter((unit) => tiedStates?.[unit] !== 'running');
+}
+
+/** A unit counts as starting until it listens and has stayed up, so that one that keeps crashing never looks repaired. */
+function stateOf(
+  { facts, activity }: ProgramObservation,
+  expected: Activity | undefined,
+  { startTimeoutMs }: UnitInput,
+): Status['state'] {
+  if (facts.state !== 'running') return facts.state;
+  const hasStayedUp = facts.runningForMs >= unitTimings(startTimeoutMs).stayUpMs;
+  return hasStayedUp && findMissingActivity(expected ?? NO_ACTIVITY, activity) === undefined ? 'running' : 'starting';
 }
 
 /**
