@@ -84,7 +84,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     const tied = await connectGroup(program, 'Requires');
     tied.inject('crashes-at-start');
     await program.secret.rotate();
-    await expectBlocked(program, /unit_tied_down/);
+    await expectBlocked(program, /run_tied_unit_down/);
     // The restart, its rollback, and the first retry.
     await vi.waitFor(() => expect(tied.listStarts()).toHaveLength(3), { timeout: 300_000, interval: 1_000 });
     await sleep(WATCH_MS);
@@ -243,7 +243,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
         const program = await deploy(name, timeout);
         const repair = breakDrain(program);
         await program.secret.rotate();
-        await expectBlocked(program, /unit_drain_failed.*its drain command|its drain command.*unit_drain_failed/);
+        await expectBlocked(program, /run_drain_failed.*its drain command|its drain command.*run_drain_failed/);
         expect([await program.ask(), program.listStarts()]).toEqual([program.oldToken, []]);
         repair();
         await expectRotated(program);

@@ -209,12 +209,12 @@ export const rotations: Ledger = {
   },
   run_version_retired: wrapped('%s: the program is restarted'),
   run_restart_failed: wrapped('%s: the program is restarted'),
-  unit_tied_down: {
+  run_tied_unit_down: {
     file: 'tests/e2e/package/restart-faults.main.test.ts',
     title: 'continues without a tied unit that an operator gives up after a retry',
     traffic: false,
   },
-  unit_drain_failed: {
+  run_drain_failed: {
     file: 'tests/e2e/package/restart-faults.main.test.ts',
     title: 'blocks a planned rotation without a restart if the command %s',
     traffic: false,

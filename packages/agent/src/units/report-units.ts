@@ -118,10 +118,10 @@ export function describeFailure(
   const failure = failureOf(memory.state);
   if (failure === undefined) return undefined;
   const { of, cause } = failure;
-  if (of === 'drain') return { problem: 'unit_drain_failed', cause };
+  if (of === 'drain') return { problem: 'run_drain_failed', cause };
   const isOnlyTied = memory.state.name === 'failed' && memory.run !== undefined;
   const [down] = isOnlyTied ? listTiedUnitsDown(memory).filter((unit) => cause.includes(unit)) : [];
-  return { problem: down === undefined ? 'run_restart_failed' : 'unit_tied_down', cause };
+  return { problem: down === undefined ? 'run_restart_failed' : 'run_tied_unit_down', cause };
 }
 
 /** Adds its units to the state of a paused file. The state has no problem until the agent has stopped following all of them. */

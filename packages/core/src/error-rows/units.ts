@@ -4,8 +4,6 @@ export const unitRows = {
   // --- systemd units
   unit_state_unknown: [500, 1, 'The agent cannot ask systemd or Docker about a connected unit, so it cannot tell which version that has.', 'Check that `systemctl show UNIT` or `docker ps` works on this host, and that the agent runs as root.', 'retry'],
   front_unsupported: [500, 1, 'The kernel does not let the front divert a port.', 'It needs Linux 5.9, cgroup v2 and /sys/fs/bpf. On a host without those, run `rollcall service remove UNIT`, and connect the unit again.'],
-  unit_drain_failed: [409, 3, 'The drain command of a unit failed, and may have left the program out of service.', 'Fix the cause, or raise --drain-timeout. The agent drains again after 1, 4 and 16 minutes, and then each hour. If you restart the unit yourself, wait for its jobs first, because your restart does not drain.'],
-  unit_tied_down: [409, 3, 'A unit that systemd restarts together with a connected one is down.', 'See the journal of that unit, repair it, and start it. To continue without it, run `systemctl stop` and `systemctl reset-failed` for it.'],
   front_stopped: [409, 3, 'The front of a unit does not answer, so a restart would lose requests.', 'Read its journal, and start it with `systemctl start`.'],
   front_lost_port: [500, 1, 'New connections to the port no longer reach the front, which now installs its diversion again.', 'If this repeats, look for a NAT rule or another BPF program that takes this port.', 'retry'],
   // --- Compose services
