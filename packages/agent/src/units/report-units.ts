@@ -117,11 +117,13 @@ export function describeFailure(
 ): { readonly problem: ErrorCode; readonly cause: string } | undefined {
   const failure = failureOf(memory.state);
   if (failure === undefined) return undefined;
-  const { of, cause } = failure;
+  const { of, cause, tiedUnit } = failure;
   if (of === 'drain') return { problem: 'run_drain_failed', cause };
-  const isOnlyTied = memory.state.name === 'failed' && memory.run !== undefined;
-  const [down] = isOnlyTied ? listTiedUnitsDown(memory).filter((unit) => cause.includes(unit)) : [];
-  return { problem: down === undefined ? 'run_restart_failed' : 'run_tied_unit_down', cause };
+  const isOnlyTied = tiedUnit !== undefined && memory.state.name === 'failed' && memory.run !== undefined;
+  return {
+    problem: isOnlyTied && listTiedUnitsDown(memory).length > 0 ? 'run_tied_unit_down' : 'run_restart_failed',
+    cause,
+  };
 }
 
 /** Adds its units to the state of a paused file. The state has no problem until the agent has stopped following all of them. */

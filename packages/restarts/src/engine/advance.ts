@@ -88,13 +88,14 @@ function follow<Versions>(
 
 function failAttempt<Versions>(
   { baseline, method, failure: earlier }: Attempt<Versions>,
-  { of, cause: phrase }: Failed,
+  { of, cause: phrase, tiedUnit }: Failed,
   observation: Observation,
   goal: Goal<Versions>,
 ): Transition<Versions> {
   const count = earlier?.target === goal.target ? earlier.count + 1 : 1;
   const failure: Failure = {
     of,
+    tiedUnit,
     cause: goal.describeFailure?.(phrase, baseline.versions) ?? phrase,
     program: of === 'drain' || of === 'reload' ? survivorOf(observation) : 'down',
     run: observation.facts.invocation,
@@ -126,7 +127,8 @@ function failRollback<Versions>(
   const cause = `${first.cause}, and does not work with the previous one either`;
   // A front must never be what keeps its server down, so the first such failure is retried at once with a closed port.
   const wasHeld = observation.front !== undefined && holdsRequests(first, goal.needsClosedPort);
-  const suspectsFront = wasHeld && first.count === 1 && tiedUnit === undefined && of === 'restart';
+  const hasEverStarted = (first.tiedUnit ?? tiedUnit) !== undefined || first.of === 'check' || of !== 'restart';
+  const suspectsFront = wasHeld && first.count === 1 && !hasEverStarted;
   const down: Failure = suspectsFront
     ? { ...first, cause, program: 'down', of: 'heldPort', retryAtMs: observation.nowMs }
     : { ...first, cause, program: 'down', of };

@@ -76,6 +76,8 @@ export interface Failure {
    */
   readonly of: 'drain' | 'reload' | 'restart' | 'start' | 'check' | 'heldPort';
   readonly cause: string;
+  /** The tied unit that has failed, if the program itself has started. */
+  readonly tiedUnit?: string | undefined;
   /**
    * What the failure has left behind. With `down`, an inactive program is not one that an operator has stopped.
    * With `misconfigured`, the program still runs, but its reload fails, so it would not survive a restart.

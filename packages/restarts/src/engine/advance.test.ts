@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { advance } from './advance.ts';
+import { NO_ACTIVITY } from './observation.ts';
+import { type Failure, failureOf } from './state.ts';
+import { unitTimings } from './timings.ts';
+
+const goal = {
+  ...{ timings: unitTimings(30_000), target: '2', isUrgent: false, written: 1 },
+  ...{ isWritten: () => true, canRollBack: () => true },
+};
+const quiet = { isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, runningForMs: 0 };
+
+it.each<[Partial<Failure>, Failure['of']]>([
+  [{}, 'heldPort'],
+  [{ tiedUnit: 'proxy.service' }, 'restart'],
+  [{ of: 'check' }, 'restart'],
+])('suspects the front after a failed rollback only if the program has never started behind it: %j', (first, of) => {
+  const failure: Failure = { of: 'restart', cause: '', program: 'down', target: '2', count: 1, retryAtMs: 0, ...first };
+  const { state } = advance(
+    {
+      name: 'rollingBack',
+      step: { name: 'verifying', from: 'old', to: 'new', askedAtMs: 0, written: 1 },
+      attempt: { baseline: { activity: NO_ACTIVITY, versions: 1 }, method: 'restart', failure },
+    },
+    { facts: { ...quiet, state: 'failed', invocation: 'new' }, front: {}, nowMs: 0 },
+    goal,
+  );
+  expect(failureOf(state)?.of).toBe(of);
+});
