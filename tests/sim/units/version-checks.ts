@@ -32,7 +32,10 @@ export function checkFinishedRotations(hosts: readonly UnitHost[]): Check {
     for (const instance of users) {
       const version = instance.unit.process?.versions.get(secret);
       const isExcused = version !== wanted && hasJustLoadedRevertedFile(instance);
-      const cause = isOverdue ? 'past a deadline' : isExcused ? 'just started with a reverted file' : undefined;
+      // `checkLeakDeadlines` covers a version that an earlier leak has destroyed.
+      const isLeftOver = world.snapshot.tokenVersions.get(`${secret} ${version}`)?.state === 'destroyed';
+      const cause =
+        isOverdue || isLeftOver ? 'past a deadline' : isExcused ? 'just started with a reverted file' : undefined;
       if (applies(world, 'end of a version', cause) && version !== wanted)
         throw new Violation(
           'end of a version',
