@@ -10,6 +10,8 @@ export class ConfigFile {
   previousVersions: ReadonlyMap<string, number> = new Map();
   /** Another program than the agent has changed it last. */
   isForeign = false;
+  /** The agent has not opened it since its last change. */
+  isUnread = false;
   hasBeenOverwritten = false;
   /** Each content that it has had, from which a deployment tool can take an old one. */
   readonly history: Buffer[] = [];
@@ -64,6 +66,7 @@ export class ConfigFile {
   #open(): OpenFile {
     const { scheduler, dice } = this.#world;
     const { content } = this;
+    this.isUnread = false;
     return {
       content,
       uid: 0,
@@ -82,6 +85,7 @@ export class ConfigFile {
     this.previousVersions = this.readVersions();
     this.content = content;
     this.isForeign = isForeign;
+    this.isUnread = isForeign;
     this.hasBeenOverwritten ||= isForeign;
     this.modifiedAtMs = this.#world.scheduler.nowMs;
     if (!this.history.some((earlier) => earlier.equals(content))) this.history.push(content);

@@ -58,8 +58,11 @@ const faults = {
       const revert = (): void => {
         if (world.faultsStopped || host.power !== 'on') return;
         world.record(`a tool writes the file of ${name}`);
+        const { process } = unit;
+        if (process && file.isUnread && process.loadedAtMs >= file.modifiedAtMs && !content.equals(file.content))
+          process.hasUnnoticedVersion = true;
         file.overwrite(content);
-        unit.process?.mayHaveRead.push(file.readVersions());
+        process?.mayHaveRead.push(file.readVersions());
       };
       revert();
       for (let left = world.dice.pick([0, 1, 5]); left > 0; left -= 1)

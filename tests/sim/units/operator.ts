@@ -76,7 +76,9 @@ export function runSystemctl(site: UnitSite, verb: 'start' | 'stop' | 'restart',
 export function repairUnits(site: UnitSite): void {
   for (const { instances } of site.hosts) {
     if (instances.some((one) => site.outages.open.has(one) || one.unit.job !== undefined)) continue;
-    const broken = instances.find(({ unit }) => unit.process === undefined || unit.process.defect !== undefined);
+    const broken = instances.find(
+      ({ unit }) => unit.process === undefined || unit.process.defect !== undefined || unit.process.hasUnnoticedVersion,
+    );
     if (broken !== undefined && broken.defect === undefined && !broken.hasBrokenEdit)
       runSystemctl(site, 'restart', broken);
   }

@@ -20,6 +20,8 @@ export interface Process {
   hasFailedReload: boolean;
   /** It started between the agent's last observation of its unit and the agent's last request to stop a unit. */
   wasUnseenAtRequest: boolean;
+  /** It has loaded a content that other programs wrote and replaced again before the agent opened the file. */
+  hasUnnoticedVersion?: boolean;
   /** The other versions that its file had just before its start, or has had since. Rollcall cannot know that it has not read them. */
   readonly mayHaveRead: Process['versions'][];
 }

@@ -44,8 +44,9 @@ export function checkFinishedRotations(hosts: readonly UnitHost[]): Check {
     }
   }
 
-  /** The hub cannot know of such a process before a later heartbeat. */
+  /** The hub cannot know of such a process before a later heartbeat, and never does if the agent has missed that content. */
   function hasJustLoadedRevertedFile({ host, unit: { process } }: Instance): boolean {
+    if (process?.hasUnnoticedVersion) return true;
     return (
       process?.hasForeignVersion === true && process.loadedAtMs + SEEN_WITHIN_MS > (reportedAtMs.get(host.name) ?? 0)
     );
