@@ -164,6 +164,8 @@ function reboot(site: UnitSite, instance: Instance, offMs: number, how: 'at once
   const watcher = (): void => {
     if (how === 'in order' && units.some(({ process }) => process !== undefined)) return;
     site.watchers.delete(watcher);
+    // A stop that Rollcall had queued before the shutdown may have run since.
+    site.fronts.excuse(instance);
     host.cutPower();
     scheduler.after(offMs, 'a host boots', () => {
       site.world.record(`${host.name} boots`);
