@@ -101,7 +101,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
     const run = await host.invocationOf('nginx');
     const outcomes = await host.callDuring('nginx', async () => {
       await host.run('echo broken > /etc/nginx/conf.d/other.conf; rollcall rotation start nginx --auto all');
-      await host.eventually("rollcall rotation status nginx | tr -s ' \\n' ' ' | grep 'did not follow a reload'");
+      await host.eventually("rollcall rotation status nginx | tr -s ' \\n' ' ' | grep 'failed to reload'");
       await host.run('rm /etc/nginx/conf.d/other.conf');
       await host.finish('nginx');
     });
