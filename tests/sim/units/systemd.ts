@@ -212,6 +212,11 @@ export class FakeSystemd {
       if (job.type === 'stop') finishJob(unit);
       else Object.assign(job, { type: 'start', isRunning: false });
     };
+    if (process === undefined && job.type === 'stop' && unit.state !== 'auto-restart') {
+      // systemd logs no job that finds its unit already down.
+      unit.job = undefined;
+      return;
+    }
     if (process === undefined) {
       if (unit.state === 'auto-restart') unit.state = 'inactive';
       finish();
