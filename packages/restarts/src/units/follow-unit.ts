@@ -119,12 +119,7 @@ function startTiedUnits(memory: UnitMemory, { facts, nowMs }: UnitInput): UnitSt
   if (facts.state !== 'running' || facts.isQueued || nowMs < state.failure.retryAtMs) return { memory };
   const count = state.failure.count + 1;
   const failure = { ...state.failure, count, retryAtMs: nowMs + retryDelayMs(count) };
-  // The driver resets a failed unit before it starts it, which must not look like an operator's reset.
-  const reset = Object.fromEntries(stopped.map((unit) => [unit, 'inactive'] as const));
-  return {
-    memory: { ...memory, state: { ...state, failure }, tiedStates: { ...tiedStates, ...reset } },
-    request: 'start',
-  };
+  return { memory: { ...memory, state: { ...state, failure } }, request: 'start' };
 }
 
 /** A stopped container would otherwise start with the old version later. It serves nobody, so it needs no slot. */
