@@ -8,7 +8,7 @@ import type { CheckPorts } from './check-ports.ts';
 import { type RunCheck, testValues } from './test-values.ts';
 
 /** How long the reload may take to show its effect after a deadline. */
-export const RELOAD_GRACE_MS = 15_000;
+const RELOAD_GRACE_MS = 15_000;
 
 interface Ports {
   readonly clock: Pick<Clock, 'monotonic'>;

@@ -61,7 +61,7 @@ export function watchGroup(
   };
 }
 
-/** Asks systemd to start each unit that does not run. It restarts only the tied units that are running, and starts none. */
+/** Asks systemd to start each unit that does not run. systemd itself passes a restart on only to running units. */
 export async function startGroup({ processes }: Ports, units: readonly string[]): Promise<void> {
   const options = { environment: { PATH: SYSTEM_PATH }, timeoutMs: TIMEOUT_MS, signal: new AbortController().signal };
   const action = ['start', '--no-block'];

@@ -82,7 +82,7 @@ async function writeAndReload(
   const ownerId = await loop.destination.ownerOf(config).catch(() => undefined);
   for (const one of files)
     await one.loop.destination.beforeReload?.(one.config).catch((error: unknown) => {
-      // A restart with the unchanged file would repeat without end. But a drained program must come back.
+      // A restart with the unchanged file would repeat forever. But a drained program must be started again.
       if (!isUrgent() && files.every((other) => other.config.reload?.restart?.drain === undefined)) throw error;
     });
   await reloadProgram(ports, { ...config, reload }, { ownerId, signal, timeouts: file.reload.timeouts });

@@ -231,7 +231,7 @@ export class WatchedUnit {
     const isSettled = this.facts?.isQueued === false && this.facts.state !== 'stopping' && run?.hasStayedUp !== false;
     const isRetryDue = this.#ports.clock.monotonic() >= (failureOf(state)?.retryAtMs ?? Number.POSITIVE_INFINITY);
     const isRenewing = run === undefined && Boolean(this.facts?.settings?.outdated.length) && !this.facts?.obstacle;
-    // No glance shows that an operator has reset a tied unit.
+    // Only a full observation shows that an operator has reset a tied unit.
     if (listTiedUnitsDown(this.memory).length > 0) return BUSY_MS.otherwise;
     return isSettled && !isRetryDue && !isRenewing && !this.lacksFront ? SHOW_EVERY_MS : BUSY_MS.otherwise;
   }

@@ -127,8 +127,8 @@ function failRollback<Versions>(
   const cause = `${first.cause}, and does not work with the previous one either`;
   // A front must never be what keeps its server down, so the first such failure is retried at once with a closed port.
   const wasHeld = observation.front !== undefined && holdsRequests(first, goal.needsClosedPort);
-  const hasEverStarted = (first.tiedUnit ?? tiedUnit) !== undefined || first.of === 'check' || of !== 'restart';
-  const suspectsFront = wasHeld && first.count === 1 && !hasEverStarted;
+  const hasOtherCause = (first.tiedUnit ?? tiedUnit) !== undefined || first.of === 'check' || of !== 'restart';
+  const suspectsFront = wasHeld && first.count === 1 && !hasOtherCause;
   const down: Failure = suspectsFront
     ? { ...first, cause, program: 'down', of: 'heldPort', retryAtMs: observation.nowMs }
     : { ...first, cause, program: 'down', of };

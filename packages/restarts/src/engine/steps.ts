@@ -13,7 +13,8 @@ export interface Context<Versions> {
 
 export type StepResult<Versions> = {
   readonly learned?: Trait | undefined;
-} /** The step continues at the next observation, after the driver has received `request`. */ & (
+} & // The step continues at the next observation, after the driver has received `request`.
+(
   | { readonly is: 'waiting'; readonly step: Step<Versions>; readonly request?: Request | undefined }
   /** Another step begins at the same observation. */
   | { readonly is: 'next'; readonly step: Step<Versions>; readonly method?: Method }

@@ -27,8 +27,8 @@ export async function findTiedUnits(
     if (asked > limit) break;
     const shown = await systemd.show(candidate);
     if (shown === undefined) return undefined;
-    // systemd passes a restart on only through units that are running.
     const isAboutToStart = shown['ActiveState'] === 'inactive' && shown['Job'] !== undefined;
+    // systemd passes a restart on only through units that are running.
     const isRunning =
       isAboutToStart || (RUNNING.includes(shown['ActiveState'] ?? '') && !shown['SubState']?.includes('auto-restart'));
     const isRemoved = !isRunning && ['not-found', 'masked'].includes(shown['LoadState'] ?? '');

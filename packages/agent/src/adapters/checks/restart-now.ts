@@ -11,7 +11,7 @@ import { userUnits } from '../units/user-manager.ts';
 /** Enough for systemd's default limits of a stop and a start. */
 const TIMEOUT_MS = 300_000;
 
-/** Resolves to the cause if the unit has not restarted, or has not stayed up. */
+/** Restarts the unit now. Resolves to the cause if that fails, or if the unit or a tied unit does not stay up. */
 export async function restartNow(unit: string): Promise<string | undefined> {
   const processes = { ...systemProcesses, userUnits };
   const ports = { clock: createSystemClock(), files: systemTokenFileStorage, processes };
