@@ -11,17 +11,16 @@ export interface Context<Versions> {
   readonly goal: Goal<Versions>;
 }
 
-export type StepResult<Versions> = {
-  readonly learned?: Trait | undefined;
-} & // The step continues at the next observation, after the driver has received `request`.
-(
+export type StepResult<Versions> = StepOutcome<Versions> & { readonly learned?: Trait | undefined };
+
+type StepOutcome<Versions> =
+  /** The step continues at the next observation, after the driver has received `request`. */
   | { readonly is: 'waiting'; readonly step: Step<Versions>; readonly request?: Request | undefined }
   /** Another step begins at the same observation. */
   | { readonly is: 'next'; readonly step: Step<Versions>; readonly method?: Method }
   | { readonly is: 'healthy'; readonly method: Method; readonly written: Versions; readonly tookMs: number }
   | { readonly is: 'stopped' }
-  | { readonly is: 'failed'; readonly of: Failure['of']; readonly cause: string; readonly tiedUnit?: string }
-);
+  | { readonly is: 'failed'; readonly of: Failure['of']; readonly cause: string; readonly tiedUnit?: string };
 
 type StepNamed<Versions, Name> = Extract<Step<Versions>, { readonly name: Name }>;
 
