@@ -227,6 +227,13 @@ export const serviceReport = Type.Object({
    * if it has not shown that, `front` if a front does so for it, or `health` if the command cannot verify a version.
    */
   check: Type.Optional(word()),
+  /**
+   * Present if the check has a set command. `state` is `live` once the server accepts the version that the assignment with
+   * this `revision` sends, `failed` if the agent could not achieve that, and otherwise `pending`.
+   */
+  setCommand: Type.Optional(
+    Type.Object({ revision: count(), state: word(), cause: Type.Optional(sentence(limits.placeCharacters)) }),
+  ),
   /** Why the probe failed. */
   problem: Type.Optional(word()),
   /** Who called the service, and with which version; `null`: currently unknown. */
