@@ -97,7 +97,8 @@ export function startAgent(
       if (isStateConfirmed(next)) units.files.confirm();
       if (next.doing.kind === 'persisting') return;
       units.files.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
-      grants = [next.turns, next.urgentRestart];
+      units.orderTrials(next.lastAnswer?.trials);
+      grants = [next.turns, next.urgentRestart, next.lastAnswer?.trials];
       noticeGrants();
     },
   };

@@ -20,7 +20,7 @@ const secretNames = decode.list(parseSecretName, limits.secretsPerHost);
 const serviceIdentities = decode.listOrEmpty(parseServiceIdentity, limits.identitiesPerHost);
 const tokenFileNames = decode.listOrEmpty(decode.text(limits.tokenFileNameBytes), limits.tokenFilesPerHost);
 /** The agent repeats these ids in its heartbeats, and the hub rejects a heartbeat with other characters. */
-const upgradeId = decode.matching(/^[\w.:-]+$/, 64);
+const repeatedId = decode.matching(/^[\w.:-]+$/, 64);
 
 const pinStates: { readonly [State in PinState]: State } = {
   none: 'none',
@@ -49,6 +49,7 @@ const reencryptionOrder = decode.object({
   order: decode.where(decode.integer(), (order) => order <= MAX_ORDER),
 });
 const turnHolder = decode.object({ id: decode.text(64), host: decode.text(limits.hostIdCharacters) });
+const trialRestart = decode.object({ program: decode.text(64), rotation: repeatedId });
 const secretVariable = decode.object({
   secret: decode.text(limits.secretNameCharacters),
   variable: decode.ifValid(decode.matching(/^[A-Za-z_]\w*$/, 64)),
@@ -80,7 +81,7 @@ const heartbeatAnswer = decode.object({
   scan: decode.optional(decode.integer()),
   leaked: decode.unchecked,
   lease: decode.optional(decode.object({ fencingNumber: decode.integer(), timeoutMs: decode.integer() }, 'lease.')),
-  upgrade: decode.optional(decode.object({ rollout: upgradeId, version: upgradeId }, 'upgrade.')),
+  upgrade: decode.optional(decode.object({ rollout: repeatedId, version: repeatedId }, 'upgrade.')),
   /** Absent if the hub is not sure, which it says with `null`. */
   identities: (value, what) => (value === null ? undefined : serviceIdentities(value, what)),
   /** Token files whose programs may restart now. */
@@ -90,6 +91,7 @@ const heartbeatAnswer = decode.object({
   /** The ids of the programs that may restart now. Absent if the hub grants no such turns. */
   turns: decode.optional(tokenFileNames),
   turnHolders: decode.optional(decode.list(turnHolder, limits.tokenFilesPerHost)),
+  trials: decode.optional(decode.list(trialRestart, limits.tokenFilesPerHost)),
   reencrypt: decode.optional(decode.list(reencryptionOrder, limits.tokenFilesPerHost)),
   variables: decode.map(decode.listOrEmpty(secretVariable, limits.tokenFilesPerHost), (all) =>
     all.length === 0 ? undefined : new Map(all.map(({ secret, variable }) => [secret, variable ?? null])),

@@ -170,6 +170,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
       ...(parsed.showCertificates === true && { shownCertificates: showCertificates(durable.certificates) }),
       ...(parsed.issued === undefined && { needsValues: true }),
       ...(parsed.turnHolders && { turnHolders: parsed.turnHolders }),
+      ...(parsed.trials && { trials: parsed.trials }),
       ...(parsed.testLogins && { testLogins: parsed.testLogins }),
       ...(parsed.scan === undefined ? {} : { scan: parsed.scan, leaked: parsed.leaked }),
       ...(parsed.upgrade === undefined ? {} : { upgrade: parsed.upgrade }),

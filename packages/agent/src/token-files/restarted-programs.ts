@@ -79,6 +79,7 @@ export function reportProgram(file: Memory, program: Program, turns: Turns): Pro
     isBehind: status?.state === 'unreloaded',
     handover: 'closes',
     budget: config.reload?.restart?.budget ?? DEFAULT_BUDGET,
+    ...(config.reload?.restart?.drain !== undefined && { drains: true }),
     ...(reload.restartMs !== undefined && { restartMs: reload.restartMs }),
     ...(failure && { cause: hasTimedOut ? `${failure.cause}: timed out` : failure.cause }),
   };

@@ -18,6 +18,8 @@ import {
   hasLoaded,
   isBehind,
   isRateLimited,
+  isTrialDue,
+  listPassedTrials,
   listTiedUnitsDown,
   type Obstacle,
   type UnitFacts,
@@ -148,6 +150,7 @@ export function withPausedUnits(
 function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {
   return (
     isActive(memory.state) ||
+    isTrialDue(memory) ||
     awaitsSettings(facts, file) ||
     // A stopped unit may have started between the last look and a write.
     memory.seen[file.name]?.writes !== file.writes ||
@@ -187,16 +190,19 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   const { restartMs } = memory;
   const failure = failureOf(memory.state);
   const obstacle = obstacleOf(reader);
+  const needsRestart = failure !== undefined || isBehind(memory, file) || isTrialDue(memory);
   const holds = config.front !== undefined && !memory.traits.includes('needsClosedPort') && !isComposeUnit(config.unit);
   return {
     id: programIdOf(config),
     service: config.name ?? file.name,
     state: stateOf(reader),
-    isBehind: failure !== undefined || isBehind(memory, file) || (facts?.hasContainers === true && facts.isQueued),
+    isBehind: needsRestart || (facts?.hasContainers === true && facts.isQueued),
     // For `holds`, a hub promises that no request is lost, and may restart the last healthy instance.
     handover: holds && !config.onDemand ? 'holds' : 'closes',
     ...(holds && config.onDemand && { holdsOnDemand: true }),
     budget: config.maxUnavailable ?? DEFAULT_BUDGET,
+    passedTrials: listPassedTrials(memory),
+    ...(config.drain !== undefined && { drains: true }),
     ...(restartMs !== undefined && { restartMs }),
     ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),
     ...(failure && { cause: failure.cause.replace(/^with version \d+, it /, '') }),

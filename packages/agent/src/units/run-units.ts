@@ -23,10 +23,15 @@ export interface Units {
   readonly files: TokenFiles;
   readonly configure: (units: readonly UnitConfig[]) => void;
   readonly mayReencrypt: (orders: AgentState['reencrypt']) => void;
+  /** Sets the trial restarts that the hub wants now. */
+  readonly orderTrials: (trials: readonly TrialOrder[] | undefined) => void;
   readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret'>) => UnitNeeds;
 }
 
-const LOOK_MS = 500;
+type TrialOrder = { readonly program: string; readonly rotation: string };
+
+/** While a file changes before a restart, its program may already disagree with its peers. */
+const LOOK_MS = { usually: 500, beforeRestart: 100 } as const;
 const IDLE_MS = 3_600_000;
 
 export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssignments, edits: EditWatch): Units {
@@ -36,6 +41,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
   let held = initial;
   let grants: { readonly turns: AgentState['turns']; readonly urgent: readonly string[] } = { turns: [], urgent: [] };
   let orders: AgentState['reencrypt'];
+  let trials: readonly TrialOrder[] = [];
   let announced: string | undefined;
 
   const readersOf = (file: Pick<TokenFileConfig, 'path' | 'secret'>): WatchedUnit[] =>
@@ -75,12 +81,22 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     return units.some(({ memory, tiedUnits }) => isActive(memory.state) && tiedUnits.includes(config.unit));
   }
 
+  /** Returns whether the unit's files are being written for its restart, or have yet to follow a new assignment in its slot. */
+  function isAboutToRestart({ config, memory }: WatchedUnit): boolean {
+    const hasSlot = grants.turns !== 'ungranted' && grants.turns?.includes(programIdOf(config)) === true;
+    const hasOutdatedFile = (): boolean => listManaged().some((state) => unitReads(config, state) && isOutdated(state));
+    return memory.state.name === 'writing' || (hasSlot && hasOutdatedFile());
+  }
+
+  function isOutdated({ secret, revision }: TokenFileState): boolean {
+    return revision !== (held.get(secret)?.revision ?? null);
+  }
+
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
     const { config } = unit;
     const own = listManaged().filter((state) => unitReads(config, state));
     if (own.some(({ pausedAs }) => pausedAs !== undefined)) return unit.pause();
     // News must reach every file first, or the unit would restart twice.
-    const isOutdated = ({ secret, revision }: TokenFileState) => revision !== (held.get(secret)?.revision ?? null);
     if (own.length === 0 || own.some(isOutdated)) return;
     const peers = [...new Set(own.flatMap(readersOf))].filter((other) => other !== unit);
     await edits.resume(unit);
@@ -88,6 +104,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const given = {
       files: own.flatMap((state) => toUnitFile(state) ?? []),
       hasTurn: hasTurn && !isRestartedByTie(unit) && !units.some((other) => other !== unit && isInTheWay(other, unit)),
+      trials: trials.filter(({ program }) => program === programIdOf(config)).map(({ rotation }) => rotation),
       peers: peers.flatMap((peer) => describeFailedPeer(peer) ?? []),
       restarting: units.flatMap((other) => (other !== unit && isActive(other.memory.state) ? other.config.unit : [])),
     };
@@ -152,7 +169,8 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       const news = JSON.stringify(shown.map(({ state, problem, programs }) => [state, problem, programs]));
       if (news !== (announced ?? '[]')) changed.notify();
       announced = news;
-      await clock.sleep(units.length === 0 ? IDLE_MS : LOOK_MS, reconfigured.wait());
+      const pauseMs = units.some(isAboutToRestart) ? LOOK_MS.beforeRestart : LOOK_MS.usually;
+      await clock.sleep(units.length === 0 ? IDLE_MS : pauseMs, reconfigured.wait());
       reconfigured.wake();
     }
     await Promise.all(units.map((unit) => unit.release()));
@@ -171,6 +189,9 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     mayReencrypt(next) {
       orders = next;
     },
+    orderTrials(next = []) {
+      trials = next;
+    },
     needsOf: (file) => needsOf(file, readersOf(file).some(projectOf) ? listManaged() : [], units),
     files: {
       ...files,
@@ -179,6 +200,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
         files.hold(next);
       },
       mayRestart(names, urgent = [], turns) {
+        if (JSON.stringify(turns) !== JSON.stringify(grants.turns)) reconfigured.notify();
         grants = { turns, urgent };
         files.mayRestart(names, urgent, turns);
       },

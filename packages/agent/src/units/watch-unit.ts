@@ -34,7 +34,7 @@ export interface UnitPorts extends RecordPorts, Pick<CommandPorts, 'checksOf'> {
 }
 
 /** What the agent knows before it asks the supervisor. A change to any of it causes a new observation. */
-export interface Given extends Pick<UnitInput, 'files' | 'hasTurn' | 'peers'> {
+export interface Given extends Pick<UnitInput, 'files' | 'hasTurn' | 'peers' | 'trials'> {
   /** The other connected units whose restart is in progress. */
   readonly restarting: readonly string[];
 }
@@ -154,6 +154,7 @@ export class WatchedUnit {
       ...this.#commands.follow(memory.state, config, given.files, steadyRun),
       files: await Promise.all(given.files.map((file) => this.#inspect(file, know))),
       peers: given.peers,
+      trials: given.trials,
       hasTurn: given.hasTurn && !this.tiedUnits.some((unit) => given.restarting.includes(unit)),
       startTimeoutMs,
       drains: config.drain !== undefined,

@@ -67,6 +67,8 @@ export interface Program {
   readonly unhonored?: { readonly unit: string; readonly settings: string[] } | undefined;
   readonly tiedUnits?: readonly { readonly unit: string; readonly program?: string | undefined }[] | undefined;
   readonly pendingEdit?: PendingEdit | undefined;
+  readonly drains?: boolean | undefined;
+  readonly passedTrials?: readonly string[] | undefined;
   readonly obstacle?: { readonly problem: string; readonly cause: string } | undefined;
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */

@@ -148,6 +148,10 @@ export const programReport = Type.Object({
       onlyWarns: Type.Optional(Type.Boolean()),
     }),
   ),
+  /** A drain command runs before each of its restarts. */
+  drains: Type.Optional(Type.Boolean()),
+  /** The rotations for which it has passed a trial restart. Absent if the agent cannot give it one. */
+  passedTrials: Type.Optional(Type.Array(word(), { maxItems: limits.tokenFilesPerHost })),
   /** What would keep it from restarting with another version. `problem` is an error code. */
   obstacle: Type.Optional(Type.Object({ problem: word(), cause: sentence(limits.placeCharacters) })),
   /** How it failed or ended, such as `exited with status 1`. */

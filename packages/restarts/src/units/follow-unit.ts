@@ -24,6 +24,7 @@ import { RETRY_MS, retryDelayMs } from '../engine/timings.ts';
 import { hasRecovered, trackFailure } from './track-failure.ts';
 import { listTiedUnitsDown, trackGroup, withRunningUnits } from './track-group.ts';
 import { trackRun } from './track-run.ts';
+import { isTrialDue, passTrials, trackTrials } from './track-trials.ts';
 import type { UnitFile } from './unit-facts.ts';
 import { goalOf, neededHoldings, targetOf } from './unit-goal.ts';
 import {
@@ -50,7 +51,8 @@ const HOUR_MS = 3_600_000;
 
 /** Returns the memory after one observation, and what the agent must do next. */
 export function followUnit(last: UnitMemory, input: UnitInput): UnitStep {
-  const memory = trackGroup(forgetOldRestarts(last, trackRun(last, input), input), input);
+  const tracked = trackGroup(forgetOldRestarts(last, trackRun(last, input), input), input);
+  const memory = trackTrials(tracked, input.trials);
   if (input.facts.isJob) return { memory: { ...NEW_UNIT, seen: memory.seen, run: memory.run } };
   const canceled = cancel(memory.state);
   if (isActive(canceled)) {
@@ -90,7 +92,7 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
   const failure = failureOf(memory.state);
   // An obstacle must not keep a unit down after a failed restart.
   if (facts.obstacle !== undefined && (failure?.program !== 'down' || hasProcess(facts))) return false;
-  const due = files.filter((file) => failure !== undefined || isBehind(memory, file));
+  const due = files.filter((file) => failure !== undefined || isBehind(memory, file) || isTrialDue(memory));
   const isUrgent = due.some((file) => file.isUrgent);
   if (due.length === 0 || !(hasTurn || isUrgent)) return false;
   // No retry can give the program a version that is not in its file.
@@ -142,9 +144,10 @@ function findBaseline({ state, run }: UnitMemory, input: UnitInput): Baseline<St
 }
 
 /** A drain command may take the program out of service, and only a restart brings it back. */
-function chooseMethod({ traits }: UnitMemory, { drains }: UnitInput): Method {
+function chooseMethod(memory: UnitMemory, { drains }: UnitInput): Method {
+  const { traits } = memory;
   if (traits.includes('savesAtStop')) return 'stopFirst';
-  return drains || traits.includes('ignoresReload') ? 'restart' : 'reload';
+  return drains || traits.includes('ignoresReload') || isTrialDue(memory) ? 'restart' : 'reload';
 }
 
 /** If the old run has overwritten a file when it stopped, the new run may have read the old version. The attempt then starts over. */
@@ -195,11 +198,13 @@ function recordOutcome(memory: UnitMemory, outcome: Outcome<Stamps> | undefined)
     loaded: { ...run.loaded, ...outcome.written },
     hasReloaded: run.hasReloaded === true || hasNewVersion,
   };
-  return { ...memory, run: { ...run, hasStayedUp: true, ...reloaded }, restartMs: outcome.tookMs };
+  const tested = outcome.method === 'reload' ? memory : passTrials(memory);
+  return { ...tested, run: { ...run, hasStayedUp: true, ...reloaded }, restartMs: outcome.tookMs };
 }
 
 function countRepairRestart(memory: UnitMemory, { state, request }: Transition<Stamps>, input: UnitInput): UnitMemory {
   if (request === undefined || state.name !== 'restarting' || state.attempt.failure !== undefined) return memory;
+  if (isTrialDue(memory)) return memory;
   const { versions } = state.attempt.baseline;
   if (input.files.some(({ name, holding }) => holding !== versions[name]?.holding)) return memory;
   return { ...memory, repairRestartsAtMs: [...(memory.repairRestartsAtMs ?? []), input.nowMs] };

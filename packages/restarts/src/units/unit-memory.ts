@@ -28,6 +28,8 @@ export interface UnitMemory {
   readonly isCrashed?: boolean | undefined;
   /** The state of each tied unit at the last observation, while a restart or its failure lasts. */
   readonly tiedStates?: Readonly<Record<string, Status['state']>> | undefined;
+  /** The trial restarts that the hub has ordered, by the id of their rotation. */
+  readonly trials?: Readonly<Record<string, 'due' | 'passed'>> | undefined;
   /** How long its last restart took. */
   readonly restartMs?: number | undefined;
   /** The restarts of the last hour that only followed the repair of a file, since anyone else last started the unit. */

@@ -21,6 +21,8 @@ export interface UnitInput extends UnitObservation {
   readonly files: readonly UnitFile[];
   /** The hub has granted the unit its restart slot. */
   readonly hasTurn: boolean;
+  /** The ids of the rotations for which the hub wants a trial restart. */
+  readonly trials?: readonly string[] | undefined;
   /** It has a front, which does not answer. */
   readonly lacksFront?: boolean;
   /** The units that share a file with this one, and have failed. */

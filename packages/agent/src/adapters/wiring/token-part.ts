@@ -216,6 +216,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       tokenFiles.holdVariables(next.variables);
       tokenFiles.mayReencrypt(next.reencrypt);
       units.mayReencrypt(next.reencrypt);
+      units.orderTrials(next.lastAnswer?.trials);
       if (isStateConfirmed(next)) tokenFiles.confirm();
       storeQuestions.update(next);
       issuers.running()?.update(next);
