@@ -1,6 +1,7 @@
 /** Formats a rotation's progress, blockers and next step. */
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
+import { formatInterruption } from '@rollcall/core/internal/cutover';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
@@ -93,6 +94,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...formatFields(
       [
         ...verificationFields(status, view),
+        ...cutoverFields(status, view),
         ...unreadFields(status, view),
         ...fields,
         ...formatIssuerProgress(status),
@@ -141,6 +143,12 @@ function verificationFields({ verification }: RotationStatus, { style }: View): 
       ({ text, nextStep }): Field => ['', printable(nextStep ? `${text} ${nextStep}` : text)],
     ),
   ];
+}
+
+function cutoverFields({ cutover }: RotationStatus, { style }: View): Field[] {
+  if (cutover?.failure !== undefined) return [['rolled back', { text: printable(cutover.failure), paint: style.warn }]];
+  if (cutover?.interruptionMs === undefined) return [];
+  return [['interruption', `about ${formatInterruption(cutover.interruptionMs)}, until the slowest program was ready`]];
 }
 
 function reportField(rotation: RotationRow): Field[] {

@@ -14,6 +14,7 @@ export interface Policy {
   readonly timeZone?: string;
   readonly quietWindow?: string;
   readonly unattended?: boolean;
+  readonly switch?: 'together';
   readonly auto?: Auto;
   readonly batch?: number;
 }
@@ -28,6 +29,7 @@ export const policyFields: readonly PolicyField[] = [
   'timeZone',
   'quietWindow',
   'unattended',
+  'switch',
   'auto',
   'batch',
 ];
@@ -59,6 +61,8 @@ export function findPolicyProblems(secret: string, typed: Policy): PolicyProblem
   check('quietWindow', isInRange(quietWindow), `The quiet window must be ${range}, such as 8d.`);
   const { isShared } = versionRulesOf(secret);
   check('quietWindow', isShared, 'The master key has no quiet window. Set `grace_period` on the hub instead.');
+  check('switch', isShared, 'The master key needs no cutover, because the hub accepts both versions.');
+  check('switch', policy.batch === undefined, 'Set either `switch` or `batch`: a cutover switches all hosts at once.');
   for (const field of ['auto', 'batch'] as const) {
     check(field, isShared, `The master key takes no \`${field}\`: all hosts switch by themselves.`);
     check(field, !isShared || isScheduled(policy), `\`${field}\` needs a period or a schedule.`);

@@ -303,6 +303,21 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
     'You supplied the new value, so you may also have given it to this server. Its check has not shown that it accepts {version} again.',
     'Give the server the old value, and run `rollcall service check` on {host}. If the server reads a file that Rollcall manages, continue without that test: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
   ],
+  cutover_pending: ['The cutover {place}.', 'Wait: the hub takes each step by itself.'],
+  cutover_drains: [
+    'The service {place} has a drain command, so it cannot restart at the same moment as the other hosts.',
+    'Connect it again without that command, or let hosts switch within the restart budget: `rollcall secret policy SECRET --unset switch`.',
+  ],
+  cutover_start_untestable: [
+    'All instances of the service {place} would restart together, and Rollcall cannot first test that one of them still starts.',
+    'That test needs a connected unit without a wrapper, and an agent of 0.7.0 or later. Connect one instance in that way, or let hosts switch within the restart budget: `rollcall secret policy SECRET --unset switch`.',
+  ],
+  set_command_pending: ['The agent has not confirmed yet that its set command has taken effect.', ...wait],
+  set_command_failed: [
+    'The set command has not made the server accept the version that its host sends: {place}.',
+    'The agent tries again by itself. Run {next} on {host}, and fix what it reports.',
+    AGENT_STATUS,
+  ],
   return_pending: [
     'Callers still send the new version, because servers must accept {version} again first.',
     'Wait: callers return by themselves once nothing else blocks the rollback.',

@@ -6,6 +6,7 @@ import type { FormatRisk } from '../secret-kinds/next-value.ts';
 import { chooseProfile, findProfileNamed } from '../secret-kinds/profiles.ts';
 import { judgePlan } from '../summary/summary.ts';
 import { formatSpan } from './age.ts';
+import { describePlannedCutover, type PlannedCutover } from './cutover.ts';
 import { formatCommand, formatFix } from './fix.ts';
 import { adviseFormat } from './format-change.ts';
 import { REVOKED_JWTS } from './jwt.ts';
@@ -37,6 +38,7 @@ export interface Plan {
   readonly unconnectedCallers?: readonly ShownCaller[];
   readonly reencrypts?: readonly string[];
   readonly restarts?: readonly PlannedRestart[];
+  readonly cutover?: PlannedCutover;
   readonly blockers: readonly { readonly code: string }[];
   readonly copies?: readonly object[];
   readonly isSelfReported?: boolean;
@@ -108,6 +110,7 @@ export function describePlan(
     ...(isOnlyHeld(plan) ? holders : roles),
     ...labeled('warning', describeUnconnectedCallers(plan.unconnectedCallers ?? [], formatNames)),
     ['re-encrypts', plan.reencrypts?.length ? `only the data of ${list(plan.reencrypts)}` : ''],
+    ...labeled('cutover', plan.cutover ? describePlannedCutover(plan.cutover, list) : []),
     ...labeled('restarts', restarts.flatMap(describeRestart)),
     ...labeled('refused', isFleetToken(plan) ? describeRefusals(restarts, plan.duration.switchMs) : []),
     ...describeWrappers(plan, list),

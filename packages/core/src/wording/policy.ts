@@ -40,6 +40,7 @@ export function describePolicy(
     'time zone': (schedule ?? allowedHours) === undefined && policy.timeZone,
     'quiet window': quietWindowMs !== undefined && spellOut(quietWindowMs) + source,
     unattended: secret === 'master' ? 'always' : policy.unattended ? 'yes, on the reports of agents' : 'no',
+    switch: policy.switch && 'together, whatever the restart budget',
     auto: auto === 'off' ? 'off: each phase waits for you' : auto,
     batch: batch?.toString(),
   };

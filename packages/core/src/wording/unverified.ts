@@ -16,7 +16,7 @@ export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   ],
   one_version: [
     'Its check has not shown that the server accepts both versions. With only one, it rejects each caller that switches before or after it.',
-    'If the server can accept a second token, connect it with --secondary. If Rollcall does not manage the server, start the rotation with --value-file, give the server that value yourself, run {next} on {host}, and advance at once. If the server never gets the new version, its callers fail for about a minute, until hosts return to the old one.',
+    'If the server can accept a second token, connect it with --secondary. Otherwise, keep the interruption short with a cutover: `rollcall secret policy SECRET --switch together`. If Rollcall does not manage the server, start the rotation with --value-file, give the server that value yourself, run {next} on {host}, and advance at once. If the server never gets the new version, its callers fail for about a minute, until hosts return to the old one.',
     SERVICE_CHECK,
   ],
   probe_missing: [

@@ -15,6 +15,8 @@ export const kindsOfSecret = [
   'callers',
   'lost_callers',
   'recent_callers',
+  /** The state of its newest cutover. */
+  'cutover',
   /** Its use and its format. */
   'declaration',
   /** The evidence of hosts that have left their pools. */

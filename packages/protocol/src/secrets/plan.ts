@@ -84,6 +84,19 @@ export const planAnswer = Type.Object({
       }),
     ),
   ),
+  /** Present with the policy `switch: together`. */
+  cutover: Type.Optional(
+    Type.Object({
+      /** How long servers and callers are expected to disagree. */
+      interruptionMs: count(),
+      /** Every restart in that estimate has been measured. The others count as instant. */
+      isTimed: Type.Boolean(),
+      /** The services of which one instance first restarts with the old version. */
+      trials: Type.Array(name()),
+      /** The checks with a set command, as `HOST/NAME`. */
+      setCommands: Type.Array(sentence(200)),
+    }),
+  ),
   /** What would keep a phase from ending. */
   blockers: Type.Array(blocker),
   unverified: Type.Array(unverifiedRow),

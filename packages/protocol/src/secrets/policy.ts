@@ -24,6 +24,11 @@ export const secretPolicy = Type.Object({
   unattended: Type.Optional(
     Type.Boolean({ description: 'The reports of authenticated agents suffice to disable the old version.' }),
   ),
+  switch: Type.Optional(
+    Type.Literal('together', {
+      description: 'All hosts switch and restart at the same moment, whatever the restart budget.',
+    }),
+  ),
   /** How far scheduled rotations advance. `unattended` turns `to_disable` into `all`. */
   auto: Type.Optional(auto),
   /** How many hosts switch at a time in scheduled rotations. */

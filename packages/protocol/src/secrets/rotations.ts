@@ -214,6 +214,17 @@ export const rotationStatus = Type.Object({
       heldUntil: Type.Optional(time()),
     }),
   ),
+  /** Present from the switch phase on, if the rotation is the newest cutover of its secret. */
+  cutover: Type.Optional(
+    Type.Object({
+      /** docs/reference/cutovers.md lists the steps. */
+      step: word(),
+      /** The measured time from the first change until the slowest program was ready. */
+      interruptionMs: Type.Optional(count()),
+      /** Why the hub has rolled the cutover back. */
+      failure: Type.Optional(sentence(200)),
+    }),
+  ),
   progress: Type.Object({ accepting: count(), switched: count(), proven: count(), total: count() }),
   /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */
   ahead: Type.Optional(Type.Array(hostId())),

@@ -16,7 +16,7 @@ const CAUTIONS: Readonly<Record<string, string>> = {
   no_service:
     'Nothing would test this rotation. If a server knows one version, requests will fail until it and its callers have switched, and for good if it never gets the new one. To get a test, press Enter, and connect that server with `rollcall service connect` on its host. If it has no agent, add --check to one of its clients. A vendor cannot know a generated value.',
   one_version:
-    'Requests to this server will fail until it and its callers have all switched. If its check then shows that it rejects the new version, all hosts return to the old one.',
+    'Requests to this server will fail until it and its callers have all switched. A cutover keeps that short: all hosts switch and restart at the same moment, whatever the restart budget. If a check then fails, they all return to the old version.',
   list_missing:
     'With one key, each rotation ends the sessions and tokens that it has signed. While hosts switch, they also refuse each other’s.',
 };
@@ -43,7 +43,8 @@ export async function askBeforeStart(
     plans = await readPlans(context, secrets);
   const { offers, toFix } = foreseeStops(plans, excluded);
   for (const offer of offers) {
-    if (offer.code !== 'no_service') await askToAccept(context, offer);
+    if (offer.code === 'one_version') await askToSwitchTogether(context, offer);
+    else if (offer.code !== 'no_service') await askToAccept(context, offer);
     else for (const one of offer.secrets) await askToSkipTest(context, one);
   }
   for (const { secret, items } of toFix) {
@@ -79,6 +80,15 @@ async function askToTrustAgents(context: Context, secrets: readonly string[]): P
   for (const name of secrets)
     await context.hub().call(routes.changePolicy, { params: { name }, body: { set: { unattended: true } } });
   return true;
+}
+
+async function askToSwitchTogether(context: Context, offer: Offer): Promise<void> {
+  explain(context, offer);
+  if (!(await askYesOrNo(context, 'Use a cutover, also for later rotations?'))) return;
+  for (const { secret: name } of offer.secrets)
+    await context
+      .hub()
+      .call(routes.changePolicy, { params: { name }, body: { set: { switch: 'together' }, unset: ['batch'] } });
 }
 
 async function askToAccept(context: Context, offer: Offer): Promise<void> {

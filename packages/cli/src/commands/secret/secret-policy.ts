@@ -22,6 +22,7 @@ export const policy: Verb = defineVerb<PolicyOptions>({
     'rollcall secret policy fleet-token --every 30d --unattended --owner payments',
     "rollcall secret policy fleet-token --allowed-hours 'Mon-Thu 09:00-16:00' \\",
     '    --time-zone Europe/Berlin',
+    'rollcall secret policy route-password --switch together',
     'rollcall secret policy fleet-token --unset allowed-hours',
   ],
   options: [
@@ -33,6 +34,7 @@ export const policy: Verb = defineVerb<PolicyOptions>({
     { flags: '--quiet-window <duration>', description: 'how long the old version must be unused' },
     { flags: '--unattended', description: 'let the reports of agents suffice to disable the old version' },
     { flags: '--no-unattended', description: 'withdraw --unattended' },
+    { flags: '--switch <how>', description: 'switch and restart all hosts at the same moment', choices: ['together'] },
     { flags: '--batch <n>', description: 'how many hosts switch at a time in scheduled rotations' },
     { flags: '--unset <field...>', description: 'remove these fields', choices: [...policyFields.map(toFlag), 'all'] },
   ],

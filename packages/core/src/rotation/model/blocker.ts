@@ -73,6 +73,12 @@ export type BlockerCode =
   | 'service_missing'
   | 'service_not_probed'
   | 'usage_unreported'
+  // Cutovers.
+  | 'cutover_pending'
+  | 'cutover_drains'
+  | 'cutover_start_untestable'
+  | 'set_command_pending'
+  | 'set_command_failed'
   // Issuers: what the system that checks a credential reports.
   | 'issuer_gone'
   | 'issuer_silent'
@@ -151,6 +157,7 @@ export const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
   'bundle_outdated',
   'certificate_files_outdated',
   'certificate_outdated',
+  'cutover_pending',
   'delivery_unconfirmed',
   'disable_unconfirmed',
   'hub_not_probed',
@@ -164,6 +171,7 @@ export const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
   'restart_waiting',
   'scan_pending',
   'service_not_probed',
+  'set_command_pending',
   'switch_pending',
   'token_file_not_reloaded',
   'token_file_outdated',

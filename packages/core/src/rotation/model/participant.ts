@@ -43,6 +43,8 @@ export interface Participant extends RegisteredHost {
   readonly wrapper?: WrapperNotes | undefined;
   /** Set for a service that a check command tests: what that check covers. See `checked-services.ts`. */
   readonly check?: string | undefined;
+  /** Set if that check has a set command. `state` is `pending` unless the agent has reported on its current assignment. */
+  readonly setCommand?: { readonly state: string; readonly cause?: string | undefined } | undefined;
   /** Why the service could not be probed. */
   readonly problem?: string;
   /** The error code of the hub's last probe of this verifier, if that got no usable answer. */
@@ -103,7 +105,12 @@ export interface TokenFileState {
   readonly reencrypters?: readonly Reencrypter[] | undefined;
   readonly programs?:
     | readonly (Pick<Program, 'service'> &
-        Partial<Pick<Program, 'id' | 'state' | 'isBehind' | 'pendingEdit' | 'obstacle'>>)[]
+        Partial<
+          Pick<
+            Program,
+            'id' | 'state' | 'isBehind' | 'pendingEdit' | 'obstacle' | 'restartMs' | 'drains' | 'passedTrials'
+          >
+        >)[]
     | undefined;
   /** Each of its programs waits for a turn to restart. */
   readonly takesTurns?: boolean | undefined;

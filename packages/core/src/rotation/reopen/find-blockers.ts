@@ -42,7 +42,7 @@ function everyVerifierAcceptsOld(rotation: Rotation, wasSupplied: boolean): Requ
     ...probed,
     findMissing: (verifier) => {
       // An operator who knew the new value may have set it on the server, which then gets no version from Rollcall.
-      const mayBeSetByHand = wasSupplied && verifier.check === 'one_version';
+      const mayBeSetByHand = wasSupplied && verifier.check === 'one_version' && verifier.setCommand === undefined;
       if (mayBeSetByHand && !verifier.probe?.accepts.includes(from))
         return { code: 'old_version_not_restored', version: from };
       // Otherwise such a server gets the old version only when its host returns.

@@ -1,4 +1,5 @@
 /** The programs in the hosts' reports, as instances of their services. */
+import { findSlotRule } from '@rollcall/core/internal/cutover';
 import type { Instance, ProgramSecret } from '@rollcall/core/internal/restarts';
 import { isHostFresh } from '@rollcall/core/liveness';
 import { GROWING_BATCH, isExcluded, isRunning, serviceId } from '@rollcall/core/rotation';
@@ -20,12 +21,14 @@ export interface HostInstance extends Instance {
   /** It is up with those assignments, and has passed its probe if it has one. */
   readonly isBack: boolean;
   readonly isInferred: boolean;
+  /** Set while the cutover of one of its secrets replaces the restart budget. */
+  readonly cutover?: ReturnType<typeof findSlotRule>;
 }
 
 export interface InstanceSources {
   readonly clock: { monotonic(): number; now(): number };
   readonly reports: Pick<HostReports, 'of'>;
-  readonly secrets: Pick<LiveSecrets, 'rotation'>;
+  readonly secrets: Pick<LiveSecrets, 'rotation' | 'cutovers'>;
   readonly hasTurn: (host: string, program: string) => boolean;
   /** The hub started so recently that a restart from before may still be running. */
   readonly isHubNew: () => boolean;
@@ -84,9 +87,14 @@ function toInstance(
     const service = services.find(({ name, isGone }) => name === file.name && !isGone);
     const wanted = assignmentOf(entry, file.secret)?.wanted;
     const isDue = program.isBehind && file.restartsAtSwitch === true;
+    const cutover = secrets.cutovers().get(file.secret);
+    // The slot goes out with the delivery, so the program need not have reported that it is behind.
+    const mayBeBehind = wanted !== undefined && (program.isBehind || program.revision !== wanted.revision);
+    const isInCutover = mayBeBehind && rotation !== undefined && cutover?.rotation === rotation.id;
     return {
       file,
       program,
+      slotRule: isInCutover ? findSlotRule(rotation, cutover, wanted.send) : undefined,
       rotation,
       running: rotation && isRunning(rotation) ? rotation : undefined,
       service,
@@ -140,6 +148,7 @@ function toInstance(
         ({ service, wanted }) => service === undefined || (wanted !== undefined && hasPassed(service, wanted)),
       ),
     isInferred: program.isInferred === true,
+    cutover: (['together', 'withheld'] as const).find((rule) => parts.some(({ slotRule }) => slotRule === rule)),
   };
 }
 

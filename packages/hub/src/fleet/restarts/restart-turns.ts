@@ -97,7 +97,7 @@ export class RestartTurns {
   findObstacle(entry: HostEntry, { name, problem }: TokenFileReport): Instance | undefined {
     if (problem !== 'token_file_restart_waiting') return undefined;
     return listInstances(this.#sources, entry)
-      .filter((own) => own.isBehind && own.tokenFiles.includes(name))
+      .filter((own) => own.isBehind && own.cutover === undefined && own.tokenFiles.includes(name))
       .map((own) => this.#findGroupObstacle(own))
       .find(
         (other) =>
@@ -220,13 +220,14 @@ export class RestartTurns {
 
   /** Whether a new restart may begin. A running restart needs no permission, but a newer version can cause another one. */
   #mayRestart(own: HostInstance, local: readonly HostInstance[]): boolean {
-    if (own.isAsked && own.hasTurn) return true;
+    if ((own.isAsked && own.hasTurn) || own.cutover === 'together') return true;
     // A turn ends with the current assignment, so a host that cannot store it would keep the turn.
     if (!own.isBehind || !(own.hasTurn || own.isReportCurrent)) return false;
     // The hub may have lost the turn of a program that such an agent does not report.
     if (own.isInferred && !own.hasTurn && this.#sources.isHubNew()) return false;
     const [nowMs, { heartbeatMs }] = [this.#deps.clock.now(), this.#deps.settings];
     if (isLastMoment(own, own.secrets, nowMs, heartbeatMs)) return !this.#hasFailedPeer(own);
+    if (own.cutover === 'withheld') return false;
     if (!own.hasTurn && awaitsOtherSecret(own.secrets, nowMs, heartbeatMs)) return false;
     return this.#findGroupObstacle(own, local) === undefined;
   }

@@ -105,7 +105,8 @@ async function describeRotation(
   const rotation = await findRotation(hub.db, hub.vault, listed.id);
   if (rotation === undefined || isRehearsal(rotation)) return [];
   const cutOff = describeCutOff(rotation, await readCutOff(hub, hub.db, rotation));
-  if (isRunning(rotation)) return [...cutOff, ...(await describeNeeds(hub, rotation))];
+  if (isRunning(rotation))
+    return [...cutOff, ...describeFailedCutover(hub, rotation), ...(await describeNeeds(hub, rotation))];
   // It has ended since it was listed, so only the next round knows whether a second leg follows.
   if (rotation.phase !== listed.phase) return cutOff;
   // Its first end may have been announced already, under the usual key.
@@ -126,6 +127,20 @@ function describeCutOff(rotation: Rotation, hosts: readonly string[]): Notice[] 
   const callers = hosts.slice(0, LISTED_ITEMS).map((host) => ({ host }));
   const data = { ...dataOf(rotation), version: rotation.from, count: hosts.length, callers };
   return [{ key: `${rotation.id} cut_off`, type: 'rotation.caller_refused', text, data }];
+}
+
+/** Requests have probably failed, and the rollback may not finish for days, so this does not wait for its end. */
+function describeFailedCutover({ secrets }: Deps, rotation: Rotation): Notice[] {
+  const cutover = secrets.cutovers().get(rotation.secret);
+  if (cutover?.rotation !== rotation.id || cutover.failure === undefined) return [];
+  const situation = 'is being rolled back, because its cutover failed at';
+  return [
+    describeNeed(
+      rotation,
+      { key: `${rotation.id} cutover_failed`, reason: 'blocked', items: [cutover.failure], situation },
+      undefined,
+    ),
+  ];
 }
 
 function describeEnd(rotation: Rotation, hasWayBack: boolean): Notice {

@@ -8,6 +8,7 @@ import { withDataGuard } from '../encryption-key/guard-data.ts';
 import { withIssuer } from '../issued-login/steps/login-kind.ts';
 import { authMethodKind } from './auth-method-kind.ts';
 import { authorityKind } from './authority-kind.ts';
+import { withCutover } from './cutover-kind.ts';
 import { withEnding } from './ending-kind.ts';
 import { withPolicy } from './policy-kind.ts';
 import { findPoolBlockers } from './pool-blockers.ts';
@@ -41,7 +42,7 @@ function findKind(secret: string): RotationKind {
   if (secret === MASTER) return masterKind as RotationKind;
   if (secret === AUTHORITY) return authorityKind as RotationKind;
   if (isDisabling(secret)) return authMethodKind as RotationKind;
-  return withPolicy(withEnding(withDataGuard(withIssuer(withRestoreGap(tokenKind))))) as RotationKind;
+  return withCutover(withPolicy(withEnding(withDataGuard(withIssuer(withRestoreGap(tokenKind)))))) as RotationKind;
 }
 
 // Hosts that the deadline of a running rotation will lock out unless they switch in time.

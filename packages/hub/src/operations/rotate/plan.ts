@@ -36,6 +36,7 @@ import type { Prediction } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { findDismissed, listDismissed } from '../../secrets/scans/dismissed-copies.ts';
 import { showUnconnectedCallers } from '../../secrets/shared-tokens/caller-hosts.ts';
+import { switchesTogether } from '../../secrets/shared-tokens/switches-together.ts';
 import { readEvidence, type TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
@@ -43,6 +44,7 @@ import { showFormatChange, showFormatRisk, showLikelyUse } from '../manage-secre
 import { predictDisabling } from './auth-method-kind.ts';
 import { predictAuthority } from './authority-kind.ts';
 import { checkStart } from './rotation.ts';
+import { planCutover } from './show-cutover.ts';
 import { toJudgedRow, toUnverifiedRow } from './show-rotation.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
@@ -134,9 +136,16 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const uses = (await hub.callers.recent(hub.db, secret)).filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE);
   const newest = [...Map.groupBy(uses, callerKey).values()].flatMap((same) => same.slice(0, 1));
   const restarting = batch === GROWING_BATCH ? findRestarting(hosts).size : 0;
-  const restarts = planRestarts(hub, secret, batch);
-  blockers.push(...predictDownInstances(hub, secret, restarts));
-  const pace = estimate(hub, hosts, batch, observeMs, restarting);
+  const inBudget = planRestarts(hub, secret, batch);
+  const orderDelayMs = wakesAll(hub, hosts) ? 0 : hub.settings.heartbeatMs;
+  const together = switchesTogether(hub, secret)
+    ? planCutover(imagine(hub, secret), evidence.participants, inBudget, orderDelayMs)
+    : undefined;
+  const restarts = together?.restarts ?? inBudget;
+  blockers.push(...(together?.blockers ?? predictDownInstances(hub, secret, restarts)));
+  const pace = together
+    ? estimate(hub, hosts, Math.max(1, hosts.length), observeMs)
+    : estimate(hub, hosts, batch, observeMs, restarting);
   const restartsMs = estimateRestartsMs(restarts);
   const wrapped = evidence.participants.flatMap((one) =>
     one.wrapper && !isEvicted(one) ? { who: one.id, ...one.wrapper } : [],
@@ -157,6 +166,7 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     ...(await showUnconnectedCallers(hub, secret, evidence.participants)),
     ...(await findListeningProcesses(hub, secret, evidence.participants)),
     ...(restarts.length > 0 && { restarts }),
+    ...(together && { cutover: together.cutover }),
     ...predictEnd(hub, secret, evidence),
     blockers: sortBlockers(blockers).map(toJudgedRow),
     unverified: predictUnverifiedOf(evidence.kind, secret, evidence, nowMs).map(toUnverifiedRow),
@@ -295,15 +305,20 @@ function estimate(
   restarting = 0,
 ): PlanAnswer['duration'] {
   const hosts = senders.length;
-  const online = senders.filter(({ fresh }) => fresh);
-  // A replica sees only its own connections, and judges the hosts of the others by their version.
-  const isWakeable = ({ id }: { readonly id: string }) =>
-    hub.wakeups.isConnected(id) || (hub.replicas.others().length > 0 && hub.registry.get(id)?.agentVersion === version);
-  const wakesHosts = online.length > 0 && online.every(isWakeable);
+  const wakesHosts = wakesAll(hub, senders);
   return {
     ...(batch === GROWING_BATCH
       ? { batch: 1, largestBatch: Math.min(grownBatch(hosts, hosts), hosts - restarting + 1) }
       : { batch }),
     ...estimateDuration({ hosts, batch, heartbeatMs: hub.settings.heartbeatMs, observeMs, wakesHosts, restarting }),
   };
+}
+
+/** Returns whether the hub can wake each of these hosts that is online. */
+function wakesAll(hub: Deps, hosts: Prediction['hosts']): boolean {
+  const online = hosts.filter(({ fresh }) => fresh);
+  // A replica sees only its own connections, and judges the hosts of the others by their version.
+  const isWakeable = ({ id }: { readonly id: string }) =>
+    hub.wakeups.isConnected(id) || (hub.replicas.others().length > 0 && hub.registry.get(id)?.agentVersion === version);
+  return online.length > 0 && online.every(isWakeable);
 }

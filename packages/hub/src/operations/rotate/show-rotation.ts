@@ -36,6 +36,7 @@ import { judgeRefused } from '../manage-secrets/show-secret.ts';
 import { hostsDeadlineWouldCutOff, kindOf } from './kind-of.ts';
 import { showRunPolicy } from './policy-kind.ts';
 import { showReopenAction } from './reopen-rotation.ts';
+import { showCutover } from './show-cutover.ts';
 
 export async function showRotation(
   hub: Using<'evidence' | 'replicas'>,
@@ -65,6 +66,7 @@ export async function showRotation(
     ...(assumedSenders && { assumedSenders: assumedSenders.slice(0, perKind) }),
     advancesAutomatically: isRunning(view.rotation) && kind.continuesAutomatically(view),
     ...(await showRunPolicy(hub, view)),
+    ...(await showCutover(hub, view.rotation)),
     ...(await showLeg(hub, view)),
     ...progress,
     ...(refusedCallers && { refusedCallers: await judgeRefused(hub, hub.db, rotation.secret, refusedCallers) }),

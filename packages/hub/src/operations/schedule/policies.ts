@@ -1,5 +1,6 @@
 /** Reads and changes the policy of a secret, including its schedule of rotations. */
 import { RollcallError } from '@rollcall/core/errors';
+import { allowsCutover } from '@rollcall/core/internal/cutover';
 import {
   changedFields,
   findPolicyProblems,
@@ -10,12 +11,14 @@ import {
   type PolicyProblem,
   policyFields,
 } from '@rollcall/core/internal/policy';
+import { findProfileNamed } from '@rollcall/core/internal/secret-kinds';
 import type { PolicyAnswer, PolicyBody, SecretPolicy } from '@rollcall/protocol/internal/policy';
 import { type Actor, auditChange } from '../../audit/audit.ts';
 import { noteChange } from '../../database/changes.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Caches, Using } from '../../hub.ts';
+import { readCredentialKind } from '../../secrets/kinds/read-kind.ts';
 import { policyRecord, quietWindowOf } from '../../secrets/policy/policy.ts';
 import { MASTER, readSecret } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
@@ -53,6 +56,7 @@ export async function writePolicy(
   const before = await awaitOrUnreadable(readPolicy(hub, tx, secret));
   const changed = before === 'unreadable' ? policyFields : changedFields(before, policy);
   if (changed.length === 0) return false;
+  if (changed.includes('switch') && policy.switch !== undefined) await assertAllowsCutover(hub, tx, secret);
   const touches = (...fields: PolicyField[]): boolean => fields.some((field) => changed.includes(field));
 
   const { every: _every, schedule: _schedule, auto: _auto, batch: _batch, ...own } = policy;
@@ -67,6 +71,15 @@ export async function writePolicy(
   const details = Object.fromEntries(changed.map((field) => [field, after[field] ?? null]));
   await auditChange(hub, tx, actor, 'secret.policy_changed', secret, details);
   return true;
+}
+
+async function assertAllowsCutover(hub: Basics, tx: Tx, secret: string): Promise<void> {
+  const profile = findProfileNamed(await readCredentialKind(hub, tx, secret));
+  if (profile !== undefined && allowsCutover(profile)) return;
+  const hint = profile?.isCheckedElsewhere
+    ? 'A login with an issuer needs no cutover, because both versions work during its rotation.'
+    : `A cutover needs a secret that programs send or share with their peers. If that is the case, run \`rollcall secret declare ${secret} --use sent\` first.`;
+  throw new RollcallError('policy_invalid', { hint });
 }
 
 export async function changePolicy(hub: Caches, secret: string, body: PolicyBody, actor: Actor): Promise<void> {

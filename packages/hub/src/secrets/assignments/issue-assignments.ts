@@ -3,6 +3,7 @@
  */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { awaitsReturn } from '@rollcall/core/internal/cutover';
 import { refusingVerifier } from '@rollcall/core/internal/return-hosts';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import {
@@ -20,6 +21,7 @@ import {
 import { isDrop, NOTHING } from '@rollcall/core/seal';
 import type { Tx } from '../../database/schema.ts';
 import type { Hub } from '../../hub.ts';
+import { findCutover } from '../cutovers/cutover-record.ts';
 import { findRotation } from '../rotation/rotations.ts';
 import { refusedOf } from '../versions/accepted-versions.ts';
 import { kindOfSecret } from '../versions/live-kind.ts';
@@ -33,6 +35,8 @@ type IssuingHub = Pick<Hub, 'vault' | 'clock' | 'epoch' | 'trust'> &
 export interface IssueOptions {
   /** Hosts that switch now. Hosts that switched before stay switched. */
   readonly switches?: readonly string[];
+  /** Hosts that return now in the rollback of a cutover. The others keep the new version until its set commands have run. */
+  readonly returns?: readonly string[];
   /** Issue a revision even if nothing changes, because the host may have lost its state. */
   readonly always?: boolean;
   /** The hosts have a new key, and may be other machines. */
@@ -54,7 +58,15 @@ export async function issueAssignments(
   tx: Tx,
   secret: string,
   hosts: readonly string[],
-  { switches = [], always = false, hasJoined = false, enables, isTested = false, isDryRun }: IssueOptions = {},
+  {
+    switches = [],
+    returns = [],
+    always = false,
+    hasJoined = false,
+    enables,
+    isTested = false,
+    isDryRun,
+  }: IssueOptions = {},
 ): Promise<boolean> {
   const versions = await listVersions(tx, hub.vault, secret);
   const current = versions.find(({ state }) => state === 'current');
@@ -80,6 +92,8 @@ export async function issueAssignments(
     wasCanceled || rotation?.phase === 'planned' || (rotation?.phase === 'accept' && !isTested);
   const hasReturned = rotation !== null && refusingVerifier(rotation) !== undefined;
   const switching = new Set(switches);
+  const cutover = rotation?.phase === 'reverting' ? await findCutover(tx, hub.vault, rotation) : undefined;
+  const holdsHostsBack = rotation !== null && cutover !== undefined && awaitsReturn(rotation, cutover);
   const revisions = hosts.flatMap((host) => {
     const before = assignments.get(host);
     const hadSwitched = rotation !== null && typeof before === 'object' && before.send === rotation.to;
@@ -90,7 +104,8 @@ export async function issueAssignments(
     const isEarly = isCheckedElsewhere && rotation?.phase === 'accept' && (skipsOld || hadSwitched);
     const ofPhase = withoutRevoked(assignmentSets(rotation, current.version, { switched }, oldVerifies), revoked);
     if (ofPhase === null) return [];
-    const sent = isEarly && ofPhase.accept.includes(rotation.to) ? { ...ofPhase, send: rotation.to } : ofPhase;
+    const keepsNew = isEarly || (holdsHostsBack && hadSwitched && !returns.includes(host));
+    const sent = keepsNew && ofPhase.accept.includes(rotation.to) ? { ...ofPhase, send: rotation.to } : ofPhase;
     const sets = withDisabledVersions(sent, trusted, !hasRoomForEnabled(rotation, now), now);
     if (!always && typeof before === 'object' && isSame(before, sets)) return [];
     const startsOver = secret !== MASTER && (hasJoined || (typeof before === 'object' && isDrop(before)));

@@ -80,6 +80,7 @@ export interface ReportedService {
   readonly wrapper?: WrapperNotes;
   /** What its check command covers, if it has one. */
   readonly check?: string;
+  readonly setCommand?: { readonly revision: number; readonly state: string; readonly cause?: string | undefined };
   /** Whether the agent learns who calls the service. */
   readonly reportsUsage: boolean;
   /** The host no longer reports this service, but did so during the running rotation. */

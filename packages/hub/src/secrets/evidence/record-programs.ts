@@ -83,6 +83,8 @@ function toRecord(program: ProgramReport, revision: number | null): ProgramRecor
   const ofUnit = {
     ...(program.holdsOnDemand && { holdsOnDemand: true }),
     ...(stopMs && { stopMs }),
+    ...(program.drains && { drains: true }),
+    ...(program.passedTrials && { passedTrials: program.passedTrials }),
     ...(unhonored && { unhonored: { unit: unhonored.unit, settings: unhonored.settings } }),
     ...(program.tiedUnits && { tiedUnits: program.tiedUnits.map(({ unit, program: id }) => ({ unit, program: id })) }),
     ...(obstacle && { obstacle: { problem: obstacle.problem, cause: obstacle.cause } }),

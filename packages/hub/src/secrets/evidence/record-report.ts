@@ -187,7 +187,18 @@ function followServices(
     if (isRotating(service.secret)) services.set(`${service.secret} ${service.name}`, { ...service, isGone: true });
   }
   const lastProbes = new Map(before.map((one) => [`${one.secret} ${one.name}`, one.probe ?? one.lastRefusal]));
-  for (const { name, secret, probe, problem = null, usage, gaps, innerVersion, wrapper, check } of reported) {
+  for (const {
+    name,
+    secret,
+    probe,
+    problem = null,
+    usage,
+    gaps,
+    innerVersion,
+    wrapper,
+    check,
+    setCommand,
+  } of reported) {
     if (!hasToken(entry, secret)) continue;
     const reportsUsage = usage !== null;
     // A health check says nothing about any value, so its failed control is no fault of the server.
@@ -203,6 +214,9 @@ function followServices(
       isGone: false,
       ...(wrapper && { wrapper: copyNotes(wrapper) }),
       ...(check !== undefined && { check }),
+      ...(setCommand && {
+        setCommand: { revision: setCommand.revision, state: setCommand.state, cause: setCommand.cause },
+      }),
     };
     const inner = innerVersion === undefined ? {} : { innerVersion };
     services.set(`${secret} ${name}`, { ...service, ...inner, ...(gaps && { gaps: gaps.map(copyGap) }) });

@@ -17,6 +17,7 @@ export const scheduledRunRecord: KeyedRecord<{ readonly id: string } & Pick<RunP
 
 export interface LivePolicy extends Pick<RunPolicy, 'unattended' | 'hours' | 'isUnreadable'> {
   readonly owner?: string;
+  readonly switch?: 'together';
   readonly quietWindowMs?: number;
 }
 

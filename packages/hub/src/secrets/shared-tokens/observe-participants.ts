@@ -209,6 +209,8 @@ function toService(
     ...(problem === null ? {} : { problem }),
     ...(needsUsage(service) && { reportsUsage }),
     ...(service.check !== undefined && { check: coverageOf(service.check, isFromVendor) }),
+    setCommand:
+      service.setCommand && (service.setCommand.revision === revision ? service.setCommand : { state: 'pending' }),
     gaps: service.gaps,
     wrapper: service.wrapper,
     readEvidence: () =>

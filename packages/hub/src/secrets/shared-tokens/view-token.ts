@@ -31,6 +31,7 @@ import { callersOfVersion, type JudgedCallers, judgeCallers } from './judge-call
 import { withNamedSources } from './name-workloads.ts';
 import { observeParticipants } from './observe-participants.ts';
 import { hasOldSetup, readStrictness } from './strictness.ts';
+import { switchesTogether } from './switches-together.ts';
 
 export interface TokenView {
   readonly kind: SecretKind;
@@ -112,6 +113,7 @@ export async function readEvidence(
     dependents,
     ...(await readStrictness(hub, db, secret, { issuer: counterpart.issuer, hasOrphans })),
     hasOldSetup: participants.some(({ seesUnits }) => seesUnits) && (await hasOldSetup(hub, db, secret)),
+    switchesTogether: switchesTogether(hub, secret, rotation),
     ruleOf: (pool) => ruleOfPool(hub, pool),
     ...describeTurnover(hub, secret),
   };

@@ -6,6 +6,7 @@
 import { hash } from 'node:crypto';
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
+import type { Cutover } from '@rollcall/core/internal/cutover';
 import type { MasterVersion as MasterKey } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { isRunning, type Rotation, retiringVersion, type SecretState } from '@rollcall/core/rotation';
@@ -16,6 +17,7 @@ import type { Db } from '../../database/schema.ts';
 import { createSharedRun } from '../../database/shared-run.ts';
 import { beforeWrites, readSnapshot } from '../../database/transaction.ts';
 import { awaitOrUnreadable, type Tables } from '../../database/trust-row.ts';
+import { loadCutovers } from '../cutovers/cutover-record.ts';
 import { type LiveDeclaration, loadDeclarations, UNDECLARED } from '../policy/declarations.ts';
 import { type LivePolicies, loadPolicies } from '../policy/policy.ts';
 import {
@@ -62,6 +64,8 @@ export interface LiveSecrets {
   /** Whether the secret has an issuer, even if that record is damaged. */
   isIssued(secret: string): boolean;
   policies(): LivePolicies;
+  /** The newest cutover of each secret that has had one. */
+  cutovers(): ReadonlyMap<string, Cutover>;
   /** A transaction sees every declaration that was committed before it began. */
   declaration(secret: string): LiveDeclaration;
   /**
@@ -128,6 +132,7 @@ export function createLiveSecrets(
   let held: ReadonlyMap<string, HeldSecret> = new Map();
   let issued: ReadonlySet<string> = new Set();
   let policies: LivePolicies = { bySecret: new Map(), shortestPeriodMs: Number.POSITIVE_INFINITY };
+  let cutovers: ReadonlyMap<string, Cutover> = new Map();
   let declarations: ReadonlyMap<string, LiveDeclaration> = new Map();
   let leaked: ReadonlyMap<string, readonly LeakedToken[]> = new Map();
   let names: readonly string[] = [];
@@ -161,6 +166,7 @@ export function createLiveSecrets(
         for (const name of await listSecretNames(tx)) next.set(name, await readOne(tx, name, marks.get(name)));
         const withIssuer = await keyedRecord('issuer').listIds(tx);
         const nextPolicies = await loadPolicies(tx, vault);
+        const nextCutovers = await loadCutovers(tx, vault);
         const nextDeclarations = await loadDeclarations(tx, vault);
         const nextLeaked = await loadLeakedTokens(tx, vault);
         const followTime = await clock.prepareToFollow(tx);
@@ -171,6 +177,7 @@ export function createLiveSecrets(
         names = [...next.keys()].filter((name) => name !== MASTER);
         issued = new Set(withIssuer);
         policies = nextPolicies;
+        cutovers = nextCutovers;
         declarations = nextDeclarations;
         leaked = nextLeaked;
         damaged = [...next].flatMap(([name, secret]) => (secret.unreadableSince === null ? [] : [name]));
@@ -294,6 +301,8 @@ export function createLiveSecrets(
     isIssued: (secret) => issued.has(secret),
 
     policies: () => policies,
+
+    cutovers: () => cutovers,
 
     declaration: (secret) => declarations.get(secret) ?? UNDECLARED,
 

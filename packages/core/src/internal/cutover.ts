@@ -1,0 +1,5 @@
+/** The coordinated cutover of the policy `--switch together`. */
+export * from '../rotation/cutover/cutover.ts';
+export * from '../rotation/cutover/decide-cutover.ts';
+export { findObstacles, findSlowestRestartMs, listSetters } from '../rotation/cutover/requirements.ts';
+export * from '../wording/cutover.ts';

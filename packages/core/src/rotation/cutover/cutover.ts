@@ -1,0 +1,72 @@
+/**
+ * A cutover moves all hosts of a secret to another version at the same moment (docs/reference/cutovers.md). It runs within
+ * the phases `switch` and `reverting`. This file has its states, and what each means for assignments and restart slots.
+ */
+import type { KindProfile } from '../../secret-kinds/profile.ts';
+import type { Blocker } from '../model/blocker.ts';
+import type { Rotation } from '../model/phases.ts';
+
+/** A program that must restart with the old version, to show that its service can still start. */
+export interface TrialRestart {
+  readonly host: string;
+  readonly program: string;
+}
+
+export type CutoverStep =
+  /** One instance of each service that has several restarts with the old version. */
+  | { readonly name: 'testing'; readonly trials: readonly TrialRestart[] }
+  /** Every host confirms again that it is online, can write its files, and passes its checks. */
+  | { readonly name: 'preparing' }
+  /** Only the hosts with a set command have switched. */
+  | { readonly name: 'setting' }
+  /** All hosts have switched, and restart. `confirmedAfterMs` is the time from the first change until all had the order. */
+  | { readonly name: 'switching'; readonly beganAtMs: number; readonly confirmedAfterMs?: number | undefined }
+  /** Every program has loaded the new version, and the checks run again. */
+  | { readonly name: 'verifying' }
+  | { readonly name: 'verified' }
+  /** All hosts have the old version again, and restart. In a rollback, any earlier step means that they have yet to return. */
+  | { readonly name: 'returning' }
+  | { readonly name: 'returned' };
+
+export interface Cutover {
+  /** The id of its rotation. */
+  readonly rotation: string;
+  readonly step: CutoverStep;
+  /** When the step began. */
+  readonly sinceMs: number;
+  /** The time from the first change until the slowest program was ready, once that is known. */
+  readonly interruptionMs?: number | undefined;
+  /** Why the hub has rolled the cutover back. */
+  readonly failure?: Blocker | undefined;
+}
+
+/** Returns whether the policy `--switch together` can apply to this kind of secret. */
+export function allowsCutover({
+  isSent,
+  isCheckedElsewhere,
+}: Pick<KindProfile, 'isSent' | 'isCheckedElsewhere'>): boolean {
+  return isSent && !isCheckedElsewhere;
+}
+
+/** Returns whether nothing has changed on any host yet, so that a pause or the allowed hours can still stop the cutover. */
+export function isPreparation({ name }: CutoverStep): boolean {
+  return name === 'testing' || name === 'preparing';
+}
+
+/** Returns whether a rollback keeps hosts on the new version, because the set commands must run first. */
+export function awaitsReturn({ phase }: Pick<Rotation, 'phase'>, { step }: Cutover): boolean {
+  return phase === 'reverting' && step.name !== 'returning' && step.name !== 'returned';
+}
+
+/**
+ * Returns how the cutover changes the restart budget on a host whose assignment sends `send`.
+ * `together`: its programs restart at once. `withheld`: they wait until the set commands have run.
+ */
+export function findSlotRule(rotation: Rotation, cutover: Cutover, send: number): 'together' | 'withheld' | undefined {
+  const { phase, from, to } = rotation;
+  const { name } = cutover.step;
+  if (phase === 'switch' && send === to)
+    return name === 'setting' ? 'withheld' : name === 'switching' ? 'together' : undefined;
+  if (phase !== 'reverting' || send !== from || name === 'returned') return undefined;
+  return name === 'returning' ? 'together' : 'withheld';
+}

@@ -1,0 +1,188 @@
+/** What each step of a cutover waits for. */
+import { hasEnded } from '../../run/programs.ts';
+import { hostOfParticipant } from '../evidence/turnover.ts';
+import type { Blocker, Reason } from '../model/blocker.ts';
+import { reasonOf } from '../model/host-reason.ts';
+import { isExcluded, type Participant, serviceId, stayingVersion } from '../model/participant.ts';
+import type { Rotation } from '../model/phases.ts';
+import { isEvicted } from '../model/registry.ts';
+import { checkRequirements, type Requirement } from '../requirements/check-requirements.ts';
+import {
+  everyCheckPassed,
+  everyTokenFileReloaded,
+  everyVerifierAcceptsBoth,
+} from '../requirements/token-requirements.ts';
+import type { TrialRestart } from './cutover.ts';
+
+type Participants = readonly Participant[];
+type Instance = NonNullable<NonNullable<Participant['tokenFiles']>[number]['programs']>[number] & {
+  readonly host: string;
+};
+
+/** Returns what keeps the hosts from switching together, whatever the phase: an absent host, or a program that cannot take part. */
+export function findObstacles(rotation: Rotation, participants: Participants): Blocker[] {
+  const sinceMs = rotation.phaseStartedAtMs;
+  const unsupported = ({ host, service }: Instance, code: Blocker['code']): Blocker => ({
+    who: host,
+    code,
+    place: service,
+    sinceMs,
+  });
+  const untestable = listSharedServices(rotation, participants).filter((all) => !all.some(canPassTrial));
+  return [
+    ...checkRequirements(rotation, participants, [everyHostOnline()]),
+    ...listInstances(rotation, participants).flatMap((one) => (one.drains ? unsupported(one, 'cutover_drains') : [])),
+    ...untestable.flatMap(([first]) => (first ? unsupported(first, 'cutover_start_untestable') : [])),
+  ];
+}
+
+/** Returns what is missing before the first change. Only reports about each host's latest assignment count. */
+export function findUnprepared(rotation: Rotation, participants: Participants): Blocker[] {
+  const acceptsOld = everyVerifierAcceptsBoth(rotation);
+  // The accept phase has probed the other verifiers, and their probes repeat by themselves.
+  const everyCheck = {
+    ...acceptsOld,
+    appliesTo: (one: Participant) => one.check !== undefined && acceptsOld.appliesTo(one),
+    ifNoneApplies: null,
+  };
+  return checkRequirements(rotation, participants, [
+    everyHostConfirmed(rotation.from),
+    everyTokenFileReloaded(rotation),
+    everyCheck,
+    everyServerSet(),
+  ]);
+}
+
+/**
+ * Returns the trial restarts that are still needed: one for each service with several instances, none of which has restarted
+ * for this rotation. An instance in `ordered` keeps its order.
+ */
+export function chooseTrials(
+  rotation: Rotation,
+  participants: Participants,
+  ordered: readonly TrialRestart[],
+): TrialRestart[] {
+  const isOrdered = ({ host, id }: Instance): boolean => ordered.some((one) => one.host === host && one.program === id);
+  return listSharedServices(rotation, participants).flatMap((all) => {
+    if (all.some(({ passedTrials }) => passedTrials?.includes(rotation.id))) return [];
+    const chosen = all.find(isOrdered) ?? all.find(canPassTrial);
+    return chosen?.id === undefined ? [] : { host: chosen.host, program: chosen.id };
+  });
+}
+
+/** Returns the checks with a set command that the rotation waits for. */
+export function listSetters({ excluded }: Rotation, participants: Participants): Participant[] {
+  const skipped = new Set(excluded);
+  return participants.filter((one) => hasSetCommand(one) && !isEvicted(one) && !isExcluded(one.id, skipped));
+}
+
+/** Returns whether the host of this participant has been told to send the version that stays. */
+export function hasMoved(rotation: Rotation, { switched }: Participant): boolean {
+  return switched === (stayingVersion(rotation) === rotation.to);
+}
+
+/** Returns the servers that do not accept the version that stays, although their set command is due. */
+export function findUnset(rotation: Rotation, participants: Participants): Blocker[] {
+  return checkRequirements(
+    rotation,
+    participants.filter((one) => hasMoved(rotation, one)),
+    [everyServerSet()],
+  );
+}
+
+/** Returns the hosts that have not confirmed the version that stays. */
+export function findUnconfirmed(rotation: Rotation, participants: Participants): Blocker[] {
+  return checkRequirements(rotation, participants, [everyHostConfirmed(stayingVersion(rotation))]);
+}
+
+/** Returns the hosts whose programs have not loaded their files. A job that is still running keeps its version, and delays nothing. */
+export function findUnloaded(rotation: Rotation, participants: Participants): Blocker[] {
+  const loaded = everyTokenFileReloaded(rotation);
+  const findMissing = (host: Participant): Reason | null => {
+    const tokenFiles = host.tokenFiles?.filter(
+      ({ problem }) => problem !== 'run_process_running' && problem !== 'jobs_running',
+    );
+    return loaded.findMissing({ ...host, tokenFiles: tokenFiles ?? null });
+  };
+  return checkRequirements(rotation, participants, [{ ...loaded, findMissing }]);
+}
+
+/** Returns the checks that have not passed with the new version. */
+export function findUnchecked(rotation: Rotation, participants: Participants): Blocker[] {
+  return checkRequirements(rotation, participants, [everyCheckPassed(rotation)]);
+}
+
+/** Returns how long the slowest of the running programs took at its last restart, or 0 if none has been timed. */
+export function findSlowestRestartMs(rotation: Rotation, participants: Participants): number {
+  return listInstances(rotation, participants).reduce((slowest, { restartMs = 0 }) => Math.max(slowest, restartMs), 0);
+}
+
+/** Returns the hosts of these participants, each once and in order. */
+export function hostsOf(participants: Participants): string[] {
+  return [...new Set(participants.map(({ id }) => hostOfParticipant(id)))].sort();
+}
+
+function everyHost(findMissing: Requirement<Participant>['findMissing']): Requirement<Participant> {
+  return { appliesTo: ({ sends, isReleased }) => sends && !isReleased, findMissing, ifNoneApplies: null };
+}
+
+function everyHostOnline(): Requirement<Participant> {
+  return everyHost((host) => {
+    const reason = reasonOf(host, { code: 'cutover_pending' });
+    return reason.code === 'cutover_pending' ? null : reason;
+  });
+}
+
+function everyHostConfirmed(version: number): Requirement<Participant> {
+  return everyHost((host) =>
+    host.provenVersion === version ? null : reasonOf(host, { code: 'delivery_unconfirmed' }),
+  );
+}
+
+function everyServerSet(): Requirement<Participant> {
+  return {
+    appliesTo: hasSetCommand,
+    findMissing: (check) => {
+      const { state, cause } = check.setCommand ?? {};
+      if (check.isGone === true) return reasonOf(check, { code: 'service_missing' });
+      if (state === 'live') return null;
+      return reasonOf(
+        check,
+        state === 'failed'
+          ? { code: 'set_command_failed', ...(cause && { place: cause }) }
+          : { code: 'set_command_pending' },
+      );
+    },
+    ifNoneApplies: null,
+  };
+}
+
+function hasSetCommand({ setCommand }: Participant): boolean {
+  return setCommand !== undefined;
+}
+
+/** Only a connected unit reports its trials. */
+function canPassTrial({ passedTrials }: Instance): boolean {
+  return passedTrials !== undefined;
+}
+
+/** Returns the instances of each service that has more than one. */
+function listSharedServices(rotation: Rotation, participants: Participants): Instance[][] {
+  const byService = Map.groupBy(listInstances(rotation, participants), ({ service }) => service);
+  return [...byService.values()].filter((instances) => instances.length > 1);
+}
+
+/** Returns the running programs that restart at the switch, each once, ordered by host. */
+function listInstances({ excluded }: Rotation, participants: Participants): Instance[] {
+  const skipped = new Set(excluded);
+  const instances = participants
+    .filter((host) => !isEvicted(host))
+    .flatMap(({ id: host, tokenFiles }) =>
+      (tokenFiles ?? [])
+        .filter(({ name }) => !isExcluded(serviceId(host, name), skipped))
+        .flatMap(({ programs = [] }) => programs.map((program): Instance => ({ ...program, host }))),
+    )
+    .filter(({ state }) => state === undefined || !hasEnded(state));
+  const distinct = new Map(instances.map((one) => [`${one.host} ${one.id}`, one]));
+  return [...distinct].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, one]) => one);
+}

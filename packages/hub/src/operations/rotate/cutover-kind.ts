@@ -1,0 +1,147 @@
+/** Runs the switch and the rollback of a secret with the policy `--switch together`, by the decisions in `core/rotation/cutover`. */
+import {
+  awaitsReturn,
+  beginCutover,
+  type Cutover,
+  type CutoverDecision,
+  cutoverActivities,
+  decideCutover,
+  describeCutoverFailure,
+  findObstacles,
+  isPreparation,
+} from '@rollcall/core/internal/cutover';
+import { type Blocker, decideRollback, type Phase } from '@rollcall/core/rotation';
+import { hubActor } from '../../audit/audit.ts';
+import type { Tx } from '../../database/schema.ts';
+import type { Using } from '../../hub.ts';
+import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
+import { findCutover, storeCutover } from '../../secrets/cutovers/cutover-record.ts';
+import { enterPhase } from '../../secrets/phases/enter-phase.ts';
+import type { RotationKind } from '../../secrets/rotation/kind.ts';
+import { recordRotation } from '../../secrets/rotation/write.ts';
+import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
+import { switchesTogether } from '../../secrets/shared-tokens/switches-together.ts';
+import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
+import type { PolicyView } from './policy-kind.ts';
+
+type Inner = TokenView & PolicyView;
+
+interface CutoverView extends Inner {
+  /** Set from the switch phase until the checks or the rollback have nothing left to coordinate. */
+  readonly cutover?: { readonly state: Cutover; readonly decision: CutoverDecision };
+}
+
+const COORDINATED_PHASES: ReadonlySet<Phase> = new Set(['switch', 'observe', 'reverting']);
+
+export function withCutover(kind: RotationKind<Inner>): RotationKind<CutoverView> {
+  const wrapped: RotationKind<CutoverView> = {
+    ...kind,
+
+    async view(hub, db, rotation) {
+      const view = await kind.view(hub, db, rotation);
+      if (rotation.phase === 'accept') return withObstacles(hub, view);
+      const isCoordinated = COORDINATED_PHASES.has(rotation.phase) && !view.isReenabling;
+      const state = isCoordinated ? await findCutover(db, hub.vault, rotation) : undefined;
+      return state === undefined ? view : withDecision(hub, view, state);
+    },
+
+    async findOwnStep(hub, tx, view) {
+      if (view.cutover === undefined) return kind.findOwnStep?.(hub, tx, view);
+      const { state, decision } = view.cutover;
+      if (decision.is === 'waiting') return undefined;
+      if (decision.is === 'next') return () => takeStep(hub, tx, view, state, decision);
+      return async () => {
+        await storeCutover(tx, hub.vault, view.rotation.secret, { ...state, failure: decision.failure });
+        const after = decideRollback(view.rotation, hub.clock.now());
+        const because = describeCutoverFailure(decision.failure);
+        await enterPhase(hub, tx, {
+          kind: wrapped,
+          view,
+          after,
+          actor: hubActor,
+          because,
+          action: 'rotation.rolled_back',
+        });
+      };
+    },
+
+    planBatch: (view, nowMs, heartbeatMs) =>
+      view.cutover === undefined
+        ? kind.planBatch(view, nowMs, heartbeatMs)
+        : { kind: 'switch', participants: [], canary: view.rotation.canary },
+
+    async enter(hub, tx, view, after) {
+      if (after.phase === 'switch' && switchesTogether(hub, after.secret, after))
+        await storeCutover(tx, hub.vault, after.secret, beginCutover(after, hub.clock.now()));
+      await kind.enter(hub, tx, view, after);
+    },
+  };
+  return wrapped;
+}
+
+/** Shows in the accept phase already what the switch would wait for. A deadline leaves that wait to the cutover, which limits it. */
+function withObstacles(hub: Using<'evidence'>, view: Inner): Inner {
+  const { rotation, participants, blockers } = view;
+  if (!switchesTogether(hub, rotation.secret, rotation) || rotation.terms.deadlineMs !== null) return view;
+  const { heldUntilMs: _heldUntilMs, ...unheld } = view;
+  const obstacles = findObstacles(rotation, participants);
+  return obstacles.length === 0 ? view : { ...unheld, blockers: distinct([...blockers, ...obstacles]) };
+}
+
+function withDecision(hub: Using<'evidence'>, view: Inner, state: Cutover): CutoverView {
+  const { rotation, participants, opensMs } = view;
+  const decision = decideCutover(state, {
+    rotation,
+    participants,
+    nowMs: hub.clock.now(),
+    hubUptimeMs: hub.clock.monotonic() - hub.clock.startedMonotonic,
+    isOutsideHours: opensMs !== undefined,
+    isOldRevoked: hub.secrets.refused(rotation.secret).includes(rotation.from),
+  });
+  const cutover = { state, decision };
+  const isInCharge = rotation.phase === 'switch' ? state.step.name !== 'verified' : awaitsReturn(rotation, state);
+  if (!isInCharge) return { ...view, cutover };
+  const awaited = decision.is === 'waiting' ? decision.blockers : decision.is === 'failed' ? [decision.failure] : [];
+  const place =
+    rotation.phase === 'switch'
+      ? cutoverActivities[state.step.name]
+      : 'runs the set command, and then returns all hosts';
+  // This blocker keeps the phase from ending, so those of an ordinary switch can be left out.
+  const pending: Blocker = { who: rotation.secret, code: 'cutover_pending', place, sinceMs: state.sinceMs };
+  const afterRestore = view.blockers.filter(({ code }) => code === 'host_ahead' || code === 'report_missing');
+  const { heldUntilMs: _heldUntilMs, ...unheld } = view;
+  const isHeld = isPreparation(state.step) && opensMs !== undefined;
+  return {
+    ...unheld,
+    ...(isHeld && { heldUntilMs: opensMs }),
+    cutover,
+    blockers: distinct([...afterRestore, ...awaited, pending]),
+  };
+}
+
+function distinct(blockers: readonly Blocker[]): Blocker[] {
+  return [...new Map(blockers.map((one) => [`${one.who} ${one.code} ${one.place}`, one])).values()];
+}
+
+async function takeStep(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  { rotation, participants }: TokenView,
+  before: Cutover,
+  { cutover, moves = [], asksAll }: Extract<CutoverDecision, { readonly is: 'next' }>,
+): Promise<void> {
+  const { secret, phase } = rotation;
+  await storeCutover(tx, hub.vault, secret, cutover);
+  const hosts = asksAll ? assignableHostsOf(participants) : moves;
+  const options = phase === 'reverting' ? { returns: moves } : { switches: moves };
+  if (hosts.length > 0) await issueAssignments(hub, tx, secret, hosts, { ...options, always: asksAll === true });
+  await hub.clock.save(tx);
+  const { step, interruptionMs } = cutover;
+  const trials = step.name === 'testing' ? step.trials.map(({ host }) => host) : [];
+  if (step.name === before.step.name && moves.length + trials.length === 0) return;
+  await recordRotation(hub, tx, rotation, hubActor, 'rotation.cutover', {
+    step: step.name,
+    ...(moves.length + trials.length > 0 && { hosts: [...moves, ...trials] }),
+    ...(step.name === 'verified' && interruptionMs !== undefined && { interruptionMs }),
+  });
+}
