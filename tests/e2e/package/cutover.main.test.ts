@@ -88,7 +88,7 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
   it('returns both to the old token if one cannot start with the new one', async () => {
     const token = await tokenOf(7101);
     await machine.run(`echo ${BROKEN} > value; rollcall rotation start api --auto all --value-file value`);
-    await eventually('(rollcall rotation status api || true) | grep ": rolled back"');
+    await eventually('(rollcall rotation status api || true) | grep ": rolled_back"');
 
     expect(await takeStarts()).toContain(BROKEN);
     await expectOnly(token, BROKEN);
