@@ -1,4 +1,5 @@
 /** What `rollcall service connect` shares with the agent, so that both run a check and read its results in the same way. */
+export { listIssuedSecrets, readStoredValues } from '../adapters/checks/inspect-set-journal.ts';
 export { fetchMetrics, readMetric } from '../adapters/checks/read-metric.ts';
 export { reloadNow } from '../adapters/checks/reload-now.ts';
 export { runCheck } from '../adapters/checks/run-check.ts';

@@ -11,7 +11,7 @@ import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
 import type { AgentState } from '../state/agent-state.ts';
 import { causeOf } from '../state/files-on-disk.ts';
-import { keepCounters, readKeptCounters } from '../state/kept-counters.ts';
+import { openJournalFile } from '../state/journal-file.ts';
 import type { StateDirectory } from '../state/load.ts';
 import { type InTurn, takeTurns } from '../stores/take-turns.ts';
 import { checkIssuer, type IssuerCheck } from './check-issuer.ts';
@@ -208,16 +208,9 @@ async function openIssuer(
   { clock, random, place, takeLock, open }: IssuerPorts,
   config: IssuerConfig,
 ): Promise<OrderPorts> {
-  const name = `issuer-${config.secret}`;
-  const journal = ((await readKeptCounters(place, name)) as unknown as Journal | undefined) ?? newJournal(random);
-  let stored = '';
-  const save = async (): Promise<void> => {
-    const text = JSON.stringify(journal);
-    if (text === stored) return;
-    await takeLock();
-    await keepCounters(place, journal as unknown as JsonObject, name);
-    stored = text;
-  };
+  const file = openJournalFile(place, takeLock, `issuer-${config.secret}`);
+  const journal = ((await file.read()) as unknown as Journal | undefined) ?? newJournal(random);
+  const save = (): Promise<void> => file.save(journal);
   // An issuer tests its servers side by side.
   const inTurn = takeTurns(1);
   const ownRefusals: OwnRefusals = {

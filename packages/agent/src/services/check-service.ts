@@ -9,6 +9,7 @@ import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { ProbeReport, ServiceReport } from '@rollcall/protocol';
+import { pauseKeysOf } from '@rollcall/protocol/internal/checks';
 import type { CheckPorts } from '../checks/check-ports.ts';
 import { createWrongValue } from '../checks/check-values.ts';
 import type { CheckedServer } from '../checks/checked-server.ts';
@@ -26,6 +27,7 @@ import {
   type ServerTraits,
   type Versions,
 } from '../checks/plan-check.ts';
+import { SetCommandFollower } from '../checks/set-command/follow-set-command.ts';
 import { readStoredCheck } from '../checks/stored-check.ts';
 import { isSuccess, type RunCheck, type TestResult, testValues } from '../checks/test-values.ts';
 import type { Count } from '../checks/usage-metric.ts';
@@ -39,7 +41,9 @@ import type { TokenFileState } from '../state/token-file-state.ts';
 import type { Service } from './service.ts';
 import type { ServicePorts } from './service-ports.ts';
 
-type Ports = Pick<ServicePorts, 'clock' | 'random' | 'log' | 'tokenFiles'> & { readonly checks: CheckPorts };
+type Ports = Pick<ServicePorts, 'clock' | 'random' | 'log' | 'tokenFiles' | 'setCommands' | 'pausedAs'> & {
+  readonly checks: CheckPorts;
+};
 
 /** The state for one assignment. */
 interface Current {
@@ -70,7 +74,7 @@ export function createCheckService(
   config: CheckedServer,
   { kept, onReport }: { readonly kept: JsonValue | undefined; readonly onReport: () => void },
 ): Service {
-  const { clock, random, log, checks } = ports;
+  const { clock, random, log, checks, setCommands } = ports;
   const { name, secret, unit, metricsUrl, usageMetric } = config;
   const traits: ServerTraits = { hasSecondary: config.hasSecondary, isHealthOnly: config.healthOnly === true };
   const settings = hash('sha256', JSON.stringify(config));
@@ -79,10 +83,34 @@ export function createCheckService(
   const currentRun = async (): Promise<string> => (unit === undefined ? '' : checks.currentRunOf(unit));
   const deadlineRestart = config.reloadedUnit ? new DeadlineRestart(ports, config.reloadedUnit) : undefined;
   let isUrgent = false;
+  let hasStarted = false;
   let current: Current | undefined;
   let working: Promise<void> | undefined;
   /** The command failed with every value in the last test, so its failure after a restart would say nothing new. */
   let wasInconclusive = stored?.cause !== undefined;
+  const setCommand =
+    config.setCommand === undefined || setCommands === undefined
+      ? undefined
+      : new SetCommandFollower(
+          { clock, random, log, setCommands, isPaused: () => pausedAs() !== undefined, onReport, onChange },
+          config,
+          settings,
+        );
+
+  /** Earlier results say nothing about a server whose value has changed. */
+  function onChange(): void {
+    if (current !== undefined) requireNewTest(current);
+  }
+
+  /** Until the set command has made the server accept the version to send, a regular test could only fail. */
+  function awaitsSetCommand(): boolean {
+    return setCommand !== undefined && setCommand.result().state !== 'live';
+  }
+
+  /** Queues the work of the set command if it is due. It waits for no token file, because the clients follow the server. */
+  function followSetCommand(): void {
+    if (setCommand?.isDue()) void exclusively(() => setCommand.work());
+  }
 
   function begin(assignment: Assignment): Current {
     const { epoch, revision, send, accept } = assignment;
@@ -134,7 +162,8 @@ export function createCheckService(
   }
 
   function pausedAs(): string | undefined {
-    return listFiles().find((file) => file.pausedAs !== undefined)?.pausedAs;
+    const ofCheck = pauseKeysOf(config).map((key) => ports.pausedAs?.(key));
+    return [...listFiles().map((file) => file.pausedAs), ...ofCheck].find((program) => program !== undefined);
   }
 
   /** Like a token file, a check reports its pause only once its command has exited. */
@@ -206,7 +235,7 @@ export function createCheckService(
       state.restartedAtMs === undefined
         ? state.idleSinceMs + Math.max(delayMs, RELOAD_MS)
         : state.restartedAtMs + AFTER_RESTART_MS;
-    if (clock.monotonic() >= dueAtMs) await test(state);
+    if (clock.monotonic() >= dueAtMs && !awaitsSetCommand()) await test(state);
   }
 
   /** Returns the retired values for which the unit must restart if the server still accepts them. */
@@ -253,7 +282,7 @@ export function createCheckService(
   }
 
   function hasResult({ findings, versions }: Current): boolean {
-    return isSettled(findings, versions, traits);
+    return !awaitsSetCommand() && isSettled(findings, versions, traits);
   }
 
   function probeOf(state: Current): ProbeReport | null {
@@ -271,6 +300,8 @@ export function createCheckService(
 
   function problemOf(state: Current): { code: ErrorCode; detail: string } | undefined {
     const { findings, cause, metric } = state;
+    const set = setCommand?.result();
+    if (set?.state === 'failed') return { code: 'set_command_failed', detail: set.cause };
     if (metric?.problem !== undefined) return { code: 'usage_metric_unusable', detail: metric.problem };
     if (!hasResult(state) || findings.result === 'passed') return undefined;
     if (findings.result === 'inconclusive') return { code: 'check_inconclusive', detail: cause ?? 'no result' };
@@ -289,28 +320,36 @@ export function createCheckService(
       const assignment = assignments.get(secret);
       if (assignment === current?.assignment) return;
       current = assignment === undefined || isDrop(assignment) ? undefined : begin(assignment);
+      setCommand?.hold(current);
+      if (hasStarted) followSetCommand();
     },
     setUrgent(names) {
       isUrgent = [name, ...config.fileNames].some((one) => names.includes(one));
     },
     async step() {
       const state = current;
+      hasStarted = true;
+      if (working === undefined) followSetCommand();
       if (state === undefined || working !== undefined) return;
       // An operator may change a paused server, so earlier results say nothing about it.
       if (pausedAs() !== undefined) requireNewTest(state);
       const overdue = findOverdueValues(state);
-      if (overdue.size > 0) void exclusively(() => restartAfterDeadline(state, overdue));
+      if (awaitsSetCommand()) state.idleSinceMs = clock.monotonic();
+      else if (overdue.size > 0) void exclusively(() => restartAfterDeadline(state, overdue));
       else if (state.findings.result !== 'passed' && !isLoaded(state)) state.idleSinceMs = clock.monotonic();
       // A slow command must not delay the other services.
       else void exclusively(() => work(state));
     },
     report() {
-      const { code } = (current && problemOf(current)) ?? {};
+      // Without a token file, nothing else tells the hub about a pause.
+      const { code } = (config.tokenFiles.length === 0 ? currentProblem() : current && problemOf(current)) ?? {};
+      const set = setCommand?.report();
       return {
         name,
         secret,
         probe: current === undefined ? null : probeOf(current),
         check: coverageOf(current?.findings ?? { acceptsBoth: false }),
+        ...(set && { setCommand: set }),
         // The probe shows a wrong answer in detail, and the hub acts on it.
         ...(code !== undefined && code !== 'check_failed' && { problem: code }),
       };
@@ -327,12 +366,13 @@ export function createCheckService(
     isReporting: () => usageMetric !== undefined,
     status() {
       const problem = currentProblem();
+      const withoutResult = problem?.code === 'set_command_failed' ? false : null;
       return {
         name,
         secret,
         url: CHECK_URL,
         check: { ...(unit && { unit }), coverage: coverageOf(current?.findings ?? { acceptsBoth: false }) },
-        passed: current && hasResult(current) ? current.findings.result === 'passed' : null,
+        passed: current && hasResult(current) ? current.findings.result === 'passed' : withoutResult,
         reports: usageMetric !== undefined && problem?.code !== 'usage_metric_unusable',
         problem: problem?.code ?? null,
         ...(problem && { detail: problem.detail }),
@@ -343,7 +383,11 @@ export function createCheckService(
       const program = pausedAs();
       if (program !== undefined)
         return { name, url: CHECK_URL, probes: [], problem: 'service_paused', detail: program };
-      if (state === undefined || !isLoaded(state))
+      if (setCommand !== undefined) await exclusively(() => setCommand.retryNow());
+      const set = setCommand?.result();
+      if (set?.state === 'failed')
+        return { name, url: CHECK_URL, probes: [], problem: 'set_command_failed', detail: set.cause };
+      if (state === undefined || state !== current || awaitsSetCommand() || !isLoaded(state))
         return { name, url: CHECK_URL, probes: [], problem: 'token_file_missing' };
       await exclusively(async () => {
         state.findings = beginAskedTest(state.findings, state.versions, state.metric !== undefined);
@@ -366,7 +410,11 @@ export function createCheckService(
       };
       return JSON.parse(JSON.stringify({ name, secret, check: check ?? stored })) as JsonObject;
     },
-    close: async () => undefined,
+    async close() {
+      setCommand?.close();
+      // The check that replaces this one uses the same journal.
+      if (setCommand !== undefined) await working;
+    },
   };
 }
 

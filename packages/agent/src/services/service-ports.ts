@@ -4,8 +4,10 @@ import type { Claim } from '@rollcall/core/internal/run';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { ServiceConfig, TokenFileConfig } from '@rollcall/protocol';
 import type { CheckPorts } from '../checks/check-ports.ts';
+import type { SetCommandPorts } from '../checks/set-command/set-command-ports.ts';
 import type { VerifyJwt } from '../identities/verify-jwt.ts';
 import type { ProbeOutcome, ProbeResult } from '../listener/probe-plan.ts';
+import type { PausedAs } from '../pauses/pause-markers.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import type { CheckAnswer } from './check-caller.ts';
 import type { LogFiles } from './follow-log.ts';
@@ -49,4 +51,8 @@ export interface ServicePorts {
   readonly tokenFiles?: ((name: string) => readonly TokenFileState[]) | undefined;
   /** Absent if this agent runs no checks. */
   readonly checks?: CheckPorts;
+  /** Absent if no check of this agent has a set command. */
+  readonly setCommands?: SetCommandPorts;
+  /** Finds the pause of a check that has no token file. Absent if nothing pauses programs. */
+  readonly pausedAs?: PausedAs | undefined;
 }

@@ -8,7 +8,7 @@ export const connectRows = {
   unit_unsupported: [409, 2, 'Rollcall cannot connect this unit in that way.', 'Keep its secret in a file, and connect both without further flags: `rollcall service connect UNIT FILE`.'],
   unit_file_foreign: [409, 2, 'A user unit can have only files that its user may read, and that belong to that user or that you name yourself.', 'Check the path, where its links point, and its owner and mode. Then repeat the command.'],
   unit_needs_wrapper: [409, 2, 'The unit needs `rollcall run` for this.', 'Repeat the command without --unwrap.'],
-  unit_secret_missing: [409, 2, 'The unit and its files have no secret of this host.', 'Add the path of the file that the program reads. `rollcall secret scan NAME` on the hub finds it. If a server keeps only a hash, add its --check to a client instead. To pass a secret in a variable, add --secret NAME.'],
+  unit_secret_missing: [409, 2, 'The unit and its files have no secret of this host.', 'Add the path of the file that the program reads. `rollcall secret scan NAME` on the hub finds it. If a server keeps only a hash, add --secret NAME, --check and --set-command. To pass a secret in a variable, add --secret NAME.'],
   unit_port_unclear: [409, 2, 'Rollcall cannot move the program to another port.', 'Set a loopback address such as 127.0.0.1:8081 in its configuration, and do not restart it. Then repeat the command with --to and that address.'],
   unit_change_undone: [409, 1, 'The change failed, and the unit is as it was before.', 'Fix the cause, and repeat the command. Its log has the details.'],
   unit_down: [500, 1, 'The unit has its previous configuration again, but DOES NOT WORK.', 'Read its log now, fix the cause, and restart it.'],
@@ -23,7 +23,8 @@ export const connectRows = {
   on_demand_unsupported: [409, 2, 'The front of this unit cannot run only around its restarts.', 'Repeat the command without --on-demand.'],
   // --- Connecting a server with a check
   check_unusable: [409, 3, 'The command of --check does not succeed with the current secret, so nothing was changed.', 'Make sure that the server is running. The command gets the value in the file $SECRET_FILE, runs as the user of the unit, and must exit with 0.'],
-  check_unsupported: [409, 2, 'Rollcall cannot use this check or secondary for the program.', 'See docs/reference/checks.md.'],
+  set_command_unsettled: [409, 3, 'The server may accept another value than the current one, and only its set command can change that.', 'Run `rollcall service check`. After a set command has timed out, the agent watches the server for a day. To remove it anyway, add --force, which keeps the file with the stored values.'],
+  check_unsupported: [409, 2, 'Rollcall cannot use this check, secondary or set command for the program.', 'See docs/reference/checks.md.'],
   secondary_unproven: [409, 3, 'The server did not accept a trial token in its secondary, so the change was undone.', 'Check that --secondary names the file, variable or list from which the server reads its second token.'],
   usage_metric_unproven: [409, 3, 'The metric does not count the requests that use the secondary token, so nothing was connected.', 'Look up the counter on the server\'s page of metrics, and repeat the command with its name and labels. Or leave out --usage-metric.'],
 } as const;

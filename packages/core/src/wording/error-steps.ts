@@ -17,6 +17,7 @@ export const errorSteps: ReadonlyMap<string, Step> = new Map<ErrorCode, Step>([
   ['unavailable', HUB_STATUS],
   ['check_failed', SERVICE_CHECK],
   ['check_inconclusive', SERVICE_CHECK],
+  ['set_command_failed', SERVICE_CHECK],
   ['usage_metric_unusable', SERVICE_CHECK],
   ['managed_file_reverted', SERVICE_LIST],
   ['managed_file_ambiguous', connectStep('UNIT_OR_FILE')],

@@ -14,6 +14,8 @@ export interface CheckConfig {
   readonly secret: string;
   /** A line for the shell. It exits with 0 if the server accepts the value in `$SECRET` and `$SECRET_FILE`. */
   readonly command: string;
+  /** A line for the shell that makes the server accept the value in `$SECRET` instead of `$OLD_SECRET`. */
+  readonly setCommand?: string;
   /** The paths or names of the token files that the program must have loaded before the command runs. */
   readonly tokenFiles: readonly string[];
   /** The program that the check belongs to. The command runs as the user of this unit, unless `user` is set. */
@@ -60,6 +62,13 @@ const itemTable = {
     example: '/usr/local/bin/log-in --password-file "$SECRET_FILE"',
     isRequired: true,
   },
+  setCommand: {
+    key: 'set_command',
+    kind: scriptKind,
+    about: 'A line for the shell that makes the server accept the value in $SECRET_FILE. It runs as root.',
+    example: '/usr/local/bin/set-password --from-file "$SECRET_FILE"',
+    isAlternative: true,
+  },
   tokenFiles: {
     key: 'token_files',
     kind: tokenFiles,
@@ -105,10 +114,13 @@ const itemTable = {
 
 export const checkList: ConfigList<CheckConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
-  problemsOf: ({ metricsUrl, usageMetric }) =>
-    (metricsUrl === undefined) === (usageMetric === undefined)
+  problemsOf: ({ metricsUrl, usageMetric, setCommand, healthOnly }) => {
+    if (setCommand !== undefined && healthOnly === true)
+      return [{ name: 'setCommand', problem: 'needs a check that verifies versions; remove health_only' }];
+    return (metricsUrl === undefined) === (usageMetric === undefined)
       ? []
-      : [{ name: metricsUrl ? 'metricsUrl' : 'usageMetric', problem: 'set both metrics_url and usage_metric' }],
+      : [{ name: metricsUrl ? 'metricsUrl' : 'usageMetric', problem: 'set both metrics_url and usage_metric' }];
+  },
   build: (item) => item as CheckConfig,
   problemsOfAll: (checks) => findRepeatedChecks([], checks),
 });
@@ -128,4 +140,9 @@ export function findRepeatedChecks(
 /** Returns the name of the check of a service. A front of that service reports under the name without the suffix. */
 export function checkNameOf(service: string): string {
   return `${service.slice(0, MAX_NAME_CHARACTERS - SUFFIX.length)}${SUFFIX}`;
+}
+
+/** Returns what stands for the path of a token file in the pause marker of a check. A check with files follows their pause. */
+export function pauseKeysOf({ name, tokenFiles }: Pick<CheckConfig, 'name' | 'tokenFiles'>): string[] {
+  return tokenFiles.length === 0 ? [`check:${name}`] : [];
 }

@@ -1,2 +1,2 @@
 /** The checks that `rollcall service connect` writes, and the agent runs. */
-export { type CheckConfig, checkList, checkNameOf } from '../config/check-config.ts';
+export { type CheckConfig, checkList, checkNameOf, pauseKeysOf } from '../config/check-config.ts';

@@ -14,10 +14,11 @@ import type { ServicePorts, ServiceRequests, ServiceTokenFile } from '../../serv
 import { createServices, type Services } from '../../services/services.ts';
 import { createHostVerifier } from '../../services/verify-host.ts';
 import type { AgentState } from '../../state/agent-state.ts';
+import { openJournalFile } from '../../state/journal-file.ts';
 import { keepCounters, readKeptCounters, SERVICES } from '../../state/kept-counters.ts';
 import type { StateDirectory } from '../../state/load.ts';
 import { loadPodKey } from '../../state/pod-key.ts';
-import { systemChecks } from '../checks/system-checks.ts';
+import { systemChecks, systemSetCommands } from '../checks/system-checks.ts';
 import { createTlsTransport } from '../hub/tls-transport.ts';
 import { systemLogFiles } from '../logs/log-files.ts';
 import { listConnections } from '../sockets/list-connections.ts';
@@ -39,17 +40,20 @@ export async function createSystemServices(
     place,
     lock,
     tokenFiles,
+    pausedAs,
   }: {
     readonly log: Log;
     readonly place: StateDirectory;
     readonly lock: LateLock;
     readonly tokenFiles?: ServicePorts['tokenFiles'];
+    readonly pausedAs?: ServicePorts['pausedAs'];
   },
   configured: readonly TokenFileConfig[],
   initial: AgentState,
   checks: readonly CheckConfig[] = [],
 ): Promise<SystemServices> {
   let state = initial;
+  let hasHeardFromHub = false;
   const clock = createSystemClock();
   // Use separate transports, so that callers of a service cannot delay heartbeats.
   const transports = { known: createTlsTransport({ clock, log }), unknown: createTlsTransport({ clock, log }) };
@@ -71,7 +75,13 @@ export async function createSystemServices(
     listConnections,
     tokenFiles,
     ask: probeService,
+    pausedAs,
     checks: systemChecks,
+    setCommands: {
+      ...systemSetCommands,
+      openJournal: (name: string) => openJournalFile(place, () => lock.take(), name),
+      hasHeardFromHub: () => hasHeardFromHub,
+    },
     openPods: (_service: unknown, tokenFile: ServiceTokenFile) => openServicePods(tokenFile, loadKey, log),
     readClaims,
     open: async (tokenFile: ServiceTokenFile, requests: ServiceRequests) => {
@@ -95,6 +105,7 @@ export async function createSystemServices(
     ...services,
     update: (next) => {
       state = next;
+      hasHeardFromHub ||= next.lastAnswer !== undefined && next.doing.kind !== 'persisting';
       hold(assignmentsInUse(next));
       services.setUrgent?.(next.urgentRestart ?? []);
     },

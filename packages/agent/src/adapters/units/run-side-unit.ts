@@ -97,9 +97,14 @@ export async function runSideUnit(
     if (outcome.kind !== 'exited' || outcome.status === 0) return outcome;
     return outcomeOf((await showUnit(unit)) ?? {});
   } finally {
-    await rm(`${UNITS}/${unit}`, { force: true });
-    await systemctl(['reset-failed'], unit);
+    await removeSideUnit(name);
   }
+}
+
+/** Deletes the temporary unit `NAME.service`, and makes systemd forget its failure. */
+export async function removeSideUnit(name: string): Promise<void> {
+  await rm(`${UNITS}/${name}.service`, { force: true });
+  await systemctl(['reset-failed'], `${name}.service`);
 }
 
 /** systemd exits with 200 to 245 if it cannot set up the command's user, directory or sandbox. */

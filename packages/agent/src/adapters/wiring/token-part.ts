@@ -126,7 +126,7 @@ export async function openDependents({ options, place, lock, log, state, ending 
     states: (name) => (name === undefined ? explain(runs.states()) : runs.states(name)),
   };
   const services: SystemServices = await createSystemServices(
-    { log, place, lock, tokenFiles: tokenFiles.states },
+    { log, place, lock, tokenFiles: tokenFiles.states, pausedAs: storePorts.pausedAs },
     configured,
     initial,
     live.checks,
