@@ -51,6 +51,7 @@ import { type FilesPlan, planFiles } from './plan/plan-files.ts';
 import { withoutRunningFront } from './plan/plan-front.ts';
 import { planPlaces } from './plan/plan-places.ts';
 import { type PlainPlan, planPlain } from './plan/plan-plain.ts';
+import { assertNoFrontWithSetCommand } from './plan/plan-set-command.ts';
 import { planWrapper, type WrapperPlan } from './plan/wrapper/plan-wrapper.ts';
 import { proveFiles, watchHashedFiles } from './prove/prove-files.ts';
 import { type Proven, provePlain } from './prove/prove-plain.ts';
@@ -83,6 +84,7 @@ export async function planConnection(context: Context, setup: AgentSetup, reques
   const plan = await (options.check === undefined
     ? planProgram(context, setup, request)
     : planChecked(context, setup, request, (withoutCheck) => planProgram(context, setup, withoutCheck)));
+  assertNoFrontWithSetCommand(plan);
   const planned = plan.files.map(({ path }) => path);
   // The plan may have found a file that belongs to a paused program.
   await assertNotPaused(context, setup, planned);
@@ -112,9 +114,9 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   const found = await findUnit(context, setup, { unit, ...wanted });
   await assertNoTlsServer(context.io.machine, found, wanted.paths);
   await assertNoTlsBehindFront(context, setup, found);
-  const { sources, reloadedFiles = [] } = found;
-  // The unit gets all its secrets by a reload, so there is nothing to restart it for.
-  if (sources.length === 0 && reloadedFiles.length > 0)
+  const { sources, reloadedFiles = [], isOnlyChecked } = found;
+  // The unit gets all its secrets by a reload or a set command, so there is nothing to restart it for.
+  if (sources.length === 0 && (reloadedFiles.length > 0 || isOnlyChecked))
     return { ...(await planFiles(context, setup, reloadedFiles, {})), request, setup };
 
   const survey = await planPlaces(context, setup, found);

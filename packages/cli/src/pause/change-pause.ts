@@ -43,7 +43,7 @@ export async function pauseProgram(context: Context, setup: AgentSetup, given: s
   if (before !== undefined && before.canPause !== true) throw new RollcallError('pause_agent_too_old');
 
   const { markerOf, pausedAs } = await readPauses(setup);
-  const added = pathsOf(program).filter((path) => pausedAs(path) === undefined);
+  const added = [...pathsOf(program), ...program.checkKeys].filter((path) => pausedAs(path) === undefined);
   for (const path of added) await io.configFiles.put({ path: markerOf(path), text: `${program.name}\n` });
   const isAgentRunning = await reloadIfRunning(context, setup);
   const endMs = io.clock.monotonic() + FINISH_MS;
@@ -71,7 +71,8 @@ export async function resumeProgram(context: Context, setup: AgentSetup, given: 
   const [program] = programs;
   if (program === undefined) throw new RollcallError('pause_unknown');
   const files = [...new Set(programs.flatMap(pathsOf))];
-  const removed = files.map(markerOf).filter((marker) => markers.has(marker));
+  const checkKeys = new Set(programs.flatMap((one) => one.checkKeys));
+  const removed = [...files, ...checkKeys].map(markerOf).filter((marker) => markers.has(marker));
   for (const marker of removed) await context.io.configFiles.remove(marker);
   // Also if nothing was removed, because an earlier command may have been interrupted here.
   const isAgentRunning = await reloadIfRunning(context, setup);

@@ -1,6 +1,6 @@
 /** Decides which token files, units and checks a pause covers. */
 import type { TokenFileConfig } from '@rollcall/protocol';
-import type { CheckConfig } from '@rollcall/protocol/internal/checks';
+import { type CheckConfig, pauseKeysOf } from '@rollcall/protocol/internal/checks';
 import { secondaryFileOf } from '@rollcall/protocol/internal/managed-files';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import { isFileArgument, unitIdOf } from '../connect/records/unit-names.ts';
@@ -19,6 +19,8 @@ export interface Program {
   /** Those of the units that have a front. */
   readonly withFront: readonly string[];
   readonly checks: readonly string[];
+  /** Stand for the paths of those checks that have no token file. */
+  readonly checkKeys: readonly string[];
 }
 
 /** Every file that needs no reload has this command, so it identifies no program. */
@@ -38,12 +40,16 @@ export function findProgram(name: string, configured: Configured): Program | und
     for (const other of linked.filter(({ links }) => links.includes(link)).flatMap(({ links }) => links))
       reached.add(other);
   const tokenFiles = linked.filter(({ links }) => links.some((link) => reached.has(link))).map(({ file }) => file);
+  const checks = configured.checks.filter(
+    (check) => tokenFiles.some((file) => isOf(check, file)) || (hasNoFile(check) && reached.has(`unit ${check.unit}`)),
+  );
   return {
     name: start.name,
     tokenFiles,
     units: [...reached].flatMap((link) => /^unit (.+)/.exec(link)?.[1] ?? []),
     withFront: configured.units.flatMap(({ unit, front }) => (front && reached.has(`unit ${unit}`) ? unit : [])),
-    checks: configured.checks.filter((check) => tokenFiles.some((file) => isOf(check, file))).map((one) => one.name),
+    checks: checks.map((one) => one.name),
+    checkKeys: checks.flatMap(pauseKeysOf),
   };
 }
 
@@ -54,7 +60,9 @@ function findStart(name: string, configured: Configured): { name: string; link: 
     return file && { name: file.path, link: `file ${file.path}` };
   }
   const unit = unitIdOf(name);
-  const isUnit = tokenFiles.some((file) => linksOf(file, configured).includes(`unit ${unit}`));
+  const isUnit =
+    tokenFiles.some((file) => linksOf(file, configured).includes(`unit ${unit}`)) ||
+    configured.checks.some((check) => hasNoFile(check) && check.unit === unit);
   // A service from `service add` may have the name of a unit, and so does the token file of a unit's front.
   const service = tokenFiles.find((one) => one.name === name && (one.run === undefined || !isUnit));
   if (service !== undefined) return { name, link: `file ${service.path}` };
@@ -83,6 +91,10 @@ function linksOfReload({ reload }: TokenFileConfig): string[] {
     default:
       return [];
   }
+}
+
+function hasNoFile({ tokenFiles }: CheckConfig): boolean {
+  return tokenFiles.length === 0;
 }
 
 function isOf({ tokenFiles, secret }: CheckConfig, file: TokenFileConfig): boolean {

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { readAgentConfig } from '@rollcall/protocol';
+import { pauseKeysOf } from '@rollcall/protocol/internal/checks';
 import { isFileArgument } from '../connect/records/unit-names.ts';
 import { type AgentSetup, reread, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
@@ -45,8 +46,8 @@ export async function assertNotPaused(context: Context, setup: AgentSetup, names
   if (markers.size === 0) return;
   const configured = configuredOf(setup);
   for (const name of names) {
-    const { tokenFiles = [] } = findProgram(await resolveName(context, setup, name), configured) ?? {};
-    const [program] = tokenFiles.flatMap(({ path }) => pausedAs(path) ?? []);
+    const { tokenFiles = [], checkKeys = [] } = findProgram(await resolveName(context, setup, name), configured) ?? {};
+    const [program] = [...tokenFiles.map(({ path }) => path), ...checkKeys].flatMap((key) => pausedAs(key) ?? []);
     if (program === undefined) continue;
     const hint = `Run ${citeCommand('service resume', program)}, and repeat the command.`;
     throw new RollcallError('service_paused', { program, hint });
@@ -57,6 +58,7 @@ export async function assertNotPaused(context: Context, setup: AgentSetup, names
 export async function dropUnusedPauses(context: Context, setup: AgentSetup): Promise<void> {
   const { markers, markerOf } = await readPauses(setup);
   if (markers.size === 0) return;
-  const used = new Set(tokenFilesOf(await reread(context, setup)).map(({ path }) => markerOf(path)));
+  const { tokenFiles, checks } = configuredOf(await reread(context, setup));
+  const used = new Set([...tokenFiles.map(({ path }) => path), ...checks.flatMap(pauseKeysOf)].map(markerOf));
   for (const marker of markers.keys()) if (!used.has(marker)) await context.io.configFiles.remove(marker);
 }

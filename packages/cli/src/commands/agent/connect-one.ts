@@ -19,6 +19,7 @@ import {
   planJson,
 } from '../../output/connect/connection.ts';
 import { wrapAll } from '../../output/connect/parts.ts';
+import { proposeCutover } from '../../output/connect/set-command.ts';
 import { tell } from '../../questions/ask.ts';
 import { reread } from '../../services/local-agent.ts';
 import type { Context, Result } from '../../verb.ts';
@@ -56,7 +57,12 @@ export async function carryOut(context: Context, given: Plan, options: ConnectOp
       return {
         ...result,
         notes,
-        text: [...wrapAll(details, context.view), ...result.text, ...describeScriptCommand(plan)],
+        text: [
+          ...wrapAll(details, context.view),
+          ...result.text,
+          ...describeScriptCommand(plan),
+          ...proposeCutover(plan, context.view),
+        ],
       };
     });
   } catch (error) {

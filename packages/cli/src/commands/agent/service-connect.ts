@@ -9,6 +9,7 @@ import { withFrontIfChecking } from '../../connect/propose.ts';
 import { isFileArgument } from '../../connect/records/unit-names.ts';
 import { withReader } from '../../questions/file-reader.ts';
 import { askForSecondary } from '../../questions/secondary.ts';
+import { withSetCommand } from '../../questions/set-command.ts';
 import { readSetup, readStatus } from '../../services/local-agent.ts';
 import { settingFlags } from '../../services/settings.ts';
 import { usageError } from '../../usage-error.ts';
@@ -63,6 +64,11 @@ const checkFlags: readonly VerbOptions[] = [
     description: 'shell command that exits with 0 if the server accepts the value in the file $SECRET_FILE',
   },
   {
+    flags: '--set-command <command>',
+    description:
+      'with --check, shell command that runs as root, and makes the server accept the value in $SECRET_FILE instead of that in $OLD_SECRET_FILE',
+  },
+  {
     flags: '--secondary <file-or-variable>',
     description:
       'with --check, where the server reads a second accepted token; for one setting with a list, write list:comma, list:space, list:json or list:lines',
@@ -78,7 +84,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
-    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret. There, and on a terminal for a program without flags, it finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE, and a unit of a user’s own systemd as user:USER:NAME. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --check, each rotation tests the real server. If that server also has a --secondary, it accepts both versions itself, and is only reloaded. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret. There, and on a terminal for a program without flags, it finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE, and a unit of a user’s own systemd as user:USER:NAME. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --check, each rotation tests the real server. If that server also has a --secondary, it accepts both versions itself, and is only reloaded. A server that stores the secret itself needs --set-command, on its own unit or on one client. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect',
     'rollcall service connect web worker',
@@ -87,6 +93,9 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     'rollcall service connect hostd /etc/fleet/token \\',
     `    --check 'hostctl --token-file "$SECRET_FILE" ping' \\`,
     '    --secondary /etc/fleet/token.secondary',
+    'rollcall service connect broker --secret queue-password \\',
+    `    --check 'brokerctl login --password-file "$SECRET_FILE"' \\`,
+    `    --set-command 'brokerctl passwd --from-file "$SECRET_FILE"'`,
     'rollcall service connect web --hold :8000',
     'rollcall service connect compose:shop/web',
     'rollcall service connect user:sam:sync /home/sam/.config/sync/config.xml',
@@ -132,7 +141,13 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     const findsChecks = mayAsk(context, options) && listOwnFlags(options).length === 0;
     const propose = async (named: Target): Promise<Plan> => {
       const target = findsChecks && context.io.configFiles.uid === 0 ? await withReader(context, setup, named) : named;
-      const plan = await planConnection(context, setup, { target, options, runFlags: runVerb.options });
+      const request = { target, options, runFlags: runVerb.options };
+      const plan = await planConnection(context, setup, request).catch(async (error: unknown) => {
+        const mayStoreSecret = findsChecks && isRollcallError(error, 'unit_secret_missing');
+        const answered = mayStoreSecret ? await withSetCommand(context, setup, target) : undefined;
+        if (answered === undefined) throw error;
+        return planConnection(context, setup, { ...request, target: answered });
+      });
       return findsChecks ? withFrontIfChecking(context, plan, askForSecondary) : plan;
     };
     if (only !== undefined) return connectOne(context, await propose(only), options);
@@ -167,6 +182,17 @@ function listOwnFlags(options: ConnectOptions): VerbOptions[] {
 
 function assertFlags(only: Target | undefined, options: ConnectOptions): void {
   if (options.check?.trim() === '') throw usageError('--check needs a command');
+  if (options.setCommand?.trim() === '') throw usageError('--set-command needs a command');
+  if (options.check === undefined && options.setCommand !== undefined)
+    throw usageError(
+      '--set-command requires --check',
+      'Add a command that exits with 0 only if the server accepts the value in "$SECRET_FILE".',
+    );
+  if (options.setCommand !== undefined && (options.secondary ?? options.listen) !== undefined)
+    throw usageError(
+      `with ${options.listen ? '--listen' : '--secondary'}, the server accepts both versions, and needs no set command`,
+      'Leave out one of the two flags.',
+    );
   if (options.drain?.trim() === '') throw usageError('--drain needs a command');
   if (options.check === undefined && (options.secondary ?? options.usageMetric) !== undefined)
     throw usageError(

@@ -5,9 +5,11 @@ import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { readAgentConfig } from '@rollcall/protocol';
 import { disconnect, type RemoveOptions } from '../../connect/disconnect.ts';
+import { assertSetCommandsIdle, removeStoredValues } from '../../connect/undo/stored-values.ts';
 import { readInnerToken } from '../../credentials/imported-value.ts';
 import { durationOption } from '../../input/time-option.ts';
 import { describeRemoved } from '../../output/connect/removed.ts';
+import { withRemovedSetCommands } from '../../output/connect/set-command.ts';
 import { formatLocalInnerTokens } from '../../output/inner-tokens.ts';
 import { type View, wrap } from '../../output/page.ts';
 import { conflictsOf, editsOf, formatProxySteps } from '../../output/proxy-steps.ts';
@@ -36,7 +38,7 @@ import { type ProxyName, proxyNames } from '../../services/proxies.ts';
 import { readRecord } from '../../services/proxy-record.ts';
 import { runChecks, selectChecks } from '../../services/run-checks.ts';
 import { parseSetting, readSettingFlags, settingFlags } from '../../services/settings.ts';
-import { defineVerb, type Noun, type VerbOptions } from '../../verb.ts';
+import { type Context, defineVerb, type Noun, type Result, type VerbOptions } from '../../verb.ts';
 import { connectVerb } from './service-connect.ts';
 import { pauseVerb, resumeVerb } from './service-pause.ts';
 
@@ -252,35 +254,44 @@ const remove = defineVerb<RemoveOptions>({
     'rollcall service remove /etc/cron.d/report',
   ],
   options: [
-    { flags: '--force', description: 'even a unit during a rotation, or a file that a unit needs' },
+    {
+      flags: '--force',
+      description: 'even a unit during a rotation, a file that a unit needs, or a set command that has failed',
+    },
     ...agentOptions,
   ],
   run: async (context, [name = ''], options) => {
     const setup = await readSetup(context, options);
-    const disconnected = await disconnect(context, setup, name, options);
-    if (disconnected !== undefined) {
-      await dropUnusedPauses(context, setup);
-      return describeRemoved(name, disconnected, context.view);
-    }
-    parseSetting('name', name);
-    const tokenFile = readAgentConfig(findDropIn(setup, name).existing, {}).tokenFiles?.[0];
-    const changed = await removeService(context, setup, name);
-    await dropUnusedPauses(context, setup);
-    const { view, io } = context;
-    const directory = proxyDirectoryOf(setup, name);
-    const hasProxy = (await io.configFiles.list(directory)).length > 0;
-    // A damaged record must not keep a service from being removed.
-    const record = await readRecord(io.configFiles, directory).catch(() => undefined);
-    const removed = { directory, tokenFile, record, agentFlags: choiceFlags(options) };
-    const headline = changed
-      ? `Removed ${name}. Its token file gets no new tokens, and rotations no longer wait for it.`
-      : `There is no service ${name}.`;
-    return {
-      json: { name, changed },
-      text: [...wrap(headline, view.width), ...(hasProxy ? formatProxyRemoval(removed, view) : [])],
-    };
+    if (!options.force) await assertSetCommandsIdle(context, setup, name);
+    const result = await removeNamed(context, setup, name, options);
+    return withRemovedSetCommands(result, await removeStoredValues(context, setup), context.view);
   },
 });
+
+async function removeNamed(context: Context, setup: AgentSetup, name: string, options: RemoveOptions): Promise<Result> {
+  const disconnected = await disconnect(context, setup, name, options);
+  if (disconnected !== undefined) {
+    await dropUnusedPauses(context, setup);
+    return describeRemoved(name, disconnected, context.view);
+  }
+  parseSetting('name', name);
+  const tokenFile = readAgentConfig(findDropIn(setup, name).existing, {}).tokenFiles?.[0];
+  const changed = await removeService(context, setup, name);
+  await dropUnusedPauses(context, setup);
+  const { view, io } = context;
+  const directory = proxyDirectoryOf(setup, name);
+  const hasProxy = (await io.configFiles.list(directory)).length > 0;
+  // A damaged record must not keep a service from being removed.
+  const record = await readRecord(io.configFiles, directory).catch(() => undefined);
+  const removed = { directory, tokenFile, record, agentFlags: choiceFlags(options) };
+  const headline = changed
+    ? `Removed ${name}. Its token file gets no new tokens, and rotations no longer wait for it.`
+    : `There is no service ${name}.`;
+  return {
+    json: { name, changed },
+    text: [...wrap(headline, view.width), ...(hasProxy ? formatProxyRemoval(removed, view) : [])],
+  };
+}
 
 export const serviceNoun: Noun = {
   verbs: [connectVerb, add, list, check, pauseVerb, resumeVerb, remove],

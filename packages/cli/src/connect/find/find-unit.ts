@@ -28,6 +28,7 @@ export type Options = RunOptions & {
   readonly reloadCommand?: string | undefined;
   readonly restartUnit?: string | undefined;
   readonly check?: string | undefined;
+  readonly setCommand?: string | undefined;
   readonly secondary?: string | undefined;
   readonly usageMetric?: string | undefined;
   /** No flag: the meaning of `--secondary` for the files of this program. */
@@ -56,6 +57,8 @@ export interface FoundUnit {
   readonly sources: readonly FoundFile[];
   /** The managed files from which it gets secrets by a reload. Those secrets are left out above. */
   readonly reloadedFiles?: readonly string[];
+  /** A set command gives it each secret that the command is about, without a file. */
+  readonly isOnlyChecked?: boolean;
 }
 
 /** `paths` are the files that the command names. A Compose service has its own `findSources`. */
@@ -89,5 +92,6 @@ export async function findUnit(
   const sources = (await findSources(context, setup, unit, { given: paths, earlier }, held)).filter(
     ({ path, secrets }) => !isSecondary(path) && (secrets.length > 0 || !reloadedFiles.includes(path)),
   );
-  return { unit, options, connections, from, chosen, all, held, sources, reloadedFiles };
+  const isOnlyChecked = reloaded.length > 0 && from === undefined && (chosen ?? []).every(isReloaded);
+  return { unit, options, connections, from, chosen, all, held, sources, reloadedFiles, isOnlyChecked };
 }

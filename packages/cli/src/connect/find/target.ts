@@ -22,6 +22,7 @@ export interface Flags extends Places {
   readonly readyPath?: readonly string[];
   readonly reloadCommand?: string;
   readonly check?: string;
+  readonly setCommand?: string;
   readonly secondary?: string;
   readonly usageMetric?: string;
   readonly restart?: true;
@@ -31,6 +32,8 @@ export interface Flags extends Places {
 export interface TriedCheck {
   /** The command also succeeds with a wrong value. */
   readonly isHealthOnly: boolean;
+  /** The command succeeds only with the version that this host accepts and does not send. */
+  readonly rejectsSentVersion?: true;
 }
 
 export interface Target {

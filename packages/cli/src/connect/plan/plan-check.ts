@@ -24,6 +24,13 @@ import { serviceNameOf, unitIdOf } from '../records/unit-names.ts';
 import type { CheckPlan, Plan, Request } from './plan.ts';
 import { type FilesPlan, planFiles } from './plan-files.ts';
 import { locateSecondary, planTrial, refuseCheck } from './plan-secondary.ts';
+import {
+  assertVerifiable,
+  chooseSetCommand,
+  findEarlierResult,
+  isBehindFront,
+  planWithoutFiles,
+} from './plan-set-command.ts';
 
 /** The program rereads its file by itself, or reads it for each request. */
 export const NO_RELOAD = '/bin/true';
@@ -38,6 +45,7 @@ export async function planChecked(
   const options: Options = { ...given.options, ...given.target.flags };
   const subject = await findCheckSubject(context, setup, given.target, options);
   const { held, unitId, sources } = subject;
+  const setCommand = await chooseSetCommand(setup, subject, options);
   const named = await locateSecondary(context, setup, subject, options);
   const present = findPresentSecondary(setup, subject);
   const runner = await runnerOf(
@@ -46,7 +54,9 @@ export async function planChecked(
     sources.map(({ path }) => path),
   );
   const command = { command: options.check ?? '', ...runner };
-  const triedCheck = given.target.triedCheck ?? (await tryCheck(context, command, held));
+  const triedCheck =
+    given.target.triedCheck ?? findEarlierResult(subject, options) ?? (await tryCheck(context, command, held));
+  if (setCommand !== undefined) assertVerifiable(subject, triedCheck, (named ?? present) !== undefined);
   if (triedCheck.isHealthOnly && (named ?? present) !== undefined)
     throw refuseCheck(
       'the command also succeeds with a wrong value, so it cannot prove a secondary',
@@ -57,10 +67,10 @@ export async function planChecked(
   const planned = added && { ...added, secondary: { ...added.secondary, ...given.provenSecondary } };
   const programOptions = { ...options, plannedSecondary: planned };
   const reload = chooseReload(setup, subject, options, added !== undefined);
-  const plan: Plan =
-    reload === undefined
-      ? await planProgram({ ...request, options: programOptions })
-      : { ...(await planReloaded(context, setup, subject, { ...programOptions, ...reload })), request, setup };
+  const files =
+    (setCommand === undefined ? undefined : planWithoutFiles(subject, request)) ??
+    (reload && (await planReloaded(context, setup, subject, { ...programOptions, ...reload })));
+  const plan: Plan = files ? { ...files, request, setup } : await planProgram({ ...request, options: programOptions });
   if (plan.kind === 'wrapper' && planned !== undefined)
     throw refuseCheck(
       `the unit needs a wrapper, because ${plan.reason}`,
@@ -74,14 +84,17 @@ export async function planChecked(
       plan.kind === 'wrapper'
         ? plan.to.needs
         : plan.files.flatMap((file) => (file.secrets.includes(held.secret) ? file.path : [])),
+    ...(setCommand !== undefined && { setCommand }),
     ...(triedCheck.isHealthOnly && { healthOnly: true }),
     ...(await planMetric(context, subject, options, secondary !== undefined)),
   };
   const entry = checkEntryOf(setup, config);
   assertValid(setup, entry);
   const needsTrial = added !== undefined && given.provenSecondary === undefined;
+  const acceptsTwo = (secondary ?? held.assignment.list) !== undefined || isBehindFront(plan, config);
   const check: CheckPlan = {
     ...{ subject, entry, secondary },
+    acceptsOneValue: !triedCheck.isHealthOnly && !acceptsTwo,
     isChanged: setup.dropIns.every(({ file, text }) => file !== entry.path || text !== entry.text),
     trial: needsTrial ? await planTrial(context, subject, added, plan.files) : undefined,
   };

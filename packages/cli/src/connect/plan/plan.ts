@@ -40,6 +40,8 @@ export interface CheckPlan {
   readonly isChanged: boolean;
   /** The secondary of the server, whether this command or an earlier one has set it. */
   readonly secondary: PlannedSecondary | undefined;
+  /** The check verifies versions, and no secondary, list or front lets the server accept two. */
+  readonly acceptsOneValue: boolean;
   /** Set if the server has yet to prove its secondary. */
   readonly trial: SecondaryTrial | undefined;
 }

@@ -15,7 +15,7 @@ export async function removeChecks(context: Context, given: AgentSetup, unit?: s
   const setup = await reread(context, given);
   const configured = new Set(tokenFilesOf(setup).flatMap(({ name, path }) => [name, path]));
   for (const { config } of readCheckEntries(setup)) {
-    const isOrphan = !config.tokenFiles.some((file) => configured.has(file));
+    const isOrphan = config.tokenFiles.length > 0 && !config.tokenFiles.some((file) => configured.has(file));
     if (isOrphan || (unit !== undefined && config.unit === unit)) await removeService(context, setup, config.name);
   }
 }

@@ -10,6 +10,7 @@ import type { SecondaryTrial } from '../../connect/plan/plan-secondary.ts';
 import type { TrialResult } from '../../connect/prove/prove-secondary.ts';
 import type { View } from '../page.ts';
 import { type Description, wrapAll } from './parts.ts';
+import { describeSetCommand } from './set-command.ts';
 
 const HEALTH_ONLY =
   'Warning: the check also succeeds with a wrong value. Rollcall keeps it as a health check, but it cannot verify a version.';
@@ -33,6 +34,7 @@ export function withCheck(plan: Plan, check: CheckPlan, program: Description, vi
           `The check shows that the server accepts the current version of ${secret}, and rejects a wrong value.`,
           WRONG_VALUES,
         ]),
+    ...describeSetCommand(check),
     ...(usageMetric === undefined
       ? []
       : [`The quiet window waits until ${usageMetric} at ${metricsUrl} stops rising.`]),
@@ -123,7 +125,9 @@ function listOtherSecrets({ subject }: CheckPlan, checked: string): string[] {
 /** Returns the command that repeats an operator's answers in a script, as for the other hosts of the service. */
 export function describeScriptCommand({ request: { target, options } }: Plan): string[] {
   if (target.flags?.check === undefined) return [];
-  return ['On other hosts, this command needs no answers:', printable(`  ${formatFix(fixOf(target, options))} --yes`)];
+  // One server needs its set command on only one host.
+  const where = target.flags.setCommand === undefined ? 'On other hosts' : 'In a script';
+  return [`${where}, this command needs no answers:`, printable(`  ${formatFix(fixOf(target, options))} --yes`)];
 }
 
 /** Says which processes a restart of the unit kills, if it has any besides its main one. */

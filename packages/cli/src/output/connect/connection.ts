@@ -58,6 +58,7 @@ function checkJson({ entry: { config }, secondary }: CheckPlan): object {
     name: config.name,
     secret: config.secret,
     verifiesVersions: config.healthOnly !== true,
+    hasSetCommand: config.setCommand !== undefined,
     secondary: secondary ? formatSecondary(secondary.secondary) : null,
     usageMetric: config.usageMetric ?? null,
   };

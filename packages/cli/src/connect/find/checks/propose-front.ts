@@ -77,7 +77,12 @@ interface Findings {
   readonly udpPorts: readonly number[];
 }
 
-function describeServer(context: Context, program: Target, { held, secrets, ports, udpPorts }: Findings): Server {
+/** Returns the program as the questions about its check need it. */
+export function describeServer(
+  context: Context,
+  program: Target,
+  { held, secrets, ports, udpPorts }: Findings,
+): Server {
   const web = ports.filter(({ protocol }) => protocol !== 'other');
   // A user unit can have no front, so each request to it becomes a check.
   const mayHaveFront = ({ protocol }: ServerPort): boolean =>

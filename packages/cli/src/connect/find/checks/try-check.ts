@@ -42,5 +42,6 @@ export async function tryCheck(context: Context, check: CheckCommand, held: Held
   const wrong = createWrongValue(references[0] ?? '', context.io.random);
   const result = await testValues(await prepareCheck(context, check, held), { references, values: [], wrong });
   if (result.kind === 'inconclusive') throw new RollcallError('check_unusable', { cause: result.cause });
-  return { isHealthOnly: result.accepted.includes(wrong) };
+  const rejectsSent = !result.accepted.includes(references[0] ?? '');
+  return { isHealthOnly: result.accepted.includes(wrong), ...(rejectsSent && { rejectsSentVersion: true }) };
 }

@@ -1,0 +1,128 @@
+/** Decides whether a check can have `--set-command`, and whether the check is all that the command connects. */
+
+import { citeCommand } from '@rollcall/core/internal/fixes';
+import { secretOf } from '@rollcall/core/issuers';
+import { checkNameOf } from '@rollcall/protocol/internal/checks';
+import { type AgentSetup, tokenFilesOf } from '../../services/local-agent.ts';
+import { usageError } from '../../usage-error.ts';
+import { optionKeyOf } from '../../verb.ts';
+import type { CheckSubject } from '../find/checks/check-subject.ts';
+import type { Options } from '../find/find-unit.ts';
+import type { TriedCheck } from '../find/target.ts';
+import { readCheckEntries } from '../records/check-entries.ts';
+import { checksToken } from '../records/connection.ts';
+import { optionsOf, type Plan, type Request } from './plan.ts';
+import type { FilesPlan } from './plan-files.ts';
+import { refuseCheck } from './plan-secondary.ts';
+
+const NO_FILES: FilesPlan = {
+  ...{ kind: 'files', files: [], settings: {}, reconfigured: [] },
+  ...{ from: undefined, to: undefined, replaced: [] },
+};
+const FILE_FLAGS = ['drain', 'onDemand', 'unwrap', 'reloadUnit', 'reloadPidFile', 'reloadCommand', 'place', 'skip'];
+
+/**
+ * Resolves to the command of `--set-command`, or else to that of an earlier connection. Throws `check_unsupported` or `usage`
+ * if this secret can have none.
+ */
+export async function chooseSetCommand(
+  setup: AgentSetup,
+  { held, earlier }: CheckSubject,
+  options: Options,
+): Promise<string | undefined> {
+  const command = options.setCommand ?? earlier?.setCommand;
+  if (command === undefined) return undefined;
+  const { secret, versions, assignment } = held;
+  if (versions.some(({ token }) => command.includes(secretOf(token))))
+    throw usageError(
+      'the set command contains the secret itself',
+      'Make the command read the present value from "$OLD_SECRET_FILE" instead.',
+    );
+  if (assignment.isKey)
+    throw refuseCheck(
+      `${secret} is a key, which programs read from their files`,
+      'Leave out --set-command, and connect each file that contains the key.',
+    );
+  const { listIssuedSecrets } = await import('@rollcall/agent/internal/checks');
+  if ((await listIssuedSecrets(setup.stateDir)).includes(secret))
+    throw refuseCheck(`${secret} has an issuer`, 'Leave out --set-command. The issuer gives the server each version.');
+  return command;
+}
+
+/**
+ * Returns the result of an unchanged check that already has a set command, or `undefined` if the check must be tried. After a
+ * failed set command, the server may accept no current version, and the operator must still be able to replace that command.
+ */
+export function findEarlierResult({ earlier }: CheckSubject, { check }: Options): TriedCheck | undefined {
+  return earlier?.setCommand !== undefined && earlier.command === check ? { isHealthOnly: false } : undefined;
+}
+
+/** Throws `check_unsupported` unless the check can tell whether a set command has worked, and none would run now. */
+export function assertVerifiable(subject: CheckSubject, tried: TriedCheck, hasSecondary: boolean): void {
+  if (tried.isHealthOnly)
+    throw refuseCheck(
+      'the check also succeeds with a wrong value, so it cannot show whether the set command has worked',
+      'Choose a check that logs in with "$SECRET_FILE". With curl, add -f.',
+    );
+  if (hasSecondary) throw refuseBothVersions(subject, 'a secondary');
+  if (tried.rejectsSentVersion && subject.earlier?.setCommand === undefined)
+    throw refuseCheck(
+      'the server accepts another version than this host sends, so the set command would run at once',
+      'Finish the rotation or roll it back, and repeat the command.',
+    );
+}
+
+/** Returns the plan for a server that has the secret in none of its files, or `undefined` for any other program. */
+export function planWithoutFiles(subject: CheckSubject, request: Request): FilesPlan | undefined {
+  const { sources, connection, held, earlier, unitId = '' } = subject;
+  if (sources.length > 0 && earlier?.tokenFiles.length === 0)
+    throw refuseCheck(
+      `${unitId} is connected without a file`,
+      `Run ${citeCommand('service remove', unitId)}, and repeat the command.`,
+    );
+  if (sources.length > 0 || connection?.secrets.includes(held.secret)) return undefined;
+  const { unit, paths } = request.target;
+  if (unit === undefined || paths.length > 0)
+    throw usageError(
+      `${paths.join(' and ')} does not contain ${held.secret}`,
+      'Name the file from which a client reads the secret, or name only the unit of the server.',
+    );
+  const options = optionsOf(request);
+  if (options.listen !== undefined) throw refuseBothVersions(subject, '--listen');
+  const runKeys = request.runFlags.map(optionKeyOf).filter((key) => !['secret', 'state', 'config'].includes(key));
+  const stray = [...FILE_FLAGS, ...runKeys].find((key) => key in options);
+  const reason = `no file of ${unitId} contains ${held.secret}, so Rollcall connects only its check`;
+  if (stray !== undefined) throw usageError(reason, `Leave out --${stray.replaceAll(/[A-Z]/g, '-$&').toLowerCase()}.`);
+  if (options.secret?.join() !== held.secret)
+    throw usageError(reason, `Name only that secret: --secret ${held.secret}.`);
+  return NO_FILES;
+}
+
+/** Returns whether a front or a wrapper accepts both versions for the server of this check. */
+export function isBehindFront(plan: Plan, check: { readonly name: string; readonly secret: string }): boolean {
+  const { listen, secret: [first = check.secret] = [] } = optionsOf(plan.request);
+  if (plan.kind === 'wrapper') return checksToken(plan.to) && plan.to.secrets[0] === check.secret;
+  const isOfFront = ({ name, secret, run }: ReturnType<typeof tokenFilesOf>[number]): boolean =>
+    run === 'proxy' && secret === check.secret && checkNameOf(name) === check.name;
+  return (
+    (listen !== undefined && first.replace(/^[^=]*=/, '') === check.secret) || tokenFilesOf(plan.setup).some(isOfFront)
+  );
+}
+
+/** Throws `check_unsupported` if the plan puts a front before a server whose set command is new or stays. */
+export function assertNoFrontWithSetCommand(plan: Plan): void {
+  const kept = readCheckEntries(plan.setup).filter(({ config }) => plan.to && config.unit === plan.to.unit);
+  for (const { config } of plan.check === undefined ? kept : [plan.check.entry]) {
+    const subject = plan.check?.subject ?? { earlier: config };
+    if (config.setCommand !== undefined && isBehindFront(plan, config)) throw refuseBothVersions(subject, '--listen');
+  }
+}
+
+function refuseBothVersions({ earlier }: Pick<CheckSubject, 'earlier'>, what: string): Error {
+  return refuseCheck(
+    `with ${what}, the server accepts both versions, and needs no set command`,
+    earlier?.setCommand === undefined
+      ? 'Leave out --set-command.'
+      : `To drop its set command, run ${citeCommand('service remove', earlier.unit ?? earlier.name)} first.`,
+  );
+}
