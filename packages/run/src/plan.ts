@@ -67,11 +67,19 @@ export interface Address {
   readonly path?: string;
   /** At a diverted port, only this reaches the program. An ordinary connection would return to the front. */
   readonly relay?: <Kind extends Socket>(create: (options: SocketConstructorOpts) => Kind) => Kind;
+  /** Set if requests reach the program over TLS. `connect` authenticates it, and `name` is the server name. */
+  readonly tls?: { readonly name: string | undefined; connect(protocol: string): Socket };
 }
 
 /** For the header `Host` of the wrapper's own requests. */
-export function hostOf({ path, text }: Address): string {
+export function hostOf({ path, text, port, tls }: Address): string {
+  if (tls?.name !== undefined) return `${tls.name}:${port}`;
   return path === undefined ? text : 'localhost';
+}
+
+/** Returns the scheme and host of the program's URLs. */
+export function originOf(to: Address): string {
+  return to.tls === undefined ? `http://${hostOf(to)}` : `https://${hostOf(to)}`;
 }
 
 export interface Port {
@@ -82,13 +90,35 @@ export interface Port {
   readonly readyPath: string | undefined;
   /** Set if the program has kept this port, and the kernel diverts its connections to `listen.fd`. */
   readonly diversion?: Diversion | undefined;
+  /** Set if the program terminates TLS itself at this port. */
+  readonly serverTls?: ServerTls | undefined;
+}
+
+export type DivertedPort = Port & { readonly to: Address; readonly diversion: Diversion };
+export type CallerSocket = Pick<Socket, 'localAddress' | 'remoteAddress' | 'remotePort'>;
+
+export interface ServerTls {
+  /** Why some callers cannot be served like the program would serve them. */
+  readonly problem: string | undefined;
+  /** Takes a new connection, and gives it to `reception` once its requests can be read. */
+  accept(caller: Socket, reception: Reception): void;
+  /** Returns where the requests of such a connection go. They have TLS if the caller has. */
+  targetOf(caller: CallerSocket): Address;
+  /** Call this several times a second. It tests the program, and updates `problem`. */
+  look(): void;
+}
+
+export interface Reception {
+  readonly serve: (socket: Socket) => void;
+  /** Whether requests wait for the program now. */
+  readonly isHolding: () => boolean;
 }
 
 export interface Diversion {
   /** Call before the server listens. */
   screen(server: Server): void;
   /** Where this connection was going. The program sees the caller's own address there. */
-  targetOf(caller: Pick<Socket, 'localAddress' | 'remoteAddress' | 'remotePort'>): Address;
+  targetOf(caller: CallerSocket): Address;
 }
 
 export interface PortPlan {

@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { errorTable, RollcallError } from '@rollcall/core/errors';
 import { isComposeUnit } from '@rollcall/core/internal/units';
 import { unmapped } from '@rollcall/protocol/internal/tcp-sockets';
-import { fatesOf } from '../divert/follow-order.ts';
+import { type Fates, fatesOf } from '../divert/follow-order.ts';
 import { type FrontPlan, type FrontState, type Order, pinsOf } from '../divert/messages.ts';
-import type { Port } from '../plan.ts';
+import type { DivertedPort, Port } from '../plan.ts';
 import { Beside, roleOf } from './divert/beside.ts';
 import { takeOrders } from './divert/control.ts';
 import { install, setFates } from './divert/kernel.ts';
@@ -33,6 +33,9 @@ async function main(): Promise<void> {
   if (cause !== undefined) throw new RollcallError('front_unsupported', { cause });
   const createFront = await loadFront(plan);
   const check = plan.check && new (await import('./divert/token-check.ts')).TokenCheck(plan.check);
+  const tls = plan.tlsKey === undefined ? undefined : await import('./tls/with-server-tls.ts');
+  // The reader of the key starts first, so that it inherits nothing of the diversion.
+  const withServerTls = tls?.prepareServerTls(plan, () => fates.absent === 'pass');
   let [follow, lastOrder]: [Follow?, Order?] = [];
   const getReady = async (): Promise<void> => {
     await takeOrders(plan.front, (order) => {
@@ -53,7 +56,7 @@ async function main(): Promise<void> {
     hasDisabledVersion: false,
     isStopping: false,
   } as const;
-  const fates = fatesOf({ ...standing, role: roleOf(plan), isAside: isTrial });
+  let fates = fatesOf({ ...standing, role: roleOf(plan), isAside: isTrial });
   const { table } = install({
     routes: plan.routes,
     listeners: opened.map(({ fd }) => fd),
@@ -62,7 +65,7 @@ async function main(): Promise<void> {
     group: run.group,
   });
   const relay = new Relay(table);
-  const ports = opened.map(({ own, fd, watched }) => ({
+  const diverted = opened.map(({ own, fd, watched }) => ({
     listen: { port: own.port, fd },
     to: relay.addressOf(own),
     readyPath: own.readyPath,
@@ -74,12 +77,17 @@ async function main(): Promise<void> {
           { address: unmapped(remoteAddress), port },
         ),
     },
-  })) satisfies Port[] as [Port & { to: object }, ...Port[]];
+  })) satisfies DivertedPort[];
+  const ports = (withServerTls?.(diverted) ?? diverted) as [DivertedPort, ...DivertedPort[]];
   const front = createFront(ports);
   const watched = opened.map((one) => one.watched);
+  const applyFates = (next: Fates): void => {
+    fates = next;
+    setFates(table, next);
+  };
   const beside = new Beside(
     plan,
-    { front, run, check, ports: watched, to: ports[0].to, setFates: (next) => setFates(table, next) },
+    { front, run, check, ports: watched, to: ports[0].to, setFates: applyFates },
     isTrial,
   );
   relay.onRefused = () => beside.doubt();

@@ -20,6 +20,8 @@ export interface FrontPlan {
   readonly startTimeoutMs: number;
   /** From --on-demand. The front runs only while it gets orders, and its diversion ends with its process. */
   readonly isOnDemand?: true;
+  /** From --tls-key: the file with the server's private key, for the ports with `tls`. */
+  readonly tlsKey?: string | undefined;
   /** From --listen. `path` is the token file. */
   readonly check?:
     | (Pick<ProxyPlan, 'places' | 'sharesPort' | 'exemptPaths' | 'trustedProxies'> &
@@ -31,6 +33,8 @@ export interface FrontPort extends Endpoint {
   readonly readyPath?: string | undefined;
   /** The addresses at which other programs have the same port. */
   readonly neighbors: readonly string[];
+  /** Set if the server terminates TLS at this port. `name` is the server name of the front's own requests. */
+  readonly tls?: { readonly name?: string | undefined } | undefined;
 }
 
 export interface Order {
@@ -93,6 +97,8 @@ const baseOf = (front: string): string => front.replace(/\.service$/, '');
 
 /** Only root can reach it. */
 export const controlPathOf = (front: string): string => `/run/${baseOf(front)}/control`;
+/** The server's key that is in use. Only root can open it, and it lasts through a restart of the front. */
+export const savedKeyPathOf = (front: string): string => `/run/${baseOf(front)}/key`;
 export const pinsOf = (front: string): string => `/sys/fs/bpf/${baseOf(front)}`;
 /** systemd keeps this link for the journal while a unit runs. */
 export const invocationPathOf = (unit: string): string => `/run/systemd/units/invocation:${unit}`;

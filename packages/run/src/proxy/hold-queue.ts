@@ -32,6 +32,10 @@ export class HoldQueue<Request extends Waiter> {
     this.#pace = new Pace(clock, () => this.#passNext());
   }
 
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
   enter(request: Request): void {
     if (this.#isOpen && this.#held.size === 0) {
       this.#pass(request);

@@ -81,6 +81,9 @@ export class TokenProxy implements ProxyState {
         handle: (exchange) => this.#receive(exchange, port),
         needsHttp2: () => this.http2Ports.has(port),
         onUnparsed: (caller) => onUnparsed?.(port, caller),
+        intercept:
+          port.serverTls &&
+          ((caller, serve) => port.serverTls?.accept(caller, { serve, isHolding: () => !this.gate.isOpen })),
       }),
     );
   }
@@ -204,11 +207,11 @@ export class TokenProxy implements ProxyState {
     this.#admission.receive(exchange, connection);
   }
 
-  #addConnection(carrier: Exchange['carrier'], { to, diversion }: Port): Connection {
+  #addConnection(carrier: Exchange['carrier'], { to, diversion, serverTls }: Port): Connection {
     const socket = carrier instanceof Socket ? carrier : carrier.socket;
     const connection = new Connection(
       plainAddress(socket.remoteAddress ?? 'unknown'),
-      diversion?.targetOf(socket) ?? to,
+      (serverTls ?? diversion)?.targetOf(socket) ?? to,
     );
     this.#connections.set(carrier, connection);
     (carrier as NodeJS.EventEmitter).once('close', () => {

@@ -46,6 +46,7 @@ export class TokenFront implements Front {
   #last: Answered | undefined;
   #isServing = false;
   readonly #warned = new Set<ErrorCode>();
+  /** For the ports with plain HTTP. */
   readonly #watches: ReadonlyMap<Port, ProtocolWatch>;
   /** The first port of the process that was last probed. */
   #probed: Address | undefined;
@@ -54,7 +55,9 @@ export class TokenFront implements Front {
     this.#plan = plan;
     this.#proxy = new TokenProxy(plan, mount);
     this.log = this.#proxy.log;
-    this.#watches = new Map(plan.ports.map((port, at) => [port, this.#createWatch(port, at)]));
+    this.#watches = new Map(
+      plan.ports.flatMap((port, at) => (port.serverTls ? [] : [[port, this.#createWatch(port, at)] as const])),
+    );
   }
 
   listen(): Promise<void> {
@@ -68,10 +71,12 @@ export class TokenFront implements Front {
     this.#warnOnce('run_others_refused', declined);
     this.#warnOnce('run_requests_unread', unread);
     for (const watch of this.#watches.values()) void watch.testIfDue();
+    for (const { serverTls } of this.#plan.ports) serverTls?.look();
     const mismatches = this.#listMismatches();
     for (const kind of ['tls', 'not_http'] as const) {
       const found = mismatches.find((claim) => claim.kind === kind);
-      this.#warnOnce(`run_backend_${kind}`, found && `port ${found.id}`);
+      const problem = this.#plan.ports.find(({ listen }) => listen.port === found?.id)?.serverTls?.problem;
+      this.#warnOnce(`run_backend_${kind}`, found && `port ${found.id}${problem ? `: ${problem}` : ''}`);
     }
     for (const caller of this.#findDropped().slice(0, LOGGED_CALLERS))
       warnAbout(new RollcallError('run_callers_dropped', { cause: caller.replaceAll(/[^ -~]/g, '?') }));
@@ -245,16 +250,17 @@ export class TokenFront implements Front {
 
   /** Tests each port of a new process that has answered 400, as many TLS servers do, or that had a mismatch before. */
   async #testProtocols(probed: readonly ProbedPort[]): Promise<void> {
-    for (const [at, watch] of [...this.#watches.values()].entries()) {
-      const port = probed[at];
+    for (const [own, watch] of this.#watches) {
+      const port = probed[this.#plan.ports.indexOf(own)];
       if (port !== undefined && (port.status === 400 || watch.mismatch !== undefined)) await watch.test(port.to);
     }
   }
 
   #listMismatches(): Claim[] {
-    return [...this.#watches].flatMap(([{ listen }, { mismatch }]) =>
-      mismatch === undefined ? [] : { kind: mismatch, version: 0, id: listen.port },
-    );
+    return this.#plan.ports.flatMap((port) => {
+      const kind = port.serverTls?.problem === undefined ? this.#watches.get(port)?.mismatch : 'tls';
+      return kind === undefined ? [] : { kind, version: 0, id: port.listen.port };
+    });
   }
 
   /** A restart for another secret leaves what the program has derived from this one. */

@@ -4,9 +4,9 @@ import { connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2';
 import { parseReadyRequest } from '@rollcall/core/internal/run';
 import { exchange } from '@rollcall/platforms/internal/exchange';
 import type { Presentation } from '../../../places/place.ts';
-import { type Address, hostOf } from '../../../plan.ts';
+import { type Address, hostOf, originOf } from '../../../plan.ts';
 import { httpStatusOf } from '../../../proxy/grpc.ts';
-import { dial } from '../../system/dial.ts';
+import { dialHttp } from '../../system/dial.ts';
 
 export interface Question extends Presentation {
   readonly to: Address;
@@ -27,7 +27,7 @@ export function askHttp1(question: Question): Promise<number | undefined> {
   const headers = { Host: hostOf(to), ...question.headers, ...USER_AGENT };
   // The body is read after the exchange has ended, so the request needs the signal too.
   const sent = request({
-    createConnection: () => dial(to),
+    createConnection: () => dialHttp(to, 'http/1.1'),
     method: parseReadyRequest(question.path).method,
     path: urlOf(question),
     signal,
@@ -51,7 +51,7 @@ function askOnNewSession(
   body?: Buffer,
 ): Promise<{ status: number; isGrpc: boolean } | undefined> {
   const { to, timeoutMs } = question;
-  const session = connectHttp2(`http://${hostOf(to)}`, { createConnection: () => dial(to) });
+  const session = connectHttp2(originOf(to), { createConnection: () => dialHttp(to, 'h2') });
   const { promise, resolve } = Promise.withResolvers<{ status: number; isGrpc: boolean } | undefined>();
   const timer = setTimeout(() => resolve(undefined), timeoutMs);
   let hasGreeted = false;

@@ -9,7 +9,7 @@ import type { Dispatcher } from 'undici';
 import type { Replaced } from '../../../places/replace.ts';
 import { hostOf } from '../../../plan.ts';
 import { pairsOf, requestTrailers } from '../../../proxy/headers.ts';
-import { dial } from '../../system/dial.ts';
+import { dialHttp } from '../../system/dial.ts';
 import type { Watcher } from './exchange.ts';
 import { filtering } from './filter-stream.ts';
 import { breakOff, isWritable, type Reply, sendHeaders } from './http1-reply.ts';
@@ -108,7 +108,7 @@ export function forwardExactly(forwarding: Forwarding): void {
   const { onConnect } = watcher;
   const outgoing = send({
     // With `Expect`, Node writes the head in the socket's encoding.
-    createConnection: () => dial(uplink.to).setNoDelay().setDefaultEncoding('latin1'),
+    createConnection: () => dialHttp(uplink.to, 'http/1.1').setNoDelay().setDefaultEncoding('latin1'),
     method: request.method,
     path: sent.url,
     headers: headersOf(forwarding),

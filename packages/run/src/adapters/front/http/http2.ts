@@ -82,7 +82,10 @@ export class Http2Exchange implements Exchange {
 
   forward(sent: Replaced, uplink: Uplink, watcher: Watcher): void {
     const waitForTrailers = this.body !== undefined && !this.#isGrpc;
-    const program = uplink.openStream(this.#headersOf(sent), { endStream: this.body === undefined, waitForTrailers });
+    const program = uplink.openStream(this.#headersOf(sent, uplink), {
+      endStream: this.body === undefined,
+      waitForTrailers,
+    });
     this.#program = program;
     if (watcher.onConnect !== undefined) queueMicrotask(watcher.onConnect);
     if (waitForTrailers)
@@ -146,12 +149,13 @@ export class Http2Exchange implements Exchange {
     });
   }
 
-  #headersOf({ url, headers }: Replaced): string[] | OutgoingHttpHeaders {
+  #headersOf({ url, headers }: Replaced, { to }: Uplink): string[] | OutgoingHttpHeaders {
     const all = this.#wantsTrailers ? [...headers, 'te', 'trailers'] : [...headers];
     const heldMs = performance.now() - this.#arrivedAtMs;
     if (url !== this.url) for (const [, at] of headerValues(all, ':path')) all[at] = url;
-    // The program gets no TLS, and Kestrel resets a stream whose scheme differs from its transport.
-    if (this.carrier.encrypted) for (const [, at] of headerValues(all, ':scheme')) all[at] = 'http';
+    // Kestrel resets a stream whose scheme differs from its transport.
+    const losesTls = this.carrier.encrypted === true && to.tls === undefined;
+    if (losesTls) for (const [, at] of headerValues(all, ':scheme')) all[at] = 'http';
     if (heldMs >= 1)
       for (const [timeout, at] of headerValues(all, 'grpc-timeout')) all[at] = shortenTimeout(timeout, heldMs);
     // To a list, Node would add the program's address as the authority, which overrides `Host`.

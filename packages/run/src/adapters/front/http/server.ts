@@ -19,6 +19,8 @@ export interface Handler {
   needsHttp2(): boolean;
   /** Called when a caller has sent something that is not HTTP. Node has answered 400, and closed the socket. */
   onUnparsed?(caller: Socket): void;
+  /** Gets each new connection first, and calls `serve` with the socket from which its requests can be read. */
+  readonly intercept?: ((caller: Socket, serve: (socket: Socket) => void) => void) | undefined;
 }
 
 const PREFACE = 'PRI * HTTP/2.0';
@@ -53,15 +55,18 @@ export function createProxyServer(tls: ProxyPlan['tls'], handler: Handler): Serv
   };
   const event = tls === undefined ? 'connection' : 'secureConnection';
   const [serveHttp1] = server.listeners(event) as ((socket: Socket) => void)[];
-  server.removeAllListeners(event).on(event, (socket: Socket) =>
+  const serve = (socket: Socket): void =>
     tellVersion(socket, (isHttp2) => {
       if (isHttp2) return serveHttp2(socket, handler);
       // A listener for `clientError` would replace Node's own response.
       socket.on('error', ({ code }: NodeJS.ErrnoException) => code?.startsWith('HPE_') && handler.onUnparsed?.(socket));
       serveHttp1?.call(server, socket.resume());
       halfCloses.set(socket, new HalfClose(socket));
-    }),
-  );
+    });
+  const { intercept } = handler;
+  server
+    .removeAllListeners(event)
+    .on(event, (socket: Socket) => (intercept ? intercept(socket, serve) : serve(socket)));
   server.on('request', handle).on('checkContinue', handle).on('checkExpectation', handle);
   server.on('upgrade', (request: IncomingMessage, stream, head: Buffer) => {
     const { socket } = request;
@@ -96,7 +101,7 @@ function tellVersion(socket: Socket, serve: (isHttp2: boolean) => void): void {
     socket.setTimeout(0, giveUp).off('error', giveUp).off('end', giveUp).off('data', onData).pause().unshift(begun);
     serve(text === PREFACE);
   };
-  socket.setTimeout(HEAD_MS, giveUp).on('error', giveUp).on('end', giveUp).on('data', onData);
+  socket.setTimeout(HEAD_MS, giveUp).on('error', giveUp).on('end', giveUp).on('data', onData).resume();
 }
 
 function serveHttp2(socket: Socket, handler: Handler): void {

@@ -2,36 +2,36 @@
  * undici fails on two things that browsers and curl accept: header lines that end without CR, and a `100 Continue` that
  * nobody asked for. This socket repairs the head of each response before undici reads it.
  */
-import { Socket, type SocketConstructorOpts } from 'node:net';
+import type { Socket } from 'node:net';
 
 const [LF, CR, DIGIT_ONE] = [10, 13, 49];
 const STATUS_AT = 'HTTP/1.1 '.length;
 
-export class TolerantSocket extends Socket {
+export interface TolerantSocket extends Socket {
   /** Set this for each request. */
-  expectsHead = false;
-  readonly #headBytes: number;
-  #begun: Buffer | undefined;
+  expectsHead: boolean;
+}
 
-  constructor(headBytes: number, options?: SocketConstructorOpts) {
-    super(options);
-    this.#headBytes = headBytes;
-  }
-
-  override push(chunk: Buffer | null): boolean {
-    if (chunk === null || !this.expectsHead) return super.push(chunk);
-    const bytes = this.#begun === undefined ? chunk : Buffer.concat([this.#begun, chunk]);
+/** Changes a socket that has not received data yet. It is no subclass, because only `tls.connect` creates a TLS client. */
+export function makeTolerant(plain: Socket, headBytes: number): TolerantSocket {
+  const socket = Object.assign(plain, { expectsHead: false });
+  const push = socket.push.bind(socket);
+  let begun: Buffer | undefined;
+  socket.push = (chunk: Buffer | null): boolean => {
+    if (chunk === null || !socket.expectsHead) return push(chunk);
+    const bytes = begun === undefined ? chunk : Buffer.concat([begun, chunk]);
     const head = findHead(bytes);
-    this.#begun = head === undefined && bytes.length <= this.#headBytes && mayBeHttp(bytes) ? bytes : undefined;
-    if (this.#begun !== undefined) return true;
-    this.expectsHead = head !== undefined && bytes[STATUS_AT] === DIGIT_ONE;
-    if (head === undefined || !(head.lacksCr || this.expectsHead)) return super.push(bytes);
+    begun = head === undefined && bytes.length <= headBytes && mayBeHttp(bytes) ? bytes : undefined;
+    if (begun !== undefined) return true;
+    socket.expectsHead = head !== undefined && bytes[STATUS_AT] === DIGIT_ONE;
+    if (head === undefined || !(head.lacksCr || socket.expectsHead)) return push(bytes);
     const text = bytes.toString('latin1', 0, head.end).replaceAll(/\r?\n/g, '\r\n');
     // undici would not wait for the final response.
-    const repaired = this.expectsHead ? text.replaceAll(/^(?:proxy-)?connection: *close\r\n/gim, '') : text;
-    if (!text.startsWith('100', STATUS_AT)) super.push(Buffer.from(repaired, 'latin1'));
-    return head.end === bytes.length || this.push(bytes.subarray(head.end));
-  }
+    const repaired = socket.expectsHead ? text.replaceAll(/^(?:proxy-)?connection: *close\r\n/gim, '') : text;
+    if (!text.startsWith('100', STATUS_AT)) push(Buffer.from(repaired, 'latin1'));
+    return head.end === bytes.length || socket.push(bytes.subarray(head.end));
+  };
+  return socket;
 }
 
 function mayBeHttp(bytes: Buffer): boolean {

@@ -8,9 +8,9 @@ import {
   type SessionOptions,
 } from 'node:http2';
 import { Client } from 'undici';
-import { type Address, hostOf } from '../../../plan.ts';
-import { dial, dialWith } from '../../system/dial.ts';
-import { TolerantSocket } from './tolerant-socket.ts';
+import { type Address, hostOf, originOf } from '../../../plan.ts';
+import { dialHttp } from '../../system/dial.ts';
+import { makeTolerant, type TolerantSocket } from './tolerant-socket.ts';
 
 export const HEADER_BYTES = 131_072;
 
@@ -56,9 +56,10 @@ export class Uplink {
     this.#client ??= new Client(`http://${hostOf(this.to)}`, {
       ...clientOptions,
       connect: (_options, done) => {
-        const socket = dialWith(this.to, (options) => new TolerantSocket(HEADER_BYTES, options)).setNoDelay();
+        const socket = makeTolerant(dialHttp(this.to, 'http/1.1').setNoDelay(), HEADER_BYTES);
+        const ready = this.to.tls === undefined ? 'connect' : 'secureConnect';
         const onError = (error: Error): void => done(error, null);
-        this.socket = socket.once('error', onError).once('connect', () => done(null, socket.off('error', onError)));
+        this.socket = socket.once('error', onError).once(ready, () => done(null, socket.off('error', onError)));
       },
     });
     return this.#client;
@@ -75,11 +76,11 @@ export class Uplink {
 
   #openSession(): ClientHttp2Session {
     if (this.#session?.closed === false && !this.#session.destroyed) return this.#session;
-    const session = connectHttp2(`http://${hostOf(this.to)}`, {
+    const session = connectHttp2(originOf(this.to), {
       ...sessionOptions,
       // Until the program has named its limit, beyond which it would refuse the held requests.
       peerMaxConcurrentStreams: 1,
-      createConnection: () => dial(this.to),
+      createConnection: () => dialHttp(this.to, 'h2'),
     });
     // Each stream reports the error too.
     this.#session = session.on('error', () => undefined);

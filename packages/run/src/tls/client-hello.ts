@@ -1,0 +1,117 @@
+/** Reads the offer from the first bytes of a caller (RFC 8446, section 4.1.2). Anyone can send these bytes. */
+import { isIP } from 'node:net';
+import { CIPHERS, GROUPS, type Offer, VERSIONS } from './offer.ts';
+
+/** `plain`: the caller does not speak TLS. `unusable`: its ClientHello is malformed, or has no known version or cipher. */
+export type Hello = Offer | 'incomplete' | 'plain' | 'unusable';
+
+const HANDSHAKE_RECORD = 22;
+const CLIENT_HELLO = 1;
+const RECORD_HEAD_BYTES = 5;
+const MESSAGE_HEAD_BYTES = 4;
+const RANDOM_BYTES = 32;
+const MAX_BYTES = 32_768;
+const MAX_RECORDS = 128;
+const TLS_1_0 = 0x0301;
+const TLS_1_2 = 0x0303;
+const EXTENSION = { name: 0, groups: 10, protocols: 16, versions: 43 } as const;
+
+/** Returns the offer of a ClientHello, without the values that Rollcall does not know. Never throws. */
+export function readHello(bytes: Buffer): Hello {
+  if (bytes.length > 0 && bytes[0] !== HANDSHAKE_RECORD) return 'plain';
+  let message = Buffer.alloc(0);
+  for (let at = 0, records = 0; records < MAX_RECORDS; records += 1) {
+    const start = at + RECORD_HEAD_BYTES;
+    if (bytes.length < start) return 'incomplete';
+    const end = start + bytes.readUInt16BE(at + 3);
+    if (bytes[at] !== HANDSHAKE_RECORD || end > MAX_BYTES) return 'unusable';
+    if (bytes.length < end) return 'incomplete';
+    message = Buffer.concat([message, bytes.subarray(start, end)]);
+    if (message.length >= MESSAGE_HEAD_BYTES && message.length >= MESSAGE_HEAD_BYTES + message.readUIntBE(1, 3))
+      return readMessage(new Reader(message));
+    at = end;
+  }
+  return 'unusable';
+}
+
+function readMessage(message: Reader): Offer | 'unusable' {
+  try {
+    return (message.number(1) === CLIENT_HELLO && readOffer(message.vector(3))) || 'unusable';
+  } catch {
+    return 'unusable';
+  }
+}
+
+function readOffer(body: Reader): Offer | undefined {
+  const legacyVersion = Math.min(body.number(2), TLS_1_2);
+  body.take(RANDOM_BYTES);
+  const [_session, suites, _compressions] = [body.vector(1), body.vector(2), body.vector(1)];
+  const extensions = new Map(body.isEmpty ? [] : body.vector(2).list((one) => [one.number(2), one.vector(2)] as const));
+  const listed = extensions.get(EXTENSION.versions)?.vector(1).numbers();
+  const versions = VERSIONS.filter((_, at) => listed?.includes(TLS_1_0 + at) ?? TLS_1_0 + at <= legacyVersion);
+  const [minVersion, maxVersion] = [versions[0], versions.at(-1)];
+  const ciphers = namesOf(suites.numbers(), CIPHERS);
+  if (minVersion === undefined || maxVersion === undefined || ciphers.length === 0) return undefined;
+  const groups = namesOf(extensions.get(EXTENSION.groups)?.vector(2).numbers() ?? [], GROUPS);
+  const names = extensions.get(EXTENSION.name)?.vector(2);
+  const protocols = extensions.get(EXTENSION.protocols)?.vector(2);
+  const name = names?.number(1) === 0 ? names.vector(2).text() : undefined;
+  if (name !== undefined && !/^[!-~]{1,255}$/.test(name)) return undefined;
+  return {
+    // Some clients send an address as the name, which Node refuses to do.
+    name: name === undefined || isIP(name) !== 0 ? undefined : name,
+    // Browsers add a reserved value that changes with each connection (RFC 8701).
+    protocols: protocols?.list((one) => one.vector(1).text()).filter((one) => /^[a-z][!-~]*$/i.test(one)) ?? [],
+    minVersion,
+    maxVersion,
+    ciphers,
+    ...(groups.length > 0 && { groups }),
+  };
+}
+
+function namesOf(numbers: readonly number[], table: ReadonlyMap<number, string>): string[] {
+  return [...new Set(numbers.flatMap((number) => table.get(number) ?? []))];
+}
+
+/** Each method throws if the bytes end too early. */
+class Reader {
+  #rest: Buffer;
+
+  constructor(bytes: Buffer) {
+    this.#rest = bytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#rest.length === 0;
+  }
+
+  take(length: number): Buffer {
+    if (length > this.#rest.length) throw new RangeError('the message ends too early');
+    const taken = this.#rest.subarray(0, length);
+    this.#rest = this.#rest.subarray(length);
+    return taken;
+  }
+
+  number(bytes: number): number {
+    return this.take(bytes).readUIntBE(0, bytes);
+  }
+
+  /** Reads a length of this many bytes, and the content after it. */
+  vector(lengthBytes: number): Reader {
+    return new Reader(this.take(this.number(lengthBytes)));
+  }
+
+  list<Item>(read: (reader: Reader) => Item): Item[] {
+    const items: Item[] = [];
+    while (!this.isEmpty) items.push(read(this));
+    return items;
+  }
+
+  numbers(): number[] {
+    return this.list(() => this.number(2));
+  }
+
+  text(): string {
+    return this.take(this.#rest.length).toString('latin1');
+  }
+}
