@@ -20,6 +20,7 @@ import { watchOpeners } from './watch-openers.ts';
 
 const run = promisify(execFile);
 const SHOWN_LOG_LINES = 10;
+const HANDSHAKE_MS = 5_000;
 const STOP_POLL_MS = 100;
 /** An agent completes a drain and restart before it stops. Its unit allows the same time. */
 const STOP_MS = 12 * 60_000;
@@ -48,6 +49,10 @@ export const nodeMachine: Machine = {
   async speaksTls({ host, port }) {
     const { tryHandshake } = await import('@rollcall/run/internal/tls');
     return (await tryHandshake({ host, port, text: `${host}:${port}` })) === 'tls';
+  },
+  async askHandshake({ host, port }, offer) {
+    const { askHandshake } = await import('@rollcall/run/internal/tls');
+    return askHandshake({ host, port, text: `${host}:${port}` }, offer, HANDSHAKE_MS);
   },
   inspectPort,
   listOwnConnections,

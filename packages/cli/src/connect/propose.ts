@@ -5,7 +5,8 @@ import type { AgentSetup } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import { planConnection } from './connect.ts';
 import { type AskForSecondary, proposeFront } from './find/checks/propose-front.ts';
-import { fixOf } from './find/target.ts';
+import { type Flags, fixOf } from './find/target.ts';
+import { offerHttpsFront } from './offer-https-front.ts';
 import type { Plan, Request } from './plan/plan.ts';
 import { readCheckEntries } from './records/check-entries.ts';
 import { hasFront } from './records/connection.ts';
@@ -33,7 +34,11 @@ export async function withFrontIfChecking(
   const copies = files.flatMap((file) => file.copies);
   const proposal = await proposeFront(context, request.target, { held, copies }, request.options, ask);
   if (proposal === undefined) return plan;
-  return planConnection(context, setup, refusingWrapper({ ...request, target: { ...request.target, ...proposal } }));
+  const { httpsFront, triedCheck } = proposal;
+  const planWith = (flags: Flags | undefined): Promise<Plan> =>
+    planConnection(context, setup, refusingWrapper({ ...request, target: { ...request.target, flags, triedCheck } }));
+  const withFront = httpsFront && plan.kind === 'plain' && (await offerHttpsFront(context, plan, httpsFront, planWith));
+  return withFront || planWith(proposal.flags);
 }
 
 function refusingWrapper(request: Request): Request {

@@ -1,6 +1,7 @@
 /** The port through which `hub init`, `agent join` and `service connect` start daemons. */
 
 import type { Systemd } from '@rollcall/agent/internal/units';
+import type { Handshake, Offer } from '@rollcall/run/internal/tls';
 import type { PortListener } from '../connect/plan/judge-ports.ts';
 import type { Answer, Question, UnitSockets } from '../connect/prove/judge-move.ts';
 
@@ -63,6 +64,8 @@ export interface Machine {
    * A closed port, or a server that stays silent for 3 seconds, counts as no TLS.
    */
   speaksTls(server: { readonly host: string; readonly port: number }): Promise<boolean>;
+  /** Completes a TLS handshake with this offer, and sends no data. Never rejects. */
+  askHandshake(server: { readonly host: string; readonly port: number }, offer: Offer): Promise<Handshake>;
   /** The listeners at this TCP port. Those of a process in the control group are its own. `pid` is in another network. */
   inspectPort(controlGroup: string, port: number, pid?: string): Promise<readonly PortListener[]>;
   /** The inodes of the sockets at this TCP port whose caller is in the control group too. */

@@ -1,7 +1,11 @@
-"""Posts without retries until STOP_FILE exists, and prints each outcome once. `caller.py PORT TOKEN_FILE STOP_FILE SECONDS...`"""
+"""Posts without retries until STOP_FILE exists, and prints each outcome once. `caller.py PORT TOKEN_FILE STOP_FILE SECONDS...`
+
+With the variable AUTHORITY, it uses HTTPS, and trusts only the certificate in that file.
+"""
 import http.client
 import os
 import select
+import ssl
 import sys
 import threading
 import time
@@ -11,7 +15,11 @@ outcomes = set()
 
 
 def call(host, keeps_for):
-    link, opened = http.client.HTTPConnection(host, int(port), timeout=60), 0
+    if authority := os.environ.get("AUTHORITY"):
+        link = http.client.HTTPSConnection(host, int(port), timeout=60, context=ssl.create_default_context(cafile=authority))
+    else:
+        link = http.client.HTTPConnection(host, int(port), timeout=60)
+    opened = 0
     for _ in range(30_000):
         if os.path.exists(stop_file):
             return

@@ -17,6 +17,7 @@ export const PORTS = { nginx: 8080, checking: 8001, shared: 8002, held: 8003, op
 export type Server = keyof typeof PORTS;
 
 const WORDS: Partial<Record<Server, string>> = { held: 'open', open: 'open', exclusive: 'exclusive' };
+const ACCEPT_HELD = `rollcall rotation accept held no_service --for all --reason 'The program only sends it'`;
 const NETWORK = `ip netns add stranger; ip link add lan type veth peer name lan netns stranger
   for side in '1' '2 -n stranger'; do set -- $side; n=$1; shift
     ip "$@" address add 192.0.2.$n/24 dev lan; ip "$@" address add 2001:db8::$n/64 dev lan nodad; ip "$@" link set lan up
@@ -37,14 +38,13 @@ export class Host {
     return waitUntil(script, async () => (await this.run(script)) || 'yes', options);
   }
 
-  async boot(): Promise<void> {
+  async boot(names: readonly Server[] = Object.keys(PORTS) as Server[]): Promise<void> {
     const root = join(this.#dir, 'web');
     const machine = await bootMachine(await prepareImage({ packages: ['iproute2', 'nftables', 'ufw'] }), root);
     this.#machine = machine;
     await linkReleaseFiles(join(root, 'root'));
     for (const file of ['server.py', 'caller.py', 'count-diversions.py'])
       machine.write(`/srv/${file}`, readFileSync(join(import.meta.dirname, file)));
-    const names = Object.keys(PORTS) as Server[];
     for (const name of names) {
       machine.write(`/etc/${name}.token`, first(name));
       if (name === 'nginx') continue;
@@ -66,9 +66,9 @@ export class Host {
       for name in ${names.join(' ')}; do
         rollcall secret import $name --file /etc/$name.token --format keep; rollcall secret policy $name --unattended
       done
-      rollcall rotation accept held no_service --for all --reason 'The program only sends it'
+      ${names.includes('held') ? ACCEPT_HELD : ''}
       sleep 2; systemctl enable ${names.join(' ')}; systemctl restart ${names.join(' ')}`);
-    await this.eventually('rollcall agent status | grep -w exclusive');
+    await this.eventually(`rollcall agent status | grep -w ${names.at(-1)}`);
     await machine.run('rollcall service connect /etc/*.token --reload-command /bin/true');
   }
 
@@ -92,11 +92,16 @@ export class Host {
   }
 
   /** Resolves to the different outcomes of the requests that strangers have sent meanwhile. Each caller keeps a connection for one of `seconds`. */
-  async callDuring(name: Server, act: () => Promise<unknown>, seconds: readonly number[] = [0, 20]): Promise<string> {
+  async callDuring(
+    name: Server,
+    act: () => Promise<unknown>,
+    seconds: readonly number[] = [0, 20],
+    { port, authority }: { port: number; authority?: string } = { port: PORTS[name] },
+  ): Promise<string> {
     const stop = `/run/stop-${name}`;
     await this.run(`rm -f ${stop}`);
     const calling = this.run(
-      `${AS_STRANGER} python3 /srv/caller.py ${PORTS[name]} /etc/${name}.token ${stop} ${seconds.join(' ')}`,
+      `AUTHORITY=${authority ?? ''} ${AS_STRANGER} python3 /srv/caller.py ${port} /etc/${name}.token ${stop} ${seconds.join(' ')}`,
     );
     try {
       await this.run('sleep 1').then(act);

@@ -27,6 +27,8 @@ const descriptions: Readonly<Record<string, string>> = {
   hold: 'or hold any TCP connection here during a restart, and check no token; slower than a load balancer that tries another instance',
   drainTimeout:
     'time for --drain to finish, an hour unless you set it; without --drain, time for requests to finish and for a wrapped program to stop (default: 30s)',
+  tlsCert: 'use a wrapper, which serves TLS with this certificate for a server without TLS',
+  tlsKey: 'private key of a server that terminates TLS itself, or that of --tls-cert',
   name: 'name of the service (default: that of the unit)',
   restart: 'restart the program when its host switches (default, unless the unit is a job)',
 };

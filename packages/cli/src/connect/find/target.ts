@@ -20,6 +20,7 @@ export interface Flags extends Places {
   readonly listen?: readonly string[];
   readonly sharePort?: true;
   readonly readyPath?: readonly string[];
+  readonly tlsKey?: string;
   readonly reloadCommand?: string;
   readonly check?: string;
   readonly secondary?: string;

@@ -4,12 +4,14 @@ import { RollcallError } from '@rollcall/core/errors';
 import { shellWord } from '@rollcall/protocol';
 import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
+import { usesServerKey } from '../find/tls/server-key.ts';
 import type { FrontChange } from '../records/front-files.ts';
 import { readFront } from '../records/front-files.ts';
 import { assertOnDemand } from './judge-on-demand.ts';
 import type { ListLine } from './list-lines.ts';
 import { planFront } from './plan-front.ts';
 import type { UnitSurvey } from './plan-places.ts';
+import { unsupportedError } from './plan-server-tls.ts';
 import { chooseWrapper } from './wrapper/choose-wrapper.ts';
 import { findObstacle } from './wrapper/judge-unit.ts';
 
@@ -32,7 +34,14 @@ export async function chooseWay(
   if (typeof front === 'object') return { kind: 'plain', front };
   const reason = need ?? (front && `${front}.`);
   if (reason === undefined) return { kind: 'plain', front: undefined };
+  if (usesServerKey(options))
+    throw unsupportedError(survey, `it would need a wrapper, which cannot connect over TLS, because ${reason}`);
   const unwrappable = findObstacle(unit)?.reason;
+  if (options.tlsCert !== undefined && unwrappable !== undefined)
+    throw new RollcallError('unit_unsupported', {
+      reason: `--tls-cert needs a wrapper, and \`rollcall run\` cannot start it, because ${unwrappable}`,
+      hint: 'If the server terminates TLS itself, leave out --tls-cert and --to. With --tls-key alone, it gets a front.',
+    });
   if (front !== undefined && unwrappable !== undefined)
     throw new RollcallError('unit_unsupported', {
       reason: `it can have no front, because ${front}, and no wrapper, because ${unwrappable}`,

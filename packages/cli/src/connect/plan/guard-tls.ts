@@ -1,4 +1,4 @@
-/** Refuses `--listen` for a server that terminates TLS itself, because the front would break every HTTPS request. */
+/** Refuses `--listen` without `--tls-key` for a server that terminates TLS itself, because the front would break every HTTPS request. */
 
 import { isIPv6 } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
@@ -58,7 +58,7 @@ export function tlsServerError(
   const command = formatFix(fixOf({ unit, paths }, choice));
   return new RollcallError('unit_serves_tls', {
     cause: `${unit} answers a TLS handshake at port ${port}`,
-    hint: `Run \`${command}\` on a terminal, without --listen or other flags. It asks for a request that tests the token, and whether the server accepts a second one. In a script, use --check and --secondary.`,
+    hint: `${isComposeUnit(unit) ? 'Run' : "Add --tls-key with the server's private key file. Or run"} \`${command}\` on a terminal, without --listen or other flags. It asks for a request that tests the token, and whether the server accepts a second one. In a script, that is --check and --secondary.`,
   });
 }
 
@@ -77,7 +77,7 @@ function listServerPorts({ options, from }: Subject): number[] {
 }
 
 /** Returns the addresses that reach the unit's listeners. Behind one wildcard listener, nginx can serve TLS at only some. */
-function listHosts(listeners: readonly PortListener[], hostAddresses: readonly string[]): string[] {
+export function listHosts(listeners: readonly PortListener[], hostAddresses: readonly string[]): string[] {
   const hosts = listeners.flatMap(({ address, isOwn, options }) => {
     const loopback = LOOPBACK_OF[address];
     if (!isOwn || loopback === undefined) return isOwn ? [address] : [];

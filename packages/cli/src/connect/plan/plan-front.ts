@@ -13,6 +13,7 @@ import { namesOf, readFront } from '../records/front-files.ts';
 import { findPortObstacle, findUnitObstacle, routesOf, type WantedPort } from './judge-ports.ts';
 import type { UnitSurvey } from './plan-places.ts';
 import type { PlainPlan } from './plan-plain.ts';
+import { withServerTls } from './plan-server-tls.ts';
 import { assertNameFree, withDefaults } from './wrapper/run-options.ts';
 
 /** Stands for the address of a moved port, which a front beside the program does not have. */
@@ -26,7 +27,7 @@ export async function planFront(
 ): Promise<FrontChange | string> {
   const { machine } = context.io;
   const { id, properties } = survey.unit;
-  const options = withDefaults(survey);
+  const { tlsKey, ...options } = withDefaults(survey);
   const proxy = readProxy(options, NO_MOVE);
   const { ports = [], holdLimit = 0, holdTimeoutMs = 0 } = proxy ?? readHold(options, NO_MOVE) ?? {};
   const from = await readFront(context, setup, id);
@@ -54,7 +55,7 @@ export async function planFront(
   if (wanted?.service && from?.check?.path !== path) await assertNameFree(context, setup, wanted.service.name);
   const { ports: own, routes } = isKnown ? from : routesOf(found, proxy !== undefined && !proxy.sharesPort);
   const to: FrontPlan = {
-    ...{ format: 1, ...namesOf(id), ports: own, routes, holdLimit, holdTimeoutMs },
+    ...{ format: 1, ...namesOf(id), ports: own.map(({ tls: _, ...port }) => port), routes, holdLimit, holdTimeoutMs },
     // The limit of a drain command can be hours, for which the front must not hold requests.
     drainTimeoutMs: readTimeout(
       '--drain-timeout',
@@ -68,7 +69,9 @@ export async function planFront(
         ...{ exemptPaths: proxy.exemptPaths, trustedProxies: proxy.trustedProxies },
       },
   };
-  return { from, to, wanted };
+  // A stopped server cannot show that it has TLS.
+  const keyFile = tlsKey ?? (isKnown && proxy ? from.tlsKey : undefined);
+  return { from, to: keyFile === undefined ? to : await withServerTls(context, survey, { from, to }, keyFile), wanted };
 }
 
 /** Leaves a front out of the plan if it already runs as wanted. */

@@ -17,9 +17,10 @@ const READY_MS = 60_000;
 const CHECK_MS = 15_000;
 
 const OBSTACLES = {
-  silent: 'The server does not answer. --listen needs HTTP without TLS at that port, and --hold takes any protocol.',
+  silent:
+    'The server does not answer. --listen needs HTTP at that port, or HTTPS with the key in --tls-key. --hold takes any protocol.',
   refuses: 'The server refuses the token. Name where requests have it, such as --header NAME, or another --ready-path.',
-  tls: 'The server terminates TLS itself. --listen needs HTTP without TLS at that port, and --hold takes any protocol.',
+  tls: 'The server terminates TLS itself. --listen needs its key in --tls-key, and supports no client certificates. --hold takes any protocol.',
 } as const;
 
 export interface Started {

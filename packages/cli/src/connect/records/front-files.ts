@@ -31,6 +31,11 @@ const IN_CONTAINER = {
   needs: ' CAP_SYS_ADMIN CAP_SYS_PTRACE',
   namespaces: 'net',
 } as const;
+const WITH_KEY = `
+# A child process stays root, and reads only the server's private key, also from the directory of another user.
+CapabilityBoundingSet=CAP_DAC_READ_SEARCH
+RuntimeDirectoryPreserve=restart
+`;
 const AT_BOOT = '\n[Install]\nWantedBy=multi-user.target\n';
 /** The agent starts it, also again after a crash. So a failed run need not stay among the host's failed units. */
 const ON_DEMAND = { ordering: 'CollectMode=inactive-or-failed', restart: 'Restart=no', install: '' } as const;
@@ -63,7 +68,7 @@ export function guards({ check }: FrontPlan): boolean {
   return check !== undefined && check.sharesPort !== true;
 }
 
-export function formatUnit({ unit, front, isOnDemand }: FrontPlan, command: readonly string[]): string {
+export function formatUnit({ unit, front, isOnDemand, tlsKey }: FrontPlan, command: readonly string[]): string {
   const words = command.map((word) => word.replaceAll(/[%$]/g, '$&$&'));
   const { before, pause, needs, namespaces } = isComposeUnit(unit) ? IN_CONTAINER : { ...ON_HOST, before: unit };
   const { ordering, restart, install } = isOnDemand
@@ -107,7 +112,7 @@ RestrictRealtime=yes
 RestrictSUIDSGID=yes
 SystemCallArchitectures=native
 SystemCallErrorNumber=EPERM
-${install}`;
+${tlsKey === undefined ? '' : WITH_KEY}${install}`;
 }
 
 export function formatGuard({ unit, front }: FrontPlan, checksItself: boolean): string {

@@ -122,7 +122,7 @@ function listOtherSecrets({ subject }: CheckPlan, checked: string): string[] {
 
 /** Returns the command that repeats an operator's answers in a script, as for the other hosts of the service. */
 export function describeScriptCommand({ request: { target, options } }: Plan): string[] {
-  if (target.flags?.check === undefined) return [];
+  if ((target.flags?.check ?? target.flags?.tlsKey) === undefined) return [];
   return ['On other hosts, this command needs no answers:', printable(`  ${formatFix(fixOf(target, options))} --yes`)];
 }
 

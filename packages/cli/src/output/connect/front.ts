@@ -2,6 +2,7 @@
 
 import { REVOKED_JWTS } from '@rollcall/core/internal/plan-wording';
 import { isComposeUnit } from '@rollcall/core/internal/units';
+import { printable } from '@rollcall/core/wording';
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
 import type { Proven } from '../../connect/prove/prove-plain.ts';
 import type { FrontChange } from '../../connect/records/front-files.ts';
@@ -30,6 +31,11 @@ export function describeFront({ from, to }: FrontChange): string[] {
     guards(to)
       ? `The front refuses each request without the token. While it is down, ${portsOf(to)} is closed${isComposeUnit(unit) ? ', until the container starts again' : ''}.`
       : 'While the front is down, callers reach the server directly.',
+    ...(to.tlsKey === undefined
+      ? []
+      : [
+          `The front gets the private key in ${printable(to.tlsKey)}. It presents the server's certificate, also after a renewal, and connects to the server over TLS.`,
+        ]),
     ...(check ? [] : [BEHIND_BALANCER]),
     ...(check?.places.jwt ? [`Warning: ${REVOKED_JWTS}`] : []),
     ...(from && guards(from) ? [`Restarting the front closes ${portsOf(from)} for a moment.`] : []),

@@ -35,7 +35,11 @@ export interface WorkingCommand extends TriedCheck {
 export interface Answered {
   readonly fronts: Checks;
   readonly check?: WorkingCommand;
+  /** The answer itself. */
+  readonly answer?: string;
 }
+
+type Checked = Answered & { readonly check: WorkingCommand };
 
 /** Each port at which the server checks the secret. */
 export type Checks = readonly (Check & Pick<Port, 'listen'>)[];
@@ -72,13 +76,13 @@ export async function askForChecks(server: Server, ask: Ask): Promise<Answered> 
     const answer = (await ask(`${lead}\nRequest: `)).trim();
     if (/^(?:|no?)$/i.test(answer)) return { fronts: [] };
     const result = await followAnswer(server, answer, ask);
-    if (typeof result !== 'string') return result;
+    if (typeof result !== 'string') return { ...result, answer };
     if (attempt === ATTEMPTS) throw new RollcallError('unit_check_unclear', { cause: result });
     lead = `${result} Try again, or press Enter if it checks nothing.`;
   }
 }
 
-/** Resolves to the problem if the answer does not fit. A front needs plain HTTP, so any other request becomes a check. */
+/** Resolves to the problem if the answer does not fit. Any request other than plain HTTP becomes a check. */
 async function followAnswer(server: Server, answer: string, ask: Ask): Promise<Answered | string> {
   if (USES_VARIABLE.test(answer)) return tryAsCheck(server, answer, ask);
   const example = readExample(answer);
@@ -98,7 +102,7 @@ async function followAnswer(server: Server, answer: string, ask: Ask): Promise<A
   return { ...tried, fronts: [{ secret: tried.check.secret, path, places: example.places, listen: port.listen }] };
 }
 
-async function tryExample(server: Server, example: string, ask: Ask): Promise<Required<Answered> | string> {
+async function tryExample(server: Server, example: string, ask: Ask): Promise<Checked | string> {
   if (server.originOf === undefined && !/\bhttps?:\/\//i.test(example))
     return 'Write the whole URL, with the port that reaches the service from this host. Or write any command that reads "$SECRET_FILE".';
   const command = /^(?:curl\s|[-/:])/.test(example)
@@ -109,7 +113,7 @@ async function tryExample(server: Server, example: string, ask: Ask): Promise<Re
   return tryAsCheck(server, command, ask);
 }
 
-async function tryAsCheck(server: Server, command: string, ask: Ask): Promise<Required<Answered> | string> {
+async function tryAsCheck(server: Server, command: string, ask: Ask): Promise<Checked | string> {
   const secret = await chooseSecret(server.secrets, ask);
   if (secret === undefined) return NO_SECRET;
   const tried = await server.tryCommand(command, secret);

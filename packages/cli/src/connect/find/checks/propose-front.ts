@@ -13,6 +13,7 @@ import type { ManagedFilePlan } from '../../plan/managed-file.ts';
 import { unitIdOf } from '../../records/unit-names.ts';
 import { type Flags, fixOf, nameOfTarget, type Target } from '../target.ts';
 import { askForChecks, flagsOf, type Secret, type Server, searchChecks } from './choose-front.ts';
+import { type HttpsFront, toHttpsFront } from './https-front.ts';
 import { listServerPorts, listUdpPorts, originOf, type ServerPort } from './server-ports.ts';
 import { runnerOf, tryCheck } from './try-check.ts';
 
@@ -22,7 +23,10 @@ type Copies = ManagedFilePlan['copies'];
 export type AskForSecondary = (context: Context, name: string, ports: readonly ServerPort[]) => Promise<Flags>;
 
 /** The flags for the server, and the result of its check if it gets one. */
-export type Proposal = Pick<Target, 'flags' | 'triedCheck'>;
+export type Proposal = Pick<Target, 'flags' | 'triedCheck'> & {
+  /** The alternative to the check, for a server that accepts one token over HTTPS. */
+  readonly httpsFront?: HttpsFront | undefined;
+};
 
 /**
  * `held` are the program's secrets, and `copies` their places in its files.
@@ -56,7 +60,7 @@ export async function proposeFront(
         : `Rollcall has found no path at which it checks ${secrets.map(({ secret }) => secret).join(' or ')}`,
       hint: `If it only sends that, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and answer its questions.`,
     });
-  const { fronts, check } = await askForChecks(server, (text) => context.io.stdin.ask(text));
+  const { fronts, check, answer = '' } = await askForChecks(server, (text) => context.io.stdin.ask(text));
   const front = flagsOf(fronts, all);
   if (check === undefined) return front && { flags: front };
   const { command, secret, isHealthOnly } = check;
@@ -67,7 +71,10 @@ export async function proposeFront(
     check: command,
     ...(mayHaveSecondary && (await askForSecondary(context, server.name, ports))),
   };
-  return { flags, triedCheck: { isHealthOnly } };
+  const hasOneToken = mayHaveSecondary && flags.secondary === undefined;
+  const httpsFront =
+    hasOneToken && !isUserUnit(unitIdOf(program.unit ?? '')) && toHttpsFront(answer, check, ports, all);
+  return { flags, triedCheck: { isHealthOnly }, httpsFront: httpsFront || undefined };
 }
 
 interface Findings {

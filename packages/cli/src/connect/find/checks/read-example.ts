@@ -20,7 +20,7 @@ type Spot = readonly [kind: Kind, name: string, text: string];
 /** The words that stand for the secret, for a JWT that it signs, and for a signature of the body. */
 const MARK = /\$?\{?\b(TOKEN|JWT|HMAC)\b\}?["']?$/;
 const ADDRESS = /^(?:(?:http:\/\/)?(?:[\w.-]*|\[[\da-f:]+\])(?::(\d+))?)(\/[!-~]*)?$/i;
-const IGNORED = /^(?:-[Xxo]|--(?:request|output|max-time))$/;
+const IGNORED = /^(?:-[XxoE]|--(?:request|output|max-time|cacert|capath|cert|key|resolve|connect-to))$/;
 const BODY = /^(?:-[dF]|--(?:data[\w-]*|json|form))$/;
 
 /** Returns what is wrong with it, if it shows no request. That never repeats a part of `text`, which may have a real token. */

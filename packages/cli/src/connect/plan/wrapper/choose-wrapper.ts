@@ -2,6 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { readSecrets } from '../../../run/read-options.ts';
+import { usesServerKey } from '../../find/tls/server-key.ts';
 import type { Connection } from '../../records/connection.ts';
 import { readWrapperFlag } from '../../records/earlier-options.ts';
 import type { ListLine } from '../list-lines.ts';
@@ -45,7 +46,10 @@ export function chooseWrapper(choice: Choice): string | undefined {
 
 function findFlag({ options }: Choice): Need | undefined {
   const isIdle = options.drainTimeout !== undefined && (options.listen ?? options.hold ?? options.drain) === undefined;
-  const [, flag = isIdle ? '--drain-timeout' : undefined] = Object.entries(FLAGS).find(([key]) => key in options) ?? [];
+  const given = usesServerKey(options) ? undefined : Object.entries(FLAGS).find(([key]) => key in options);
+  const [, flag = isIdle ? '--drain-timeout' : undefined] = given ?? [];
+  if (flag === '--tls-cert')
+    return { reason: `${flag} needs one`, remedy: 'For a server that terminates TLS itself, give only --tls-key.' };
   return flag && { reason: `${flag} needs one`, remedy: `Without ${flag}, the unit stays as it is.` };
 }
 

@@ -1,0 +1,107 @@
+/** Plans TLS for the ports of a front whose server terminates TLS itself, or refuses that server. Changes nothing. */
+
+import type { KeyObject } from 'node:crypto';
+import { resolve } from 'node:path';
+import { RollcallError } from '@rollcall/core/errors';
+import { formatFix } from '@rollcall/core/internal/fixes';
+import type { FrontPlan } from '@rollcall/run/internal/fronts';
+import { usageError } from '../../usage-error.ts';
+import type { Context } from '../../verb.ts';
+import { type ConfigWords, readConfigWords } from '../find/tls/config-words.ts';
+import { readKey } from '../find/tls/server-key.ts';
+import { type Survey, surveyTls } from '../find/tls/survey-tls.ts';
+import { listHosts } from './guard-tls.ts';
+import type { UnitSurvey } from './plan-places.ts';
+
+type FrontPort = FrontPlan['ports'][number];
+type Subject = Pick<UnitSurvey, 'unit' | 'files'>;
+type Obstacle = Exclude<Survey, { kind: 'usable' }>;
+
+/**
+ * Resolves to the plan with the server's key, and with `tls` at each port that answers a handshake.
+ * Throws `unit_client_certificates`, `unit_tls_unsupported`, `run_tls_unusable`, or `usage` if no port has TLS.
+ */
+export async function withServerTls(
+  context: Context,
+  subject: Subject,
+  { from, to }: { readonly from: FrontPlan | undefined; readonly to: FrontPlan },
+  keyFile: string,
+): Promise<FrontPlan> {
+  const tlsKey = resolve(keyFile);
+  const key = await readKey(context, tlsKey);
+  if (key === undefined) throw keyError(`${tlsKey} contains no private key in PEM without a passphrase`);
+  const paths = subject.files.map(({ path }) => path);
+  const words = await readConfigWords(context, subject.unit, paths);
+  const ports: FrontPort[] = [];
+  for (const port of to.ports) {
+    const survey = await surveyPort(context, subject, port, words);
+    const known = from?.ports.find((one) => one.port === port.port)?.tls;
+    // The server is stopped, or its present front lacks the key. The proof of the new front then decides.
+    const isHidden = known !== undefined && (survey === undefined || survey.kind === 'no_handshake');
+    ports.push({ ...port, tls: isHidden ? known : survey && toTls(subject, port.port, survey, key) });
+  }
+  if (ports.every(({ tls }) => tls === undefined))
+    throw usageError(
+      `--tls-key alone is for a server that terminates TLS itself, and ${subject.unit.id} answers no TLS handshake`,
+      from?.check === undefined
+        ? 'Leave it out. To let Rollcall add TLS to a plain server, also give --tls-cert.'
+        : `Its present front may hide the server. Remove that first: \`${formatFix({ command: 'service remove', args: [subject.unit.id] })}\`.`,
+    );
+  return { ...to, ports, tlsKey };
+}
+
+/** Resolves to `undefined` for a port without TLS. */
+export async function surveyPort(
+  { io: { machine } }: Context,
+  { unit }: Pick<Subject, 'unit'>,
+  { address, port }: Pick<FrontPort, 'address' | 'port'>,
+  words: ConfigWords,
+): Promise<Survey | undefined> {
+  const listeners = await machine.inspectPort(unit.properties['ControlGroup'] ?? '', port);
+  if (!listeners.some(({ isOwn }) => isOwn)) return undefined;
+  const hosts = [...new Set([address, ...listHosts(listeners, machine.ownAddresses())])];
+  const speaksTls = await Promise.all(hosts.map((host) => machine.speaksTls({ host, port })));
+  if (!speaksTls.includes(true)) return undefined;
+  const asked = hosts.filter((host, at) => host === address || speaksTls[at]);
+  return surveyTls((host, offer) => machine.askHandshake({ host, port }, offer), asked, words);
+}
+
+function toTls(subject: Subject, port: number, survey: Survey, key: KeyObject): FrontPort['tls'] {
+  if (survey.kind !== 'usable') throw obstacleError(subject, port, survey);
+  if (!survey.certificate.checkPrivateKey(key))
+    throw keyError(`the key does not belong to the certificate that ${subject.unit.id} presents at port ${port}`);
+  return { name: survey.name };
+}
+
+/** Returns the refusal of a front for a TLS port. */
+export function obstacleError(subject: Subject, port: number, obstacle: Obstacle): RollcallError {
+  const at = `at port ${port}, ${subject.unit.id}`;
+  if (obstacle.kind === 'client_certificate')
+    return new RollcallError('unit_client_certificates', {
+      cause: `${at} asks ${obstacle.callers} for a certificate`,
+      hint: adviseCutover(subject),
+    });
+  return unsupportedError(
+    subject,
+    obstacle.kind === 'no_handshake'
+      ? `${at} completes no handshake with TLS 1.2 or 1.3 at its first address`
+      : `${at} has a certificate with another key for ${obstacle.callers}`,
+  );
+}
+
+export function unsupportedError(subject: Subject, cause: string): RollcallError {
+  return new RollcallError('unit_tls_unsupported', { cause, hint: adviseCutover(subject) });
+}
+
+function adviseCutover({ unit, files }: Subject): string {
+  const [secret = 'NAME'] = files.flatMap(({ secrets }) => secrets);
+  const connect = formatFix({ command: 'service connect', args: [unit.id, ...files.map(({ path }) => path)] });
+  const policy = formatFix({ command: 'secret policy', args: [secret, '--switch', 'together'] });
+  return `Use a coordinated cutover instead. Run \`${connect}\` on a terminal, or with --check in a script. Then run \`${policy}\` on the hub.`;
+}
+
+function keyError(cause: string): RollcallError {
+  const hint =
+    "Set --tls-key to the key file in the server's configuration. If that is newer than the server's certificate, reload the server first.";
+  return new RollcallError('run_tls_unusable', { cause, hint });
+}
