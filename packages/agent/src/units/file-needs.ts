@@ -1,7 +1,7 @@
 /** What the connected units need of one managed file. The files of a login whose user stands apart change together. */
 import { namesUser } from '@rollcall/core/internal/managed-files';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
-import { isReplacingRun, isStoppedByEngine, requestedOf } from '@rollcall/restarts/internal/engine';
+import { isStoppedByEngine, requestedOf } from '@rollcall/restarts/internal/engine';
 import type { ByFile, UnitFacts, UnitMemory } from '@rollcall/restarts/internal/units';
 import type { UnitNeeds } from '../managed-files/plan-file.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
@@ -34,7 +34,7 @@ export function needsOf(file: Named, managed: readonly Managed[], units: readonl
   const readers = all.flatMap(readersOf);
   const isRestarting = ({ memory }: Unit): boolean => requestedOf(memory.state) !== undefined;
   const maySaveFile = ({ memory: { state } }: Unit): boolean =>
-    requestedOf(state) !== undefined && (isStoppedByEngine(state) || isReplacingRun(requestedOf(state)));
+    requestedOf(state) !== undefined && (isStoppedByEngine(state) || requestedOf(state)?.name === 'restarting');
   return {
     awaits: first?.inFile && first.name !== file.name ? [first.inFile.holding] : awaited,
     isRunning: readers.some(

@@ -25,7 +25,7 @@ export type Step<Versions> =
   | ({ readonly name: 'writing'; readonly program: 'stopped' } & Requested)
   /** The program reloads. `readyAtMs` is when it showed that it has loaded `written`. */
   | ({ readonly name: 'reloading'; readonly written: Versions; readonly readyAtMs?: number | undefined } & Requested)
-  /** The supervisor is replacing the run, and no new run exists yet. */
+  /** The supervisor is replacing the run, and the health test of the new run has not begun. */
   | ({ readonly name: 'restarting'; readonly written: Versions; readonly request: StartRequest } & Requested)
   /** The new run `to` is in its health test. */
   | ({
@@ -139,13 +139,6 @@ export function isStoppedByEngine<Versions>(state: RestartState<Versions>): bool
   const step = stepOf(state);
   if (step === undefined) return false;
   return step.name === 'draining' || step.name === 'stopping' || ('program' in step && step.program !== 'serving');
-}
-
-/** Returns whether a restart has been requested, and its new run has not been ready yet. */
-export function isReplacingRun<Versions>(
-  step: Step<Versions> | undefined,
-): step is Extract<Step<Versions>, { readonly name: 'restarting' | 'verifying' }> {
-  return step?.name === 'restarting' || (step?.name === 'verifying' && step.readyAtMs === undefined);
 }
 
 /** Returns the state without its attempt if that has not affected the program yet. Returns any other state unchanged. */

@@ -154,6 +154,31 @@ describe('a program that saves its configuration when it stops', () => {
     expect(host.memory.traits).toEqual([]);
   });
 
+  it('is not confused with a tool that reverts the file during a slow start', () => {
+    const host = hostWith({ startMs: 20_000 });
+    expect(host.pass(10, { wanted: 2 })).toBe('write 2,try-restart');
+    host.onDisk = 1;
+    expect([host.pass(20), host.memory.state.name, host.memory.traits]).toEqual(['write 2', 'verifying', []]);
+    // The program may have read the reverted file, so another attempt follows the health test.
+    expect([host.pass(60), host.memory.state.name]).toEqual(['try-restart', 'idle']);
+  });
+
+  it('finishes a slow start before its second restart', () => {
+    const host = hostWith({ savesAtStop: true, startMs: 40_000 });
+    expect([host.pass(40, { wanted: 2 }), host.memory.traits]).toEqual([
+      'write 2,try-restart,write 2',
+      ['savesAtStop'],
+    ]);
+    expect([host.pass(70), host.loaded, host.memory.state.name]).toEqual(['stop,write 2,start', 2, 'idle']);
+  });
+
+  it('fails its restart if that slow start fails', () => {
+    const host = hostWith({ savesAtStop: true, startMs: 40_000 });
+    host.pass(10, { wanted: 2 });
+    host.app.state = 'failed';
+    expect([host.pass(5), host.cause]).toEqual(['write 1,restart', 'with version 2, it exited with status 1']);
+  });
+
   it('is rolled back in the same way', () => {
     const host = hostWith({ savesAtStop: true, failsWith: 3 });
     host.pass(60, { wanted: 2 });

@@ -4,7 +4,7 @@
  */
 import { advance, begin } from '../engine/advance.ts';
 import type { Outcome, Transition } from '../engine/goal.ts';
-import { expectedFrom, findMissingActivity } from '../engine/health.ts';
+import { expectedFrom, findMissingActivity, isNewRun } from '../engine/health.ts';
 import { hasProcess } from '../engine/observation.ts';
 import {
   type Baseline,
@@ -12,7 +12,6 @@ import {
   cancel,
   failureOf,
   isActive,
-  isReplacingRun,
   type Method,
   type Request,
   stepOf,
@@ -147,26 +146,32 @@ function chooseMethod({ traits }: UnitMemory, { drains }: UnitInput): Method {
   return drains || traits.includes('ignoresReload') ? 'restart' : 'reload';
 }
 
-/** If the old run has overwritten a file when it stopped, the new run may have read the old version. The attempt then starts over. */
+/**
+ * Runs the engine for an attempt in progress. If the old run has overwritten a file when it stopped, the new run may have read
+ * the old version, and the attempt starts over. That overwrite precedes the new run, so the first observation of that run shows it.
+ * The step remains `restarting` until the files are known to be intact. Any later change comes from another tool.
+ */
 function continueAttempt(memory: UnitMemory, input: UnitInput): UnitStep {
   const { state } = memory;
   const { facts, files } = input;
   const step = stepOf(state);
-  const isNewRunUp = facts.state === 'running' && !facts.isQueued;
   const isFirstRestart = isActive(state) && state.attempt.method !== 'stopFirst';
-  if (!isFirstRestart || !isNewRunUp || !isReplacingRun(step)) return runEngine(memory, input);
-  const isRepaired = ({ name, holding, writes }: UnitFile): boolean => {
+  if (!isFirstRestart || step?.name !== 'restarting' || !isNewRun(step.from, input)) return runEngine(memory, input);
+  const repaired = files.filter(({ name, holding, writes }) => {
     const written = step.written[name];
     return written?.holding === holding && writes !== undefined && writes !== (written.writes ?? writes);
-  };
-  const repaired = files.filter(isRepaired);
-  if (repaired.length === 0) {
-    const mayNeedRepair = files.some(({ isOnDisk, isStuck }) => isOnDisk === false && !isStuck);
-    const waitsForRepair = mayNeedRepair && facts.runningForMs < WRITTEN_WITHIN_MS;
-    return waitsForRepair ? { memory } : runEngine(memory, input);
+  });
+  const learned = withTrait(memory, repaired.length > 0 ? 'savesAtStop' : undefined);
+  const mayNeedRepair = ({ isOnDisk, writes, isStuck }: UnitFile): boolean =>
+    !isStuck && (isOnDisk === false || writes === undefined);
+  const waitsForRepair = repaired.length === 0 && files.some(mayNeedRepair) && facts.runningForMs < WRITTEN_WITHIN_MS;
+  if (!waitsForRepair && repaired.every((file) => hasLoaded(memory, file))) return runEngine(learned, input);
+  if (facts.state !== 'running' || facts.isQueued) {
+    // A start is not interrupted, but the engine must notice if it fails.
+    const next = runEngine(learned, input);
+    return stepOf(next.memory.state)?.name === 'verifying' ? { memory: learned } : next;
   }
-  const learned = withTrait(memory, 'savesAtStop');
-  if (repaired.every((file) => hasLoaded(memory, file))) return runEngine(learned, input);
+  if (waitsForRepair) return { memory };
   const again = withMethod(withStep(state, { name: 'holding', program: 'drained' }), 'stopFirst');
   return { memory: { ...learned, state: again } };
 }

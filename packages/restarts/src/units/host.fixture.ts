@@ -39,6 +39,8 @@ export class Host {
   /** The units run, but do not listen. */
   hangs = false;
   savesAtStop = false;
+  /** How long systemd reports the program as starting. */
+  startMs = 0;
   drain: CommandResult | undefined;
   check: ((version: number) => CommandResult) | undefined;
   /** The agent is killed once after it has stored this step, before it acts. */
@@ -63,6 +65,7 @@ export class Host {
   }
 
   #step(): void {
+    if (this.app.state === 'starting' && this.nowMs - this.app.startedAtMs >= this.startMs) this.app.state = 'running';
     const front = this.isProxyBusy && isActive(this.memory.state) ? {} : undefined;
     const { memory, awaits, request } = followUnit(this.memory, {
       ...this.#observe(this.app),
@@ -102,6 +105,7 @@ export class Host {
     if (this.app.state !== 'running') {
       this.loaded = this.onDisk;
       this.#start(this.app, this.loaded === this.failsWith);
+      if (this.startMs > 0 && this.loaded !== this.failsWith) this.app.state = 'starting';
     }
     if (this.refuses === 'proxy') return;
     const isInGroup = request !== 'try-restart' && baselineOf(this.memory.state)?.tied?.['proxy.service'] !== undefined;
