@@ -26,17 +26,23 @@ export interface Group {
 /**
  * Resolves to the running units that are tied to `unit`, and to those of `earlier` that a failed restart has left down.
  * A member that is inactive although `unit` runs has been stopped or reset by an operator, and leaves the group.
+ * Resolves to `undefined` if systemd does not answer.
  */
-export async function findGroup(ports: Ports, unit: string, earlier: readonly string[]): Promise<Group> {
+export async function findGroup(ports: Ports, unit: string, earlier: readonly string[]): Promise<Group | undefined> {
   const own = await show(ports, unit);
   const tied = own && (await findTiedUnits({ show: (other) => show(ports, other) }, unit, own, earlier));
-  if (own === undefined || tied === undefined) return { units: earlier };
+  if (own === undefined || tied === undefined) return undefined;
   if (own['ActiveState'] !== 'active') return { units: [...tied.keys()] };
   const states = [...tied].map(([name, shown]) => ({ name, state: factsOf(shown, 0, 0).state }));
   return {
     units: states.filter(({ state }) => state !== 'inactive').map(({ name }) => name),
     failed: states.find(({ state }) => state === 'failed')?.name,
   };
+}
+
+/** Returns the cause for not restarting a unit whose group is unknown. A tied unit could otherwise stay down unnoticed. */
+export function describeUnknownGroup(unit: string): string {
+  return `restart_unit: ${unit} was not restarted, because systemctl cannot show the units that are tied to it`;
 }
 
 /**

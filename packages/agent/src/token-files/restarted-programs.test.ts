@@ -167,6 +167,32 @@ it('reports a unit as failed from its exit until a retry has stayed up', async (
   expect(programs()[0]).not.toHaveProperty('cause');
 });
 
+/** systemd answers every question except the one for the units that are tied to `web`. */
+async function startWithUnknownGroup(): Promise<Running> {
+  processes.output = () => 'Type=oneshot\nActiveState=inactive\n';
+  processes.outcome = () => (processes.ran.at(-1)?.includes('RequiredBy') ? { kind: 'timed_out' } : succeeded);
+  const running = await startWaiting(file('a', unit()));
+  grant(running);
+  await untilPrograms({ state: 'failed', cause: expect.stringContaining('cannot show the units that are tied') });
+  return running;
+}
+
+it('does not restart a unit until systemd lists the units that are tied to it', async () => {
+  const running = await startWithUnknownGroup();
+  expect(restarts()).toBe(0);
+  processes.outcome = () => succeeded;
+  await running.nextMinute();
+  await running.until('a', { state: 'reloaded' });
+  expect(restarts()).toBe(1);
+});
+
+it('restarts a unit at a deadline although systemd does not list the units that are tied to it', async () => {
+  const running = await startWithUnknownGroup();
+  running.tokenFiles.mayRestart(['a'], ['a'], []);
+  await running.until('a', { state: 'reloaded' });
+  expect(restarts()).toBe(1);
+});
+
 const FINISHED = 'Type=simple\nActiveState=inactive\nExecMainCode=1\nExecMainStatus=0\n';
 
 it('runs a job without Type=oneshot once for each change', async () => {

@@ -4,7 +4,7 @@ import type { Clock, Log } from '@rollcall/core/ports';
 import { isIdentity, type TokenFileReload } from '@rollcall/protocol';
 import { URGENT_DRAIN_MS } from '@rollcall/restarts/internal/engine';
 import { drainProgram, type Failure, failureOf, type ReloadPorts, reloadProgram } from './reload-program.ts';
-import { findGroup, startGroup } from './restart-group.ts';
+import { describeUnknownGroup, findGroup, startGroup } from './restart-group.ts';
 import { explainFailedStart, findStopped, restartUnit, runsDaemon } from './restart-unit.ts';
 import type { DaemonRecord } from './stopped-daemons.ts';
 import type { Memory } from './token-file-memory.ts';
@@ -107,6 +107,7 @@ async function writeFiles(files: readonly Memory[]): Promise<void> {
 /**
  * Resolves to a function that restarts the unit and tests its health. A unit may be a job only if the agent knows that it
  * has stopped no daemon. Resolves to a failure if the unit already runs with these versions, and only a tied unit is down.
+ * Also resolves to a failure if systemd does not list the tied units. Neither case delays a deadline.
  */
 async function prepareRestart(
   ports: RunReloadPorts & { readonly daemonOf: (unit: string) => DaemonRecord },
@@ -117,7 +118,10 @@ async function prepareRestart(
   const record = ports.daemonOf(unit);
   await record.refresh();
   const { mustStayUp, group: earlier } = record.get();
-  const { units: tied, failed } = await findGroup(ports, unit, earlier?.units ?? []);
+  const group = await findGroup(ports, unit, earlier?.units ?? []);
+  if (group === undefined && !isUrgent())
+    return { problem: 'token_file_reload_failed', cause: describeUnknownGroup(unit) };
+  const { units: tied, failed } = group ?? { units: earlier?.units ?? [] };
   const versions = hash('sha256', files.map(({ loop, config }) => loop.destination.storedVersion(config)).join('\n'));
   if (failed !== undefined && versions === earlier?.versions && !isUrgent()) {
     await startGroup(ports, tied);

@@ -2,7 +2,7 @@
 
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { failureOf, reloadProgram } from '../../token-files/reload-program.ts';
-import { findGroup } from '../../token-files/restart-group.ts';
+import { describeUnknownGroup, findGroup } from '../../token-files/restart-group.ts';
 import { restartUnit } from '../../token-files/restart-unit.ts';
 import { systemProcesses } from '../system/system-processes.ts';
 import { systemTokenFileStorage } from '../token-files/token-file-storage.ts';
@@ -18,6 +18,7 @@ export async function restartNow(unit: string): Promise<string | undefined> {
   const file = { name: unit, path: '', reload: { by: 'unit', unit, timeoutMs: TIMEOUT_MS, restart: {} } } as const;
   const perform = (): Promise<void> =>
     reloadProgram(ports, file, { ownerId: undefined, signal: new AbortController().signal });
-  const { units: tied } = await findGroup(ports, unit, []);
+  const tied = (await findGroup(ports, unit, []))?.units;
+  if (tied === undefined) return describeUnknownGroup(unit);
   return (await restartUnit(ports, unit, { mayBeJob: false, perform, tied }).catch(failureOf))?.cause;
 }
