@@ -20,7 +20,7 @@ export interface Progress {
   readonly to?: string | undefined;
   /** Since when the new run and all tied units have been ready. */
   readonly readyAtMs?: number | undefined;
-  /** The runs of the tied units that the restart itself has stopped. */
+  /** The runs of the tied units that this restart or a failed one has stopped. A stop of these runs is not an operator's. */
   readonly stoppedRuns?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -134,7 +134,7 @@ function testTiedUnits(progress: Progress, expected: Expected, observation: Obse
  * A tied unit passes with any run, because systemd may have had no reason to restart it. It also passes if an operator has
  * stopped or removed it, or if it is a task without a port that has finished.
  */
-function testTiedUnit(
+export function testTiedUnit(
   stoppedRun: string | undefined,
   expected: Activity,
   program: ProgramObservation | undefined,

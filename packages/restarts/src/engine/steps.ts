@@ -204,7 +204,7 @@ function verify<Versions>(
   { attempt, observation, goal }: Context<Versions>,
 ): StepResult<Versions> {
   const { from, tiedFrom, askedAtMs, written } = step;
-  const stoppedRuns = attempt.method === 'stopFirst' ? tiedFrom : undefined;
+  const stoppedRuns = attempt.method === 'stopFirst' || attempt.failure !== undefined ? tiedFrom : undefined;
   const health = testHealth({ ...step, stoppedRuns }, attempt.baseline, observation, goal.timings);
   if (health.is === 'stopped')
     return isStartRefused(step, observation) ? { is: 'failed', of: 'start', cause: NOT_STARTED } : health;

@@ -68,6 +68,39 @@ describe('a tied unit', () => {
     expect([host.pass(600, { wanted: 1 }), host.memory.state.name]).toEqual(['', 'idle']);
   });
 
+  it("stays in the group if systemd refuses its start after the agent's own reset", () => {
+    const host = hostWith({ isProxyBroken: true }).withProxy();
+    host.pass(40, { wanted: 2 });
+    host.refuses = 'proxy';
+    expect([host.pass(200), host.proxy?.state, host.memory.state.name]).toEqual(['start', 'inactive', 'failed']);
+    Object.assign(host, { refuses: undefined, isProxyBroken: false });
+    host.pass(300);
+    expect([host.loaded, host.proxy?.state, host.memory.state.name]).toEqual([2, 'running', 'idle']);
+  });
+
+  it.each([
+    [false, 'failed'],
+    [true, 'idle'],
+  ])('leaves the group by exiting with 0 after a retry only if it can be a task: %s', (areTasks, state) => {
+    const host = hostWith({ areTasks, isProxyBroken: true }).withProxy();
+    host.pass(55, { wanted: 2 });
+    host.isProxyBroken = false;
+    expect(host.pass(12)).toBe('start');
+    Object.assign(host.proxy ?? {}, { state: 'inactive' });
+    host.pass(100);
+    expect(host.memory.state.name).toBe(state);
+  });
+
+  it('fails a retry if systemd has stopped it with its crashed unit, and refuses to start it again', () => {
+    const host = hostWith().withProxy();
+    host.pass(4, { wanted: 2, accepted: [2] });
+    Object.assign(host.app, { state: 'failed' });
+    Object.assign(host.proxy ?? {}, { state: 'inactive', wasStopped: true });
+    host.refuses = 'proxy';
+    host.pass(100);
+    expect([host.app.state, host.cause]).toEqual(['running', expect.stringContaining('could not be started again')]);
+  });
+
   it('is started after its unit has been repaired, if systemd had stopped it with that unit', () => {
     const host = hostWith().withProxy();
     host.pass(4, { wanted: 2, accepted: [2] });

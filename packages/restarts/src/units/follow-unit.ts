@@ -21,7 +21,7 @@ import {
 import { WRITTEN_WITHIN_MS } from '../engine/steps.ts';
 import { RETRY_MS, retryDelayMs } from '../engine/timings.ts';
 import { hasRecovered, trackFailure } from './track-failure.ts';
-import { listTiedUnitsDown, trackGroup, withRunningUnits } from './track-group.ts';
+import { listTiedUnitsDown, recordReset, trackGroup, withRunningUnits } from './track-group.ts';
 import { trackRun } from './track-run.ts';
 import type { UnitFile } from './unit-facts.ts';
 import { goalOf, neededHoldings, targetOf } from './unit-goal.ts';
@@ -118,7 +118,7 @@ function startTiedUnits(memory: UnitMemory, { facts, nowMs }: UnitInput): UnitSt
   if (facts.state !== 'running' || facts.isQueued || nowMs < state.failure.retryAtMs) return { memory };
   const count = state.failure.count + 1;
   const failure = { ...state.failure, count, retryAtMs: nowMs + retryDelayMs(count) };
-  return { memory: { ...memory, state: { ...state, failure } }, request: 'start' };
+  return { memory: { ...recordReset(memory), state: { ...state, failure } }, request: 'start' };
 }
 
 /** A stopped container would otherwise start with the old version later. It serves nobody, so it needs no slot. */

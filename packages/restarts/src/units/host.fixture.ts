@@ -93,6 +93,8 @@ export class Host {
 
   #perform(request: string): void {
     this.events.push(request);
+    // The driver runs `systemctl reset-failed` before each request.
+    if (this.proxy?.state === 'failed') this.proxy.state = 'inactive';
     const wasRunning = this.app.state === 'running';
     const wasProxyRunning = this.proxy?.state === 'running';
     if (request === 'try-restart' && !wasRunning) return;

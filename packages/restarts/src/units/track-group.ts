@@ -1,5 +1,5 @@
 /** Keeps the tied units of a baseline current while a restart waits or has failed, which can last for hours. */
-import { expectedFrom, findMissingActivity } from '../engine/health.ts';
+import { expectedFrom, findMissingActivity, testTiedUnit } from '../engine/health.ts';
 import { type Activity, NO_ACTIVITY, type ProgramObservation, type Status } from '../engine/observation.ts';
 import { type Baseline, baselineOf, isActive, requestedOf } from '../engine/state.ts';
 import { unitTimings } from '../engine/timings.ts';
@@ -23,7 +23,7 @@ export function trackGroup(memory: UnitMemory, input: UnitInput): UnitMemory {
     return { ...next, state: { ...state, attempt } as UnitState };
   }
   if (state.name !== 'failed' || baseline.tied === undefined) return next;
-  const kept = Object.entries(baseline.tied).filter(([unit]) => !isGivenUp(unit, memory, input));
+  const kept = Object.entries(baseline.tied).filter(([unit, expected]) => !isGivenUp(unit, expected, memory, input));
   const failed = { ...state, baseline: { ...baseline, tied: Object.fromEntries(kept) } };
   const isRepaired = listTiedUnitsDown(memory).length > 0 && listTiedUnitsDown({ ...next, state: failed }).length === 0;
   // The main unit may need no restart at all, which shows once it has stayed up.
@@ -42,6 +42,14 @@ export function listTiedUnitsDown({ state, tiedStates }: UnitMemory): string[] {
   return Object.keys(baselineOf(state)?.tied ?? {}).filter((unit) => tiedStates?.[unit] !== 'running');
 }
 
+/** Returns the memory for a request to start the group. The driver resets failed units first, which must not count as an operator's reset. */
+export function recordReset(memory: UnitMemory): UnitMemory {
+  const states = Object.entries(memory.tiedStates ?? {}).map(
+    ([unit, state]) => [unit, state === 'failed' ? 'inactive' : state] as const,
+  );
+  return { ...memory, tiedStates: Object.fromEntries(states) };
+}
+
 /** A unit counts as starting until it listens and has stayed up, so that one that keeps crashing never looks repaired. */
 function stateOf(
   { facts, activity }: ProgramObservation,
@@ -54,14 +62,18 @@ function stateOf(
 }
 
 /**
- * Returns whether an operator has stopped, reset, masked or deleted a tied unit since the last observation. The journal
- * cannot tell: systemd records no stop of a failed unit, and itself stops a unit with `BindsTo` when the main unit exits.
+ * Returns whether an operator has stopped, reset, masked or deleted a tied unit since the last observation, or whether it is a
+ * task that has finished. The journal alone cannot tell: systemd records no stop of a failed unit, and itself stops a unit with
+ * `BindsTo` when the main unit exits.
  */
-function isGivenUp(unit: string, { tiedStates, run }: UnitMemory, { tied, facts: main }: UnitInput): boolean {
-  const facts = tied?.[unit]?.facts;
-  if (facts === undefined) return true;
+function isGivenUp(unit: string, expected: Activity, { tiedStates, run }: UnitMemory, input: UnitInput): boolean {
+  const { tied, facts: main, startTimeoutMs } = input;
+  const program = tied?.[unit];
+  if (program === undefined) return true;
   const last = tiedStates?.[unit] ?? 'inactive';
-  if (facts.state !== 'inactive' || facts.isQueued || last === 'inactive') return false;
+  if (program.facts.state !== 'inactive' || program.facts.isQueued || last === 'inactive') return false;
+  if (last === 'failed') return true;
   const isMainSteady = run?.hasStayedUp === true && main.state === 'running' && !main.isQueued;
-  return last === 'failed' || isMainSteady;
+  // A daemon that exits with status 0 is inactive too.
+  return isMainSteady && testTiedUnit(undefined, expected, program, unitTimings(startTimeoutMs)).is === 'stopped';
 }
