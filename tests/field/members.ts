@@ -11,6 +11,7 @@ import { influxdb } from './influxdb/member.ts';
 import { jupyter } from './jupyter/member.ts';
 import { meilisearch } from './meilisearch/member.ts';
 import { nodeExporter } from './node-exporter/member.ts';
+import { protocols } from './protocols/member.ts';
 import { serf } from './serf/member.ts';
 import { sessions } from './sessions/member.ts';
 import { stock } from './stock/member.ts';
@@ -22,6 +23,7 @@ export const members: ReadonlyMap<string, Member> = new Map([
   ['django', django],
   ['host-daemon', hostDaemon],
   ['token-list', tokenList],
+  ['protocols', protocols],
   ['adopt', adopt],
   ['compose', compose],
   ['sessions', sessions],

@@ -44,6 +44,7 @@ const steps: Readonly<Record<string, string>> = {
   hub_not_probed: 'be tested',
   listener_not_probed: 'be tested',
   service_not_probed: 'be tested',
+  set_command_pending: 'run its set command',
 };
 
 function periodOf(code: string): string | undefined {
@@ -60,6 +61,10 @@ function stepOfPods(problem: string | undefined, place = ''): string | undefined
 /** One sentence for everything that needs only time, and one for a wait that only an operator knows to be needless. */
 export function describeWaiting(waiting: readonly Row[], nowMs: number): string {
   const job = waiting.find(({ problem }) => problem === 'run_process_running');
+  const cutover = waiting.find(({ code }) => code === 'cutover_pending');
+  const rest = waiting.filter((one) => one !== cutover);
+  if (cutover !== undefined)
+    return `The cutover ${printable(cutover.place ?? '')}.${rest.length === 0 ? '' : ` ${describeWaiting(rest, nowMs)}`}`;
   const groups = Map.groupBy(waiting, ({ code, problem, place }) =>
     job !== undefined && problem === job.problem
       ? `end a program (${printable(job.place ?? '')}; a daemon needs \`rollcall run --restart\`)`

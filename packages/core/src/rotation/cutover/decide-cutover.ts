@@ -166,7 +166,10 @@ function awaitPrograms(
   const unloaded = findUnloaded(rotation, participants);
   // A host that has confirmed the order finishes it by itself. One that has not may still run with the old version.
   const mayStillReconnect = hubUptimeMs < RECONNECTS_WITHIN_MS && hubUptimeMs < nowMs - cutover.sinceMs;
-  const missed = unconfirmed.find((one) => needsFix(one) && !(one.code === 'host_offline' && mayStillReconnect));
+  const withoutFiles = new Set(participants.filter(({ tokenFiles }) => tokenFiles?.length === 0).map(({ id }) => id));
+  const isMissed = (one: Blocker): boolean =>
+    needsFix(one) && !withoutFiles.has(one.who) && !(one.code === 'host_offline' && mayStillReconnect);
+  const missed = unconfirmed.find(isMissed);
   const failure = missed ?? unloaded.find(isFaultOfFile);
   if (unconfirmed.length > 0 || failure !== undefined) return failOrWait(facts, failure, [...unconfirmed, ...unloaded]);
   const { confirmedAfterMs } = step;
