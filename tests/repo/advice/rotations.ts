@@ -45,7 +45,14 @@ const wait: Entry = { nothingToDo: 'Wait.' };
 const look: Entry = { nothingToDo: 'The advice only says where to look for the cause.' };
 const checkYourself: Entry = { nothingToDo: 'Check it yourself. The item stays listed.' };
 
+const inCutover = testsIn('packages/hub/src/operations/rotate/cutover.test.ts', false);
+const cutoverFixed = inCutover('stops in accept with %s, and continues once that is fixed');
+
 export const rotations: Ledger = {
+  cutover_pending: wait,
+  cutover_drains: cutoverFixed,
+  cutover_start_untestable: cutoverFixed,
+  set_command_pending: wait,
   host_not_joined: [atHub('host_not_joined: the agent starts'), wholeRotation],
   host_suspended: [wholeRotation, atHub('host_suspended: %s')],
   host_key_missing: atHub('host_key_missing: the host rejoins'),
