@@ -1,11 +1,11 @@
 /** Formats a rotation's progress, blockers and next step. */
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
-import { formatInterruption } from '@rollcall/core/internal/cutover';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import type { OldValue } from '@rollcall/core/internal/old-values';
+import { formatInterruption } from '@rollcall/core/internal/plan-wording';
 import { AUTHORITY, isRehearsal, type Phase, phases } from '@rollcall/core/rotation';
 import {
   countOf,

@@ -2,4 +2,4 @@
 export * from '../rotation/cutover/cutover.ts';
 export * from '../rotation/cutover/decide-cutover.ts';
 export { findObstacles, findSlowestRestartMs, listSetters } from '../rotation/cutover/requirements.ts';
-export * from '../wording/cutover.ts';
+export { cutoverActivities, describeCutoverFailure } from '../wording/cutover.ts';

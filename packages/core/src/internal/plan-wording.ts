@@ -1,3 +1,4 @@
+export { formatInterruption } from '../wording/cutover.ts';
 export { REVOKED_JWTS } from '../wording/jwt.ts';
 export * from '../wording/plan.ts';
 export { describeTiedUnits } from '../wording/plan-restarts.ts';

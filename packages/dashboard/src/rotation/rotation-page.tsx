@@ -13,6 +13,7 @@ import { Page } from '../ui/page.tsx';
 import { Prose } from '../ui/prose.tsx';
 import { WithCharts } from '../ui/with-charts.tsx';
 import { Blockers } from './blockers.tsx';
+import { CutoverNotice } from './cutover-notice.tsx';
 import { isRunning, kindOf, newOf, oldOf, stateOf, titleOf } from './describe-rotation.ts';
 import { fewBlockers, groupsOf } from './group-blockers.ts';
 import { Issuers } from './issuers.tsx';
@@ -37,6 +38,7 @@ export function RotationPage({ id }: { readonly id: string }) {
         {(loaded) => (
           <>
             <VerificationNotice status={loaded} />
+            <CutoverNotice status={loaded} />
             <UnrevokedNotice status={loaded} />
             <LeftBehind status={loaded} />
             <div class="card">

@@ -41,6 +41,8 @@ export class Host {
   savesAtStop = false;
   /** How long systemd reports the program as starting. */
   startMs = 0;
+  /** The rotations for which the hub orders a trial restart. */
+  trials: readonly string[] | undefined;
   drain: CommandResult | undefined;
   check: ((version: number) => CommandResult) | undefined;
   /** The agent is killed once after it has stored this step, before it acts. */
@@ -71,7 +73,7 @@ export class Host {
       ...this.#observe(this.app),
       tied: this.proxy && { 'proxy.service': { ...this.#observe(this.proxy), front } },
       files: [{ ...this.file, isOnDisk: this.onDisk === this.file.holding }],
-      ...{ hasTurn: true, peers: [], nowMs: this.nowMs, startTimeoutMs: 30_000 },
+      ...{ hasTurn: true, trials: this.trials, peers: [], nowMs: this.nowMs, startTimeoutMs: 30_000 },
       ...{ drains: this.drain !== undefined, drain: this.drain, check: this.check?.(this.loaded) },
     });
     this.memory = memory;

@@ -86,6 +86,14 @@ it('warns of a vendor’s key, and offers no caller that would be cut off', asyn
   expect(stderr).toMatch(/requests\s+will\s+fail.*A\s+vendor.*will stop until you fix this:.*caller_unseen/s);
 });
 
+it.each([
+  ['y', [{ set: { switch: 'together' }, unset: ['batch'] }]],
+  ['', []],
+])('proposes a cutover for a server with one version, and stores the answer %j', async (typed, changes) => {
+  const run = await start(planOf([item('one_version', 'web-1/app-check')]), [typed]);
+  expect([run.stderr.includes('Use a cutover'), changesOf(run)]).toEqual([true, changes]);
+});
+
 it('names what needs a fix, without a question', async () => {
   const { stderr } = await start(planOf([item('list_missing', 'web-1/app')]), []);
   expect([stderr.includes('api will stop until you fix this:'), stderr.includes('[y/N]')]).toEqual([true, false]);
