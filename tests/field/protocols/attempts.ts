@@ -20,21 +20,29 @@ export async function attemptDuring(
   { name, script }: { readonly name: string; readonly script: string },
   work: () => Promise<unknown>,
 ): Promise<Attempts> {
-  const [unit, log] = [`attempts-${name}`, `/root/attempts-${name}.log`];
-  host.write(log, '');
+  const base = `/root/attempts-${name}`;
+  host.write(`${base}.log`, '');
   host.write(
-    `/root/${unit}`,
-    `for _ in $(seq ${MAX_ATTEMPTS}); do (${script}) > /dev/null 2>&1; echo "$? $EPOCHREALTIME" >> ${log}; sleep ${PAUSE_SECONDS}; done`,
+    base,
+    `for _ in $(seq ${MAX_ATTEMPTS}); do
+      test -e ${base}.stop && break
+      (${script}) > /dev/null 2>&1; echo "$? $EPOCHREALTIME" >> ${base}.log; sleep ${PAUSE_SECONDS}
+    done; rm -f ${base}.stop`,
   );
-  const read = (): string[] => host.read(log).split('\n').slice(0, -1);
+  const read = (): string[] => host.read(`${base}.log`).split('\n').slice(0, -1);
   const untilSuccess = (): Promise<unknown> => site.until(`${name} works`, () => read().at(-1)?.startsWith('0 '));
-  await host.run(`systemd-run --quiet --unit ${unit} bash /root/${unit}`);
-  await untilSuccess();
-  await work();
-  await sleep(MARGIN_MS);
-  await untilSuccess();
+  // In a unit, the search would take the loop for a daemon that keeps the old value.
+  const looping = host.run(`bash ${base}`);
+  try {
+    await untilSuccess();
+    await work();
+    await sleep(MARGIN_MS);
+    await untilSuccess();
+  } finally {
+    host.write(`${base}.stop`, '');
+    await looping;
+  }
   const lines = read();
-  await host.run(`systemctl stop ${unit}`);
   return summarize(lines.slice(lines.findIndex((line) => line.startsWith('0 '))));
 }
 

@@ -59,16 +59,17 @@ function restartTogether(site: Site, pair: Pair, program: Program): Promise<Atte
 /** Runs the program's blocks of the recipe, and then the command for the policy that those have printed. */
 async function connect(site: Site, pair: Pair, program: Program, firstBlock: number): Promise<void> {
   const { secret, first, connects, hasFront } = program;
+  const hostsOf = (where: string): Host[] => pair.filter(({ name }) => where === 'both' || where === name);
+  const users = connects.flatMap(hostsOf);
   site.control.write('/root/value', first);
   await site.control.run(
-    `rollcall secret import ${secret} --file value --format keep --used-by server client 2>&1; rm value`,
+    `rollcall secret import ${secret} --file value --format keep --use sent --used-by ${users.map(({ name }) => name).join(' ')} 2>&1; rm value`,
   );
-  for (const host of pair) await site.eventually(host, `rollcall agent status | grep -w ${secret}`);
+  for (const host of users) await site.eventually(host, `rollcall agent status | grep -w ${secret}`);
   const outputs: string[] = [];
   for (const [at, where] of connects.entries()) {
-    const hosts = pair.filter(({ name }) => where === 'both' || where === name);
     const command = `${readRecipe(RECIPE, 'sh', firstBlock + at).trim()} --yes 2>&1`;
-    outputs.push(...(await Promise.all(hosts.map((host) => host.run(command)))));
+    outputs.push(...(await Promise.all(hostsOf(where).map((host) => host.run(command)))));
   }
   const [policy] = PROPOSED_POLICY.exec(outputs.join()) ?? [];
   if ((policy === undefined) !== (hasFront === true)) throw new Error(`Unexpected advice:\n${outputs.join('\n')}`);
