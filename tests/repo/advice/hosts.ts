@@ -205,6 +205,10 @@ export const hosts: Ledger = {
   // Managed files
   file_copy_undecided: managed('reports a new copy, and changes it only once root has approved it'),
   file_reverted: managed('is repaired and named for a day after a tool wrote back a forgotten version'),
+  set_command_failed: inFile(
+    'packages/agent/src/services/set-command.test.ts',
+    false,
+  )('is retried at once by `service check`, which reports the result'),
 
   // Stores and Kubernetes
   store_misconfigured: unreadFile,

@@ -18,6 +18,7 @@ import type { Options } from '../find/find-unit.ts';
 import type { Target } from '../find/target.ts';
 import type { Plan, Request } from './plan.ts';
 import { planChecked } from './plan-check.ts';
+import { assertNoFrontWithSetCommand } from './plan-set-command.ts';
 
 const TOKEN = '0a'.repeat(16);
 const NEXT = '1b'.repeat(16);
@@ -32,6 +33,8 @@ interface Case {
   /** The content of the file that `--secondary` specifies by default. It does not exist without this. */
   readonly second?: string;
   readonly held?: Partial<Assignment>;
+  /** The secret has an issuer. */
+  readonly isIssued?: boolean;
   readonly properties?: Readonly<Record<string, string>>;
   /** The unit has the primary as its EnvironmentFile. */
   readonly isEnvironment?: boolean;
@@ -39,7 +42,7 @@ interface Case {
   readonly request?: Partial<Request>;
 }
 
-async function writeState(directory: string, changes: Partial<Assignment> = {}): Promise<void> {
+async function writeState(directory: string, { held: changes, isIssued }: Case): Promise<void> {
   const assignment = {
     ...{ secret: 'fleet', epoch: 1, revision: 1, issuedAt: '2026-03-01T12:00:00Z' },
     ...{ send: 1, accept: [versionOf(1, TOKEN)], ...changes },
@@ -49,6 +52,7 @@ async function writeState(directory: string, changes: Partial<Assignment> = {}):
     ...{ hubKeySerial: 0, statements: new Map(), redeemed: [], certificates: new Map() },
     hostKeys: [new HostKeyPair('x25519', random(32))],
     assignments: new Map([['fleet', assignment]]),
+    ...(isIssued && { issued: ['fleet'] }),
   });
   await prepareDirectory({ files: systemFiles, directory, uid: process.getuid?.() ?? 0 });
   await createPersist(systemFiles, directory, undefined)(state);
@@ -63,7 +67,7 @@ async function createHost(given: Case = {}) {
   const stateDir = `${home}/state`;
   writeFileSync(path, given.primary ?? `${TOKEN}\n`, { mode: 0o600 });
   if (given.second !== undefined) writeFileSync(secondPath, given.second, { mode: 0o600 });
-  await writeState(stateDir, given.held);
+  await writeState(stateDir, given);
   const properties = {
     ...{ Id: 'hostd.service', LoadState: 'loaded', ActiveState: 'active', Type: 'simple', CanReload: 'yes' },
     ...(given.isEnvironment && { EnvironmentFiles: `${path} (ignore_errors=no)` }),
@@ -79,7 +83,6 @@ async function createHost(given: Case = {}) {
   const main = { file: `${home}/agent.yaml`, text: '' };
   const written = new Map<string, string>();
   const listDropIns = () => [...written].map(([file, text]) => ({ file, text }));
-  const planRestart = async () => ({ kind: 'plain', files: [] }) as unknown as Plan;
 
   async function plan(flags: Options = {}, request = given.request) {
     const setup = { stateDir, main, dropIns: listDropIns(), home, isPackaged: false, hasSystemd: true };
@@ -87,6 +90,7 @@ async function createHost(given: Case = {}) {
     const options = Object.fromEntries(all.filter(([, value]) => value !== undefined));
     const target = { unit: 'hostd.service', paths: [path], triedCheck: { isHealthOnly: false }, ...given.target };
     const context = { io } as unknown as Context;
+    const planRestart = async (request: Request) => ({ kind: 'plain', files: [], request, setup }) as unknown as Plan;
     const { kind, files, check } = await planChecked(
       context,
       setup,
@@ -276,5 +280,81 @@ describe.skipIf(existsSync('/run/systemd/system'))('the first run of the command
     const error: unknown = await tryCommand(`test "$SECRET" = ${TOKEN}`).catch((thrown: unknown) => thrown);
     expect(error).toSatisfy(refusal('usage', 'contains the secret itself'));
     expect(JSON.stringify(error)).not.toContain(TOKEN);
+  });
+});
+
+describe('a set command', () => {
+  const SET = 'set-password "$SECRET_FILE"';
+  const options = { secondary: undefined, setCommand: SET };
+  const onServer: Case = { options: { ...options, secret: ['fleet'] }, target: { paths: [] } };
+
+  it('is stored with the check of a client, whose server then accepts one value', async () => {
+    expect(await plan({ options })).toMatchObject({
+      kind: 'plain',
+      acceptsOneValue: true,
+      checks: [{ setCommand: SET }],
+    });
+    expect(await plan({})).toMatchObject({ acceptsOneValue: false });
+    expect(await plan({ options: { secondary: undefined, listen: [':80'] } })).toMatchObject({
+      acceptsOneValue: false,
+    });
+  });
+
+  it('connects only the check of a server that has the secret in no file', async () => {
+    const checks = [{ unit: 'hostd.service', tokenFiles: [], setCommand: SET }];
+    expect(await plan(onServer)).toMatchObject({ kind: 'files', tokenFiles: undefined, checks });
+    // Without a set command, the usual plan decides, and chooses the wrapper.
+    expect(await plan({ ...onServer, options: { secondary: undefined, secret: ['fleet'] } })).toMatchObject({
+      kind: 'plain',
+    });
+  });
+
+  it('stays when a later command changes the check, and is replaced without a run of the same check', async () => {
+    const { plan } = await createHost(onServer);
+    await plan();
+    expect((await plan({ check: 'false', setCommand: undefined })).checks).toMatchObject([
+      { command: 'false', setCommand: SET },
+    ]);
+    const untried = { target: { unit: 'hostd.service', paths: [] } };
+    expect((await plan({ check: 'false', setCommand: 'other' }, untried)).checks).toMatchObject([
+      { setCommand: 'other' },
+    ]);
+  });
+
+  it.each<[string, string, Case]>([
+    ['check_unsupported', 'wrong value', { target: { triedCheck: { isHealthOnly: true } } }],
+    ['check_unsupported', 'run at once', { target: { triedCheck: { isHealthOnly: false, rejectsSentVersion: true } } }],
+    ['check_unsupported', 'is a key', { held: { isKey: true } }],
+    ['check_unsupported', 'has an issuer', { isIssued: true }],
+    ['usage', 'contains the secret itself', { options: { ...options, setCommand: `set ${TOKEN}` } }],
+    ['usage', 'does not contain fleet', { primary: 'other', options: { ...options, secret: ['fleet'] } }],
+    ['usage', 'Leave out --drain', { ...onServer, options: { ...onServer.options, drain: 'true' } }],
+    ['usage', 'Name only that secret', { ...onServer, options: { ...options, secret: ['TOKEN=fleet'] } }],
+  ])('is refused with %s: %s', async (code, text, given) => {
+    await expect(plan({ options, ...given })).rejects.toSatisfy(refusal(code, text));
+    expect((await plan({ options })).checks).toHaveLength(1);
+  });
+
+  it('is refused for a server that already has a secondary', async () => {
+    const host = await createHost();
+    await host.plan();
+    await expect(host.plan(options)).rejects.toSatisfy(refusal('check_unsupported', 'with a secondary'));
+    expect(await host.plan({ secondary: undefined })).toMatchObject({ isChanged: false });
+  });
+
+  it('is refused together with a front', async () => {
+    const entry = { config: { name: 'hostd-check', secret: 'fleet', setCommand: SET } };
+    const setup = { main: { file: '/agent.yaml', text: '' }, stateDir: '/state', dropIns: [] };
+    const planWith = (flags: Options) =>
+      ({
+        kind: 'plain',
+        setup,
+        check: { entry, subject: {} },
+        request: { options: flags, target: {} },
+      }) as unknown as Plan;
+    expect(() => assertNoFrontWithSetCommand(planWith({ listen: [':80'] }))).toThrow(
+      expect.objectContaining({ code: 'check_unsupported' }),
+    );
+    expect(() => assertNoFrontWithSetCommand(planWith({ hold: [':80'] }))).not.toThrow();
   });
 });
