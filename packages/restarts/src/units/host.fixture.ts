@@ -39,6 +39,10 @@ export class Host {
   /** The units run, but do not listen. */
   hangs = false;
   savesAtStop = false;
+  /** How long systemd reports the program as starting. */
+  startMs = 0;
+  /** The rotations for which the hub orders a trial restart. */
+  trials: readonly string[] | undefined;
   drain: CommandResult | undefined;
   check: ((version: number) => CommandResult) | undefined;
   /** The agent is killed once after it has stored this step, before it acts. */
@@ -63,12 +67,13 @@ export class Host {
   }
 
   #step(): void {
+    if (this.app.state === 'starting' && this.nowMs - this.app.startedAtMs >= this.startMs) this.app.state = 'running';
     const front = this.isProxyBusy && isActive(this.memory.state) ? {} : undefined;
     const { memory, awaits, request } = followUnit(this.memory, {
       ...this.#observe(this.app),
       tied: this.proxy && { 'proxy.service': { ...this.#observe(this.proxy), front } },
       files: [{ ...this.file, isOnDisk: this.onDisk === this.file.holding }],
-      ...{ hasTurn: true, peers: [], nowMs: this.nowMs, startTimeoutMs: 30_000 },
+      ...{ hasTurn: true, trials: this.trials, peers: [], nowMs: this.nowMs, startTimeoutMs: 30_000 },
       ...{ drains: this.drain !== undefined, drain: this.drain, check: this.check?.(this.loaded) },
     });
     this.memory = memory;
@@ -90,6 +95,8 @@ export class Host {
 
   #perform(request: string): void {
     this.events.push(request);
+    // The driver runs `systemctl reset-failed` before each request.
+    if (this.proxy?.state === 'failed') this.proxy.state = 'inactive';
     const wasRunning = this.app.state === 'running';
     const wasProxyRunning = this.proxy?.state === 'running';
     if (request === 'try-restart' && !wasRunning) return;
@@ -102,6 +109,7 @@ export class Host {
     if (this.app.state !== 'running') {
       this.loaded = this.onDisk;
       this.#start(this.app, this.loaded === this.failsWith);
+      if (this.startMs > 0 && this.loaded !== this.failsWith) this.app.state = 'starting';
     }
     if (this.refuses === 'proxy') return;
     const isInGroup = request !== 'try-restart' && baselineOf(this.memory.state)?.tied?.['proxy.service'] !== undefined;

@@ -124,9 +124,9 @@ function listOtherSecrets({ subject }: CheckPlan, checked: string): string[] {
 
 /** Returns the command that repeats an operator's answers in a script, as for the other hosts of the service. */
 export function describeScriptCommand({ request: { target, options } }: Plan): string[] {
-  if (target.flags?.check === undefined) return [];
+  if ((target.flags?.check ?? target.flags?.tlsKey) === undefined) return [];
   // One server needs its set command on only one host.
-  const where = target.flags.setCommand === undefined ? 'On other hosts' : 'In a script';
+  const where = target.flags?.setCommand === undefined ? 'On other hosts' : 'In a script';
   return [`${where}, this command needs no answers:`, printable(`  ${formatFix(fixOf(target, options))} --yes`)];
 }
 
