@@ -35,7 +35,7 @@ describe.skipIf(!canBootMachines)('a server with a set command', { timeout: 600_
   const eventually = (script: string, story?: string): Promise<string> =>
     waitUntil(script, async () => (await machine.run(script)) || 'yes', {
       refusals: ['exited with'],
-      withinMs: 180_000,
+      withinMs: 120_000,
       everyMs: 1_500,
     }).catch(async (error: unknown) => {
       const log = await machine.run(`${story ?? 'true'} 2>&1 || true; journalctl -u rollcall-agent -o cat -n 30`);
@@ -88,7 +88,7 @@ describe.skipIf(!canBootMachines)('a server with a set command', { timeout: 600_
       printf 'heartbeat: 1s\\nquiet_window: 2s\\n' >> /etc/rollcall/hub.yaml
       rollcall hub init --listen 127.0.0.1:7443 --start
       rollcall host add web --token-out join-token; rollcall agent join < join-token
-      printf 'scan_paths: [/etc, /run, /var/lib/rollcall-agent]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent`);
+      printf 'scan_paths: [/etc, /run]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent`);
   }, 1_200_000);
   afterAll(async () => {
     await machine.stop();

@@ -19,7 +19,7 @@ export type Processes = ReadonlyMap<number, RunningProcess>;
 const STARTER = /^(?:(?:ba|da|z)?sh|sudo|su|runuser|flock|timeout|tini|npm.*|yarn|uv|poetry|.*\.sh|rollcall.*)$/;
 /** They start the programs of others, so restarting them is no fix. */
 const SHARED_UNIT =
-  /^(?:sshd?|crond?|anacron|atd|(?:\w+-)?getty|rc-local|cloud-\w+|pm2-\w+|docker|containerd|rollcall-\w+)[.@]/;
+  /^(?:sshd?|crond?|anacron|atd|(?:\w+-)?getty|rc-local|cloud-\w+|pm2-\w+|docker|containerd|rollcall-(?:\w+|check-[\w-]+))[.@]/;
 
 /** They serve the session of a user, and start or hold what the user's own programs ask for. */
 const SESSION_UNIT = /^(?:dbus(?:-broker)?|(?:gpg|ssh)-agent|podman|tmux|screen|[\w.-]*terminal[\w.-]*)[.@]/i;

@@ -1,6 +1,7 @@
 /** Lists the paths to search for token copies, excluding the files that the agent wrote itself. */
 import { join } from 'node:path';
 import { secondaryFileOf } from '@rollcall/protocol/internal/managed-files';
+import { CHECK_PREFIX } from '../../scan/process-owners.ts';
 import { defaultScanPaths, type SearchedPlaces } from '../../scan/search.ts';
 import type { LiveOptions } from '../../startup/reload.ts';
 import { listOwnKeys, searchedStores } from '../../stores/searched-stores.ts';
@@ -8,7 +9,10 @@ import { parentOf, prefixOf } from '../../token-files/token-file-names.ts';
 import { resolveDirectory } from '../system/system-files.ts';
 import { systemTokenFileStorage } from '../token-files/token-file-storage.ts';
 
-/** Excludes the state directory, and the hidden token file directories, whose names change with each version. */
+/**
+ * Excludes the state directory, the files of a running check or set command, and the hidden token file directories, whose
+ * names change with each version.
+ */
 export async function searchedPlaces(
   stateDirectory: string,
   {
@@ -37,7 +41,7 @@ export async function searchedPlaces(
     paths: scanPaths,
     isDefault: scanPaths === defaultScanPaths,
     processes: scanProcesses,
-    excluded: [`${stateDirectory}/`, ...(await Promise.all(written))],
+    excluded: [`${stateDirectory}/`, `/run/${CHECK_PREFIX}`, ...(await Promise.all(written))],
     ...(managed.length > 0 && { managed }),
     ...(units.length > 0 && {
       units: units.map(({ unit, files, secrets }) => ({
