@@ -4,7 +4,7 @@ import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
 import { systemOf } from '@rollcall/core/internal/credentials';
 import { askForChecks } from '../connect/find/checks/choose-front.ts';
 import { describeServer } from '../connect/find/checks/propose-front.ts';
-import { listServerPorts, listUdpPorts } from '../connect/find/checks/server-ports.ts';
+import { listServerPorts, listUdpPorts, type ServerPort } from '../connect/find/checks/server-ports.ts';
 import { readHeldSecrets } from '../connect/find/held-secrets.ts';
 import type { Target } from '../connect/find/target.ts';
 import { wrap } from '../output/page.ts';
@@ -23,7 +23,7 @@ export async function withSetCommand(context: Context, setup: AgentSetup, target
   if (target.unit === undefined || target.paths.length > 0) return undefined;
   const held = await listSettable(context, setup);
   if (held.length === 0) return undefined;
-  const ports = (await listServerPorts(context, target)).filter(({ protocol }) => protocol !== 'http');
+  const ports = await listOtherPorts(context, target);
   const udpPorts = await listUdpPorts(context, target);
   if (ports.length + udpPorts.length === 0) return undefined;
   // Only a command of the operator gets a value here, because Rollcall sends its own requests only over plain HTTP.
@@ -45,6 +45,16 @@ export async function withSetCommand(context: Context, setup: AgentSetup, target
   return setCommand === ''
     ? undefined
     : { ...target, flags: { secret: [secret], check: command, setCommand }, triedCheck };
+}
+
+/** Lists the TCP ports without plain HTTP. Many binary protocols do not answer an HTTP request at all. */
+async function listOtherPorts(context: Context, target: Target): Promise<ServerPort[]> {
+  const others: ServerPort[] = [];
+  for (const port of await listServerPorts(context, target)) {
+    if (port.protocol !== 'http') others.push(port);
+    else if ((await port.get('/', {})) === undefined) others.push({ ...port, protocol: 'other' });
+  }
+  return others;
 }
 
 /** Leaves out keys, database logins and the secrets of issuers, which can have no set command. */
