@@ -88,6 +88,14 @@ export const hosts: Ledger = {
     'packages/hub/src/operations/manage-secrets/scan-hosts.test.ts',
     false,
   )('is unverified because of %s'),
+  'output:unit_client_certificates': {
+    unfollowed:
+      'The test of the HTTPS front checks the printed commands, and no test runs a cutover with client certificates.',
+  },
+  'output:unit_tls_unsupported': {
+    unfollowed:
+      'The test of the HTTPS front checks the printed commands, and no test runs a cutover with several keys.',
+  },
   'output:copy_in_file': rotation,
   'output:copy_in_process': rotation,
   'output:copy_in_proxy': { unfollowed: 'No test scans a proxy that has kept its own check.' },

@@ -238,6 +238,11 @@ export const rotations: Ledger = {
       title: 'refuses --listen for a TLS server, and reports a server that turns on TLS later until it is removed',
       traffic: false,
     },
+    {
+      file: 'tests/e2e/package/https-front.main.test.ts',
+      title: 'leaves a later site with another key to the server, and reports that until it is gone',
+      traffic: false,
+    },
     atProtocolWatch('reports a server that turns on TLS behind its front, until it restarts without TLS'),
   ],
   run_backend_not_http: atProtocolWatch(

@@ -1,6 +1,7 @@
 /** Calls a port of this host as another host would, and reads the beginning of the answer. */
 import { connect, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { connect as connectTls } from 'node:tls';
 import { type Answer, type Question, readAnswer } from '../connect/prove/judge-move.ts';
 
 /** A server that speaks first gets no request. */
@@ -33,8 +34,9 @@ function isOwn(host: string): boolean {
   return /^(?:127\.|::1$)/.test(host) || ownAddresses().includes(host);
 }
 
-function exchange({ host, port }: Question, request: string): Promise<Answer> {
-  const socket = connect({ host, port, ...(isOwn(host) && { localAddress: host }) });
+function exchange({ host, port, isTls }: Question, request: string): Promise<Answer> {
+  const address = { host, port, ...(isOwn(host) && { localAddress: host }) };
+  const socket = isTls ? connectTls({ ...address, rejectUnauthorized: false }) : connect(address);
   let bytes = Buffer.alloc(0);
   let ending: 'silent' | 'closed' = 'silent';
   const timers: NodeJS.Timeout[] = [];

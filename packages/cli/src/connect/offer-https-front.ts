@@ -23,7 +23,9 @@ export async function offerHttpsFront(
 ): Promise<Plan | undefined> {
   const name = printable(plain.unit.id);
   const explain = ({ details }: RollcallError): undefined =>
-    void context.io.stderr.write(`\n${printable(`${name} cannot have a front: ${String(details['cause'])}.`)}\n`);
+    void context.io.stderr.write(
+      `\n${printable(`${name} cannot have a front for HTTPS: ${String(details['cause'])}.`)}\n`,
+    );
   const paths = plain.files.map(({ path }) => path);
   const words = await readConfigWords(context, plain.unit, paths);
   const survey = await surveyPort(context, plain, { address: host, port }, words);
@@ -33,7 +35,7 @@ export async function offerHttpsFront(
   let lead = `
 A front can accept both versions at port ${port}, so that no caller is rejected
 during a rotation. It serves TLS with the server's certificate and private key.
-${found === undefined ? 'Type the path of that key, or press Enter for no front.' : 'Press Enter to use this key file, or type another path, or "no" for no front.'}`;
+${found === undefined ? 'Type the path of that key, or press Enter to go without.' : 'Press Enter to use this key file, or type another path, or "no" to go without.'}`;
   for (let attempt = 1; ; attempt += 1) {
     const prompt = found === undefined ? 'Private key: ' : `Private key [${printable(found)}]: `;
     const tlsKey = (await context.io.stdin.ask(`${lead}\n${prompt}`)).trim().replace(/^y(?:es)?$/i, '') || found;

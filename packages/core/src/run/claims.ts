@@ -55,7 +55,7 @@ const kinds = [
   'signs',
   /** Beside `misplaced`: a piece of the name of that place. See `port-claims.ts`. */
   'place',
-  /** The program behind the port `id` terminates TLS itself, so the wrapper cannot serve its callers. */
+  /** The program behind the port `id` uses TLS in a way that the wrapper or front cannot serve. */
   'tls',
   /** The program behind the port `id` no longer answers HTTP. */
   'not_http',

@@ -17,6 +17,11 @@ type FrontPort = FrontPlan['ports'][number];
 type Subject = Pick<UnitSurvey, 'unit' | 'files'>;
 type Obstacle = Exclude<Survey, { kind: 'usable' }>;
 
+const OBSTACLES = {
+  no_handshake: 'completes no handshake with TLS 1.2 or 1.3 at its first address',
+  http3: 'also listens for UDP, so callers with HTTP/3 would bypass the front',
+} as const;
+
 /**
  * Resolves to the plan with the server's key, and with `tls` at each port that answers a handshake.
  * Throws `unit_client_certificates`, `unit_tls_unsupported`, `run_tls_unusable`, or `usage` if no port has TLS.
@@ -62,6 +67,9 @@ export async function surveyPort(
   const hosts = [...new Set([address, ...listHosts(listeners, machine.ownAddresses())])];
   const speaksTls = await Promise.all(hosts.map((host) => machine.speaksTls({ host, port })));
   if (!speaksTls.includes(true)) return undefined;
+  // The kernel diverts only TCP.
+  const { udp } = await machine.socketsOf(unit.id, []);
+  if (udp.some((one) => one.port === port)) return { kind: 'http3' };
   const asked = hosts.filter((host, at) => host === address || speaksTls[at]);
   return surveyTls((host, offer) => machine.askHandshake({ host, port }, offer), asked, words);
 }
@@ -81,12 +89,9 @@ export function obstacleError(subject: Subject, port: number, obstacle: Obstacle
       cause: `${at} asks ${obstacle.callers} for a certificate`,
       hint: adviseCutover(subject),
     });
-  return unsupportedError(
-    subject,
-    obstacle.kind === 'no_handshake'
-      ? `${at} completes no handshake with TLS 1.2 or 1.3 at its first address`
-      : `${at} has a certificate with another key for ${obstacle.callers}`,
-  );
+  if (obstacle.kind === 'several_keys')
+    return unsupportedError(subject, `${at} has a certificate with another key for ${obstacle.callers}`);
+  return unsupportedError(subject, `${at} ${OBSTACLES[obstacle.kind]}`);
 }
 
 export function unsupportedError(subject: Subject, cause: string): RollcallError {

@@ -5,6 +5,8 @@ export interface Question {
   readonly host: string;
   readonly port: number;
   readonly path: string;
+  /** The request goes over TLS, without a server name, and accepts any certificate. */
+  readonly isTls?: boolean;
   /** Only a server that has answered in HTTP gets them. */
   readonly headers?: Readonly<Record<string, string>>;
 }

@@ -12,7 +12,7 @@ const FILE_BYTES = 65_536;
 const ANSWER_MS = 2_000;
 const END = '\0';
 /** systemd signals every process of the unit. The shell must outlast the front, and exits when its input closes. */
-const SCRIPT = `trap '' TERM
+const SCRIPT = `trap '' TERM USR2
 while read -r _; do
   [ -f "$1" ] && head -c ${FILE_BYTES} "$1" | sed -n '/^-----BEGIN [A-Z ]*PRIVATE KEY-----/,/^-----END /p'
   printf '\\0'

@@ -13,7 +13,7 @@ import type { ManagedFilePlan } from '../../plan/managed-file.ts';
 import { unitIdOf } from '../../records/unit-names.ts';
 import { type Flags, fixOf, nameOfTarget, type Target } from '../target.ts';
 import { askForChecks, flagsOf, type Secret, type Server, searchChecks } from './choose-front.ts';
-import { type HttpsFront, toHttpsFront } from './https-front.ts';
+import { findHttpsFront, type HttpsFront, type KnownChecks, readHttpsExample } from './https-front.ts';
 import { listServerPorts, listUdpPorts, originOf, type ServerPort } from './server-ports.ts';
 import { runnerOf, tryCheck } from './try-check.ts';
 
@@ -24,7 +24,7 @@ export type AskForSecondary = (context: Context, name: string, ports: readonly S
 
 /** The flags for the server, and the result of its check if it gets one. */
 export type Proposal = Pick<Target, 'flags' | 'triedCheck'> & {
-  /** The alternative to the check, for a server that accepts one token over HTTPS. */
+  /** The alternative to those flags, for a server that accepts one token over HTTPS. */
   readonly httpsFront?: HttpsFront | undefined;
 };
 
@@ -51,8 +51,12 @@ export async function proposeFront(
   if (ports.length + udpPorts.length === 0) return undefined;
   const server = describeServer(context, program, { held, secrets, ports, udpPorts });
   const all = held.map(({ secret }) => secret);
-  const usual = flagsOf(await searchChecks(server), all);
-  if (usual !== undefined) return { flags: usual };
+  const mayOfferHttps =
+    askForSecondary !== undefined && !isUserUnit(unitIdOf(program.unit ?? '')) && !isComposeUnit(program.unit ?? '');
+  const withHttps = async (proposal: Proposal, known: KnownChecks): Promise<Proposal> =>
+    mayOfferHttps ? { ...proposal, httpsFront: await findHttpsFront(server, ports, known, all) } : proposal;
+  const usual = await searchChecks(server);
+  if (usual.length > 0) return withHttps({ flags: flagsOf(usual, all) }, { checks: usual });
   if (askForSecondary === undefined)
     throw new RollcallError('unit_check_unclear', {
       cause: isUserUnit(unitIdOf(program.unit ?? ''))
@@ -62,7 +66,7 @@ export async function proposeFront(
     });
   const { fronts, check, answer = '' } = await askForChecks(server, (text) => context.io.stdin.ask(text));
   const front = flagsOf(fronts, all);
-  if (check === undefined) return front && { flags: front };
+  if (check === undefined) return front && withHttps({ flags: front }, { checks: fronts });
   const { command, secret, isHealthOnly } = check;
   const mayHaveSecondary = front === undefined && !isHealthOnly && !isComposeUnit(program.unit ?? '');
   const flags: Flags = {
@@ -71,10 +75,9 @@ export async function proposeFront(
     check: command,
     ...(mayHaveSecondary && (await askForSecondary(context, server.name, ports))),
   };
+  const proposal = { flags, triedCheck: { isHealthOnly } };
   const hasOneToken = mayHaveSecondary && flags.secondary === undefined;
-  const httpsFront =
-    hasOneToken && !isUserUnit(unitIdOf(program.unit ?? '')) && toHttpsFront(answer, check, ports, all);
-  return { flags, triedCheck: { isHealthOnly }, httpsFront: httpsFront || undefined };
+  return hasOneToken ? withHttps(proposal, readHttpsExample(answer, check, ports)) : proposal;
 }
 
 interface Findings {

@@ -45,9 +45,9 @@ export async function listServerPorts(context: Context, { unit }: Pick<Target, '
     const local = LOOPBACK_OF[isDualStack ? '0.0.0.0' : address] ?? address;
     const host = isComposeUnit(unit) ? wide && ContainerAddress : local;
     if (!host || listeners.some((one) => !one.isOwn && (wide !== undefined || one.address === address))) continue;
-    const ask = (path: string, headers = {}) => machine.askPort({ host, port, path, headers });
     // Many servers answer plain HTTP at a TLS port, with status 400.
     const isTls = await machine.speaksTls({ host, port });
+    const ask = (path: string, headers = {}) => machine.askPort({ host, port, path, headers, isTls });
     const protocol = isTls ? 'tls' : ['http', 'silent'].includes((await ask('/')).kind) ? 'http' : 'other';
     const get: Get = (path, headers) =>
       ask(path, headers).then((one) => (one.kind === 'http' ? one.status : undefined));

@@ -11,7 +11,8 @@ export type Shake = (host: string, offer: Offer) => Promise<Handshake>;
 export type Survey =
   | { readonly kind: 'usable'; readonly certificate: X509Certificate; readonly name: string | undefined }
   | { readonly kind: 'client_certificate' | 'several_keys'; readonly callers: string }
-  | { readonly kind: 'no_handshake' };
+  | { readonly kind: 'no_handshake' }
+  | { readonly kind: 'http3' };
 
 interface Result {
   readonly host: string;
