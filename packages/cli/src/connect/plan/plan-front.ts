@@ -55,7 +55,14 @@ export async function planFront(
   if (wanted?.service && from?.check?.path !== path) await assertNameFree(context, setup, wanted.service.name);
   const { ports: own, routes } = isKnown ? from : routesOf(found, proxy !== undefined && !proxy.sharesPort);
   const to: FrontPlan = {
-    ...{ format: 1, ...namesOf(id), ports: own.map(({ tls: _, ...port }) => port), routes, holdLimit, holdTimeoutMs },
+    ...{
+      format: 1,
+      ...namesOf(id),
+      ports: own.map((port) => ({ ...port, tls: undefined })),
+      routes,
+      holdLimit,
+      holdTimeoutMs,
+    },
     // The limit of a drain command can be hours, for which the front must not hold requests.
     drainTimeoutMs: readTimeout(
       '--drain-timeout',

@@ -67,7 +67,7 @@ export function connectTrusted(
   return socket;
 }
 
-function open(to: Address, offer: Offer, extra: ConnectionOptions & { requestOCSP?: boolean }): TLSSocket {
+function open(to: Address, offer: Offer, extra: ConnectionOptions): TLSSocket {
   const options = {
     secureContext: clientContextOf(offer),
     ALPNProtocols: [...offer.protocols],

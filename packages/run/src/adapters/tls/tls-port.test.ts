@@ -25,8 +25,8 @@ function answer(request: IncomingMessage | Http2ServerRequest, response: Pick<Se
   response.end(JSON.stringify([socket.servername, socket.getProtocol(), socket.getCipher().name, scheme]));
 }
 
-async function start(options: ServerOptions & Pair = createPair()) {
-  const front = await startTlsFront(options.key);
+async function start(options: ServerOptions = createPair()) {
+  const front = await startTlsFront(options.key as string);
   const server = createServer(options, answer);
   const stop = await listenAt(server, front.to);
   expect(await front.serve(NEW)).toBe('ready');
@@ -42,7 +42,7 @@ async function post(socket: Socket, token: string, close = 'close'): Promise<str
 }
 
 /** Resolves to everything that a caller learns from the handshake and one request, or to `refused`. */
-async function call(to: Address, token: string, options: ConnectionOptions & { requestOCSP?: boolean } = {}) {
+async function call(to: Address, token: string, options: ConnectionOptions = {}) {
   const socket = connectTo(to, options);
   let staple: string | undefined;
   socket.on('OCSPResponse', (response) => {
