@@ -22,10 +22,10 @@ export async function offerHttpsFront(
   planWith: (flags: Flags) => Promise<Plan>,
 ): Promise<Plan | undefined> {
   const name = printable(plain.unit.id);
-  const explain = ({ details }: RollcallError): undefined =>
-    void context.io.stderr.write(
-      `\n${printable(`${name} cannot have a front for HTTPS: ${String(details['cause'])}.`)}\n`,
-    );
+  const explain = ({ details }: RollcallError): undefined => {
+    const text = printable(`${name} cannot have a front for HTTPS: ${String(details['cause'])}.`);
+    context.io.stderr.write(`\n${text}\n`);
+  };
   const paths = plain.files.map(({ path }) => path);
   const words = await readConfigWords(context, plain.unit, paths);
   const survey = await surveyPort(context, plain, { address: host, port }, words);
