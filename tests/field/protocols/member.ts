@@ -37,6 +37,7 @@ export const protocols: Member = {
     await Promise.all(programs.map((program) => rotate(site, pair, program, plain.get(program) as Attempts, isShort)));
     const calls = site.calls().length;
     site.report({ measure: 'Notifications of a problem', result: `${calls}`, bound: '0', isMet: calls === 0 });
+    for (const program of programs) await expectOnlyCurrent(site, pair, program, 'the first value', program.first);
     for (const program of isShort ? [] : programs) await rotateToBrokenValue(site, pair, program);
   },
 };
@@ -80,7 +81,7 @@ async function connect(site: Site, pair: Pair, program: Program, firstBlock: num
 
 async function rotate(site: Site, pair: Pair, program: Program, plain: Attempts, isShort: boolean): Promise<void> {
   const { control } = site;
-  const { name, secret, first } = program;
+  const { name, secret } = program;
   const results: string[] = [];
   const finish = async (): Promise<void> => {
     await untilDone(site, secret, results.length + 1);
@@ -100,7 +101,6 @@ async function rotate(site: Site, pair: Pair, program: Program, plain: Attempts,
   const isVerified = results.every((result) => result === 'verified');
   site.report({ measure: name, result: results.join(', '), bound: 'verified', isMet: isVerified });
   reportInterruption(site, program, attempts, plain);
-  await expectOnlyCurrent(site, pair, program, 'the first value', first);
 }
 
 function reportInterruption(site: Site, { name, hasFront }: Program, attempts: Attempts, plain: Attempts): void {

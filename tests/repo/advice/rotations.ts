@@ -53,6 +53,7 @@ export const rotations: Ledger = {
   cutover_drains: cutoverFixed,
   cutover_start_untestable: cutoverFixed,
   set_command_pending: wait,
+  set_command_excluded: inCutover('blocks the switch while its only host is excluded, until another host has one'),
   host_not_joined: [atHub('host_not_joined: the agent starts'), wholeRotation],
   host_suspended: [wholeRotation, atHub('host_suspended: %s')],
   host_key_missing: atHub('host_key_missing: the host rejoins'),

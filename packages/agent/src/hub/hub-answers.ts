@@ -49,7 +49,7 @@ const reencryptionOrder = decode.object({
   order: decode.where(decode.integer(), (order) => order <= MAX_ORDER),
 });
 const turnHolder = decode.object({ id: decode.text(64), host: decode.text(limits.hostIdCharacters) });
-const trialRestart = decode.object({ program: decode.text(64), rotation: repeatedId });
+const trialRestart = decode.object({ program: decode.text(64), id: repeatedId });
 const secretVariable = decode.object({
   secret: decode.text(limits.secretNameCharacters),
   variable: decode.ifValid(decode.matching(/^[A-Za-z_]\w*$/, 64)),

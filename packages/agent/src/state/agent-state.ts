@@ -132,7 +132,7 @@ export interface AgentState {
     /** Unverified fingerprints of leaked versions, for that scan. */
     readonly leaked?: unknown;
     readonly testLogins?: { readonly secrets: readonly string[]; readonly withinMs: number };
-    readonly trials?: readonly { readonly program: string; readonly rotation: string }[];
+    readonly trials?: readonly { readonly program: string; readonly id: string }[];
     readonly turnHolders?: readonly { readonly id: string; readonly host: string }[];
     readonly upgrade?: UpgradeOffer;
   };

@@ -28,7 +28,7 @@ export interface Units {
   readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret'>) => UnitNeeds;
 }
 
-type TrialOrder = { readonly program: string; readonly rotation: string };
+type TrialOrder = { readonly program: string; readonly id: string };
 
 /** While a file changes before a restart, its program may already disagree with its peers. */
 const LOOK_MS = { usually: 500, beforeRestart: 100 } as const;
@@ -104,7 +104,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const given = {
       files: own.flatMap((state) => toUnitFile(state) ?? []),
       hasTurn: hasTurn && !isRestartedByTie(unit) && !units.some((other) => other !== unit && isInTheWay(other, unit)),
-      trials: trials.filter(({ program }) => program === programIdOf(config)).map(({ rotation }) => rotation),
+      trials: trials.filter(({ program }) => program === programIdOf(config)).map(({ id }) => id),
       peers: peers.flatMap((peer) => describeFailedPeer(peer) ?? []),
       restarting: units.flatMap((other) => (other !== unit && isActive(other.memory.state) ? other.config.unit : [])),
     };

@@ -313,9 +313,13 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
     'That test needs a connected unit without a wrapper, and an agent of 0.7.0 or later. Connect one instance in that way, or let hosts switch within the restart budget: `rollcall secret policy SECRET --unset switch`.',
   ],
   set_command_pending: ['The agent has not confirmed yet that its set command has taken effect.', ...wait],
+  set_command_excluded: [
+    'This check has the set command, and the rotation excludes it. The server would keep the old version while its callers switch.',
+    'Connect the set command on another host, or cancel the rotation: `rollcall rotation rollback SECRET --reason TEXT`.',
+  ],
   set_command_failed: [
     'The set command has not made the server accept the version that its host sends: {place}.',
-    'The agent tries again by itself. Run {next} on {host}, and fix what it reports.',
+    'The agent tries again by itself. Run {next} on {host}, and fix what it reports. If the server accepts no known version, set its value by hand to the one in its clients’ files.',
     AGENT_STATUS,
   ],
   return_pending: [

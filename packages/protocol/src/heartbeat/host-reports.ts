@@ -150,7 +150,7 @@ export const programReport = Type.Object({
   ),
   /** A drain command runs before each of its restarts. */
   drains: Type.Optional(Type.Boolean()),
-  /** The rotations for which it has passed a trial restart. Absent if the agent cannot give it one. */
+  /** The ids of its latest trial restarts that have passed. Absent if the agent cannot give it one. */
   passedTrials: Type.Optional(Type.Array(word(), { maxItems: limits.tokenFilesPerHost })),
   /** What would keep it from restarting with another version. `problem` is an error code. */
   obstacle: Type.Optional(Type.Object({ problem: word(), cause: sentence(limits.placeCharacters) })),

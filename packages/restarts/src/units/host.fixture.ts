@@ -41,7 +41,7 @@ export class Host {
   savesAtStop = false;
   /** How long systemd reports the program as starting. */
   startMs = 0;
-  /** The rotations for which the hub orders a trial restart. */
+  /** The ids of the trial restarts that the hub orders. */
   trials: readonly string[] | undefined;
   drain: CommandResult | undefined;
   check: ((version: number) => CommandResult) | undefined;

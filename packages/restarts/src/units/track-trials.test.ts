@@ -3,12 +3,12 @@ import { hostWith } from './host.fixture.ts';
 import { listPassedTrials } from './track-trials.ts';
 
 describe('a trial restart', () => {
-  it('restarts the unit once for each rotation, without a write', () => {
+  it('restarts the unit once for each order, without a write, and remembers the earlier ones', () => {
     const host = hostWith({ trials: ['r-1'] });
     expect([host.app.run, listPassedTrials(host.memory)]).toEqual([2, []]);
     expect([host.pass(120), listPassedTrials(host.memory)]).toEqual(['', ['r-1']]);
     host.trials = ['r-2'];
-    expect([host.pass(120), listPassedTrials(host.memory)]).toEqual(['try-restart', ['r-2']]);
+    expect([host.pass(120), listPassedTrials(host.memory)]).toEqual(['try-restart', ['r-1', 'r-2']]);
   });
 
   it('is not repeated if the order is missing for a moment, as after a start of the agent', () => {

@@ -1,11 +1,14 @@
 /** Follows the trial restarts of a unit. The hub orders one before a cutover, to learn whether the unit can still start. */
 import type { UnitMemory } from './unit-memory.ts';
 
-/** Returns the memory with the trials that the hub orders now. A trial that has passed stays known until the next order. */
+/** Several secrets of one unit can be in a cutover at once. */
+const REMEMBERED_TRIALS = 16;
+
+/** Returns the memory with the trials that the hub orders now, and the latest ones that have passed. */
 export function trackTrials(memory: UnitMemory, ordered: readonly string[] = []): UnitMemory {
   if (memory.trials === undefined && ordered.length === 0) return memory;
   const passed = listPassedTrials(memory);
-  const ids = ordered.length > 0 ? ordered : passed;
+  const ids = [...passed.slice(-REMEMBERED_TRIALS), ...ordered];
   return { ...memory, trials: Object.fromEntries(ids.map((id) => [id, passed.includes(id) ? 'passed' : 'due'])) };
 }
 
@@ -20,7 +23,7 @@ export function isTrialDue({ trials = {}, run }: UnitMemory): boolean {
   return run !== undefined && Object.values(trials).includes('due');
 }
 
-/** Returns the ids of the rotations for which the unit has shown that it can start. */
+/** Returns the ids of the trials in which the unit has shown that it can start. */
 export function listPassedTrials({ trials = {} }: UnitMemory): string[] {
   return Object.keys(trials).filter((id) => trials[id] === 'passed');
 }

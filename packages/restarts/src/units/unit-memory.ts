@@ -28,7 +28,7 @@ export interface UnitMemory {
   readonly isCrashed?: boolean | undefined;
   /** The state of each tied unit at the last observation, while a restart or its failure lasts. */
   readonly tiedStates?: Readonly<Record<string, Status['state']>> | undefined;
-  /** The trial restarts that the hub has ordered, by the id of their rotation. */
+  /** The trial restarts that the hub has ordered, by their ids. */
   readonly trials?: Readonly<Record<string, 'due' | 'passed'>> | undefined;
   /** How long its last restart took. */
   readonly restartMs?: number | undefined;

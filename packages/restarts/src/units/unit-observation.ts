@@ -21,7 +21,7 @@ export interface UnitInput extends UnitObservation {
   readonly files: readonly UnitFile[];
   /** The hub has granted the unit its restart slot. */
   readonly hasTurn: boolean;
-  /** The ids of the rotations for which the hub wants a trial restart. */
+  /** The ids of the trial restarts that the hub wants now. */
   readonly trials?: readonly string[] | undefined;
   /** It has a front, which does not answer. */
   readonly lacksFront?: boolean;

@@ -6,19 +6,19 @@ import type { KindProfile } from '../../secret-kinds/profile.ts';
 import type { Blocker } from '../model/blocker.ts';
 import type { Rotation } from '../model/phases.ts';
 
-/** A program that must restart with the old version, to show that its service can still start. */
+/** A program that must restart with its present version, to show that its service can still start. */
 export interface TrialRestart {
   readonly host: string;
   readonly program: string;
 }
 
 export type CutoverStep =
-  /** One instance of each service that has several restarts with the old version. */
+  /** If a service has several instances, one of them restarts with its present version. */
   | { readonly name: 'testing'; readonly trials: readonly TrialRestart[] }
   /** Every host confirms again that it is online, can write its files, and passes its checks. */
   | { readonly name: 'preparing' }
-  /** Only the hosts with a set command have switched. */
-  | { readonly name: 'setting' }
+  /** Only the hosts with a set command have switched, or in a rollback returned. After a failed trial, that rollback keeps to the budget. */
+  | { readonly name: 'setting'; readonly hasFailedTrial?: boolean }
   /** All hosts have switched, and restart. `confirmedAfterMs` is the time from the first change until all had the order. */
   | { readonly name: 'switching'; readonly beganAtMs: number; readonly confirmedAfterMs?: number | undefined }
   /** Every program has loaded the new version, and the checks run again. */
@@ -32,6 +32,8 @@ export interface Cutover {
   /** The id of its rotation. */
   readonly rotation: string;
   readonly step: CutoverStep;
+  /** Identifies the latest round of trial restarts. An earlier trial says nothing about later edits. */
+  readonly trialId: string;
   /** When the step began. */
   readonly sinceMs: number;
   /** The time from the first change until the slowest program was ready, once that is known. */
@@ -51,6 +53,11 @@ export function allowsCutover({
 /** Returns whether nothing has changed on any host yet, so that a pause or the allowed hours can still stop the cutover. */
 export function isPreparation({ name }: CutoverStep): boolean {
   return name === 'testing' || name === 'preparing';
+}
+
+/** Returns whether the switch has reached all hosts, so that a host which joins now must start with the new version. */
+export function hasSwitchedAll({ step }: Cutover): boolean {
+  return step.name === 'switching' || step.name === 'verifying' || step.name === 'verified';
 }
 
 /** Returns whether a rollback keeps hosts on the new version, because the set commands must run first. */

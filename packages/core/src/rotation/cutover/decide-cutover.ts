@@ -4,7 +4,7 @@ import type { Participant } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
 import { isAssignable } from '../model/registry.ts';
 import { needsFix } from '../model/verdict.ts';
-import { isHalfOver } from '../model/window.ts';
+import { isLastChance } from '../steps/late-switch.ts';
 import { answersOf, findRefusals, mayReturn } from '../steps/return-hosts.ts';
 import { awaitsReturn, type Cutover, type CutoverStep, isPreparation, type TrialRestart } from './cutover.ts';
 import {
@@ -18,6 +18,7 @@ import {
   findUnset,
   hasMoved,
   hostsOf,
+  listAffected,
   listSetters,
 } from './requirements.ts';
 
@@ -25,6 +26,7 @@ export interface CutoverFacts {
   readonly rotation: Rotation;
   readonly participants: readonly Participant[];
   readonly nowMs: number;
+  readonly heartbeatMs: number;
   /** How long this hub has been running. */
   readonly hubUptimeMs: number;
   /** The allowed hours forbid a switch now. */
@@ -40,7 +42,7 @@ export type CutoverDecision =
   | { readonly is: 'next'; readonly cutover: Cutover; readonly moves?: readonly string[]; readonly asksAll?: true }
   | { readonly is: 'failed'; readonly failure: Blocker };
 
-/** The hub asks the hosts again if their confirmations are older than this when nothing else blocks the switch. */
+/** For how long a trial restart and the confirmations of the hosts count. After a longer wait, the hub repeats them. */
 export const PREPARED_FOR_MS = 300_000;
 /** A check repeats after 3 and 15 seconds, and a server may need that long to answer again. */
 export const ANSWERS_WITHIN_MS = 30_000;
@@ -49,12 +51,7 @@ export const RECONNECTS_WITHIN_MS = 90_000;
 
 /** Returns the first state of the cutover of a rotation that enters the switch phase. */
 export function beginCutover({ id }: Rotation, nowMs: number): Cutover {
-  return { rotation: id, step: { name: 'testing', trials: [] }, sinceMs: nowMs };
-}
-
-/** Returns whether a deadline leaves no more time to prepare, so that the cutover waits for no host. */
-function isOutOfTime(rotation: Rotation, nowMs: number): boolean {
-  return isHalfOver(rotation, rotation.terms.deadlineMs, nowMs);
+  return { rotation: id, step: { name: 'testing', trials: [] }, trialId: `${id}.${Math.floor(nowMs)}`, sinceMs: nowMs };
 }
 
 /** Returns what follows for a cutover in the phase `switch`, `observe` or `reverting`. */
@@ -69,11 +66,11 @@ export function decideCutover(cutover: Cutover, facts: CutoverFacts): CutoverDec
     case 'setting':
       return set(cutover, facts);
     case 'switching':
-      return moveLatecomers(cutover, facts) ?? awaitPrograms(cutover, step, facts);
+      return awaitPrograms(cutover, step, { ...facts, participants: listAffected(facts.participants) });
     case 'verifying':
-      return moveLatecomers(cutover, facts) ?? verify(cutover, facts);
+      return verify(cutover, { ...facts, participants: listAffected(facts.participants) });
     default:
-      return moveLatecomers(cutover, facts) ?? failOrWait(facts, findLostVersion(facts)[0], []);
+      return failOrWait(facts, findLostVersion(facts)[0], []);
   }
 }
 
@@ -81,18 +78,44 @@ function test(cutover: Cutover, ordered: readonly TrialRestart[], facts: Cutover
   const { rotation, participants } = facts;
   if (mustBeginNow(facts)) return beginSwitch(cutover, facts);
   const obstacles = findObstacles(rotation, participants);
-  const needed = chooseTrials(rotation, participants, ordered);
   // A trial interrupts a program, so none begins unless the switch could follow.
-  const trials = isHeld(facts) || obstacles.length > 0 ? [] : needed;
-  if (JSON.stringify(trials) !== JSON.stringify(ordered))
-    return { is: 'next', cutover: { ...cutover, step: { name: 'testing', trials } } };
-  if (isHeld(facts) || obstacles.length + needed.length > 0)
-    return { is: 'waiting', blockers: [...obstacles, ...findUnloaded(rotation, participants)] };
-  return { ...enter(cutover, { name: 'preparing' }, facts), asksAll: true };
+  if (isHeld(facts) || obstacles.length > 0) return orderTrials(cutover, ordered, [], obstacles);
+  if (ordered.length === 0 && isOutdated(cutover, facts)) return testAgain(cutover, facts);
+  return awaitTrials(cutover, ordered, facts) ?? { ...enter(cutover, { name: 'preparing' }, facts), asksAll: true };
+}
+
+/** Returns `undefined` once no trial restart is missing. */
+function awaitTrials(
+  cutover: Cutover,
+  ordered: readonly TrialRestart[],
+  { rotation, participants }: CutoverFacts,
+): CutoverDecision | undefined {
+  const needed = chooseTrials(rotation, participants, cutover.trialId, ordered);
+  const hosts = participants.filter(({ id }) => needed.some(({ host }) => host === id));
+  const blockers = findUnloaded(rotation, hosts);
+  return needed.length === 0 ? undefined : orderTrials(cutover, ordered, needed, blockers);
+}
+
+function orderTrials(
+  cutover: Cutover,
+  ordered: readonly TrialRestart[],
+  trials: readonly TrialRestart[],
+  blockers: readonly Blocker[],
+): CutoverDecision {
+  if (JSON.stringify(trials) === JSON.stringify(ordered)) return { is: 'waiting', blockers };
+  return { is: 'next', cutover: { ...cutover, step: { name: 'testing', trials } } };
+}
+
+function testAgain(cutover: Cutover, { rotation, nowMs }: CutoverFacts): CutoverDecision {
+  return { is: 'next', cutover: { ...cutover, ...beginCutover(rotation, nowMs) } };
+}
+
+function isOutdated({ sinceMs }: Cutover, { nowMs }: CutoverFacts): boolean {
+  return Math.abs(nowMs - sinceMs) > PREPARED_FOR_MS;
 }
 
 function prepare(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
-  const { rotation, participants, nowMs } = facts;
+  const { rotation, participants } = facts;
   if (mustBeginNow(facts)) return beginSwitch(cutover, facts);
   const blockers = [
     ...findObstacles(rotation, participants),
@@ -100,18 +123,14 @@ function prepare(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
     ...findLostVersion(facts),
   ];
   if (blockers.length > 0 || isHeld(facts)) return { is: 'waiting', blockers };
-  const isOutdated = Math.abs(nowMs - cutover.sinceMs) > PREPARED_FOR_MS;
-  // A second instance may have started meanwhile.
-  if (isOutdated || chooseTrials(rotation, participants, []).length > 0)
-    return enter(cutover, { name: 'testing', trials: [] }, facts);
-  return beginSwitch(cutover, facts);
+  const hasNewInstance = chooseTrials(rotation, participants, cutover.trialId).length > 0;
+  return isOutdated(cutover, facts) || hasNewInstance ? testAgain(cutover, facts) : beginSwitch(cutover, facts);
 }
 
 /** After a restore of the hub, hosts can have switched already. Waiting would then only prolong the interruption. */
-function mustBeginNow({ rotation, participants, nowMs }: CutoverFacts): boolean {
-  return (
-    (isOutOfTime(rotation, nowMs) && rotation.pausedBecause === null) || participants.some(({ switched }) => switched)
-  );
+function mustBeginNow({ rotation, participants, nowMs, heartbeatMs }: CutoverFacts): boolean {
+  const isOutOfTime = isLastChance(rotation, nowMs, heartbeatMs) && rotation.pausedBecause === null;
+  return isOutOfTime || participants.some(({ switched }) => switched);
 }
 
 function isHeld({ rotation, isOutsideHours }: CutoverFacts): boolean {
@@ -145,12 +164,6 @@ function moveAll(cutover: Cutover, step: CutoverStep, facts: CutoverFacts): Cuto
   return { ...enter(cutover, step, facts), moves: listUnmoved(facts), asksAll: true };
 }
 
-/** A host that joins after the switch gets the old version first, which no server accepts any longer. */
-function moveLatecomers(cutover: Cutover, facts: CutoverFacts): CutoverDecision | undefined {
-  const moves = listUnmoved(facts);
-  return moves.length > 0 && facts.rotation.phase === 'switch' ? { is: 'next', cutover, moves } : undefined;
-}
-
 function listUnmoved({ rotation, participants }: CutoverFacts): string[] {
   const isMovable = (one: Participant): boolean => one.sends && !one.isReleased && isAssignable(one);
   return hostsOf(participants.filter((one) => isMovable(one) && !hasMoved(rotation, one)));
@@ -166,10 +179,7 @@ function awaitPrograms(
   const unloaded = findUnloaded(rotation, participants);
   // A host that has confirmed the order finishes it by itself. One that has not may still run with the old version.
   const mayStillReconnect = hubUptimeMs < RECONNECTS_WITHIN_MS && hubUptimeMs < nowMs - cutover.sinceMs;
-  const withoutFiles = new Set(participants.filter(({ tokenFiles }) => tokenFiles?.length === 0).map(({ id }) => id));
-  const isMissed = (one: Blocker): boolean =>
-    needsFix(one) && !withoutFiles.has(one.who) && !(one.code === 'host_offline' && mayStillReconnect);
-  const missed = unconfirmed.find(isMissed);
+  const missed = unconfirmed.find((one) => needsFix(one) && !(one.code === 'host_offline' && mayStillReconnect));
   const failure = missed ?? unloaded.find(isFaultOfFile);
   if (unconfirmed.length > 0 || failure !== undefined) return failOrWait(facts, failure, [...unconfirmed, ...unloaded]);
   const { confirmedAfterMs } = step;
@@ -189,17 +199,20 @@ function verify(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const absent = findObstacles(rotation, participants).filter(({ code }) => code === 'host_offline');
   const unloaded = findUnloaded(rotation, participants);
   const unchecked = findUnchecked(rotation, participants);
-  const blockers = [...findUnconfirmed(rotation, participants), ...unloaded, ...unchecked, ...findLostVersion(facts)];
+  const unconfirmed = findUnconfirmed(rotation, participants);
+  const blockers = [...unconfirmed, ...unloaded, ...unchecked, ...findLostVersion(facts)];
   if (blockers.length === 0) return enter(cutover, { name: 'verified' }, facts);
-  // While a host is away, a check may fail only because its server is on that host.
-  const isSilenceFinal = absent.length === 0 && Math.abs(nowMs - cutover.sinceMs) >= ANSWERS_WITHIN_MS;
+  // While a host is away, a check may fail only because its server is on that host. Before a host has confirmed, its problem is outdated.
+  const isSilenceFinal =
+    absent.length + unconfirmed.length === 0 && Math.abs(nowMs - cutover.sinceMs) >= ANSWERS_WITHIN_MS;
   const isFailedCheck = ({ code, problem }: Blocker): boolean =>
     code === 'version_rejected' || (code === 'service_not_probed' && problem !== undefined && isSilenceFinal);
   return failOrWait(facts, blockers.find(isFailedCheck) ?? unloaded.find(isFaultOfFile), blockers);
 }
 
+/** A paused program could not return with the others, so the cutover waits for its operator. */
 function isFaultOfFile(blocker: Blocker): boolean {
-  return blocker.code === 'token_file_not_reloaded' && needsFix(blocker);
+  return blocker.code === 'token_file_not_reloaded' && blocker.problem !== 'service_paused' && needsFix(blocker);
 }
 
 /** Returns the servers that accept only the old version, although they should accept the new one. */
@@ -214,19 +227,30 @@ function failOrWait(facts: CutoverFacts, failure: Blocker | undefined, blockers:
   return failure !== undefined && mayRollBack ? { is: 'failed', failure } : { is: 'waiting', blockers };
 }
 
-/** A rollback takes the same order as the switch: the set commands first, and then all hosts. */
+/** A rollback takes the same order as the switch: a trial restart unless there just was one, the set commands, and then all hosts. */
 function goBack(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const { rotation, participants } = facts;
-  if (awaitsReturn(rotation, cutover)) {
-    if (isPreparation(cutover.step) && listUnmoved(facts).length === 0)
-      return enter(cutover, { name: 'returned' }, facts);
-    const blockers = findUnset(rotation, participants);
-    if (blockers.length > 0) return { is: 'waiting', blockers };
-    return moveSetters(cutover, facts) ?? moveAll(cutover, { name: 'returning' }, facts);
+  const { step } = cutover;
+  if (!awaitsReturn(rotation, cutover)) {
+    const pending = [...findUnconfirmed(rotation, participants), ...findUnloaded(rotation, participants)];
+    const hasReturned = step.name === 'returning' && pending.length === 0;
+    return hasReturned ? enter(cutover, { name: 'returned' }, facts) : { is: 'waiting', blockers: [] };
   }
-  const pending = [...findUnconfirmed(rotation, participants), ...findUnloaded(rotation, participants)];
-  const hasReturned = cutover.step.name === 'returning' && pending.length === 0;
-  return hasReturned ? enter(cutover, { name: 'returned' }, facts) : { is: 'waiting', blockers: [] };
+  if (isPreparation(step) && listUnmoved(facts).length === 0) return enter(cutover, { name: 'returned' }, facts);
+  if (step.name === 'verified' && isOutdated(cutover, facts)) return testAgain(cutover, facts);
+  if (step.name !== 'setting') {
+    // An absent host must not keep the others from returning.
+    const online = { ...facts, participants: participants.filter(({ fresh }) => fresh) };
+    const trial = step.name === 'testing' ? awaitTrials(cutover, step.trials, online) : undefined;
+    // The new version may be why the program does not start, so the rollback must not wait for it.
+    const hasFailedTrial = trial?.is === 'waiting' && trial.blockers.some(needsFix);
+    return trial === undefined || hasFailedTrial ? enter(cutover, { name: 'setting', hasFailedTrial }, facts) : trial;
+  }
+  const blockers = findUnset(rotation, participants);
+  if (blockers.length > 0) return { is: 'waiting', blockers };
+  return (
+    moveSetters(cutover, facts) ?? moveAll(cutover, { name: step.hasFailedTrial ? 'returned' : 'returning' }, facts)
+  );
 }
 
 function enter(cutover: Cutover, step: CutoverStep, { nowMs }: CutoverFacts): Extract<CutoverDecision, { is: 'next' }> {

@@ -33,7 +33,23 @@ export function findObstacles(rotation: Rotation, participants: Participants): B
     ...checkRequirements(rotation, participants, [everyHostOnline()]),
     ...listInstances(rotation, participants).flatMap((one) => (one.drains ? unsupported(one, 'cutover_drains') : [])),
     ...untestable.flatMap(([first]) => (first ? unsupported(first, 'cutover_start_untestable') : [])),
+    ...findExcludedSetters(rotation, participants),
   ];
+}
+
+/** Without any set command, all callers would switch while their server keeps the old version. */
+function findExcludedSetters(rotation: Rotation, participants: Participants): Blocker[] {
+  const excluded =
+    listSetters(rotation, participants).length > 0 ? [] : listSetters({ ...rotation, excluded: [] }, participants);
+  return excluded.map(({ id }) => ({ who: id, code: 'set_command_excluded', sinceMs: rotation.phaseStartedAtMs }));
+}
+
+/** Returns the participants that a switch can interrupt. A host without files and checks must not delay the verification. */
+export function listAffected(participants: Participants): Participant[] {
+  const withService = new Set(hostsOf(participants.filter(({ kind }) => kind === 'service')));
+  const isIdle = ({ id, kind, status, tokenFiles }: Participant): boolean =>
+    kind === 'host' && (status === 'invited' || (tokenFiles?.length === 0 && !withService.has(id)));
+  return participants.filter((one) => !isIdle(one));
 }
 
 /** Returns what is missing before the first change. Only reports about each host's latest assignment count. */
@@ -55,16 +71,17 @@ export function findUnprepared(rotation: Rotation, participants: Participants): 
 
 /**
  * Returns the trial restarts that are still needed: one for each service with several instances, none of which has restarted
- * for this rotation. An instance in `ordered` keeps its order.
+ * for this `trialId`. An instance in `ordered` keeps its order.
  */
 export function chooseTrials(
   rotation: Rotation,
   participants: Participants,
-  ordered: readonly TrialRestart[],
+  trialId: string,
+  ordered: readonly TrialRestart[] = [],
 ): TrialRestart[] {
   const isOrdered = ({ host, id }: Instance): boolean => ordered.some((one) => one.host === host && one.program === id);
   return listSharedServices(rotation, participants).flatMap((all) => {
-    if (all.some(({ passedTrials }) => passedTrials?.includes(rotation.id))) return [];
+    if (all.some(({ passedTrials }) => passedTrials?.includes(trialId))) return [];
     const chosen = all.find(isOrdered) ?? all.find(canPassTrial);
     return chosen?.id === undefined ? [] : { host: chosen.host, program: chosen.id };
   });

@@ -79,6 +79,7 @@ export type BlockerCode =
   | 'cutover_start_untestable'
   | 'set_command_pending'
   | 'set_command_failed'
+  | 'set_command_excluded'
   // Issuers: what the system that checks a credential reports.
   | 'issuer_gone'
   | 'issuer_silent'

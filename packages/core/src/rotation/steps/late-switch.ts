@@ -18,15 +18,21 @@ interface View {
   readonly participants?: readonly Participant[];
 }
 
+/** Returns whether the deadline is so near that callers must switch, whoever is missing. */
+export function isLastChance(rotation: Rotation, nowMs: number, heartbeatMs: number): boolean {
+  const { deadlineMs } = rotation.terms;
+  const isNear = deadlineMs !== null && deadlineMs - nowMs <= Math.max(SWITCH_MS, shortestDeadlineMs(heartbeatMs));
+  return isNear && isHalfOver(rotation, deadlineMs, nowMs);
+}
+
 export function mustSwitchNow(
   { rotation, blockers, participants = [] }: View,
   nowMs: number,
   heartbeatMs: number,
 ): boolean {
-  const { reason, phase, pausedBecause, terms } = rotation;
-  if (reason !== 'leak' || phase !== 'accept' || pausedBecause !== null || terms.deadlineMs === null) return false;
-  const isNear = terms.deadlineMs - nowMs <= Math.max(SWITCH_MS, shortestDeadlineMs(heartbeatMs));
-  if (!isNear || !isHalfOver(rotation, terms.deadlineMs, nowMs)) return false;
+  const { reason, phase, pausedBecause } = rotation;
+  if (reason !== 'leak' || phase !== 'accept' || pausedBecause !== null) return false;
+  if (!isLastChance(rotation, nowMs, heartbeatMs)) return false;
   // An untested value, or one that no service accepts, would only start the outage earlier.
   if (blockers.some(({ who }) => who.startsWith('issuer:'))) return false;
   const blocked = new Set(blockers.map(({ who }) => who));

@@ -94,6 +94,7 @@ function withDecision(hub: Using<'evidence'>, view: Inner, state: Cutover): Cuto
     rotation,
     participants,
     nowMs: hub.clock.now(),
+    heartbeatMs: hub.settings.heartbeatMs,
     hubUptimeMs: hub.clock.monotonic() - hub.clock.startedMonotonic,
     isOutsideHours: opensMs !== undefined,
     isOldRevoked: hub.secrets.refused(rotation.secret).includes(rotation.from),
@@ -102,10 +103,8 @@ function withDecision(hub: Using<'evidence'>, view: Inner, state: Cutover): Cuto
   const isInCharge = rotation.phase === 'switch' ? state.step.name !== 'verified' : awaitsReturn(rotation, state);
   if (!isInCharge) return { ...view, cutover };
   const awaited = decision.is === 'waiting' ? decision.blockers : decision.is === 'failed' ? [decision.failure] : [];
-  const place =
-    rotation.phase === 'switch'
-      ? cutoverActivities[state.step.name]
-      : 'runs the set command, and then returns all hosts';
+  const isReturning = rotation.phase === 'reverting' && state.step.name !== 'testing';
+  const place = isReturning ? 'runs any set command, and then returns all hosts' : cutoverActivities[state.step.name];
   // This blocker keeps the phase from ending, so those of an ordinary switch can be left out.
   const pending: Blocker = { who: rotation.secret, code: 'cutover_pending', place, sinceMs: state.sinceMs };
   const afterRestore = view.blockers.filter(({ code }) => code === 'host_ahead' || code === 'report_missing');

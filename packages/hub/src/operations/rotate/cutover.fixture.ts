@@ -17,7 +17,7 @@ export class Peer {
   /** The version of each restart so far. */
   readonly restarts: number[] = [];
   /** The program does not start with this version. */
-  failsWith: number | undefined;
+  failsWith: number | 'any' | undefined;
   /** Returns whether the check succeeds with a version. By default, it asks this host's program. */
   accepts = (version: number): boolean => version === this.loaded;
   /** The set command, if the check has one. */
@@ -36,6 +36,12 @@ export class Peer {
     return this.host.tokens.get('fleet')?.send;
   }
 
+  /** Lets the program start again. */
+  repair(): void {
+    this.failsWith = undefined;
+    this.#hasFailed = false;
+  }
+
   /** Acts on the last response, and sends a heartbeat. */
   async beat(hub: TestHub): Promise<void> {
     if (!this.isOnline) return;
@@ -52,12 +58,12 @@ export class Peer {
   }
 
   #dueTrial(): string | undefined {
-    return this.#answer.trials?.map(({ rotation }) => rotation).find((id) => !this.#passedTrials.includes(id));
+    return this.#answer.trials?.map(({ id }) => id).find((id) => !this.#passedTrials.includes(id));
   }
 
   #restart(version: number): void {
     this.restarts.push(version);
-    this.#hasFailed = version === this.failsWith;
+    this.#hasFailed = version === this.failsWith || this.failsWith === 'any';
     if (this.#hasFailed) return;
     this.loaded = version;
     const trial = this.#dueTrial();

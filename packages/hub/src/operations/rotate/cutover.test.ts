@@ -5,6 +5,7 @@ import { joinNew } from '../../host.fixture.ts';
 import { createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { listNotices } from '../../monitoring/webhook/notices.ts';
 import { changePolicy } from '../schedule/policies.ts';
+import { excludeRotation } from './change-rotation.ts';
 import { Peer } from './cutover.fixture.ts';
 import { observeRotations } from './observe-rotations.ts';
 import { planRotation } from './plan.ts';
@@ -124,6 +125,40 @@ describe('a cutover', () => {
     await until(phase, 'done');
   });
 
+  it('gives the new version to a host that joins after the switch', async () => {
+    await start();
+    await until(step, 'switching');
+    const late = new Peer(await joinNew(hub, 'd'));
+    await late.beat(hub);
+    expect(late.sends).toBe(2);
+  });
+
+  it('repeats the trial restart before a later rollback', async () => {
+    await start();
+    await until(phase, 'done');
+    await rounds(30);
+    await rollBackRotation(hub, 'fleet', 'a forgotten client', operator);
+    await until(phase, 'rolled_back', expectAgreement);
+    expect(restarts()).toEqual([
+      [1, 2, 2, 1],
+      [2, 1],
+      [2, 1],
+    ]);
+  });
+
+  it('returns the hosts within the budget if that trial fails', async () => {
+    await start();
+    await until(phase, 'done');
+    await rounds(30);
+    for (const peer of peers) peer.failsWith = 'any';
+    await rollBackRotation(hub, 'fleet', 'a forgotten client', operator);
+    await rounds(15);
+    expect(restarts().slice(1)).toEqual([[2], [2]]);
+    for (const peer of peers) peer.repair();
+    await until(phase, 'rolled_back');
+    expect(loaded()).toEqual([1, 1, 1]);
+  });
+
   it('refuses the policy together with a batch size', async () => {
     const set = { every: '30d', batch: 2 };
     await expect(changePolicy(hub, 'fleet', { set }, operator)).rejects.toMatchObject({ code: 'policy_invalid' });
@@ -188,7 +223,7 @@ describe('a host that disappears', () => {
     await until(phase, 'done');
   });
 
-  it('delays the cutover after a leak only until halfway to the deadline', async () => {
+  it('delays the cutover after a leak only until the deadline is near', async () => {
     peers[2].isOnline = false;
     const deadlineMs = hub.clock.now() + 8 * MINUTE_MS;
     await rotateSecret(hub, { secret: 'fleet', reason: 'leak', deadlineMs });
@@ -210,6 +245,20 @@ describe('a set command', () => {
       [2, 1],
       [1, 1, 1],
     ]);
+  });
+
+  it('blocks the switch while its only host is excluded, until another host has one', async () => {
+    shareServer(1);
+    await rounds(1);
+    await start();
+    await until(step, 'testing');
+    peers[0].isOnline = false;
+    await excludeRotation(hub, 'fleet', { exclude: ['a'], reason: 'it is gone' }, operator);
+    await rounds(15);
+    expect([loaded(), await blockers()]).toEqual([[1, 1, 1], expect.arrayContaining(['a/check set_command_excluded'])]);
+    const server = shareServer(2);
+    await until(phase, 'done');
+    expect([server.changes, loaded()]).toEqual([[2], [1, 2, 2]]);
   });
 
   it('causes a rollback if it fails, and no program restarts with the new version', async () => {

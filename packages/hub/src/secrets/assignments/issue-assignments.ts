@@ -3,7 +3,7 @@
  */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { awaitsReturn } from '@rollcall/core/internal/cutover';
+import { awaitsReturn, hasSwitchedAll } from '@rollcall/core/internal/cutover';
 import { refusingVerifier } from '@rollcall/core/internal/return-hosts';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import {
@@ -92,12 +92,14 @@ export async function issueAssignments(
     wasCanceled || rotation?.phase === 'planned' || (rotation?.phase === 'accept' && !isTested);
   const hasReturned = rotation !== null && refusingVerifier(rotation) !== undefined;
   const switching = new Set(switches);
-  const cutover = rotation?.phase === 'reverting' ? await findCutover(tx, hub.vault, rotation) : undefined;
+  const mayBeCutover = rotation?.phase === 'switch' || rotation?.phase === 'reverting';
+  const cutover = mayBeCutover ? await findCutover(tx, hub.vault, rotation) : undefined;
   const holdsHostsBack = rotation !== null && cutover !== undefined && awaitsReturn(rotation, cutover);
+  const switchesAll = cutover !== undefined && hasSwitchedAll(cutover);
   const revisions = hosts.flatMap((host) => {
     const before = assignments.get(host);
     const hadSwitched = rotation !== null && typeof before === 'object' && before.send === rotation.to;
-    const switched = !hasReturned && (hadSwitched || switching.has(host));
+    const switched = !hasReturned && (hadSwitched || switchesAll || switching.has(host));
     // The other system has probably disabled the hub's old version, so such a host keeps its own until the new one works.
     const skipsOld = isCheckedElsewhere && mayBeAhead(hub, before);
     if (skipsOld && lacksTestedVersion) return [];
