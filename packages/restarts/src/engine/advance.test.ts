@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { advance } from './advance.ts';
-import { NO_ACTIVITY } from './observation.ts';
+import { type FrontStatus, NO_ACTIVITY } from './observation.ts';
 import { type Failure, failureOf } from './state.ts';
 import { unitTimings } from './timings.ts';
 
@@ -10,20 +10,29 @@ const goal = {
 };
 const quiet = { isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, runningForMs: 0 };
 
-it.each<[Partial<Failure>, Failure['of']]>([
-  [{}, 'heldPort'],
-  [{ tiedUnit: 'proxy.service' }, 'restart'],
-  [{ of: 'check' }, 'restart'],
-])('suspects the front after a failed rollback only if the program has never started behind it: %j', (first, of) => {
+/** Returns what the engine blames after a rollback has failed too. */
+function failRollback(first: Partial<Failure>, state: 'failed' | 'running', front: FrontStatus) {
   const failure: Failure = { of: 'restart', cause: '', program: 'down', target: '2', count: 1, retryAtMs: 0, ...first };
-  const { state } = advance(
+  const transition = advance(
     {
       name: 'rollingBack',
       step: { name: 'verifying', from: 'old', to: 'new', askedAtMs: 0, written: 1 },
       attempt: { baseline: { activity: NO_ACTIVITY, versions: 1 }, method: 'restart', failure },
     },
-    { facts: { ...quiet, state: 'failed', invocation: 'new' }, front: {}, nowMs: 0 },
+    { facts: { ...quiet, state, invocation: 'new' }, front, nowMs: 0 },
     goal,
   );
-  expect(failureOf(state)?.of).toBe(of);
+  return transition.outcome?.is === 'failed' ? failureOf(transition.state)?.of : undefined;
+}
+
+it.each<[Partial<Failure>, Failure['of']]>([
+  [{}, 'heldPort'],
+  [{ tiedUnit: 'proxy.service' }, 'restart'],
+  [{ of: 'check' }, 'restart'],
+])('suspects the front after a failed rollback only if the program has never started behind it: %j', (first, of) => {
+  expect(failRollback(first, 'failed', {})).toBe(of);
+});
+
+it('does not suspect a front that already serves the run of the rollback', () => {
+  expect(failRollback({}, 'running', { serving: 'new', isWorse: true })).toBe('restart');
 });

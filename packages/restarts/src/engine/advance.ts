@@ -1,6 +1,6 @@
 /** The state machine of a restart: begins an attempt, follows its steps, and rolls back after a failure. All functions are pure. */
 import type { Goal, Transition } from './goal.ts';
-import type { Observation } from './observation.ts';
+import { hasProcess, type Observation } from './observation.ts';
 import {
   type ActiveState,
   type Attempt,
@@ -128,7 +128,8 @@ function failRollback<Versions>(
   // A front must never be what keeps its server down, so the first such failure is retried at once with a closed port.
   const wasHeld = observation.front !== undefined && holdsRequests(first, goal.needsClosedPort);
   const hasOtherCause = (first.tiedUnit ?? tiedUnit) !== undefined || first.of === 'check' || of !== 'restart';
-  const suspectsFront = wasHeld && first.count === 1 && !hasOtherCause;
+  const runsBehindFront = hasProcess(observation.facts) && observation.front?.serving === observation.facts.invocation;
+  const suspectsFront = wasHeld && first.count === 1 && !hasOtherCause && !runsBehindFront;
   const down: Failure = suspectsFront
     ? { ...first, cause, program: 'down', of: 'heldPort', retryAtMs: observation.nowMs }
     : { ...first, cause, program: 'down', of };
