@@ -142,6 +142,7 @@ join: /etc/rollcall/join-token
 #  - name: hostd-check  # The name of the service that the agent reports for this check.
 #    secret: fleet  # The secret to test.
 #    command: /usr/local/bin/log-in --password-file "$SECRET_FILE"  # A line for the shell that exits with 0 if the server accepts the value in the file $SECRET_FILE.
+#    # set_command: /usr/local/bin/set-password --from-file "$SECRET_FILE"  # A line for the shell that makes the server accept the value in $SECRET_FILE. It runs as root.
 #    token_files: [/etc/fleet/node-token]  # Paths or names of the token files that the program must have loaded before the command runs.
 #    unit: hostd.service  # The program that the check belongs to. The command runs as the user of this unit.
 #    # user: www-data  # Runs the command as this user instead.

@@ -11,6 +11,12 @@ it.each([
   ['--check needs a command', ['hostd', '--check', ' ']],
   ['--secondary requires --check', ['hostd', '--secondary', 'OLD']],
   ['--usage-metric requires --check', ['hostd', '--usage-metric', 'hits']],
+  ['--set-command requires --check', ['hostd', '--set-command', 'set']],
+  ['--set-command needs a command', ['hostd', '--check', 'ping', '--set-command', ' ']],
+  [
+    'with --secondary, the server accepts both versions',
+    ['hostd', '--check', 'ping', '--set-command', 'set', '--secondary', 'OLD'],
+  ],
   ['--check requires the name of one program', ['hostd', 'web', ...CHECK]],
   ['--check requires the name of one program', CHECK],
   ['--restart-unit is for files without a unit', ['hostd', ...CHECK, '--restart-unit', 'hostd']],
@@ -23,6 +29,7 @@ it.each([
   [['hostd', ...CHECK, '--secondary', 'OLD', '--usage-metric', 'hits']],
   [['hostd', ...CHECK, '--reload-command', '/bin/true']],
   [['/etc/token', ...CHECK]],
+  [['hostd', ...CHECK, '--set-command', 'set']],
 ])('accepts the flags %j, and goes on to read the settings of the agent', async (words) => {
   expect((await connect(words)).stderr).toContain('rollcall agent join');
 });

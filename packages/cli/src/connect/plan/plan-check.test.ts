@@ -8,7 +8,7 @@ import { utf8 } from '@rollcall/core/bytes';
 import { encodeCredential } from '@rollcall/core/issuers';
 import { SecretBytes } from '@rollcall/core/keys';
 import { type Assignment, HostKeyPair } from '@rollcall/core/seal';
-import { seededRandom } from '@rollcall/core/testing';
+import { FakeClock, seededRandom } from '@rollcall/core/testing';
 import { readAgentConfig } from '@rollcall/protocol';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { nodeFiles } from '../../adapters/node-io.ts';
@@ -76,6 +76,7 @@ async function createHost(given: Case = {}) {
   const shown = Object.entries(properties).map(([key, value]) => `${key}=${value}\n`);
   const status = { honorsPlaces: true, tokens: [{ secret: 'fleet', accepts: [1] }] };
   const io = {
+    clock: new FakeClock(),
     ...{ random, files: nodeFiles, configFiles: { ...noConfigFiles, realPath: realpath } },
     parts: { '@rollcall/agent': async () => ({ readAgentStatus: async () => status }) },
     machine: { hasUnit: async () => true, systemctl: async () => shown.join('') },
@@ -302,7 +303,7 @@ describe('a set command', () => {
 
   it('connects only the check of a server that has the secret in no file', async () => {
     const checks = [{ unit: 'hostd.service', tokenFiles: [], setCommand: SET }];
-    expect(await plan(onServer)).toMatchObject({ kind: 'files', tokenFiles: undefined, checks });
+    expect(await plan(onServer)).toMatchObject({ kind: 'files', tokenFiles: [], checks });
     // Without a set command, the usual plan decides, and chooses the wrapper.
     expect(await plan({ ...onServer, options: { secondary: undefined, secret: ['fleet'] } })).toMatchObject({
       kind: 'plain',
