@@ -116,7 +116,7 @@ describe('a command that fails', () => {
     const cause = 'the set command exited with status 1, and the server still accepts version 1';
     expect(host.report()).toMatchObject({ problem: 'set_command_failed', setCommand: { state: 'failed', cause } });
     expect(host.services().status()).toMatchObject([{ passed: false, problem: 'set_command_failed', detail: cause }]);
-    expect(host.storedVersions()).toEqual([1]);
+    expect(host.storedVersions()).toEqual([1, 2]);
     const counts: number[] = [];
     for (const ms of [50_000, 20_000, 100_000, 30_000]) counts.push(commandsIn(await host.wait(ms)).length);
     expect(counts).toEqual([0, 1, 0, 1]);
@@ -177,7 +177,7 @@ describe('a command that may take effect late', () => {
     return host;
   }
 
-  it.each<Behavior['outcome']>([{ kind: 'timed_out' }, { kind: 'killed' }, { kind: 'exited', status: 124 }])(
+  it.each<Behavior['outcome']>([{ kind: 'timed_out' }, { kind: 'killed' }, { kind: 'exited', status: 28 }])(
     'is undone after the rollback has finished (%j)',
     async (outcome) => {
       const host = await rollBackAfter({ ...TIMES_OUT, outcome, effectAfterMs: 2 * MINUTE_MS });

@@ -42,20 +42,21 @@ describe('the decisions about a set command', () => {
   });
 
   it.each<[RunOutcome, boolean]>([
-    [{ kind: 'exited', status: 0 }, false],
-    [{ kind: 'exited', status: 1 }, false],
+    [{ kind: 'exited', status: 0 }, true],
+    [{ kind: 'exited', status: 1 }, true],
     [{ kind: 'not_started', cause: 'EACCES' }, false],
-    [{ kind: 'exited', status: 124 }, true],
-    [{ kind: 'exited', status: 137 }, true],
     [{ kind: 'timed_out' }, true],
     [{ kind: 'killed' }, true],
   ])('keep the new value after %j without an effect: %s', (outcome, isKept) => {
     expect(listStoredValues(afterNoEffect(outcome).journal)).toEqual(isKept ? [OLD, NEW] : [OLD]);
   });
 
-  it('keep the value of a command that has timed out, although its retry has failed cleanly', () => {
+  it('keep the value of a command that has timed out, although its retry has not started', () => {
     const retry = recordStart(recordTest(afterNoEffect({ kind: 'timed_out' }), { accepted: OLD }, TIME), 'cd', 0);
-    expect(listStoredValues(afterNoEffect({ kind: 'exited', status: 1 }, retry).journal)).toEqual([OLD, NEW]);
+    expect(listStoredValues(afterNoEffect({ kind: 'not_started', cause: 'EACCES' }, retry).journal)).toEqual([
+      OLD,
+      NEW,
+    ]);
   });
 
   it('watch for a late effect at growing intervals for a day, and then forget the value', () => {

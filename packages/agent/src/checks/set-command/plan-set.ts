@@ -11,7 +11,7 @@ import { describeOutcome } from '../test-values.ts';
 import { SET_COMMAND_TIMEOUT_MS } from './set-command-ports.ts';
 import { type KnownValue, listStoredValues, type SetJournal, withoutRepeats } from './set-journal.ts';
 
-/** How a command has ended. `mayBeLate`: it can still take effect. */
+/** How a command has ended. `mayBeLate`: it can still take effect, unless the check shows that it has. */
 interface Ending {
   readonly description: string;
   readonly mayBeLate: boolean;
@@ -76,10 +76,6 @@ const OBSERVE_MS = 500;
 const STUCK_MS = 3 * SET_COMMAND_TIMEOUT_MS;
 const SHORTEST_WATCH_MS = 2_000;
 const LONGEST_WATCH_MS = 600_000;
-/** timeout(1) exits with this status. */
-const TIMED_OUT_STATUS = 124;
-/** A shell exits with a higher status if a signal has killed its child. */
-const SIGNAL_STATUS = 128;
 const NEVER = Number.POSITIVE_INFINITY;
 const UNSEEN: Ending = { description: 'the agent did not see the set command exit', mayBeLate: true };
 
@@ -143,7 +139,8 @@ export function recordTest(state: SetState, tested: Tested, time: Time): SetStat
   const isLive = accepted?.value === target.value;
   if (step.kind === 'verifying' && !isLive && !isLastRound(step))
     return { ...state, step: { ...step, round: step.round + 1 } };
-  const finished = step.kind === 'verifying' ? finishCommand(state.journal, step.ending, time) : state.journal;
+  const finished =
+    step.kind === 'verifying' ? finishCommand(state.journal, step.ending.mayBeLate && !isLive, time) : state.journal;
   const next = { ...state, journal: accepted === undefined ? finished : conclude(finished, accepted, time) };
   if (isLive) return becomeLive(next, time.monotonicMs);
   const answer =
@@ -178,10 +175,8 @@ export function recordPostponed(state: SetState): SetState {
 export function recordOutcome(state: SetState, outcome: RunOutcome): SetState {
   if (state.step.kind !== 'running') return state;
   const description = describeOutcome(outcome).replace('the command', 'the set command');
-  const mayBeLate =
-    outcome.kind === 'exited'
-      ? outcome.status === TIMED_OUT_STATUS || outcome.status > SIGNAL_STATUS
-      : outcome.kind !== 'not_started';
+  // A client can give up with any exit status, and its server can still apply the change.
+  const mayBeLate = outcome.kind !== 'not_started';
   return { ...state, step: { ...state.step, ending: { description, mayBeLate } } };
 }
 
@@ -215,7 +210,7 @@ function isLastRound({ round }: { readonly round: number }): boolean {
 }
 
 /** Moves the value of the command to the possible ones. An earlier command with that value may be late too. */
-function finishCommand({ command, ...journal }: SetJournal, { mayBeLate }: Ending, { wallMs }: Time): SetJournal {
+function finishCommand({ command, ...journal }: SetJournal, mayBeLate: boolean, { wallMs }: Time): SetJournal {
   if (command === undefined) return journal;
   const earlier = journal.possible.find(({ value }) => value === command.target.value);
   const lateUntilMs = mayBeLate ? Math.ceil(wallMs) + LATE_EFFECT_MS : earlier?.lateUntilMs;
