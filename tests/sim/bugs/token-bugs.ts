@@ -6,8 +6,8 @@ export const tokenBugs: readonly Bug[] = [
     name: 'late-switch-at-once',
     description: 'after a leak, callers switch without the slower verifiers long before the deadline',
     file: 'core/dist/rotation/steps/late-switch.js',
-    from: '!isNear || !isHalfOver(rotation, terms.deadlineMs, nowMs)',
-    to: '(!isNear || !isHalfOver(rotation, terms.deadlineMs, nowMs)) && !BUG()',
+    from: '!isLastChance(rotation, nowMs, heartbeatMs)',
+    to: '!isLastChance(rotation, nowMs, heartbeatMs) && !BUG()',
     breaks: 'proof by use',
   },
   {
