@@ -53,7 +53,10 @@ type Purpose = 'request' | 'heartbeat' | 'probe';
 
 export interface AuthHub extends CertificateHub {
   /** `authenticate` is public, and programs for 0.3.0 pass a cache without the newer methods. */
-  readonly secrets: Omit<LiveSecrets, 'leaked' | 'acceptedToken' | 'declaration' | 'isIssued' | 'policies' | 'stamp'> &
+  readonly secrets: Omit<
+    LiveSecrets,
+    'leaked' | 'acceptedToken' | 'declaration' | 'isIssued' | 'policies' | 'cutovers' | 'stamp'
+  > &
     Partial<Pick<LiveSecrets, 'declaration' | 'isIssued'>>;
   readonly counts: Omit<Counts, 'counter'>;
 }
