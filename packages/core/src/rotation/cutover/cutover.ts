@@ -17,7 +17,10 @@ export type CutoverStep =
   | { readonly name: 'testing'; readonly trials: readonly TrialRestart[] }
   /** Every host confirms again that it is online, can write its files, and passes its checks. */
   | { readonly name: 'preparing' }
-  /** Only the hosts with a set command have switched, or in a rollback returned. After a failed trial, that rollback keeps to the budget. */
+  /**
+   * Only the hosts with a set command have switched, or in a rollback returned. After a failed trial, that rollback keeps to
+   * the budget. `hasFailedTrial` is absent if the switch has entered this step, also once a rollback continues it.
+   */
   | { readonly name: 'setting'; readonly hasFailedTrial?: boolean }
   /** All hosts have switched, and restart. `confirmedAfterMs` is the time from the first change until all had the order. */
   | { readonly name: 'switching'; readonly beganAtMs: number; readonly confirmedAfterMs?: number | undefined }
@@ -71,9 +74,13 @@ export function awaitsReturn({ phase }: Pick<Rotation, 'phase'>, { step }: Cutov
  */
 export function findSlotRule(rotation: Rotation, cutover: Cutover, send: number): 'together' | 'withheld' | undefined {
   const { phase, from, to } = rotation;
-  const { name } = cutover.step;
+  const { step } = cutover;
+  const { name } = step;
   if (phase === 'switch' && send === to)
     return name === 'setting' ? 'withheld' : name === 'switching' ? 'together' : undefined;
-  if (phase !== 'reverting' || send !== from || name === 'returned') return undefined;
+  if (phase !== 'reverting' || name === 'returned') return undefined;
+  // The server may never have accepted the new version, so a host that has yet to return must not restart with it.
+  const hasNeverLeftSetting = step.name === 'setting' && step.hasFailedTrial === undefined;
+  if (send !== from) return hasNeverLeftSetting ? 'withheld' : undefined;
   return name === 'returning' ? 'together' : 'withheld';
 }

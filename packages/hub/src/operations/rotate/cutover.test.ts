@@ -270,6 +270,19 @@ describe('a set command', () => {
     expect((await status()).cutover?.failure).toContain('did not get the new version');
   });
 
+  it('gives its host no restart slot between the start of that rollback and its first step', async () => {
+    shareServer(1).isBroken = true;
+    await rounds(1);
+    await start();
+    await until(step, 'setting');
+    for (let beat = 0; beat < 2; beat += 1) await peers[0].beat(hub);
+    await rollBackRotation(hub, 'fleet', 'not today', operator);
+    for (let beat = 0; beat < 3; beat += 1) await peers[0].beat(hub);
+    expect([await phase(), peers[0].sends, peers[0].restarts]).toEqual(['reverting', 2, [1]]);
+    await until(phase, 'rolled_back');
+    expect(restarts().flat()).not.toContain(2);
+  });
+
   it('keeps all programs on the new version in a rollback, until the server has the old one again', async () => {
     const server = shareServer(1);
     await rounds(1);
