@@ -52,6 +52,12 @@ export function runningOf(snapshot: StoreSnapshot, secret: string): RotationRow 
   return newest === undefined || isOver(newest) ? undefined : newest;
 }
 
+/** Returns the step of the cutover of the secret's running rotation, if that has one. */
+export function cutoverStepOf(snapshot: StoreSnapshot, secret: string): string | undefined {
+  const cutover = snapshot.cutovers.get(secret);
+  return cutover?.rotation === runningOf(snapshot, secret)?.id ? cutover?.step.name : undefined;
+}
+
 /** Which version is retiring, and which one stays. */
 export function sidesOf({ phase, from_version, to_version }: RotationRow): {
   readonly goes: number;

@@ -3,7 +3,7 @@ import type { Call } from '../acts/callers.ts';
 import { ADOPT } from '../acts/restores.ts';
 import { applies } from '../exemptions.ts';
 import type { StoreSnapshot } from '../machines/store-snapshot.ts';
-import { enabledOf, type ReferenceSets, referenceSets, runningOf } from '../reference-phases.ts';
+import { cutoverStepOf, enabledOf, type ReferenceSets, referenceSets, runningOf } from '../reference-phases.ts';
 import { HUB, holds, type TokenLedger, tokenToSend } from '../token-ledger.ts';
 import type { World } from '../world.ts';
 import { assertThat, type Check } from './invariant.ts';
@@ -129,6 +129,7 @@ const assignmentsMatchPhase: Check = {
       if (!holds(after, secret, host) && accept === '[]') continue;
       const own = [false, true].map((hasEnded) => referenceSets(after, secret, hasEnded && mayEnd(after, secret)));
       own.push(...setsAfterHandover(world, after, secret));
+      own.push(...setsBeforeReturn(after, secret, before.tokenAssignments.get(key)?.send));
       // The trust record keeps versions out that a restored phase would assign.
       const trusted =
         own[0]?.accepts.filter(
@@ -150,6 +151,14 @@ function setsAfterHandover({ hub }: World, snapshot: StoreSnapshot, secret: stri
   const [rotation, untilMs] = [runningOf(snapshot, secret), enabledOf(snapshot, secret)?.enabled_until ?? Infinity];
   if (rotation?.phase !== 'planned' || hub.hub === undefined || hub.hub.clock.now() < untilMs) return [];
   return [{ accepts: [rotation.from_version], sends: [rotation.from_version] }];
+}
+
+/** In the rollback of a cutover, a host that has `sent` the new version may keep it until the step `returning`. */
+function setsBeforeReturn(snapshot: StoreSnapshot, secret: string, sent: number | undefined): readonly ReferenceSets[] {
+  const [rotation, step] = [runningOf(snapshot, secret), cutoverStepOf(snapshot, secret)];
+  const awaitsReturn = step !== undefined && step !== 'returning' && step !== 'returned';
+  if (rotation?.phase !== 'reverting' || !awaitsReturn || sent !== rotation.to_version) return [];
+  return [{ accepts: [rotation.from_version, sent], sends: [sent] }];
 }
 
 function inOrder(versions: readonly number[]): readonly number[] {

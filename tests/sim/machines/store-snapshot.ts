@@ -75,6 +75,14 @@ export interface TokenAssignmentRow extends AssignmentRow {
   readonly secret: string;
 }
 
+export interface CutoverRow {
+  /** The id of its rotation. */
+  readonly rotation: string;
+  readonly step: { readonly name: string };
+  /** Present if the hub has rolled the cutover back by itself. */
+  readonly failure?: { readonly code: string };
+}
+
 export interface StoreSnapshot {
   readonly hosts: ReadonlyMap<string, HostRow>;
   readonly hostKeys: readonly HostKeyRow[];
@@ -95,6 +103,8 @@ export interface StoreSnapshot {
   readonly tokenAssignments: ReadonlyMap<string, TokenAssignmentRow>;
   /** The newest of each secret. */
   readonly tokenRotations: ReadonlyMap<string, RotationRow>;
+  /** The newest of each secret. */
+  readonly cutovers: ReadonlyMap<string, CutoverRow>;
   readonly clockFloorMs: number;
   readonly audit: number;
   /** How often a clock jump was accepted. Deadlines move with each one. */
@@ -103,7 +113,7 @@ export interface StoreSnapshot {
 
 type TokenTables = Pick<
   StoreSnapshot,
-  'currentTokens' | 'tokenVersions' | 'participants' | 'tokenAssignments' | 'tokenRotations'
+  'currentTokens' | 'tokenVersions' | 'participants' | 'tokenAssignments' | 'tokenRotations' | 'cutovers'
 >;
 
 const noTokens: TokenTables = {
@@ -112,6 +122,7 @@ const noTokens: TokenTables = {
   participants: new Map(),
   tokenAssignments: new Map(),
   tokenRotations: new Map(),
+  cutovers: new Map(),
 };
 
 export const emptySnapshot: StoreSnapshot = {
@@ -225,6 +236,7 @@ function createTokenReader(all: All, open: Open) {
   const participants = all<{ secret: string; participant: string }>(
     'select * from participants order by secret, participant',
   );
+  const cutovers = all<{ key: string; value: string }>("select * from meta where key glob 'cutover *' order by key");
   return (
     assignments: readonly TokenAssignmentRow[],
     versions: readonly VersionRow[],
@@ -249,6 +261,9 @@ function createTokenReader(all: All, open: Open) {
       tokenAssignments: byKey(assignments, ({ secret, host }) => `${secret} ${host}`),
       // The rows are ordered by version, so the newest rotation wins.
       tokenRotations: byKey(rotations, ({ secret }) => secret),
+      cutovers: new Map(
+        cutovers().map(({ key, value }) => [key.slice('cutover '.length), JSON.parse(value) as CutoverRow]),
+      ),
     };
   };
 }

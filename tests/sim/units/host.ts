@@ -1,4 +1,5 @@
 /** A host with a fake systemd, its instances and their fronts, and the real agent. */
+import type { UnitPorts } from '@rollcall/agent/internal/simulator';
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import { Disk } from '../machines/disk.ts';
 import type { World } from '../world.ts';
@@ -25,6 +26,8 @@ export class UnitHost {
   memoryDisk: Disk = new Disk();
   /** Those of the running agent. */
   clocks: { readonly files: IdleClock; readonly units: IdleClock } | undefined;
+  /** Replaces the fake checks in the health test, if the agent runs its real ones. */
+  healthChecksOf: UnitPorts['checksOf'];
   readonly #world: World;
 
   constructor(world: World, name: string, services: readonly Service[], observer: HostObserver) {

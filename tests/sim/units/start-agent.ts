@@ -81,7 +81,7 @@ export function startAgent(
     clock: unitClock,
     systemd,
     supervisorOf: async () => supervisor,
-    checksOf: (unit) => listChecks(world, host.instanceOf(unit)),
+    checksOf: (unit) => host.healthChecksOf?.(unit) ?? listChecks(world, host.instanceOf(unit)),
   };
   const units: Units = runUnits(unitPorts, files, durable.assignments, edits);
   units.configure(connected.map(toUnitConfig));
@@ -114,7 +114,7 @@ function onChange(clock: IdleClock, read: () => unknown): () => void {
   };
 }
 
-function listFileConfigs({ service, file }: Instance): TokenFileConfig[] {
+export function listFileConfigs({ service, file }: Instance): TokenFileConfig[] {
   return service.secrets.map((secret) => ({
     name: `${service.name}-${secret}`,
     secret,

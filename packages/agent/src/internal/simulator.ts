@@ -1,10 +1,13 @@
 /** The parts that the simulator runs against its own vendor, store and programs. */
+export { SET_COMMAND_TIMEOUT_MS, type SetCommandPorts } from '../checks/set-command/set-command-ports.ts';
+export { setJournalNameOf } from '../checks/set-command/set-journal.ts';
 export { assignmentsInUse } from '../deliveries/assignments-in-use.ts';
 export type { Issuer } from '../issuers/issuer.ts';
 export { runIssuers } from '../issuers/run-issuers.ts';
 export { approvePlaces } from '../managed-files/approve-places.ts';
 export { createManagedDestination, type OpenFile } from '../managed-files/managed-destination.ts';
 export { type RunPorts, withRuns } from '../run/watch-runs.ts';
+export { openJournalFile } from '../state/journal-file.ts';
 export { createStoreQuestions } from '../stores/ask-hub.ts';
 export { createDestinations } from '../stores/run-destinations.ts';
 export { createStoreDestination } from '../stores/store-destination.ts';
