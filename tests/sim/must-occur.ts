@@ -1,4 +1,5 @@
 /** Events that must occur in the runs of CI, and in any large batch. A fault that never occurs tests nothing. */
+import { describeFault, PLANNED_FAULTS, STORIES } from './cutovers/plan.ts';
 import { integrations } from './machines/service.ts';
 
 export interface MustOccur {
@@ -394,6 +395,18 @@ export const mustOccur: Readonly<Record<string, MustOccur>> = {
   rehearsals: { minSeeds: 6, events: ['a rehearsal ended: completed'] },
   restarts: withRestarts,
   units: withUnits,
+  cutovers: {
+    minSeeds: 70,
+    events: [
+      ...PLANNED_FAULTS.map(describeFault),
+      ...STORIES.map((story) => `a cutover converged: ${story}`),
+      ...['peers', 'server'].map((topology) => `a cutover converged: ${topology}`),
+      ...['planned', 'leak'].map((reason) => `a ${reason} cutover was verified`),
+      ...['is slow', 'fails', 'times out and takes effect late'].map((behavior) => `a set command ${behavior}`),
+      'a planned cutover stopped several instances together',
+      'an operator rolled back a finished cutover',
+    ],
+  },
   keys: {
     minSeeds: 30,
     events: [

@@ -3,6 +3,7 @@
 import { runAuditLog } from './audit-log/scenario.ts';
 import { runCertificates } from './certificates/scenario.ts';
 import { certificateScripts } from './certificates/scripts.ts';
+import { runCutovers } from './cutovers/scenario.ts';
 import { runDependents } from './dependents/scenario.ts';
 import { dependentScripts } from './dependents/scripts.ts';
 import { runFleet } from './fleet/scenario.ts';
@@ -65,6 +66,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   rehearsals: define(runRehearsals),
   restarts: define(runRestarts, restartScripts),
   units: define(runConnectedUnits, unitScripts),
+  cutovers: define(runCutovers),
   keys: define(runKeys, keyScripts),
   'key-commands': define(runKeyCommands),
   'key-absences': define(runKeyAbsences, keyAbsenceScripts),

@@ -54,6 +54,7 @@ export const ceilings: Readonly<Record<string, Ceilings>> = {
     'held requests': 55,
     'restart budget': 40,
   },
+  cutovers: { containment: 3, 'end of a version': 25, 'set command first': 10 },
   restarts: {
     containment: 2,
     'end of a version': 15,

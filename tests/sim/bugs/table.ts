@@ -3,6 +3,7 @@
 import { auditBugs } from './audit-bugs.ts';
 import type { Bug } from './bug.ts';
 import { certificateBugs } from './certificate-bugs.ts';
+import { cutoverBugs } from './cutover-bugs.ts';
 import { dependentBugs } from './dependent-bugs.ts';
 import { hubKeyBugs } from './hub-key-bugs.ts';
 import { issuerBugs } from './issuer-bugs.ts';
@@ -39,6 +40,7 @@ export const bugs: readonly Bug[] = [
   ...rehearsalBugs,
   ...restartBugs,
   ...unitBugs,
+  ...cutoverBugs,
   ...keyBugs,
   ...issuerBugs,
   ...storeBugs,
