@@ -27,3 +27,11 @@ it('the files of a login with a user of its own change together, in the turn of 
   expect(awaited(2, 'DB_USER (user)')).toEqual([2, 2, 2, undefined]);
   expect(awaited(1, 'DB_PASSWORD')).toEqual([undefined, 2, 2, undefined]);
 });
+
+it('treats a daemon whose start is queued as running, so that its file changes only in its restart slot', () => {
+  const file = fileOf('web', 1);
+  const isRunning = (facts: object) => needsOf(file, [], [{ ...unitOf(['web']), facts: facts as never }]).isRunning;
+  expect(isRunning({ state: 'inactive', isJob: false, isQueued: true })).toBe(true);
+  expect(isRunning({ state: 'inactive', isJob: false, isQueued: false })).toBe(false);
+  expect(isRunning({ state: 'inactive', isJob: true, isQueued: true })).toBe(false);
+});

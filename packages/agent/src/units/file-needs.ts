@@ -38,8 +38,15 @@ export function needsOf(file: Named, managed: readonly Managed[], units: readonl
   return {
     awaits: first?.inFile && first.name !== file.name ? [first.inFile.holding] : awaited,
     isRunning: readers.some(
-      (unit) => !unit.facts || (!unit.facts.isJob && (unit.memory.run !== undefined || isRestarting(unit))),
+      (unit) =>
+        !unit.facts ||
+        (!unit.facts.isJob && (unit.memory.run !== undefined || isRestarting(unit) || isAboutToStart(unit.facts))),
     ),
     ...(readers.some(maySaveFile) && { isRestarting: true }),
   };
+}
+
+/** Returns whether systemd has a job for the unit, as during a boot. The daemon may have started since this observation. */
+function isAboutToStart({ isQueued, hasContainers }: UnitFacts): boolean {
+  return isQueued && hasContainers !== true;
 }
