@@ -1,4 +1,4 @@
-/** Chooses what happens in a run. The seed's number selects one fault and the steps that it strikes, and the dice choose the rest. */
+/** Chooses what happens in a run. The seed's number selects one fault, the steps that it strikes, and the story. */
 import type { Dice } from '../engine/dice.ts';
 
 const FORWARD_STEPS = ['testing', 'preparing', 'setting', 'switching', 'verifying'] as const;
@@ -30,7 +30,7 @@ const ROLLBACKS = [
   'an operator rolls back after done',
 ] as const;
 
-export const STORIES = ['a planned rotation', 'a leak', ...ROLLBACKS] as const;
+export const STORIES = ['a planned rotation', 'a leak', 'a leak during a rollback', ...ROLLBACKS] as const;
 
 export type Story = (typeof STORIES)[number];
 
@@ -69,8 +69,9 @@ export function drawPlan(seed: string, dice: Dice): Plan {
     steps.some((step) => step.endsWith('setting')) || ('on' in fault && fault.on !== 'another host');
   const topology = needsSetCommand || dice.chance(0.25) ? 'server' : 'peers';
   const stories = STORIES.filter((story) => steps.every((step) => reachesStep(story, topology, step)));
-  // The stories without a rollback get more weight, because many groups of steps rule them out.
-  const story = dice.weigh(stories, (one) => (ROLLBACKS.some((other) => other === one) ? 1 : 2)) as Story;
+  // Consecutive seeds also take the stories in turn, and each cycle shifts them by one.
+  const due = STORIES[(Number(seed) + Math.floor(Number(seed) / SCHEDULES.length)) % STORIES.length];
+  const story = stories.find((one) => one === due) ?? dice.pick(stories);
   return { steps, fault, topology, story };
 }
 

@@ -52,8 +52,9 @@ export function runCutovers(seed: string, initialHub: InitialHub): Promise<RunRe
       await rotate(run);
       await runFor(site, FAULTY_MS, () => hasEnded(site));
       world.faultsStopped = run.pending.size === 0;
-      await waitUntil(site, 'all participants use one version', () => hasConverged(site));
+      await waitUntil(site, 'the rotation finishes', () => hasEnded(site));
       await run.verified.assertReportIsTrue();
+      await waitUntil(site, 'all participants use one version', () => hasConverged(site));
     }
     for (const trait of [plan.topology, plan.story]) world.coverage.note(`a cutover converged: ${trait}`);
     const failure = world.snapshot.cutovers.get(SECRET)?.failure;
@@ -109,7 +110,8 @@ async function setUp({ world, hosts, instances, server }: CutoverSite): Promise<
 
 function planFaults({ site, plan, pending }: Run): void {
   const { dice } = site.world;
-  const drawn = Array.from({ length: dice.pick([0, 1, 1, 2]) }, () => dice.pick(MISBEHAVIORS));
+  const weigh = (one: (typeof MISBEHAVIORS)[number]): number => (one === 'times out and takes effect late' ? 2 : 1);
+  const drawn = Array.from({ length: dice.pick([0, 1, 2, 2]) }).flatMap(() => dice.weigh(MISBEHAVIORS, weigh) ?? []);
   const misbehaviors = dice.chance(0.3) ? (['works', ...drawn] as const) : drawn;
   // A set command that fails would roll the cutover back before these steps.
   const lateStep = plan.steps.find((one) => one === 'switching' || one === 'verifying');
@@ -118,18 +120,15 @@ function planFaults({ site, plan, pending }: Run): void {
     armFault(site, { step: planned, fault: plan.fault }, () => {
       pending.delete(planned);
       if (planned === lateStep) site.server?.misbehaviors.push(...drawn);
-      if (pending.size === 0) attractFaults(site, dice.pick([0, 0.3]));
+      if (pending.size === 0) attractFaults(site, dice.pick([0, 0.3, 0.7]));
     });
 }
 
 /** Starts a rotation, and plays the story until the planned faults have struck and the operator has nothing left to do. */
 async function rotate(run: Run): Promise<void> {
   const { site, plan, pending } = run;
-  const { world } = site;
-  const { dice } = world;
-  const last = site.rotation?.id;
-  const start = (hub: Hub): Promise<unknown> => startRotation(world, hub, plan.story === 'a leak' ? 'leak' : 'planned');
-  await repeatCommand(site, 'start a rotation', start, () => site.rotation?.id !== last);
+  const { dice } = site.world;
+  await startRotation(site, plan.story === 'a leak' ? 'leak' : 'planned');
   breakNewVersion(site, plan.story);
   await waitUntil(site, 'the switch meets its faults', () => [...pending].every(isRollbackStep) || hasEnded(site));
   if (plan.story === 'an operator rolls back') {
@@ -142,15 +141,30 @@ async function rotate(run: Run): Promise<void> {
     await waitUntil(site, 'the rotation finishes', () => hasEnded(site));
     if (dice.chance(0.3)) await runFor(site, TRIAL_EXPIRES_MS, () => isRollingBack(site));
     await rollBack(run);
+  } else if (plan.story === 'a leak during a rollback') {
+    await waitUntil(
+      site,
+      'the hosts switch',
+      () => ['switching', 'verifying', 'verified'].includes(site.step ?? '') || isRollingBack(site) || hasEnded(site),
+    );
+    await runFor(site, dice.below(40_000), () => hasEnded(site));
+    await rollBack(run);
+    await runFor(site, dice.below(dice.pick([1_000, 40_000])), () => hasEnded(site));
+    await startRotation(site, 'leak');
   }
   await waitUntil(site, 'the rollback meets its faults', () => pending.size === 0 || hasEnded(site));
 }
 
-function startRotation({ dice, knobs }: World, hub: Hub, reason: 'planned' | 'leak'): Promise<unknown> {
-  const inMs = shortestDeadlineMs(knobs.heartbeatMs) + dice.between(60_000, 240_000);
-  const deadlineMs = reason === 'leak' ? hub.clock.now() + inMs : null;
-  const input = { secret: SECRET, reason, exclude: [], deadlineMs, auto: 'all', batch: GROWING_BATCH } as const;
-  return rotations.start(hub, input, operator);
+function startRotation(site: CutoverSite, reason: 'planned' | 'leak'): Promise<void> {
+  const { dice, knobs } = site.world;
+  const inMs = shortestDeadlineMs(knobs.heartbeatMs) + dice.between(60_000, dice.pick([240_000, 600_000]));
+  const act = (hub: Hub): Promise<unknown> => {
+    const deadlineMs = reason === 'leak' ? hub.clock.now() + inMs : null;
+    const input = { secret: SECRET, reason, exclude: [], deadlineMs, auto: 'all', batch: GROWING_BATCH } as const;
+    return rotations.start(hub, input, operator);
+  };
+  const last = site.rotation?.id;
+  return repeatCommand(site, 'start a rotation', act, () => site.rotation?.id !== last);
 }
 
 /** The version stays broken for the rest of the run, because no operator repairs anything. */

@@ -31,6 +31,8 @@ export class CutoverSite {
   readonly watchers: Set<() => void> = new Set();
   /** Otherwise only the host with the set command has a check. */
   readonly #hasCheckOnEveryHost: boolean;
+  /** Otherwise the check of a peer asks its own process. */
+  readonly #asksNextPeer: boolean;
   #recordedStage = '';
 
   constructor(world: World, topology: Topology) {
@@ -39,6 +41,7 @@ export class CutoverSite {
     this.service = drawService(world);
     this.server = topology === 'server' ? new StoringServer(world) : undefined;
     this.#hasCheckOnEveryHost = topology === 'peers' || dice.chance(0.5);
+    this.#asksNextPeer = topology === 'peers' && dice.chance(0.4);
     const setterAt = this.server && dice.below(knobs.hosts);
     const restarts = new RestartChecks(world, SECRET, this.server);
     this.hosts = Array.from({ length: knobs.hosts }, (_, at) => {
@@ -77,12 +80,13 @@ export class CutoverSite {
     return this.#hasCheckOnEveryHost ? [check] : [];
   }
 
-  /** Returns whether the check of this host succeeds with the value now. The check of a peer asks its own process. */
+  /** Returns whether the check of this host succeeds with the value now. */
   accepts(host: UnitHost, value: string): boolean {
     if (this.server !== undefined) return value === this.server.value;
     const version = this.world.tokens?.ledger.values.get(value)?.version;
-    const isAcceptedBy = (peer: Instance): boolean => peer.unit.isHealthy && this.#acceptedBy(peer) === version;
-    return version !== undefined && host.instances.some(isAcceptedBy);
+    const at = this.hosts.indexOf(host) + (this.#asksNextPeer ? 1 : 0);
+    const peer = this.instances[at % this.instances.length] as Instance;
+    return version !== undefined && peer.unit.isHealthy && this.#acceptedBy(peer) === version;
   }
 
   /** Returns the one version that each server accepts. A peer without a process counts with the version of its next start. */
@@ -97,8 +101,9 @@ export class CutoverSite {
   }
 
   #afterStep(): void {
-    const stage = `${this.rotation?.phase} ${this.step ?? ''}`;
-    if (stage !== this.#recordedStage) this.world.record(`the rotation is in ${stage}`);
+    const files = this.instances.map(({ file }) => file.readVersions().get(SECRET));
+    const stage = `phase ${this.rotation?.phase}, step ${this.step}, files [${files.join()}]`;
+    if (stage !== this.#recordedStage) this.world.record(stage);
     this.#recordedStage = stage;
     for (const watcher of this.watchers) watcher();
   }

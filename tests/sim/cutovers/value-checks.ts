@@ -23,13 +23,14 @@ export function checkValueIsStored(
   };
 }
 
-/** Returns the check that no assignment goes back to an older version once a leak is reported. */
+/** Returns the check that no assignment goes back from the version that replaces a leaked one. */
 export function checkLeakIsFinal(secret: string): Check {
   return {
     onCommit(_world, before, after) {
-      if (after.tokenRotations.get(secret)?.reason !== 'leak') return;
+      const rotation = after.tokenRotations.get(secret);
+      if (rotation?.reason !== 'leak') return;
       for (const [key, { host, send }] of after.tokenAssignments)
-        if (send < (before.tokenAssignments.get(key)?.send ?? send))
+        if (send < rotation.to_version && before.tokenAssignments.get(key)?.send === rotation.to_version)
           throw new Violation('no return after a leak', `${host} is told to send the leaked version ${send} again`);
     },
   };
