@@ -10,6 +10,14 @@ import { linkReleaseFiles } from './release-files.ts';
 const FIRST = '7c1f0b9e4a6d2385f7e1c0b9a4d6e2385f7a1c0b';
 const BROKEN = 'bad00b9e4a6d2385f7e1c0b9a4d6e2385f7a1c0b';
 const PORTS = [7101, 7102];
+/** Waits until both servers accept its token, and exits when one of them does, like a client that loses its connection. */
+const CLIENT = `. /etc/client.conf
+for port in ${PORTS.join(' ')}; do until curl -fs -H "X-Token: $TOKEN" http://127.0.0.1:$port; do sleep 0.2; done; done
+set -- $(systemctl show --value -p MainPID api7101 api7102)
+echo "$TOKEN" > /run/client-token
+while kill -0 "$1" && kill -0 "$2"; do sleep 0.2; done
+exit 1
+`;
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
 describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600_000 }, () => {
@@ -47,6 +55,9 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
         `[Service]\nExecStartPre=sh -c 'cat /etc/api${port}.conf >> /run/starts'\n${validate}ExecStart=perl /srv/token-server ${port} /etc/api${port}.conf\n`,
       );
     }
+    machine.write('/etc/client.conf', `TOKEN=${FIRST}\n`);
+    machine.write('/srv/client', CLIENT);
+    machine.write('/etc/systemd/system/client.service', '[Service]\nExecStart=sh /srv/client /etc/client.conf\n');
     await machine.run(`apt-get install -y ./rollcall_*.deb; systemctl start api7101 api7102
       printf 'heartbeat: 1s\\nquiet_window: 2s\\n' >> /etc/rollcall/hub.yaml
       rollcall hub init --listen 127.0.0.1:7443 --start
@@ -59,6 +70,7 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
       await machine.run(
         `rollcall service connect api${port} --name api --start-timeout 4s --yes --check '${request(port, '$SECRET')}' 2>&1`,
       );
+    await machine.run('systemctl start client; rollcall service connect client --start-timeout 4s --yes 2>&1');
     await takeStarts();
   }, 1_200_000);
   afterAll(async () => {
@@ -85,6 +97,12 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
     );
   });
 
+  it('has started the client again that the trial restart made exit', async () => {
+    expect(await show('journalctl -u client')).toContain('status=1/FAILURE');
+    expect(await show('systemctl is-active client; cat /run/client-token')).toBe(`active ${await tokenOf(7101)} `);
+    await machine.run('systemctl stop client');
+  });
+
   it('returns both to the old token if one cannot start with the new one', async () => {
     const token = await tokenOf(7101);
     await machine.run(`echo ${BROKEN} > value; rollcall rotation start api --auto all --value-file value`);
@@ -92,6 +110,7 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
 
     expect(await takeStarts()).toContain(BROKEN);
     await expectOnly(token, BROKEN);
+    expect(await show('systemctl is-active client')).toBe('inactive ');
     expect(await show('rollcall rotation status api')).toContain('a program did not load the new version');
   });
 });

@@ -97,8 +97,8 @@ export function startAgent(
       if (isStateConfirmed(next)) units.files.confirm();
       if (next.doing.kind === 'persisting') return;
       units.files.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
-      units.orderTrials(next.lastAnswer?.trials);
-      grants = [next.turns, next.urgentRestart, next.lastAnswer?.trials];
+      units.followCutovers(next.lastAnswer);
+      grants = [next.turns, next.urgentRestart, next.lastAnswer?.trials, next.lastAnswer?.cutovers ?? !next.lastAnswer];
       noticeGrants();
     },
   };

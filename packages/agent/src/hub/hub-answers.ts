@@ -92,6 +92,7 @@ const heartbeatAnswer = decode.object({
   turns: decode.optional(tokenFileNames),
   turnHolders: decode.optional(decode.list(turnHolder, limits.tokenFilesPerHost)),
   trials: decode.optional(decode.list(trialRestart, limits.tokenFilesPerHost)),
+  cutovers: decode.optional(tokenFileNames),
   reencrypt: decode.optional(decode.list(reencryptionOrder, limits.tokenFilesPerHost)),
   variables: decode.map(decode.listOrEmpty(secretVariable, limits.tokenFilesPerHost), (all) =>
     all.length === 0 ? undefined : new Map(all.map(({ secret, variable }) => [secret, variable ?? null])),

@@ -171,6 +171,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
       ...(parsed.issued === undefined && { needsValues: true }),
       ...(parsed.turnHolders && { turnHolders: parsed.turnHolders }),
       ...(parsed.trials && { trials: parsed.trials }),
+      ...(parsed.cutovers && { cutovers: parsed.cutovers }),
       ...(parsed.testLogins && { testLogins: parsed.testLogins }),
       ...(parsed.scan === undefined ? {} : { scan: parsed.scan, leaked: parsed.leaked }),
       ...(parsed.upgrade === undefined ? {} : { upgrade: parsed.upgrade }),

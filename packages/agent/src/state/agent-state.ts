@@ -133,6 +133,8 @@ export interface AgentState {
     readonly leaked?: unknown;
     readonly testLogins?: { readonly secrets: readonly string[]; readonly withinMs: number };
     readonly trials?: readonly { readonly program: string; readonly id: string }[];
+    /** The secrets whose programs restart on all hosts at this moment. */
+    readonly cutovers?: readonly string[];
     readonly turnHolders?: readonly { readonly id: string; readonly host: string }[];
     readonly upgrade?: UpgradeOffer;
   };

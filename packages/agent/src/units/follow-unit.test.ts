@@ -19,7 +19,7 @@ class Host {
   memory: UnitMemory = NEW_UNIT;
   file: UnitFile = {
     ...{ name: 'file', path: '/etc/app.env', holding: 1, wanted: 1, accepted: [1, 2], writes: 0, modifiedAtMs: 0 },
-    ...{ isStuck: false, isUrgent: false },
+    ...{ isStuck: false, isUrgent: false, isInCutover: false },
   };
   hasTurn = false;
   peers: UnitInput['peers'] = [];

@@ -15,6 +15,7 @@ import type { ProgramReport } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import { failureOf, isActive } from '@rollcall/restarts/internal/engine';
 import {
+  hasExitedInRotation,
   hasLoaded,
   isBehind,
   isRateLimited,
@@ -151,6 +152,7 @@ function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {
   return (
     isActive(memory.state) ||
     isTrialDue(memory) ||
+    (file.isInCutover !== false && hasExitedInRotation(memory, file)) ||
     awaitsSettings(facts, file) ||
     // A stopped unit may have started between the last look and a write.
     memory.seen[file.name]?.writes !== file.writes ||

@@ -23,12 +23,12 @@ export interface Units {
   readonly files: TokenFiles;
   readonly configure: (units: readonly UnitConfig[]) => void;
   readonly mayReencrypt: (orders: AgentState['reencrypt']) => void;
-  /** Sets the trial restarts that the hub wants now. */
-  readonly orderTrials: (trials: readonly TrialOrder[] | undefined) => void;
+  /** Sets what the hub's last response says about cutovers. It is `undefined` before the first response. */
+  readonly followCutovers: (orders: CutoverOrders | undefined) => void;
   readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret'>) => UnitNeeds;
 }
 
-type TrialOrder = { readonly program: string; readonly id: string };
+type CutoverOrders = Pick<NonNullable<AgentState['lastAnswer']>, 'trials' | 'cutovers'>;
 
 /** While a file changes before a restart, its program may already disagree with its peers. */
 const LOOK_MS = { usually: 500, beforeRestart: 100 } as const;
@@ -41,7 +41,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
   let held = initial;
   let grants: { readonly turns: AgentState['turns']; readonly urgent: readonly string[] } = { turns: [], urgent: [] };
   let orders: AgentState['reencrypt'];
-  let trials: readonly TrialOrder[] = [];
+  let cutoverOrders: CutoverOrders | undefined;
   let announced: string | undefined;
 
   const readersOf = (file: Pick<TokenFileConfig, 'path' | 'secret'>): WatchedUnit[] =>
@@ -58,7 +58,8 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const isStuck = problem !== undefined && problem !== 'store_record_unusable';
     const [accepted, isUrgent] = [acceptedOf(secret), grants.urgent.includes(name)];
     const isLost = problem === 'managed_file_no_copy';
-    return { name, path, secret, holding, writes, wanted, accepted, isStuck, isLost, isUrgent };
+    const isInCutover = cutoverOrders && cutoverOrders.cutovers?.includes(secret) === true;
+    return { name, path, secret, holding, writes, wanted, accepted, isStuck, isLost, isUrgent, isInCutover };
   }
 
   function know(file: UnitFile): KnownFile | undefined {
@@ -104,7 +105,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const given = {
       files: own.flatMap((state) => toUnitFile(state) ?? []),
       hasTurn: hasTurn && !isRestartedByTie(unit) && !units.some((other) => other !== unit && isInTheWay(other, unit)),
-      trials: trials.filter(({ program }) => program === programIdOf(config)).map(({ id }) => id),
+      trials: cutoverOrders?.trials?.filter(({ program }) => program === programIdOf(config)).map(({ id }) => id),
       peers: peers.flatMap((peer) => describeFailedPeer(peer) ?? []),
       restarting: units.flatMap((other) => (other !== unit && isActive(other.memory.state) ? other.config.unit : [])),
     };
@@ -189,8 +190,8 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     mayReencrypt(next) {
       orders = next;
     },
-    orderTrials(next = []) {
-      trials = next;
+    followCutovers(next) {
+      cutoverOrders = next;
     },
     needsOf: (file) => needsOf(file, readersOf(file).some(projectOf) ? listManaged() : [], units),
     files: {

@@ -70,15 +70,18 @@ function forgetOldRestarts(last: UnitMemory, memory: UnitMemory, { nowMs }: Unit
   return recent === undefined ? memory : { ...memory, repairRestartsAtMs: recent };
 }
 
-function beginIfDue(memory: UnitMemory, input: UnitInput): UnitStep {
-  if (hasRecovered(memory, input) || awaitsTiedUnits(memory, input)) return startTiedUnits(memory, input);
-  if (!isRestartDue(memory, input)) return renewStopped(memory, input);
+function beginIfDue(atRest: UnitMemory, input: UnitInput): UnitStep {
+  if (hasRecovered(atRest, input) || awaitsTiedUnits(atRest, input)) return startTiedUnits(atRest, input);
+  if (!isRestartDue(atRest, input)) return renewStopped(atRest, input);
+  const memory = { ...atRest, exitedAt: undefined };
+  const joinsCutover = input.files.some((file) => file.isInCutover === true && isBehind(atRest, file));
   const drains = input.drains === true && hasProcess(input.facts);
   const state = begin(memory.state, {
     baseline: findBaseline(memory, input),
     method: chooseMethod(memory, input),
     drains,
-    startsStopped: failureOf(memory.state)?.of === 'start',
+    // In a cutover, the daemon may exit at any moment, because its peers are restarting.
+    startsStopped: failureOf(memory.state)?.of === 'start' || joinsCutover,
   });
   // The driver asks the fronts of tied units only during an attempt, so this observation does not show their requests.
   if (Object.keys(input.tied ?? {}).length > 0) return { memory: { ...memory, state } };
@@ -96,12 +99,16 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
   if (due.length === 0 || !(hasTurn || isUrgent)) return false;
   // No retry can give the program a version that is not in its file.
   if (failure !== undefined && hasProcess(facts) && !isUrgent && files.some(({ isLost }) => isLost)) return false;
-  const mayInterruptStart = facts.state === 'starting' && (isUrgent || failure !== undefined);
+  // Its peers are restarting already, so it cannot wait until an earlier start has proved itself.
+  const isInCutover = due.some((file) => file.isInCutover === true);
+  const mayInterruptStart = facts.state === 'starting' && (isUrgent || isInCutover || failure !== undefined);
   const isBusy = (facts.isQueued && !mayInterruptStart) || facts.state === 'stopping';
   if (isBusy || peers.some(({ isRestoringFiles }) => isRestoringFiles)) return false;
   if (failure !== undefined) return nowMs >= failure.retryAtMs || failure.target !== targetOf(files);
   // If the same file has just broken another unit, each retry of that unit would restart this one again.
-  return isUrgent || (peers.length === 0 && run?.hasStayedUp === true && !run.isEmpty && !lacksFront);
+  return (
+    isUrgent || (peers.length === 0 && !lacksFront && (isInCutover || (run?.hasStayedUp === true && !run.isEmpty)))
+  );
 }
 
 /** Returns whether a restart of the unit could not help yet, because it works and a tied unit is still down. */

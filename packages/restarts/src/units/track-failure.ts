@@ -2,7 +2,7 @@
 import { findMissingActivity } from '../engine/health.ts';
 import { type Failure, IDLE } from '../engine/state.ts';
 import { listTiedUnitsDown } from './track-group.ts';
-import { hasLoaded, type UnitMemory } from './unit-memory.ts';
+import { byFile, hasLoaded, type UnitMemory } from './unit-memory.ts';
 import type { UnitInput } from './unit-observation.ts';
 
 /** Returns the memory of a unit in the state `idle` or `failed` after this observation. `last` is the memory before it. */
@@ -27,7 +27,8 @@ export function hasRecovered(memory: UnitMemory, { files, activity }: UnitInput)
   return isCurrent && findMissingActivity(expected, activity) === undefined;
 }
 
-function trackExit(last: UnitMemory, memory: UnitMemory, { facts, ending }: UnitInput): UnitMemory {
+function trackExit(last: UnitMemory, memory: UnitMemory, input: UnitInput): UnitMemory {
+  const { facts, ending } = input;
   if (facts.isQueued) return memory;
   const { state } = memory;
   const failure = state.name === 'failed' ? state.failure : undefined;
@@ -37,7 +38,15 @@ function trackExit(last: UnitMemory, memory: UnitMemory, { facts, ending }: Unit
   const isLeftDown = failure?.program === 'down' && !isStoppedByOperator;
   // Only an operator takes a unit from failed to inactive.
   const staysFailed = hasFailed || (isLeftDown && !last.isCrashed);
-  return { ...memory, state: staysFailed ? state : IDLE, isCrashed: hasFailed };
+  const exitedAt = last.isCrashed && !hasFailed ? undefined : (memory.exitedAt ?? dateExit(last, input));
+  return { ...memory, state: staysFailed ? state : IDLE, isCrashed: hasFailed, exitedAt };
+}
+
+/** Returns the newest versions if a daemon has just exited by itself. A task or an idle program on demand has only finished. */
+function dateExit(last: UnitMemory, { facts, files, ending }: UnitInput): UnitMemory['exitedAt'] {
+  const hasFinished = facts.state !== 'failed' && facts.mayFinish === true;
+  if (last.run === undefined || ending?.wasStopped !== false || hasFinished || facts.isOnDemand) return undefined;
+  return byFile(files, ({ accepted }) => Math.max(0, ...accepted));
 }
 
 /** If someone has started or reloaded a failed unit, perhaps with a fix or on another port, its retry is due at once. */

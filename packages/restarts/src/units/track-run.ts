@@ -24,7 +24,8 @@ function updateRun(memory: UnitMemory, { facts, files, startTimeoutMs }: UnitInp
     modifiedAtMs < facts.startedAtMs ? { holding, writes } : { holding };
   const loaded = byFile(files, (file) => (known?.loaded ?? memory.seen)[file.name] ?? inferFromAge(file));
   const hasStayedUp = known?.hasStayedUp === true || facts.runningForMs >= startTimeoutMs;
-  return { ...memory, run: { ...known, invocation: facts.invocation, loaded, hasStayedUp }, isCrashed: undefined };
+  const run = { ...known, invocation: facts.invocation, loaded, hasStayedUp };
+  return { ...memory, run, isCrashed: undefined, exitedAt: undefined };
 }
 
 /** With `RemainAfterExit`, systemd does not report that the daemon has exited. */

@@ -61,6 +61,8 @@ export interface UnitFile extends FileStamp {
   readonly isLost?: boolean | undefined;
   /** A deadline has passed, so the restart needs no turn. */
   readonly isUrgent: boolean;
+  /** The programs of its secret restart on all hosts at this moment. Absent until the hub has answered this agent process. */
+  readonly isInCutover?: boolean | undefined;
   /** Known only for a file that the agent has not seen with this unit before. */
   readonly modifiedAtMs?: number | undefined;
   /** The file contained this version when it was read after `UnitFacts`. Absent if it could not be read. */

@@ -26,6 +26,8 @@ export interface UnitMemory {
   readonly run?: Run | undefined;
   /** It has exited by itself, outside a restart. */
   readonly isCrashed?: boolean | undefined;
+  /** The newest version of each secret when the daemon exited by itself, until anyone starts or resets it. */
+  readonly exitedAt?: ByFile<number> | undefined;
   /** The state of each tied unit at the last observation, while a restart or its failure lasts. */
   readonly tiedStates?: Readonly<Record<string, Status['state']>> | undefined;
   /** The trial restarts that the hub has ordered, by their ids. */
@@ -67,9 +69,19 @@ export function hasLoaded({ run }: UnitMemory, { name, holding, writes }: UnitFi
 
 /** Returns whether only a restart can give the unit the wanted version of this file, and a restart would help. */
 export function isBehind(memory: UnitMemory, file: UnitFile): boolean {
-  if (memory.run === undefined) return failureOf(memory.state) !== undefined;
+  if (memory.run === undefined) return failureOf(memory.state) !== undefined || mustStartAgain(memory, file);
   if (file.holding !== file.wanted && !file.isStuck) return true;
   return !hasLoaded(memory, file) && !isRateLimited(memory, file) && !(file.isStuck && file.writes === undefined);
+}
+
+/** Returns whether the daemon has exited by itself since the rotation of this secret began. */
+export function hasExitedInRotation({ exitedAt }: UnitMemory, { name, accepted }: UnitFile): boolean {
+  return accepted.length > 1 && exitedAt?.[name] === Math.max(...accepted);
+}
+
+/** Many clients exit when their server restarts or rejects them. A cutover causes both, so it must start them again. */
+function mustStartAgain(memory: UnitMemory, file: UnitFile): boolean {
+  return file.isInCutover === true && hasExitedInRotation(memory, file);
 }
 
 /** Returns whether the unit would restart for a repair of this file, if it had not done so too often. A deadline lifts the limit. */
@@ -90,7 +102,7 @@ export function withTrait(memory: UnitMemory, trait: UnitTrait | undefined): Uni
  * unit. After the pause, the unit has loaded a file only if it started after that file's last change.
  */
 export function forgetRun(memory: UnitMemory): UnitMemory {
-  return { ...memory, state: IDLE, seen: {}, run: undefined, settings: undefined };
+  return { ...memory, state: IDLE, seen: {}, run: undefined, settings: undefined, exitedAt: undefined };
 }
 
 /** Returns a record with one value for each file. */

@@ -216,14 +216,15 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       tokenFiles.holdVariables(next.variables);
       tokenFiles.mayReencrypt(next.reencrypt);
       units.mayReencrypt(next.reencrypt);
-      units.orderTrials(next.lastAnswer?.trials);
       if (isStateConfirmed(next)) tokenFiles.confirm();
       storeQuestions.update(next);
       issuers.running()?.update(next);
       logins.update(next.lastAnswer?.testLogins);
       scans.hold(next.lastAnswer?.scan, next.durable.assignments, next.lastAnswer?.leaked);
       // A delivery in the same response must reach the token file first, or the program would restart twice.
-      if (next.doing.kind !== 'persisting') tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
+      if (next.doing.kind === 'persisting') return;
+      units.followCutovers(next.lastAnswer);
+      tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
     },
     async diagnose() {
       const { checkPlatforms } = await import('../../doctor/check-platforms.ts');

@@ -22,7 +22,7 @@ export type CutoverStep =
    * the budget. `hasFailedTrial` is absent if the switch has entered this step, also once a rollback continues it.
    */
   | { readonly name: 'setting'; readonly hasFailedTrial?: boolean }
-  /** All hosts have switched, and restart. `confirmedAfterMs` is the time from the first change until all had the order. */
+  /** All hosts have switched, and restart. `confirmedAfterMs` is the time from the first change until the last restart began. */
   | { readonly name: 'switching'; readonly beganAtMs: number; readonly confirmedAfterMs?: number | undefined }
   /** Every program has loaded the new version, and the checks run again. */
   | { readonly name: 'verifying' }

@@ -11,12 +11,14 @@ import {
   chooseTrials,
   findObstacles,
   findSlowestRestartMs,
+  findStarting,
   findUnchecked,
   findUnconfirmed,
   findUnloaded,
   findUnprepared,
   findUnset,
   hasMoved,
+  haveRestartsBegun,
   hostsOf,
   listAffected,
   listSetters,
@@ -120,6 +122,7 @@ function prepare(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const blockers = [
     ...findObstacles(rotation, participants),
     ...findUnprepared(rotation, participants),
+    ...findStarting(rotation, participants),
     ...findLostVersion(facts),
   ];
   if (blockers.length > 0 || isHeld(facts)) return { is: 'waiting', blockers };
@@ -183,6 +186,8 @@ function awaitPrograms(
   const failure = missed ?? unloaded.find(isFaultOfFile);
   if (unconfirmed.length > 0 || failure !== undefined) return failOrWait(facts, failure, [...unconfirmed, ...unloaded]);
   const { confirmedAfterMs } = step;
+  if (confirmedAfterMs === undefined && unloaded.length > 0 && !haveRestartsBegun(rotation, participants))
+    return { is: 'waiting', blockers: unloaded };
   if (confirmedAfterMs === undefined)
     return {
       is: 'next',

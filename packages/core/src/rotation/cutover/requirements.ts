@@ -129,6 +129,21 @@ export function findUnchecked(rotation: Rotation, participants: Participants): B
   return checkRequirements(rotation, participants, [everyCheckPassed(rotation)]);
 }
 
+/** Returns the programs that have only just started. A wrapper would not restart them yet, and they may be in a crash loop. */
+export function findStarting(rotation: Rotation, participants: Participants): Blocker[] {
+  return listInstances(rotation, participants)
+    .filter(({ state }) => state === 'starting')
+    .map(({ host, service }) => ({
+      ...{ who: host, code: 'cutover_pending', sinceMs: rotation.phaseStartedAtMs },
+      place: `waits until ${service} on ${host} has stayed up`,
+    }));
+}
+
+/** Returns whether every program that is behind has begun its restart. */
+export function haveRestartsBegun(rotation: Rotation, participants: Participants): boolean {
+  return listInstances(rotation, participants).every(({ isBehind, state }) => !isBehind || state === 'restarting');
+}
+
 /** Returns how long the slowest of the running programs took at its last restart, or 0 if none has been timed. */
 export function findSlowestRestartMs(rotation: Rotation, participants: Participants): number {
   return listInstances(rotation, participants).reduce((slowest, { restartMs = 0 }) => Math.max(slowest, restartMs), 0);

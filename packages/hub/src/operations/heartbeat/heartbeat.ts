@@ -28,8 +28,8 @@ import { recordInventory, requestInventory } from '../../fleet/inventory/invento
 import { grantLease } from '../../fleet/leases/leases.ts';
 import { renewTicket } from '../../fleet/pools/tickets.ts';
 import { offerUpgrade } from '../../fleet/releases/manage-releases.ts';
+import { announceCutovers } from '../../fleet/restarts/announce-cutovers.ts';
 import { NO_TURNS } from '../../fleet/restarts/grant-restarts.ts';
-import { orderTrials } from '../../fleet/restarts/order-trials.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Caches, Hub, Using } from '../../hub.ts';
 import { sendIdentities } from '../../keys/certificates/assign-identity.ts';
@@ -98,7 +98,7 @@ const subjects: readonly Subject[] = [
   perSecret(correctAssignments, () => ''),
   // Also before them, so that they include the assignment for which a program restarts.
   perSecret(grantUnlessEdited, () => NO_TURNS),
-  orderTrials,
+  announceCutovers,
   perSecret(sendDeliveries, () => NO_DELIVERIES),
   perSecret(answerProofs, ({ proofsAnswer }) => proofsAnswer),
   perSecret(orderReencryption, ({ rotating }, hub, heartbeat) =>

@@ -12,6 +12,8 @@ const PROGRAM = 'unit-1';
 export class Peer {
   readonly host: TestHost;
   isOnline = true;
+  /** The program does not use its restart slot yet. */
+  isLate = false;
   /** The version that the running process has loaded. */
   loaded = 1;
   /** The version of each restart so far. */
@@ -36,6 +38,11 @@ export class Peer {
     return this.host.tokens.get('fleet')?.send;
   }
 
+  /** The secrets that the hub's last response has announced as switching now. */
+  get cutovers(): readonly string[] {
+    return this.#answer.cutovers ?? [];
+  }
+
   /** Lets the program start again. */
   repair(): void {
     this.failsWith = undefined;
@@ -48,7 +55,8 @@ export class Peer {
     const { sends } = this;
     if (sends !== undefined && sends !== this.#live) this.#setServer(sends);
     if (sends === this.loaded && this.#dueTrial() === undefined) this.#hasFailed = false;
-    else if (sends !== undefined && this.#answer.turns?.includes(PROGRAM) && !this.#hasFailed) this.#restart(sends);
+    else if (sends !== undefined && this.#answer.turns?.includes(PROGRAM) && !this.#hasFailed && !this.isLate)
+      this.#restart(sends);
     this.#answer = await this.host.heartbeat(hub, { body: sends === undefined ? {} : this.#report(sends) });
   }
 

@@ -88,6 +88,36 @@ describe('a cutover', () => {
     );
   });
 
+  it('tells the hosts about the cutover only while their programs restart together', async () => {
+    await start();
+    await until(step, 'switching', () => expect(peers[1].cutovers).toEqual([]));
+    await rounds(1);
+    expect(peers[1].cutovers).toEqual(['fleet']);
+    await until(phase, 'done');
+    expect(peers[1].cutovers).toEqual([]);
+  });
+
+  it('does not switch while a program has only just started', async () => {
+    peers[1].program = { state: 'starting' };
+    peers[0].program = { service: 'first' };
+    peers[2].program = { service: 'third' };
+    await start();
+    await rounds(20);
+    expect([await step(), await blockers()]).toEqual(['preparing', ['b cutover_pending', 'fleet cutover_pending']]);
+    peers[1].program = {};
+    await until(phase, 'done');
+  });
+
+  it('counts a restart that begins late towards the interruption', async () => {
+    await start();
+    await until(step, 'switching');
+    peers[1].isLate = true;
+    await rounds(6);
+    peers[1].isLate = false;
+    await until(step, 'verified');
+    expect((await status()).cutover?.interruptionMs).toBeGreaterThan(6 * heartbeatMs);
+  });
+
   it('is opt-in: without the policy, a server with one version stops the rotation', async () => {
     await changePolicy(hub, 'fleet', { unset: ['switch'] }, operator);
     await start();
