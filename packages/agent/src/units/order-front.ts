@@ -1,7 +1,7 @@
 /** Derives the orders for the front beside a unit from the state of that unit's restart. */
 import { versionIn } from '@rollcall/core/internal/run';
 import { failureOf, holdsRequests, type RestartState, requestedOf, stepOf } from '@rollcall/restarts/internal/engine';
-import type { UnitFacts, UnitFile, UnitMemory } from '@rollcall/restarts/internal/units';
+import { isOverdue, type UnitFacts, type UnitFile, type UnitMemory } from '@rollcall/restarts/internal/units';
 import type { Order } from '@rollcall/run/internal/fronts';
 
 /** Returns the agent's order for the unit's own front. */
@@ -16,7 +16,7 @@ export function orderOf(memory: UnitMemory, files: readonly UnitFile[], facts: U
     step: isHeld(memory) || step === 'reload' ? step : 'serve',
     invocation: requestedOf(state)?.from ?? (step === 'drain' ? facts.invocation : (run?.invocation ?? '')),
     versions: Object.fromEntries(versions),
-    isUrgent: files.some(({ isUrgent }) => isUrgent),
+    isUrgent: files.some((file) => isOverdue(memory, file)),
   };
 }
 

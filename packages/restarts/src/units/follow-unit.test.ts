@@ -282,6 +282,13 @@ describe('a drain command', () => {
     host.pass(5, { wanted: 2 });
     expect(host.pass(URGENT_DRAIN_MS / 1_000 + 2, { isUrgent: true })).toBe('write 2,restart');
   });
+
+  it('is awaited again once the daemon has left the version that the deadline has ended', () => {
+    const host = hostWith({ drain: SUCCEEDED, check: () => FAILED });
+    expect(host.pass(20, { wanted: 2, accepted: [2], isUrgent: true })).toBe('write 2,restart');
+    host.drain = RUNNING;
+    expect([host.pass(300), host.memory.state.name]).toEqual(['', 'draining']);
+  });
 });
 
 it('keeps verifying while the check runs, and rolls back if it fails', () => {

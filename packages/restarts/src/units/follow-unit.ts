@@ -31,6 +31,7 @@ import {
   byFile,
   hasLoaded,
   isBehind,
+  isOverdue,
   NEW_UNIT,
   type Stamps,
   type UnitMemory,
@@ -95,7 +96,7 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
   // An obstacle must not keep a unit down after a failed restart.
   if (facts.obstacle !== undefined && (failure?.program !== 'down' || hasProcess(facts))) return false;
   const due = files.filter((file) => failure !== undefined || isBehind(memory, file) || isTrialDue(memory));
-  const isUrgent = due.some((file) => file.isUrgent);
+  const isUrgent = due.some((file) => isOverdue(memory, file));
   if (due.length === 0 || !(hasTurn || isUrgent)) return false;
   // No retry can give the program a version that is not in its file.
   if (failure !== undefined && hasProcess(facts) && !isUrgent && files.some(({ isLost }) => isLost)) return false;

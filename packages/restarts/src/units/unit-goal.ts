@@ -3,7 +3,7 @@ import { holdsOnly, versionIn } from '@rollcall/core/internal/run';
 import type { Goal, ReloadGoal } from '../engine/goal.ts';
 import { unitTimings } from '../engine/timings.ts';
 import type { UnitFile } from './unit-facts.ts';
-import { type ByFile, byFile, hasLoaded, type Stamps, stampsOf, type UnitMemory } from './unit-memory.ts';
+import { type ByFile, byFile, hasLoaded, isOverdue, type Stamps, stampsOf, type UnitMemory } from './unit-memory.ts';
 import type { UnitInput } from './unit-observation.ts';
 
 const REMOVED = 'removed the secret from its file, perhaps to store a hash instead';
@@ -14,7 +14,7 @@ export function goalOf(memory: UnitMemory, input: UnitInput): Goal<Stamps> {
   return {
     timings: unitTimings(startTimeoutMs),
     target: targetOf(files),
-    isUrgent: files.some(({ isUrgent }) => isUrgent),
+    isUrgent: files.some((file) => isOverdue(memory, file)),
     written: stampsOf(files),
     needsClosedPort: memory.traits.includes('needsClosedPort'),
     reload: reloadGoalOf(memory, input),

@@ -74,6 +74,11 @@ export function isBehind(memory: UnitMemory, file: UnitFile): boolean {
   return !hasLoaded(memory, file) && !isRateLimited(memory, file) && !(file.isStuck && file.writes === undefined);
 }
 
+/** Returns whether a deadline has passed, and the daemon may still use the version that it has ended. */
+export function isOverdue(memory: UnitMemory, file: UnitFile): boolean {
+  return file.isUrgent && (file.holding !== file.wanted || !hasLoaded(memory, file));
+}
+
 /** Returns whether the daemon has exited by itself since the rotation of this secret began. */
 export function hasExitedInRotation({ exitedAt }: UnitMemory, { name, accepted }: UnitFile): boolean {
   return accepted.length > 1 && exitedAt?.[name] === Math.max(...accepted);
