@@ -99,7 +99,7 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
 
   it('has started the client again that the trial restart made exit', async () => {
     expect(await show('journalctl -u client')).toContain('status=1/FAILURE');
-    expect(await show('systemctl is-active client; cat /run/client-token')).toBe(`active ${await tokenOf(7101)} `);
+    expect(await show('systemctl is-active client; cat /run/client-token')).toBe(`active ${await tokenOf(7101)}`);
     await machine.run('systemctl stop client');
   });
 
@@ -110,7 +110,7 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
 
     expect(await takeStarts()).toContain(BROKEN);
     await expectOnly(token, BROKEN);
-    expect(await show('systemctl is-active client')).toBe('inactive ');
+    expect(await show('systemctl is-active client')).toBe('inactive');
     expect(await show('rollcall rotation status api')).toContain('a program did not load the new version');
   });
 });
