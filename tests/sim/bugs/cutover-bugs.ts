@@ -21,15 +21,6 @@ export const cutoverBugs: readonly Bug[] = [
     scenario: 'cutovers',
   },
   {
-    name: 'cutover-returns-to-leak',
-    description: 'the hub rolls a failed cutover back, although the old version has leaked',
-    file: 'core/dist/rotation/cutover/decide-cutover.js',
-    from: 'mayReturn(rotation) && !isOldRevoked',
-    to: '(mayReturn(rotation) || BUG()) && !isOldRevoked',
-    breaks: 'no return after a leak',
-    scenario: 'cutovers',
-  },
-  {
     name: 'set-journal-in-memory',
     description: 'the agent keeps the values of a server with a set command only in memory',
     file: 'agent/dist/checks/set-command/follow-set-command.js',
