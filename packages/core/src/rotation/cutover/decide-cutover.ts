@@ -239,7 +239,9 @@ function goBack(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   if (!awaitsReturn(rotation, cutover)) {
     const pending = [...findUnconfirmed(rotation, participants), ...findUnloaded(rotation, participants)];
     const hasReturned = step.name === 'returning' && pending.length === 0;
-    return hasReturned ? enter(cutover, { name: 'returned' }, facts) : { is: 'waiting', blockers: [] };
+    if (!hasReturned) return { is: 'waiting', blockers: [] };
+    // A check that has run so far may have met a peer that had yet to return.
+    return { ...enter(cutover, { name: 'returned' }, facts), asksAll: true };
   }
   if (isPreparation(step) && listUnmoved(facts).length === 0) return enter(cutover, { name: 'returned' }, facts);
   if (step.name === 'verified' && isOutdated(cutover, facts)) return testAgain(cutover, facts);

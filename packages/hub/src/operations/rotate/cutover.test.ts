@@ -176,6 +176,26 @@ describe('a cutover', () => {
     ]);
   });
 
+  it('repeats the checks after a rollback, because one may have met a peer that had yet to return', async () => {
+    await start();
+    await until(phase, 'done');
+    const [asking, late] = peers;
+    // An agent runs a check once for each revision.
+    const answers = new Map<number | undefined, number>();
+    asking.accepts = (version) => {
+      const revision = asking.host.tokens.get('fleet')?.revision;
+      if (!answers.has(revision)) answers.set(revision, late.loaded);
+      return version === answers.get(revision);
+    };
+    late.isLate = true;
+    await rollBackRotation(hub, 'fleet', 'a forgotten client', operator);
+    await until(step, 'returning');
+    await rounds(3);
+    expect(await blockers()).toContain('a/check version_rejected');
+    late.isLate = false;
+    await until(phase, 'rolled_back');
+  });
+
   it('returns the hosts within the budget if that trial fails', async () => {
     await start();
     await until(phase, 'done');
