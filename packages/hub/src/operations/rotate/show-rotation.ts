@@ -44,6 +44,9 @@ export async function showRotation(
   perKind = Number.POSITIVE_INFINITY,
 ): Promise<RotationStatus> {
   const rotation = await readRotation(hub, hub.db, id);
+  // Parts of the status come from the cache, which follows a commit only after a moment.
+  const cached = hub.secrets.rotation(rotation.secret);
+  if (cached?.id === rotation.id && cached.phase !== rotation.phase) await hub.secrets.catchUp();
   const kind = kindOf(rotation.secret);
   const view = await kind.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = kind.describeProgress(view, hub);

@@ -17,6 +17,7 @@ import { rollBackRotation, stepRotations } from '../../operations/rotate/rotatio
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { writePolicy } from '../../operations/schedule/policies.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { readRotation } from '../master-key/view.ts';
 import type { StartInput } from '../rotation/kind.ts';
 import { recordLaterTests } from '../shared-tokens/test-old-values.ts';
 
@@ -81,6 +82,23 @@ async function rotate(terms: Partial<StartInput>, until = 'done'): Promise<void>
   await rotateSecret(hub, { secret: 'fleet', auto: 'all', exclude: ['replica:local'], ...terms });
   await reach(until);
 }
+
+it('shows the reminder as soon as the rotation is done, also before the cache has followed that commit', async () => {
+  await create();
+  await rotate({ value: SECOND, expires: 'never' }, 'accept');
+  const { secrets } = hub;
+  const { catchUp } = secrets;
+  const shown: string[][] = [];
+  secrets.catchUp = async () => {
+    if (secrets.rotation('fleet')?.phase === 'disable' && (await readRotation(hub, hub.db, 'fleet')).phase === 'done') {
+      secrets.catchUp = catchUp;
+      shown.push(await states());
+    }
+    await catchUp();
+  };
+  await reach('done');
+  expect(shown).toEqual([['1 unrevoked']]);
+});
 
 describe('after a supplied value that nothing has tested', () => {
   beforeEach(async () => {
