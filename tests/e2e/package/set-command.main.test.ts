@@ -138,9 +138,9 @@ describe.skipIf(!canBootMachines)('a server with a set command', { timeout: 600_
       true,
     ]);
 
-    await machine.run(
-      `ls ${STATE}/set-command-*.hashed; rollcall service remove slapd; ! ls ${STATE}/set-command-*.hashed`,
-    );
+    // The command that has failed can still take effect, so the agent keeps its value for a day.
+    await expect(machine.run('rollcall service remove slapd')).rejects.toThrow('set_command_unsettled');
+    await machine.run(`rollcall service remove slapd --force; ls ${STATE}/set-command-*.hashed`);
     expect(await machine.run('cat /run/slapd/slapd.pid')).toBe(slapd);
   });
 
@@ -191,6 +191,9 @@ describe.skipIf(!canBootMachines)('a server with a set command', { timeout: 600_
     ]);
     await machine.run(
       '! ls -d /run/rollcall-check-set-* /run/systemd/system/rollcall-check-set-* 2> /dev/null | grep .',
+    );
+    await machine.run(
+      `ls ${STATE}/set-command-*.crash; rollcall service remove slapd; ! ls ${STATE}/set-command-*.crash`,
     );
   });
 });
