@@ -74,7 +74,7 @@ function forgetOldRestarts(last: UnitMemory, memory: UnitMemory, { nowMs }: Unit
 function beginIfDue(atRest: UnitMemory, input: UnitInput): UnitStep {
   if (hasRecovered(atRest, input) || awaitsTiedUnits(atRest, input)) return startTiedUnits(atRest, input);
   if (!isRestartDue(atRest, input)) return renewStopped(atRest, input);
-  const memory = { ...atRest, exitedAt: undefined };
+  const memory = { ...atRest, versionsAtExit: undefined };
   const joinsCutover = input.files.some((file) => file.isInCutover === true && isBehind(atRest, file));
   const drains = input.drains === true && hasProcess(input.facts);
   const state = begin(memory.state, {

@@ -38,12 +38,13 @@ function trackExit(last: UnitMemory, memory: UnitMemory, input: UnitInput): Unit
   const isLeftDown = failure?.program === 'down' && !isStoppedByOperator;
   // Only an operator takes a unit from failed to inactive.
   const staysFailed = hasFailed || (isLeftDown && !last.isCrashed);
-  const exitedAt = last.isCrashed && !hasFailed ? undefined : (memory.exitedAt ?? dateExit(last, input));
-  return { ...memory, state: staysFailed ? state : IDLE, isCrashed: hasFailed, exitedAt };
+  const versionsAtExit =
+    last.isCrashed && !hasFailed ? undefined : (memory.versionsAtExit ?? findVersionsAtExit(last, input));
+  return { ...memory, state: staysFailed ? state : IDLE, isCrashed: hasFailed, versionsAtExit };
 }
 
 /** Returns the newest versions if a daemon has just exited by itself. A task or an idle program on demand has only finished. */
-function dateExit(last: UnitMemory, { facts, files, ending }: UnitInput): UnitMemory['exitedAt'] {
+function findVersionsAtExit(last: UnitMemory, { facts, files, ending }: UnitInput): UnitMemory['versionsAtExit'] {
   const hasFinished = facts.state !== 'failed' && facts.mayFinish === true;
   if (last.run === undefined || ending?.wasStopped !== false || hasFinished || facts.isOnDemand) return undefined;
   return byFile(files, ({ accepted }) => Math.max(0, ...accepted));

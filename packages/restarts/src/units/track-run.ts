@@ -25,7 +25,7 @@ function updateRun(memory: UnitMemory, { facts, files, startTimeoutMs }: UnitInp
   const loaded = byFile(files, (file) => (known?.loaded ?? memory.seen)[file.name] ?? inferFromAge(file));
   const hasStayedUp = known?.hasStayedUp === true || facts.runningForMs >= startTimeoutMs;
   const run = { ...known, invocation: facts.invocation, loaded, hasStayedUp };
-  return { ...memory, run, isCrashed: undefined, exitedAt: undefined };
+  return { ...memory, run, isCrashed: undefined, versionsAtExit: undefined };
 }
 
 /** With `RemainAfterExit`, systemd does not report that the daemon has exited. */

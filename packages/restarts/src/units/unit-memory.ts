@@ -27,7 +27,7 @@ export interface UnitMemory {
   /** It has exited by itself, outside a restart. */
   readonly isCrashed?: boolean | undefined;
   /** The newest version of each secret when the daemon exited by itself, until anyone starts or resets it. */
-  readonly exitedAt?: ByFile<number> | undefined;
+  readonly versionsAtExit?: ByFile<number> | undefined;
   /** The state of each tied unit at the last observation, while a restart or its failure lasts. */
   readonly tiedStates?: Readonly<Record<string, Status['state']>> | undefined;
   /** The trial restarts that the hub has ordered, by their ids. */
@@ -80,8 +80,8 @@ export function isOverdue(memory: UnitMemory, file: UnitFile): boolean {
 }
 
 /** Returns whether the daemon has exited by itself since the rotation of this secret began. */
-export function hasExitedInRotation({ exitedAt }: UnitMemory, { name, accepted }: UnitFile): boolean {
-  return accepted.length > 1 && exitedAt?.[name] === Math.max(...accepted);
+export function hasExitedInRotation({ versionsAtExit }: UnitMemory, { name, accepted }: UnitFile): boolean {
+  return accepted.length > 1 && versionsAtExit?.[name] === Math.max(...accepted);
 }
 
 /** Many clients exit when their server restarts or rejects them. A cutover causes both, so it must start them again. */
@@ -107,7 +107,7 @@ export function withTrait(memory: UnitMemory, trait: UnitTrait | undefined): Uni
  * unit. After the pause, the unit has loaded a file only if it started after that file's last change.
  */
 export function forgetRun(memory: UnitMemory): UnitMemory {
-  return { ...memory, state: IDLE, seen: {}, run: undefined, settings: undefined, exitedAt: undefined };
+  return { ...memory, state: IDLE, seen: {}, run: undefined, settings: undefined, versionsAtExit: undefined };
 }
 
 /** Returns a record with one value for each file. */

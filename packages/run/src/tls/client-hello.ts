@@ -49,7 +49,8 @@ function readOffer(body: Reader): Offer | undefined {
   const extensions = new Map(body.isEmpty ? [] : body.vector(2).list((one) => [one.number(2), one.vector(2)] as const));
   const listed = extensions.get(EXTENSION.versions)?.vector(1).numbers();
   const versions = VERSIONS.filter((_, at) => listed?.includes(TLS_1_0 + at) ?? TLS_1_0 + at <= legacyVersion);
-  const [minVersion, maxVersion] = [versions[0], versions.at(-1)];
+  const minVersion = versions[0];
+  const maxVersion = versions.at(-1);
   const ciphers = namesOf(suites.numbers(), CIPHERS);
   if (minVersion === undefined || maxVersion === undefined || ciphers.length === 0) return undefined;
   const groups = namesOf(extensions.get(EXTENSION.groups)?.vector(2).numbers() ?? [], GROUPS);

@@ -47,7 +47,8 @@ export function openKeySource(path: string, savedPath: string, onExit: () => voi
 
 /** Blocks for a few milliseconds, because Node sends a waiting request as soon as a handshake's callback has returned. */
 function awaitAnswer(fd: number): string {
-  const [chunk, pause] = [Buffer.alloc(FILE_BYTES), new Int32Array(new SharedArrayBuffer(4))];
+  const chunk = Buffer.alloc(FILE_BYTES);
+  const pause = new Int32Array(new SharedArrayBuffer(4));
   let text = '';
   for (const untilMs = performance.now() + ANSWER_MS; !text.endsWith(END); ) {
     if (performance.now() >= untilMs) return '';

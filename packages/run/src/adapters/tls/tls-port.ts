@@ -87,7 +87,9 @@ export class TlsPort implements ServerTls {
   }
 
   targetOf(caller: Decrypted): Address {
-    const [to, offer, agreed] = [this.#parts.targetOf(caller), caller[OFFER], caller.alpnProtocol || undefined];
+    const to = this.#parts.targetOf(caller);
+    const offer = caller[OFFER];
+    const agreed = caller.alpnProtocol || undefined;
     // undici would switch to HTTP/2 for a caller that has agreed on it, and then sends HTTP/1.
     return offer === undefined ? to : this.#secure(to, offer, (protocol) => (agreed === 'h2' ? protocol : agreed));
   }
