@@ -83,6 +83,14 @@ describe('the check', () => {
     expect([check('new'), checked]).toEqual([{ is: 'succeeded' }, [2]]);
   });
 
+  it('runs for the same run if a tied unit has failed, which may have aborted the first check', async () => {
+    const { follow } = setUp(Array.from({ length: 4 }, () => 'exited with status 1'));
+    const check = () => follow({ name: 'failed', failure: { run: 'new', tiedUnit: 'a.service' } }, [file], 'new').check;
+    expect(check()).toEqual({ is: 'running' });
+    await settle();
+    expect(check()).toEqual({ is: 'failed', cause: 'exited with status 1' });
+  });
+
   it('runs after a deadline only with the wanted version', async () => {
     const { checked, follow } = setUp();
     expect(follow(ready, [{ ...file, wanted: 3, isUrgent: true }]).check).toBeUndefined();

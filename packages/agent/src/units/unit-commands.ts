@@ -5,6 +5,7 @@ import { DEFAULT_DRAIN_COMMAND_TIMEOUT_MS, type UnitConfig } from '@rollcall/pro
 import {
   type CommandResult,
   cancel,
+  type Failure,
   type Observation,
   type RestartState,
   requestedOf,
@@ -45,7 +46,7 @@ export class UnitCommands {
     steadyRun?: string,
   ): Pick<Observation, 'drain' | 'check'> {
     const atRest = cancel(state);
-    const isRepair = atRest.name === 'failed' && steadyRun !== undefined && steadyRun !== atRest.failure.run;
+    const isRepair = atRest.name === 'failed' && steadyRun !== undefined && isUnchecked(steadyRun, atRest.failure);
     const check = isRepair
       ? this.#checkRepair(steadyRun, config.unit, files)
       : this.#followCheck(state, config.unit, files);
@@ -109,6 +110,11 @@ export class UnitCommands {
     }
     return undefined;
   }
+}
+
+/** Returns whether the failed attempt has no result of the check for this run. A tied unit can fail while the check is still running. */
+function isUnchecked(run: string, failure: Failure): boolean {
+  return run !== failure.run || failure.tiedUnit !== undefined;
 }
 
 /** Runs one task at a time. A task resolves to the cause of its failure, if it has failed. */
