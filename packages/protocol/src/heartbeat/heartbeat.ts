@@ -273,7 +273,7 @@ export const heartbeatAnswer = Type.Object({
   turnHolders: Type.Optional(Type.Array(turnHolder)),
   /** The programs that must restart once in their turn, to show before a cutover that they can still start. */
   trials: Type.Optional(Type.Array(Type.Object({ program: name(), id: word() }))),
-  /** The secrets whose programs restart on all hosts at this moment. */
+  /** The secrets whose programs a cutover or its rollback restarts now. A program that has exited by itself starts again. */
   cutovers: Type.Optional(Type.Array(name())),
   /** The programs that may re-encrypt the data of a key now. Their reports repeat `order`. */
   reencrypt: Type.Optional(Type.Array(Type.Object({ secret: name(), program: name(), order: count(1) }))),

@@ -61,7 +61,7 @@ export interface UnitFile extends FileStamp {
   readonly isLost?: boolean | undefined;
   /** A deadline has passed, so the restart needs no turn. */
   readonly isUrgent: boolean;
-  /** The programs of its secret restart on all hosts at this moment. Absent until the hub has answered this agent process. */
+  /** A cutover of its secret, or the rollback of one, restarts programs now. Absent until the hub has answered this agent process. */
   readonly isInCutover?: boolean | undefined;
   /** Known only for a file that the agent has not seen with this unit before. */
   readonly modifiedAtMs?: number | undefined;

@@ -69,6 +69,15 @@ export function awaitsReturn({ phase }: Pick<Rotation, 'phase'>, { step }: Cutov
 }
 
 /**
+ * Returns whether the agent must start a program that has exited during the rotation, on a host whose assignment sends `send`.
+ * That includes a rollback that restarts programs within the budget, because the cutover has caused those exits too.
+ */
+export function startsExitedPrograms(rotation: Rotation, cutover: Cutover, send: number): boolean {
+  const hasReturned = rotation.phase === 'reverting' && cutover.step.name === 'returned' && send === rotation.from;
+  return hasReturned || findSlotRule(rotation, cutover, send) === 'together';
+}
+
+/**
  * Returns how the cutover changes the restart budget on a host whose assignment sends `send`.
  * `together`: its programs restart at once. `withheld`: they wait until the set commands have run.
  */

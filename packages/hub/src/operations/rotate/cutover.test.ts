@@ -204,6 +204,8 @@ describe('a cutover', () => {
     await rollBackRotation(hub, 'fleet', 'a forgotten client', operator);
     await rounds(15);
     expect(restarts().slice(1)).toEqual([[2], [2]]);
+    // A client that has exited meanwhile must start again in its slot.
+    expect(peers[1].cutovers).toEqual(['fleet']);
     for (const peer of peers) peer.repair();
     await until(phase, 'rolled_back');
     expect(loaded()).toEqual([1, 1, 1]);
