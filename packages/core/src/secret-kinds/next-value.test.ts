@@ -62,6 +62,14 @@ it('does not take the start of a Fernet key for a prefix', () => {
   expect(generate('keep', `ab_${'Zx9'.repeat(13)}A=`)).not.toMatch(/^ab_/);
 });
 
+it('never begins a value with a hyphen, which a program would take for an option', () => {
+  const values = Array.from({ length: 256 }, (_, byte) =>
+    generateValue(['ab-_', 'ab-_'], () => Uint8Array.of(byte % 255)),
+  );
+  expect(new Set(values.map((value) => value[0]))).toEqual(new Set('ab_'));
+  expect(new Set(values.map((value) => value[1]))).toEqual(new Set('ab-_'));
+});
+
 it('gives each character the same share of the bytes', () => {
   let byte = 0;
   const value = generateValue(new Array(500).fill('0123456789'), () => Uint8Array.of(byte++));

@@ -89,8 +89,14 @@ export function hasFormat(value: string, format: Format): boolean {
   return value.length === format.length && format.every((alphabet, at) => alphabet.includes(value.charAt(at)));
 }
 
+/** Returns a random value of this format. It begins with a hyphen only if the format demands one. */
 export function generateValue(format: Format, random: Random): string {
-  return format.map((alphabet) => pick(alphabet, random)).join('');
+  return format.map((alphabet, at) => pick(at === 0 ? withoutHyphen(alphabet) : alphabet, random)).join('');
+}
+
+/** Many programs take an argument that begins with a hyphen for an option, and then fail to start. */
+function withoutHyphen(alphabet: string): string {
+  return alphabet.replace('-', '') || alphabet;
 }
 
 /** Skips the highest bytes, which would favor the start of the alphabet. */
