@@ -146,6 +146,7 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     web1.write('/etc/systemd/system/node-daemon.service', '[Service]\nExecStart=/opt/node-daemon --port 8092\n');
     await web1.run(`
       mkdir -p /etc/cron.d; echo NODE_TOKEN=${OLD_TOKEN} | tee ${MANAGED}
+      chmod g+s /root/.env
       chmod +x /opt/node-daemon; systemctl start node-daemon`);
     await eventually(web1, `test "$(${request(OLD_TOKEN, UNIT)})" = 200`);
     await web1.run(`

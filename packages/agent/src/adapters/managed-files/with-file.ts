@@ -137,7 +137,8 @@ async function mountOf({ fd }: FileHandle): Promise<string | undefined> {
 async function copyPermissions(model: FileHandle, stats: BigIntStats, file: FileHandle): Promise<void> {
   await file.chown(Number(stats.uid), Number(stats.gid));
   if (!copyAttributes(model.fd, file.fd)) throw unusable('its ACL or extended attributes cannot be copied');
-  await file.chmod(Number(stats.mode) & 0o7777);
+  // The agent's sandbox forbids the setuid and setgid bits. Linux also clears them when an ordinary user writes to a program.
+  await file.chmod(Number(stats.mode) & 0o1777);
 }
 
 function unusable(cause: string): RollcallError {
