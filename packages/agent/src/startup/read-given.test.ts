@@ -1,10 +1,11 @@
 import { utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { encodeHubRootFile } from '@rollcall/core/keys';
+import type { Log } from '@rollcall/core/ports';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { host, hubRoot, hubs, joining, spki, trustDomain } from '../fleet.fixture.ts';
-import { parseHubAddress, readGiven } from './read-given.ts';
+import { parseHubAddress, readGiven, tolerateAbsent } from './read-given.ts';
 
 const token = joining();
 const rootFile = encodeHubRootFile({ trustDomain, root: hubRoot.public, spki: [spki], hubs });
@@ -50,6 +51,15 @@ describe('readGiven', () => {
     const { given, absent } = await readGiven({ join: '/t', masterFile: '/m' }, files({}));
     expect(given).toEqual({});
     expect(absent.map(({ details }) => details['file'])).toEqual(['/t', '/m']);
+  });
+
+  it('warns about a missing master key after a join, but not about the join token', async () => {
+    const read = await readGiven({ join: '/t', masterFile: '/m' }, files({}));
+    const warned: unknown[] = [];
+    const log = { warn: (_text: string, fields: unknown) => warned.push(fields) } as unknown as Log;
+    tolerateAbsent(read, true, log);
+    expect(warned).toMatchObject([{ file: '/m' }]);
+    expect(() => tolerateAbsent(read, false, log)).toThrow(expect.objectContaining({ code: 'file_unreadable' }));
   });
 
   it.each<readonly [string, Parameters<typeof readGiven>[0], Parameters<typeof files>[0], string]>([

@@ -23,6 +23,8 @@ export interface ReadGiven {
   readonly given: Given;
   /** Input files that do not exist. They are an error only if the host has no identity yet. */
   readonly absent: readonly RollcallError<'file_unreadable'>[];
+  /** The configured path of the join token. */
+  readonly joinFile: string | undefined;
 }
 
 /** Throws on invalid input. Errors never include any part of a secret. */
@@ -57,6 +59,7 @@ export async function readGiven(flags: AgentFlags, read: ReadInput): Promise<Rea
       ...(incarnation === undefined ? {} : { incarnation: parseIncarnation(incarnation) }),
     },
     absent,
+    joinFile: flags.join,
   };
 }
 
@@ -83,10 +86,14 @@ function withFile(error: unknown, file: string): unknown {
   );
 }
 
-/** The configuration may still name a join token or master key that is no longer needed and was deleted. */
-export function tolerateAbsent({ absent }: ReadGiven, hasIdentity: boolean, log: Log): void {
+/**
+ * Throws for the first missing input file if the host has no identity. Otherwise it logs a warning for each, except for the
+ * join token: the packaged configuration names that file on every host, and a host that has joined does not need it.
+ */
+export function tolerateAbsent({ absent, joinFile }: ReadGiven, hasIdentity: boolean, log: Log): void {
   for (const error of absent) {
     if (!hasIdentity) throw error;
+    if (error.details['file'] === joinFile) continue;
     log.warn('a configured file is missing, but this host already has an identity; remove the setting', {
       code: error.code,
       file: String(error.details['file']),
