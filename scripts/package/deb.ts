@@ -13,6 +13,7 @@ export interface DebOptions {
   readonly isFast: boolean;
 }
 
+const NEEDRESTART_RULE = 'etc/needrestart/conf.d/rollcall.conf';
 const debianArchitectures = { x64: 'amd64', arm64: 'arm64' };
 
 /** Writes the package into the directory `out`, and returns its file name. */
@@ -27,6 +28,7 @@ export function buildDeb({ arch, executable, licenses, isFast }: DebOptions, out
     // Without `listen`, the hub uses the address from `hub init` instead of all interfaces.
     'usr/share/rollcall/hub.yaml': deployFile('hub.example.yaml').replace(/^listen:/m, '#listen:'),
     'usr/share/doc/rollcall/copyright': licenses,
+    [NEEDRESTART_RULE]: deployFile('debian/needrestart.conf'),
   });
   const kibibytes = files.reduce((sum, [, content]) => sum + Math.ceil(Buffer.byteLength(content) / 1024), 0);
   const fields = `Version: ${version}\nArchitecture: ${debianArchitectures[arch]}\nInstalled-Size: ${kibibytes}\n`;
@@ -39,6 +41,7 @@ export function buildDeb({ arch, executable, licenses, isFast }: DebOptions, out
   for (const [path, content] of files) add(path, content, path.startsWith('usr/bin/') ? 0o755 : 0o644);
   for (const script of ['postinst', 'prerm', 'postrm']) add(`DEBIAN/${script}`, deployFile(`debian/${script}`), 0o755);
   add('DEBIAN/control', deployFile('debian/control') + fields);
+  add('DEBIAN/conffiles', `/${NEEDRESTART_RULE}\n`);
   add('DEBIAN/md5sums', files.map(([path, content]) => `${hash('md5', content)}  ${path}\n`).join(''));
 
   const name = `rollcall_${version}_${debianArchitectures[arch]}.deb`;
