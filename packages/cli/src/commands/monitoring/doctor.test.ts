@@ -174,6 +174,45 @@ describe('rollcall doctor', () => {
     expect(asked).toMatchObject(expected);
   });
 
+  const installed = {
+    '/etc/rollcall/hub.yaml': { text: 'dir: /d\nkek_file: /k\n' },
+    '/etc/rollcall/agent.yaml': { text: 'state: /var/lib/rollcall-agent\n' },
+  };
+  const hub = { dir: '/d', kekFile: '/k' };
+  const agent = { stateDir: '/var/lib/rollcall-agent' };
+
+  it.each([
+    [['/d'], [hub]],
+    [['/var/lib/rollcall-agent'], [agent]],
+    [
+      ['/d', '/var/lib/rollcall-agent'],
+      [hub, agent],
+    ],
+  ])('checks the parts that are set up if it has no arguments: %j', async (directories, expected) => {
+    const { asked, parts } = setup();
+    const present = Object.fromEntries(directories.map((directory) => [directory, {}]));
+    expect((await transcript(['doctor'], { parts, files: { ...installed, ...present } })).exit).toBe(0);
+    expect(asked).toMatchObject(expected);
+  });
+
+  it('reports an invalid default configuration, and still checks the default directory', async () => {
+    const { asked, parts } = setup();
+    const broken = { '/etc/rollcall/agent.yaml': { text: 'color: red\n' }, '/var/lib/rollcall-agent': {} };
+    const run = await transcript(['doctor', '--json'], { parts, files: broken });
+    expect(run).toMatchObject({ exit: 3, json: { findings: [{ code: 'config_invalid' }] } });
+    expect(asked).toMatchObject([agent]);
+  });
+
+  it.each([
+    [[], {}, ['needrestart_unconfigured']],
+    [[], { '/etc/needrestart/conf.d/rollcall.conf': {} }, []],
+    [['--state', '/s'], {}, []],
+  ])('reports needrestart only without a rule, and for an installed part: %j %j', async (flags, rule, codes) => {
+    const host = { ...installed, '/var/lib/rollcall-agent': {}, '/usr/sbin/needrestart': {}, ...rule };
+    const { json } = await transcript(['doctor', '--json', ...flags], { ...setup(), files: host });
+    expect(json).toMatchObject({ findings: codes.map((code) => ({ code })) });
+  });
+
   it('requires something to check', async () => {
     expect(await transcript(['doctor', '--json'], setup())).toMatchObject({
       exit: 2,

@@ -18,11 +18,19 @@ import {
 } from '@rollcall/protocol';
 import type { PlatformCheck } from '@rollcall/protocol/internal/platform-checks';
 import { readDropIns } from '../../config/agent-config.ts';
-import { DEFAULT_STATE_DIR } from '../../config/agent-state.ts';
+import { DEFAULT_AGENT_CONFIG, DEFAULT_STATE_DIR } from '../../config/agent-state.ts';
 import { readConfigSource } from '../../config/config-source.ts';
+import { examineHost } from '../../doctor/host-conditions.ts';
+import { findInstalledParts } from '../../doctor/installed-parts.ts';
 import { loadAgent, loadHub } from '../../optional-package.ts';
 import { firstOf, indented, type View, wrap } from '../../output/page.ts';
-import { DEFAULT_HUB_CONFIG, databaseOptions, isDefaultConfigFor, withHubConfig } from '../../setup/hub-config.ts';
+import {
+  DEFAULT_HUB_CONFIG,
+  DEFAULT_HUB_DIR,
+  databaseOptions,
+  isDefaultConfigFor,
+  withHubConfig,
+} from '../../setup/hub-config.ts';
 import { readProxyEnvironment } from '../../setup/proxy-environment.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
@@ -43,11 +51,18 @@ interface Targets {
   readonly findings: readonly Finding[];
 }
 
+interface Diagnosis {
+  readonly options: DoctorOptions;
+  readonly targets: Targets;
+  readonly examined: readonly Examination[];
+}
+
 export const doctorVerb: Verb = defineVerb<DoctorOptions>({
   usage: 'doctor',
   summary: 'Diagnose a hub or agent on this machine',
-  details: `Prints a fix for each finding, but changes nothing. A running hub or agent tries its KMS keys, stores and issuers with its own credentials. Without options, it checks $ROLLCALL_DIR and $ROLLCALL_STATE. Uses ${DEFAULT_HUB_CONFIG} if --dir is the directory in that file. Exits 3 if there are findings.`,
+  details: `Prints a fix for each finding, but changes nothing. A running hub or agent tries its KMS keys, stores and issuers with its own credentials. Without options, it checks $ROLLCALL_DIR and $ROLLCALL_STATE, or else the hub and the agent that are set up on this host, and the settings of the host that interfere with them. Uses ${DEFAULT_HUB_CONFIG} if --dir is the directory in that file. Exits 3 if there are findings.`,
   examples: [
+    'rollcall doctor',
     'rollcall doctor --dir /var/lib/rollcall',
     'rollcall doctor --state /var/lib/rollcall-agent',
     'rollcall doctor --config /etc/rollcall/hub.yaml',
@@ -60,20 +75,14 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
     { flags: '--config <file>', description: 'configuration file of a hub or agent' },
   ],
   run: async (context, _args, flags) => {
-    const given = flagsOrVariables(context, flags);
-    const options = await withDefaultConfig(
-      context,
-      given.dir === undefined ? given : await withHubConfig(context.io, given),
-    );
-    const targets = await readTargets(context, options);
-    const examined: Examination[] = [];
-    if (targets.hub.dir !== undefined) {
-      const hub = await loadHub(context.io);
-      const { dir, kekFile, database, databasePasswordFile } = targets.hub;
-      examined.push(await hub.examineHub({ dir, kekFile, database, databasePasswordFile }));
-    }
-    if (targets.agent.stateDir !== undefined) examined.push(await examineAgent(context, targets.agent));
-    const findings = [...targets.findings, ...examined.flatMap((each) => each.findings)];
+    const diagnoses: Diagnosis[] = [];
+    for (const options of await chooseParts(context, flags)) diagnoses.push(await diagnose(context, options));
+    const ofHost = diagnoses.some(isSystemWide) ? await examineHost(context.io) : [];
+    const examined = diagnoses.flatMap((each) => each.examined);
+    const findings = [
+      ...ofHost,
+      ...diagnoses.flatMap((each) => [each.targets, ...each.examined]).flatMap((each) => each.findings),
+    ];
     return {
       json: {
         findings,
@@ -84,14 +93,41 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
           ...(platforms && { platforms }),
         })),
       },
-      text: [
-        ...formatConfig(targets, options, context.view),
-        ...examined.flatMap((each) => formatExamination(each, context.view)),
-      ],
+      text: [...formatHost(ofHost, context.view), ...diagnoses.flatMap((each) => formatDiagnosis(each, context.view))],
       exit: findings.length === 0 ? 0 : 3,
     };
   },
 });
+
+/** Returns the options of each examination: those that the user has given, or else those of the installed hub and agent. */
+async function chooseParts(context: Context, flags: DoctorOptions): Promise<DoctorOptions[]> {
+  const given = flagsOrVariables(context, flags);
+  if (given.dir !== undefined) return [await withDefaultConfig(context, await withHubConfig(context.io, given))];
+  if (given.state !== undefined || given.config !== undefined) return [given];
+  // With --database, the password from the default configuration could go to another server.
+  const installed = Object.keys(given).some((name) => name in VARIABLES) ? [] : await findInstalledParts(context.io);
+  if (installed.length > 0) return installed;
+  throw usageError('nothing to check', 'Pass --dir DIR for a hub, --state DIR for an agent, or --config FILE.');
+}
+
+async function diagnose(context: Context, options: DoctorOptions): Promise<Diagnosis> {
+  const targets = await readTargets(context, options);
+  const examined: Examination[] = [];
+  if (targets.hub.dir !== undefined) {
+    const hub = await loadHub(context.io);
+    const { dir, kekFile, database, databasePasswordFile } = targets.hub;
+    examined.push(await hub.examineHub({ dir, kekFile, database, databasePasswordFile }));
+  }
+  if (targets.agent.stateDir !== undefined) examined.push(await examineAgent(context, targets.agent));
+  return { options, targets, examined };
+}
+
+/** Returns whether the part is the one that the package's units run, so that the conditions of the host concern it. */
+function isSystemWide({ options, targets }: Diagnosis): boolean {
+  const paths = [options.config, targets.hub.dir, targets.agent.stateDir].flatMap((path) => path ?? []);
+  const defaults = [DEFAULT_HUB_CONFIG, DEFAULT_AGENT_CONFIG, DEFAULT_HUB_DIR, DEFAULT_STATE_DIR];
+  return paths.some((path) => defaults.includes(resolve(path)));
+}
 
 const VARIABLES = {
   dir: 'ROLLCALL_DIR',
@@ -119,8 +155,6 @@ async function withDefaultConfig(context: Context, options: DoctorOptions): Prom
 
 async function readTargets(context: Context, options: DoctorOptions): Promise<Targets> {
   const { dir, kekFile, database, databasePasswordFile, state, config: file } = options;
-  if (dir === undefined && state === undefined && file === undefined)
-    throw usageError('nothing to check', 'Pass --dir DIR for a hub, --state DIR for an agent, or --config FILE.');
   const hubFlags = { dir, 'kek-file': kekFile, database, 'database-password-file': databasePasswordFile };
   const named = { hub: readHubConfig(undefined, {}, hubFlags), agent: readAgentConfig(undefined, {}, { state }) };
   const source = await readConfigSource(context, file);
@@ -167,6 +201,15 @@ async function examineAgent(context: Context, config: AgentConfig): Promise<Exam
   const agent = await loadAgent(context.io);
   const environment = resolve(stateDir) === DEFAULT_STATE_DIR ? await readProxyEnvironment(context.io) : undefined;
   return agent.examineAgent({ stateDir, given: files, tokenFiles, issuers, hub, environment });
+}
+
+function formatHost(findings: readonly Finding[], view: View): string[] {
+  if (findings.length === 0) return [];
+  return [headline('this host', findings.length, view), ...findings.flatMap((finding) => formatFinding(finding, view))];
+}
+
+function formatDiagnosis({ options, targets, examined }: Diagnosis, view: View): string[] {
+  return [...formatConfig(targets, options, view), ...examined.flatMap((each) => formatExamination(each, view))];
 }
 
 function formatConfig({ findings }: Targets, { config }: DoctorOptions, view: View): string[] {
