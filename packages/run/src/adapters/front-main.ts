@@ -93,6 +93,8 @@ async function main(): Promise<void> {
   relay.onRefused = () => beside.doubt();
   follow = (order) => beside.follow(order);
   if (lastOrder !== undefined) follow(lastOrder);
+  if (!isInContainer && roleOf(plan) === 'guards' && run.invocation() === '')
+    await (await import('./divert/start-server.ts')).startKeptDownServer(plan.unit);
   if (!isInContainer) await getReady();
 
   process.setgroups?.([]);
