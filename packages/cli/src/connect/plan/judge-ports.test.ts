@@ -47,3 +47,11 @@ it('takes only the addresses of the server, and closes the others where it may b
     ':: closed',
   ]);
 });
+
+it('covers IPv4 for an MPTCP listener whose kernel hides IPV6_V6ONLY, unless IPv4 has a listener of its own', () => {
+  const hidden = at('::', { takesBoth: undefined });
+  expect(routes(port(undefined, hidden), true)).toEqual(['0.0.0.0 front', ':: front']);
+  expect(routes(port(undefined, at('::')), true)).toEqual([':: front', '0.0.0.0 closed']);
+  const besideNeighbor = port(undefined, hidden, at('0.0.0.0', {}, false));
+  expect([findPortObstacle(besideNeighbor), routes(besideNeighbor, true)]).toEqual([undefined, [':: front']]);
+});

@@ -32,7 +32,7 @@ export function findUnitObstacle(properties: Properties): string | undefined {
 
 export function findPortObstacle({ listen: { host, port }, listeners }: WantedPort): string | undefined {
   const own = listeners.filter(({ isOwn }) => isOwn);
-  const addresses = addressesOf(own);
+  const addresses = ownAddressesOf(listeners);
   const isAsNamed = host === undefined ? addresses.some((one) => ALL.includes(one)) : addresses.includes(host);
   const obstacles = [
     [own.length === 0, `it does not listen at port ${port}`],
@@ -55,7 +55,7 @@ export function findPortObstacle({ listen: { host, port }, listeners }: WantedPo
 export function routesOf(wanted: readonly WantedPort[], guards: boolean): Pick<FrontPlan, 'ports' | 'routes'> {
   const ports = [...new Map(wanted.map((one) => [one.listen.port, one])).values()];
   const parts = ports.map(({ listen: { port }, readyPath, listeners }, listener) => {
-    const addresses = addressesOf(listeners.filter(({ isOwn }) => isOwn));
+    const addresses = ownAddressesOf(listeners);
     const neighbors = listeners.flatMap(({ isOwn, address }) => (isOwn ? [] : address)).sort();
     const closed = guards && neighbors.length === 0 ? ALL.filter((one) => !addresses.includes(one)) : [];
     const [first = ''] = addresses;
@@ -70,8 +70,12 @@ export function routesOf(wanted: readonly WantedPort[], guards: boolean): Pick<F
   return { ports: parts.map(({ own }) => own), routes: parts.flatMap(({ routes }) => routes) };
 }
 
-/** Those of IPv4 come first. */
-function addressesOf(listeners: readonly PortListener[]): string[] {
-  const all = listeners.flatMap(({ address, options }) => (address === '::' && options?.takesBoth ? ALL : address));
+/** Returns the addresses at which the unit takes connections, those of IPv4 first. */
+function ownAddressesOf(listeners: readonly PortListener[]): string[] {
+  // Taking both families is the default of Linux, and it would have kept any listener of IPv4 from binding the port.
+  const mayTakeBoth = listeners.every(({ address }) => isIPv6(address));
+  const all = listeners
+    .filter(({ isOwn }) => isOwn)
+    .flatMap(({ address, options }) => (address === '::' && (options?.takesBoth ?? mayTakeBoth) ? ALL : address));
   return [...new Set(all)].sort((a, b) => Number(isIPv6(a)) - Number(isIPv6(b)) || a.localeCompare(b));
 }

@@ -46,8 +46,8 @@ export function isConnected(fd: number): boolean {
 export interface ListenerOptions {
   readonly reusesAddress: boolean;
   readonly hasDevice: boolean;
-  /** Its address is `::`, and it also takes connections of IPv4. */
-  readonly takesBoth: boolean;
+  /** At the address `::`, it also takes connections of IPv4. Older kernels do not tell that for a socket with MPTCP. */
+  readonly takesBoth: boolean | undefined;
 }
 
 /** Reads the options of another process's socket, which needs root. `undefined` if the kernel does not show it. */
@@ -62,10 +62,11 @@ export function readListenerOptions(pid: number, fd: number): ListenerOptions | 
     const hasFailed = libc().getsockopt(copy, level, option, value, Buffer.from([16, 0, 0, 0])) !== 0;
     return hasFailed ? undefined : value.some(Boolean);
   };
+  const isOnlyIPv6 = isSet(SOL_IPV6, IPV6_V6ONLY);
   const options = {
     reusesAddress: isSet(SOL_SOCKET, SO_REUSEADDR) === true,
     hasDevice: isSet(SOL_SOCKET, SO_BINDTODEVICE) === true,
-    takesBoth: isSet(SOL_IPV6, IPV6_V6ONLY) === false,
+    takesBoth: isOnlyIPv6 === undefined ? undefined : !isOnlyIPv6,
   };
   closeSync(copy);
   return options;
