@@ -1,4 +1,6 @@
 /** Draws the services of a run. */
+
+import { FALLBACK_START_MS } from '@rollcall/agent/internal/simulator';
 import type { World } from '../world.ts';
 import { DEFAULT_HOLD_TIMEOUT_MS, type FrontKind } from './front.ts';
 import type { TieKind, UnitFile } from './unit.ts';
@@ -45,8 +47,8 @@ export function drawServices({ dice, knobs }: World, secrets: readonly string[])
   // Without a port, nothing shows that a start is slow, so it must fit into the start timeout.
   const bootMs = fixed ? 2_000 : dice.pick([200, 2_000, hasPort ? 20_000 : 9_000]);
   const stopMs = fixed ? 1_000 : dice.pick([50, 1_000, 25_000]);
-  // A program that saves at its stop restarts twice the first time. docs/reference/units.md requires a timeout for both.
-  const needsLongerHold = savesAtStop === true && 2 * (stopMs + bootMs) >= DEFAULT_HOLD_TIMEOUT_MS;
+  // A program that saves at its stop restarts twice the first time. docs/reference/units.md states the timeout that it needs.
+  const needsLongerHold = savesAtStop === true && 2 * (stopMs + bootMs) + FALLBACK_START_MS >= DEFAULT_HOLD_TIMEOUT_MS;
   const holdTimeoutMs = needsLongerHold ? 2 * DEFAULT_HOLD_TIMEOUT_MS : DEFAULT_HOLD_TIMEOUT_MS;
   const app: Service = {
     name: 'app',

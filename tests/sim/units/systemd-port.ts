@@ -1,5 +1,5 @@
 /** The agent's `Systemd` port for a fake host. A call that starts a process takes time before and after its effect. */
-import type { Systemd } from '@rollcall/agent/internal/simulator';
+import { FALLBACK_START_MS, type Systemd } from '@rollcall/agent/internal/simulator';
 import type { World } from '../world.ts';
 import { runDrain } from './commands.ts';
 import type { UnitHost } from './host.ts';
@@ -25,13 +25,16 @@ export function createSystemdPort(world: World, host: UnitHost, onCall: () => vo
     return result;
   }
 
-  function queueJob(verb: Verb, name: string): Promise<void> {
+  /** With `fallbackFor`, systemd later starts this unit and those others, unless someone has started this unit. */
+  function queueJob(verb: Verb, name: string, fallbackFor?: readonly string[]): Promise<void> {
     return run(`systemctl ${verb}`, () => {
       world.record(`${host.name}: the agent requests ${verb} ${name}`);
       for (const { process } of systemd.units.values())
         if (process !== undefined && verb !== 'start') process.wasUnseenAtRequest = !seen.has(process);
       // The jobs of a shutdown cannot be replaced.
-      if (host.power === 'on') systemd.enqueue(verb, [unitOf(name)], 'rollcall');
+      if (host.power !== 'on') return;
+      systemd.enqueue(verb, [unitOf(name)], 'rollcall');
+      if (fallbackFor !== undefined) systemd.startAfterStop(unitOf(name), fallbackFor.map(unitOf), FALLBACK_START_MS);
     });
   }
 
@@ -64,7 +67,7 @@ export function createSystemdPort(world: World, host: UnitHost, onCall: () => vo
       world.coverage.note(`the agent requested ${verb}`);
       for (const one of verb === 'reload' ? [name] : [name, ...tied])
         await run('systemctl reset-failed', () => systemd.resetFailed(unitOf(one)));
-      await queueJob(verb, name);
+      await queueJob(verb, name, verb === 'stop' ? tied : undefined);
       if (verb === 'restart' || verb === 'start') for (const one of tied) await queueJob('start', one);
     },
     async runDrain(name, _script, limit) {

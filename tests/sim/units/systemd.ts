@@ -45,6 +45,20 @@ export class FakeSystemd {
     this.#changed();
   }
 
+  /** Models a timer that conflicts with `unit`: it begins when the unit's stop job has finished, and any start of the unit cancels it. */
+  startAfterStop(unit: Unit, others: readonly Unit[], delayMs: number): void {
+    const { job, invocation } = unit;
+    const isStillStopped = (): boolean => unit.invocation === invocation && unit.job === undefined;
+    const waitForStop = (): void => {
+      if (job !== undefined && unit.job === job) this.#after(500, waitForStop);
+      else
+        this.#after(delayMs, () =>
+          isStillStopped() ? this.enqueue('start', [unit, ...others], 'systemd') : undefined,
+        );
+    };
+    waitForStop();
+  }
+
   resetFailed(unit: Unit): void {
     if (unit.state === 'failed') unit.state = 'inactive';
     Object.assign(unit, { restarts: 0, startsAtMs: [], result: 'success', reloadResult: 'success' });

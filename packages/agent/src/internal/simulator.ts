@@ -15,6 +15,6 @@ export { isStateConfirmed } from '../token-files/is-current.ts';
 export { createTokenFiles, type TokenFilePorts } from '../token-files/run-token-files.ts';
 export { runUnits, type Units } from '../units/run-units.ts';
 export { superviseBySystemd } from '../units/systemd-driver.ts';
-export type { Systemd } from '../units/unit-ports.ts';
+export { FALLBACK_START_MS, type Systemd } from '../units/unit-ports.ts';
 export { EditWatch } from '../units/watch-edits.ts';
 export type { UnitPorts } from '../units/watch-unit.ts';

@@ -27,6 +27,9 @@ export interface Question {
   readonly frontOf: (unit: string) => string | undefined;
 }
 
+/** Longer than the agent waits for a write, and shorter than a front holds requests by default. */
+export const FALLBACK_START_MS = 45_000;
+
 export interface UnitDriver extends Driver<UnitObservation> {
   /** `renew` gives a stopped container its new settings. */
   apply(state: RestartState<unknown>, request: Request | 'renew' | undefined): Promise<void>;
@@ -61,7 +64,10 @@ export interface Systemd {
   readActivity(properties: Properties): Promise<Activity>;
   /** `invocation` is the run that has ended. */
   readEnding(properties: Properties, invocation: string | undefined): Promise<Ending>;
-  /** Does not wait for systemd. `restart` and `start` also start the `tied` units. */
+  /**
+   * Does not wait for systemd. `restart` and `start` also start the `tied` units. After `stop`, systemd itself starts a system
+   * unit and its `tied` units if nobody has started it within {@link FALLBACK_START_MS}.
+   */
   request(verb: Request, unit: string, tied?: readonly string[]): Promise<void>;
   /** Runs a line for the shell as root. */
   runDrain(unit: string, script: string, limit: Pick<RunOptions, 'timeoutMs' | 'signal'>): Promise<RunOutcome>;

@@ -1,7 +1,7 @@
 /** Implements the `Systemd` port with systemctl, the journal and the kernel's tables. */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { MANAGER_STOPPED, type Properties } from '@rollcall/core/internal/units';
+import { isUserUnit, MANAGER_STOPPED, type Properties } from '@rollcall/core/internal/units';
 import { type Activity, portOf } from '@rollcall/restarts/internal/engine';
 import { sendOrder } from '@rollcall/run/internal/fronts';
 import { readFields } from '../../token-files/read-fields.ts';
@@ -11,6 +11,7 @@ import type { Systemd } from '../../units/unit-ports.ts';
 import { listeningAddresses, processName, readBootId } from '../system/read-proc.ts';
 import { systemProcesses as processes } from '../system/system-processes.ts';
 import { systemEdits } from './edit-ports.ts';
+import { scheduleFallbackStart } from './fallback-start.ts';
 import { runAsRoot, runBeside } from './run-side-unit.ts';
 import { systemctl } from './systemctl.ts';
 import { managerFor } from './unit-managers.ts';
@@ -46,6 +47,8 @@ export const systemd: Systemd = {
     const affected = verb === 'reload' ? [unit] : [unit, ...tied];
     // Failed starts count against a unit's limit, and its count of crashes must begin at zero.
     for (const one of affected) await managerFor(one).systemctl(['reset-failed'], one);
+    // A timer of the system cannot depend on a user's unit.
+    if (verb === 'stop' && !isUserUnit(unit)) await scheduleFallbackStart(unit, tied);
     await managerFor(unit).systemctl([verb, '--no-block'], unit);
     // systemd restarts only the tied units that are running, and starts none.
     if (verb === 'restart' || verb === 'start')
