@@ -72,13 +72,17 @@ export function runSystemctl(site: UnitSite, verb: 'start' | 'stop' | 'restart',
   host.systemd.enqueue(verb, [unit], 'operator');
 }
 
+/** Rollcall repeats a failed reload only for the one secret that a front checks. For another secret, it blocks until an operator acts. */
+function needsOperator({ unit: { process }, service }: Instance): boolean {
+  if (process === undefined || process.defect !== undefined || process.hasUnnoticedVersion) return true;
+  return process.hasFailedReload && service.secrets.length > 1;
+}
+
 /** Restarts each unit that is down or broken, but leaves a host alone while Rollcall is the reason for an outage there. */
 export function repairUnits(site: UnitSite): void {
   for (const { instances } of site.hosts) {
     if (instances.some((one) => site.outages.open.has(one) || one.unit.job !== undefined)) continue;
-    const broken = instances.find(
-      ({ unit }) => unit.process === undefined || unit.process.defect !== undefined || unit.process.hasUnnoticedVersion,
-    );
+    const broken = instances.find(needsOperator);
     if (broken !== undefined && broken.defect === undefined && !broken.hasBrokenEdit)
       runSystemctl(site, 'restart', broken);
   }

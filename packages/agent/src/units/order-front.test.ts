@@ -136,6 +136,14 @@ it('does not restart that server either when its front can no longer prove a rel
   expect([host.switchTo(2, 600).includes('restart'), host.run, host.file.holding]).toEqual([false, 1, 1]);
 });
 
+it('does not restart a server whose reload had failed before the rotation, until a reload succeeds', () => {
+  const host = hostWith({ isProven: false, hasReloadFailed: true });
+  expect([host.switchTo(2, 600).includes('restart'), host.run]).toEqual([false, 1]);
+  expect(failureOf(host.memory.state)?.cause).toContain('failed to reload');
+  host.hasReloadFailed = false;
+  expect([host.switchTo(2), host.version]).toEqual(['write 2,restart', 2]);
+});
+
 it('restarts that server after a deadline, and still tries a reload at the next rotation', () => {
   const host = hostWith({ isMisconfigured: true });
   host.switchTo(2);

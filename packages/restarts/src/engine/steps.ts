@@ -29,8 +29,6 @@ export const URGENT_DRAIN_MS = 10_000;
 /** How long a stopped program waits for its files. Being down is worse than starting with the previous version. */
 export const WRITTEN_WITHIN_MS = 30_000;
 const RELOAD_FAILED = 'failed to reload, so check its configuration';
-/** For a program that runs after an interruption. Its front has received no orders meanwhile, and may serve it again. */
-const HOLD_AGAIN = { is: 'next', step: { name: 'holding', program: 'drained' } } as const;
 
 /** Returns what follows from one observation during `step`. */
 export function runStep<Versions>(step: Step<Versions>, context: Context<Versions>): StepResult<Versions> {
@@ -57,10 +55,10 @@ export function holdsRequests(failure: Failure | undefined, needsClosedPort: boo
   return needsClosedPort !== true && failure?.of !== 'heldPort';
 }
 
-function drain<Versions>(
-  step: StepNamed<Versions, 'draining'>,
-  { observation: { drain: result, facts, nowMs }, goal }: Context<Versions>,
-): StepResult<Versions> {
+function drain<Versions>(step: StepNamed<Versions, 'draining'>, context: Context<Versions>): StepResult<Versions> {
+  const { observation, goal } = context;
+  const { drain: result, facts, nowMs } = observation;
+  if (hasBrokenConfiguration(context)) return { is: 'failed', of: 'reload', cause: RELOAD_FAILED };
   const urgentSinceMs = goal.isUrgent ? (step.urgentSinceMs ?? nowMs) : undefined;
   const isOverdue = urgentSinceMs !== undefined && nowMs - urgentSinceMs >= URGENT_DRAIN_MS;
   if (result?.is === 'running' && !isOverdue) return { is: 'waiting', step: { name: 'draining', urgentSinceMs } };
@@ -81,13 +79,10 @@ function hold<Versions>(step: StepNamed<Versions, 'holding'>, context: Context<V
   return { is: 'waiting', step: { name: 'stopping', ...requestNow(observation) }, request: 'stop' };
 }
 
-function stop<Versions>(
-  step: StepNamed<Versions, 'stopping'>,
-  { observation }: Context<Versions>,
-): StepResult<Versions> {
-  const { facts, nowMs } = observation;
+function stop<Versions>(step: StepNamed<Versions, 'stopping'>, context: Context<Versions>): StepResult<Versions> {
+  const { facts, nowMs } = context.observation;
   if (facts.isQueued || facts.state === 'stopping') return { is: 'waiting', step };
-  if (step.interruptedBy !== undefined && hasProcess(facts)) return HOLD_AGAIN;
+  if (step.interruptedBy !== undefined && hasProcess(facts)) return followRunningProgram(step, context);
   // If the program has refused to stop or has started again, the start that follows becomes a restart.
   const requested = { from: step.from, tiedFrom: step.tiedFrom, askedAtMs: nowMs };
   return { is: 'waiting', step: { name: 'writing', program: 'stopped', ...requested } };
@@ -115,11 +110,27 @@ function writeWhileStopped<Versions>(
   context: Context<Versions>,
 ): StepResult<Versions> {
   const { observation, goal } = context;
-  if (step.interruptedBy !== undefined && hasProcess(observation.facts)) return HOLD_AGAIN;
+  // If someone has started the program meanwhile, its front may serve it again.
+  const isServedAgain = step.interruptedBy !== undefined || !areRequestsHeld(context);
+  if (isServedAgain && hasProcess(observation.facts)) return followRunningProgram(step, context);
   const isOverdue = observation.nowMs - step.askedAtMs >= WRITTEN_WITHIN_MS;
   if (!isOverdue && !goal.isWritten(rollbackVersions(context), true)) return { is: 'waiting', step };
   if (hasProcess(observation.facts)) return requestStart('restart', context);
   return requestStart('start', context, { from: step.from, tiedFrom: step.tiedFrom, askedAtMs: observation.nowMs });
+}
+
+/**
+ * Continues with a program that runs although it should be stopped, and whose front may serve it again. A new run is verified
+ * as it is, so that held requests do not wait for yet another stop. If it lacks a version, its owner begins another attempt.
+ */
+function followRunningProgram<Versions>(
+  { from, tiedFrom }: Requested,
+  context: Context<Versions>,
+): StepResult<Versions> {
+  const { observation, goal, isRollback } = context;
+  if (!isNewRun(from, observation) || goal.isUrgent || isRollback)
+    return { is: 'next', step: { name: 'holding', program: 'drained' } };
+  return requestStart('start', context, { from, tiedFrom, askedAtMs: observation.nowMs });
 }
 
 function reload<Versions>(step: StepNamed<Versions, 'reloading'>, context: Context<Versions>): StepResult<Versions> {
@@ -247,10 +258,22 @@ function rollbackVersions<Versions>({ attempt, isRollback }: Context<Versions>):
 }
 
 /** A program whose reload has failed probably has a broken configuration, so only a deadline may restart it. */
-function mustKeepRunning<Versions>({ attempt, isRollback, observation, goal }: Context<Versions>): boolean {
+function mustKeepRunning<Versions>(context: Context<Versions>): boolean {
+  const { attempt, isRollback, observation, goal } = context;
   const { facts } = observation;
+  if (hasBrokenConfiguration(context)) return true;
   if (goal.isUrgent || attempt.failure?.of !== 'reload' || !hasProcess(facts)) return false;
   return isRollback ? facts.hasReloadFailed === true : attempt.method === 'reload' || facts.hasReloadFailed === true;
+}
+
+/**
+ * Returns whether the last reload of a working program has failed, whoever requested it, and no deadline has passed.
+ * An owner that never reloads, such as a command that an operator is watching, restarts the program anyway.
+ */
+function hasBrokenConfiguration<Versions>({ attempt, isRollback, observation, goal }: Context<Versions>): boolean {
+  const { facts } = observation;
+  const isWorking = hasProcess(facts) && !isRollback && attempt.failure?.program !== 'down';
+  return isWorking && facts.hasReloadFailed === true && goal.reload !== undefined && !goal.isUrgent;
 }
 
 function isStoppedByOperator({ facts, ending }: Observation): boolean {

@@ -43,6 +43,14 @@ describe('a tied unit', () => {
     ]);
   });
 
+  it('restarts with its group if it hangs, although its unit already runs with the wanted version', () => {
+    const host = hostWith().withProxy();
+    Object.assign(host.proxy ?? {}, { hangingRun: 2 });
+    expect(host.pass(100, { wanted: 2, accepted: [2] })).toBe('write 2,try-restart');
+    expect(host.cause).toContain('took down proxy.service');
+    expect([host.pass(200), host.proxy?.run, host.memory.state.name]).toEqual(['restart', 3, 'idle']);
+  });
+
   it('is only started again while its unit already runs with the wanted version', () => {
     const host = hostWith({ isProxyBroken: true }).withProxy();
     host.pass(40, { wanted: 2 });
@@ -275,6 +283,17 @@ describe('a drain command', () => {
     host.pass(5, { wanted: 2 });
     host.drain = SUCCEEDED;
     expect(host.pass(20, { wanted: 1 })).toBe('restart');
+  });
+
+  it('runs for a program that someone starts while a retry waits for a front', () => {
+    const host = hostWith({ drain: SUCCEEDED, failsWith: 2 }).withProxy();
+    host.pass(5, { wanted: 2, accepted: [2] });
+    Object.assign(host, { isProxyBusy: true, failsWith: undefined, drain: RUNNING });
+    host.withProxy().pass(70);
+    expect(host.memory.state.name).toBe('holding');
+    Object.assign(host.app, { state: 'running', run: 9, startedAtMs: host.nowMs });
+    host.isProxyBusy = false;
+    expect([host.pass(3), host.memory.state.name]).toEqual(['', 'draining']);
   });
 
   it.each([RUNNING, FAILED])('delays a deadline by at most ten seconds: %j', (drain) => {

@@ -21,7 +21,7 @@ import {
 import { WRITTEN_WITHIN_MS } from '../engine/steps.ts';
 import { RETRY_MS, retryDelayMs } from '../engine/timings.ts';
 import { hasRecovered, trackFailure } from './track-failure.ts';
-import { listTiedUnitsDown, recordReset, trackGroup, withRunningUnits } from './track-group.ts';
+import { hasHangingTiedUnit, listTiedUnitsDown, recordReset, trackGroup, withRunningUnits } from './track-group.ts';
 import { trackRun } from './track-run.ts';
 import { isTrialDue, passTrials, trackTrials } from './track-trials.ts';
 import type { UnitFile } from './unit-facts.ts';
@@ -61,7 +61,13 @@ export function followUnit(last: UnitMemory, input: UnitInput): UnitStep {
   }
   // An attempt that has not affected the program yet continues only while the restart is due.
   const atRest = trackFailure(last, { ...memory, state: canceled }, input);
-  return isActive(memory.state) && isRestartDue(atRest, input) ? runEngine(memory, input) : beginIfDue(atRest, input);
+  const continues = isActive(memory.state) && isRestartDue(atRest, input) && !lacksDrain(memory, input);
+  return continues ? runEngine(memory, input) : beginIfDue(atRest, input);
+}
+
+/** Returns whether the attempt began without its drain command because the program was down, and the program has started since. */
+function lacksDrain({ state }: UnitMemory, { drains, facts }: UnitInput): boolean {
+  return drains === true && hasProcess(facts) && 'program' in state && state.program === 'serving';
 }
 
 /** A run that someone else has started may have read a reverted file, so the limit on restarts must not apply to it. */
@@ -72,7 +78,9 @@ function forgetOldRestarts(last: UnitMemory, memory: UnitMemory, { nowMs }: Unit
 }
 
 function beginIfDue(atRest: UnitMemory, input: UnitInput): UnitStep {
-  if (hasRecovered(atRest, input) || awaitsTiedUnits(atRest, input)) return startTiedUnits(atRest, input);
+  const needsNoRestart = hasRecovered(atRest, input) || awaitsTiedUnits(atRest, input);
+  // A start would not affect a tied unit that hangs, so only a restart of the group can help it.
+  if (needsNoRestart && !hasHangingTiedUnit(atRest, input)) return startTiedUnits(atRest, input);
   if (!isRestartDue(atRest, input)) return renewStopped(atRest, input);
   const memory = { ...atRest, versionsAtExit: undefined };
   const joinsCutover = input.files.some((file) => file.isInCutover === true && isBehind(atRest, file));

@@ -11,6 +11,8 @@ interface Unit {
   run: number;
   startedAtMs: number;
   wasStopped: boolean;
+  /** The run that does not listen. */
+  hangingRun?: number;
 }
 
 const runningUnit = (): Unit => ({ state: 'running', run: 1, startedAtMs: 1, wasStopped: false });
@@ -122,7 +124,13 @@ export class Host {
     unit.wasStopped = false;
   }
 
-  #observe({ state, run, startedAtMs, wasStopped }: Unit): ProgramObservation & { readonly facts: UnitFacts } {
+  #observe({
+    state,
+    run,
+    startedAtMs,
+    wasStopped,
+    hangingRun,
+  }: Unit): ProgramObservation & { readonly facts: UnitFacts } {
     const isRunning = state === 'running';
     const facts = {
       ...{ state, startedAtMs, invocation: `run-${run}`, runningForMs: isRunning ? this.nowMs - startedAtMs : 0 },
@@ -130,7 +138,10 @@ export class Host {
       mayFinish: this.areTasks,
     };
     if (isRunning)
-      return { facts, activity: { addresses: this.areTasks || this.hangs ? [] : [':80'], hasProcesses: true } };
+      return {
+        facts,
+        activity: { addresses: this.areTasks || this.hangs || run === hangingRun ? [] : [':80'], hasProcesses: true },
+      };
     return { facts, ending: { wasStopped, exit: state === 'failed' ? 'exited with status 1' : undefined } };
   }
 }

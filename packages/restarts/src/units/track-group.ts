@@ -42,6 +42,15 @@ export function listTiedUnitsDown({ state, tiedStates }: UnitMemory): string[] {
   return Object.keys(baselineOf(state)?.tied ?? {}).filter((unit) => tiedStates?.[unit] !== 'running');
 }
 
+/** Returns whether a member of the group used to listen, and has now run for longer than a start may take without listening anywhere. */
+export function hasHangingTiedUnit({ state }: UnitMemory, { tied, startTimeoutMs }: UnitInput): boolean {
+  return Object.entries(baselineOf(state)?.tied ?? {}).some(([unit, expected]) => {
+    const { facts, activity } = tied?.[unit] ?? {};
+    const isOverdue = facts?.state === 'running' && facts.runningForMs >= unitTimings(startTimeoutMs).readyWithinMs;
+    return isOverdue && expected.addresses.length > 0 && activity?.addresses.length === 0;
+  });
+}
+
 /** Returns the memory for a request to start the group. The driver resets failed units first, which must not count as an operator's reset. */
 export function recordReset(memory: UnitMemory): UnitMemory {
   const states = Object.entries(memory.tiedStates ?? {}).map(
