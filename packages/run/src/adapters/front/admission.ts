@@ -5,6 +5,7 @@ import { findMisplaced } from '../../places/misplaced.ts';
 import { neededVersions } from '../../places/needed-versions.ts';
 import { firstHeader, headerValues, type Proof, type RequestText } from '../../places/place.ts';
 import type { Found } from '../../places/search.ts';
+import { isSslCheck, mayBeSslCheck } from '../../places/slack-ssl-check.ts';
 import { readHead, withOrigin, withoutHeader } from '../../proxy/headers.ts';
 import { Call, type Caller, type OtherRequest, type ProxyState, refuse } from './call.ts';
 import type { Connection } from './connection.ts';
@@ -40,9 +41,11 @@ export class Admission {
           isRelayed: this.#callerAddress.isProxy(connection.address),
         })
       : own;
+    const needsBody = (): boolean =>
+      search.needsBody(headers) || (!plan.sharesPort && mayBeSslCheck(plan.places, headers));
     if (exchange.isUpgrade && search.hasBodyFields) this.#admit(exchange, caller, { url, headers }, 'a WebSocket');
     else if (body === undefined) this.#admit(exchange, caller, { url, headers, body: '' });
-    else if (!search.needsBody(headers)) this.#admit(exchange, caller, { url, headers });
+    else if (!needsBody()) this.#admit(exchange, caller, { url, headers });
     else if (Number(firstHeader(headers, 'content-length')) > BODY_BYTES)
       this.#admit(exchange, caller, { url, headers }, LARGE_BODY);
     else this.#readBody(exchange, body, caller, headers);
@@ -91,6 +94,8 @@ export class Admission {
     if (isExempt || plan.sharesPort || versions.some((version) => tokens.accepts(version)))
       new Call(proxy, exchange, { caller, request, findings, versions, isExempt, isExpired, other }).start();
     else if (unread === LARGE_BODY) exchange.fail(413);
+    // Nothing proves who sent it, so the program must not get it.
+    else if (isSslCheck(plan.places, request)) exchange.acknowledge();
     else refuse(plan, exchange);
   }
 

@@ -158,3 +158,22 @@ describe.each([
     expect(await deliver(maker.sign([...others, OLD.token], now()))).toBe(400);
   });
 });
+
+describe("Slack's unsigned test of the certificate", () => {
+  const FORM = { 'Content-Type': 'application/x-www-form-urlencoded' };
+  const CHECK = 'ssl_check=1&token=verification';
+
+  // The program would answer 400 to any of these requests.
+  it('is answered by the front, and opens no way to the program', async () => {
+    const { deliver, counted } = await start(slack, NEW);
+    const bodies = [CHECK, `${CHECK}&command=/deploy`, 'ssl_check=10', 'command=/deploy'];
+    const statuses = [];
+    for (const body of bodies) statuses.push(await deliver(FORM, body));
+    expect([statuses, counted()]).toEqual([[200, 200, 401, 401], []]);
+  });
+
+  it('is refused for another sender, and left to a program that shares its port', async () => {
+    expect(await (await start(stripe, NEW)).deliver(FORM, CHECK)).toBe(401);
+    expect(await (await start(slack, NEW, true)).deliver(FORM, CHECK)).toBe(400);
+  });
+});

@@ -34,6 +34,8 @@ export interface Exchange {
   forward(request: Replaced, uplink: Uplink, watcher: Watcher): void;
   /** Breaks off a response that has begun, so that the caller cannot take it for complete. */
   fail(status: Failure, headers?: Readonly<Record<string, string>>): void;
+  /** Answers 200 without a body, in place of the program. The body of the request must have been read. */
+  acknowledge(): void;
   /** Ends it as a lost connection would. */
   cut(): void;
   /** Ends the request to the program. */

@@ -72,6 +72,10 @@ export class Http1Exchange implements Exchange, Answering {
     else forwardExactly(this.#forwarding);
   }
 
+  acknowledge(): void {
+    this.response.writeHead(200, { 'Content-Length': 0 }).end();
+  }
+
   fail(status: Failure, headers: Readonly<Record<string, string>> = {}): void {
     const { response } = this;
     if (response.headersSent) {

@@ -103,6 +103,12 @@ export class Http2Exchange implements Exchange {
     else program.end(sent.body, 'latin1');
   }
 
+  acknowledge(): void {
+    if (!this.#isOpen()) return;
+    this.#caller.respond({ ':status': 200 }, { endStream: true });
+    this.#onEnd();
+  }
+
   fail(status: Failure, headers: Readonly<Record<string, string>> = {}): void {
     const caller = this.#caller;
     this.abort();
