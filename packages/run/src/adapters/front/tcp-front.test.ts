@@ -93,3 +93,16 @@ it.each([
   await run(createHttpServer(({ url }, response) => response.writeHead(url === '/healthz' ? status : 200).end()));
   expect(await front.probe(backend, 60_000)).toBe(readiness);
 });
+
+it('resets the callers of a stopped program when told to, so that its own stop does not wait for them', async () => {
+  const { front, backend, call } = await start();
+  front.serve(backend);
+  const caller = call();
+  await once(caller, 'connect');
+  const turning = setInterval(() => front.turnAway(), 20);
+  onTestFinished(() => clearInterval(turning));
+  await expect(text(caller)).rejects.toMatchObject({ code: 'ECONNRESET' });
+  const startMs = performance.now();
+  await front.linger();
+  expect(performance.now() - startMs).toBeLessThan(WAIT.timeout);
+});

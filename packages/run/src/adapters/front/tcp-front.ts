@@ -27,6 +27,8 @@ export class TcpFront implements Front {
   readonly #links = new Set<TcpLink>();
   /** The links that are outside the gate until their next request, with the time at which each is closed. */
   readonly #parked = new Map<TcpLink, number>();
+  /** The links that the program has refused, and that wait for their next try. */
+  readonly #refused = new Set<TcpLink>();
   /** The process that gets new connections. */
   #backend: Backend | undefined;
   #isStopping = false;
@@ -122,6 +124,12 @@ export class TcpFront implements Front {
     });
   }
 
+  turnAway(): void {
+    this.#gate.expire(Number.POSITIVE_INFINITY);
+    for (const link of this.#refused) link.turnAway();
+    this.#refused.clear();
+  }
+
   /** Call this once no new connections arrive. It ends the open ones, each between two requests if it can. */
   linger(): Promise<void> {
     const act = (wait: Pick<Wait, 'hasBacklog'>): Promise<void> =>
@@ -156,7 +164,12 @@ export class TcpFront implements Front {
   /** The program has closed its port. If it has failed in a restart, the way back can still serve the connection. */
   #passAgain(link: TcpLink): void {
     if (this.#isStopping || this.#clock.monotonic() - link.arrivedAtMs >= this.#plan.holdTimeoutMs) link.turnAway();
-    else this.#clock.after(CONNECT_AGAIN_MS, () => this.#gate.repeat(link));
+    else {
+      this.#refused.add(link);
+      this.#clock.after(CONNECT_AGAIN_MS, () => {
+        if (this.#refused.delete(link)) this.#gate.repeat(link);
+      });
+    }
   }
 
   async #watchBacklog({ to }: Backend, timeoutMs: () => number, act: (wait: Wait) => Promise<void>): Promise<void> {
