@@ -1,5 +1,6 @@
 /** Fronts beside servers that keep their ports, under a real systemd and kernel. Strangers say what they were answered. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { addSettings, bootWithFailingFront, dropOnLoopback } from './fronts/conditions.ts';
 import { ALL_SERVED, AS_STRANGER, CONNECT, first, Host } from './fronts/host.ts';
 import { askTlsServer, setTls, startTlsServer, TLS_PORTS } from './fronts/tls-server.ts';
 import { canBootMachines } from './machines.ts';
@@ -60,7 +61,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     await host.eventually('rollcall rotation plan held | grep front_stopped');
   });
 
-  it('keeps the port closed without it, if it is the only check', async () => {
+  it('keeps the port closed without it, if it is the only check, and follows a failed boot, a firewall and a filter', async () => {
     const stranger = async (): Promise<string[]> => [
       await host.ask('open', 'wrong'),
       await host.ask('open', 'wrong', '[2001:db8::1]'),
@@ -72,6 +73,19 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     expect(await stranger()).toEqual(['000', '000']);
     await host.run('systemctl start rollcall-front-open');
     expect([...(await stranger()), await host.ask('open')]).toEqual(['401', '401', '200']);
+
+    const soon = { timeout: 60_000, interval: 500 };
+    await bootWithFailingFront(host, 'open');
+    await host.eventually('rollcall agent status | grep front_blocks_server');
+    await host.run('rm /run/front-fails');
+    await expect.poll(stranger, soon).toEqual(['401', '401']);
+    await dropOnLoopback(host, 'open', 'ip6 saddr ::1');
+    await host.eventually('rollcall agent status | grep front_path_broken');
+    expect([await host.ask('open'), await host.ask('open', undefined, '[2001:db8::1]')]).toEqual(['200', '502']);
+    await host.run('nft delete table inet open');
+    await addSettings(host, 'open', 'IPAddressDeny=any', 'IPAddressAllow=localhost 192.0.2.2');
+    await expect.poll(stranger, soon).toEqual(['401', '000']);
+    expect(await host.ask('open')).toBe('200');
   });
 
   it('changes nothing if the server refuses its token, and stops a rotation for a connection that passes it by', async () => {

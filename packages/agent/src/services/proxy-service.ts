@@ -107,6 +107,12 @@ export function createProxyService(
       : undefined;
   }
 
+  /** A front keeps reporting while its server is down, so that rotations continue. */
+  const isDown = (): boolean =>
+    isStopped ||
+    (problem() === undefined &&
+      ports.tokenFiles?.(name).some((file) => file.name === name && file.isServerDown) === true);
+
   const isReporting = (): boolean =>
     hasLooked && problem() === undefined && [...wrappers.values()].every(({ accepts }) => accepts !== undefined);
 
@@ -208,7 +214,7 @@ export function createProxyService(
     reported: (report) => counters.reported([report]),
     isReporting,
     status() {
-      if (isStopped) return { name, secret, url, passed: null, reports: null, problem: 'run_stopped' };
+      if (isDown()) return { name, secret, url, passed: null, reports: null, problem: 'run_stopped' };
       const passed = judge()?.passed ?? null;
       return {
         name,
@@ -222,10 +228,10 @@ export function createProxyService(
     },
     async probe() {
       look();
-      const judged = isStopped ? undefined : judge();
+      const judged = isDown() ? undefined : judge();
       if (judged !== undefined)
         return { name, url, probes: [{ ...judged.probe, passed: judged.passed }], problem: null };
-      return { name, url, probes: [], problem: isStopped ? 'run_stopped' : (problem() ?? 'run_not_running') };
+      return { name, url, probes: [], problem: isDown() ? 'run_stopped' : (problem() ?? 'run_not_running') };
     },
     encode() {
       const running = [...wrappers].filter(([, wrapper]) => wrapper.isStopped !== true).map(([id]) => id);

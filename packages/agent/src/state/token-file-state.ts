@@ -84,6 +84,8 @@ export interface TokenFileState
   readonly units?: string[];
   /** The agent cannot give this managed file another version now. */
   readonly isStuck?: boolean;
+  /** A front reads this token file, and the server behind it does not run. Only the agent's status shows that. */
+  readonly isServerDown?: true;
   /** The name under which an operator has paused its program. */
   readonly pausedAs?: string;
   readonly gaps?: TokenFileGap[];

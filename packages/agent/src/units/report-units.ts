@@ -13,7 +13,7 @@ import { isComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ProgramReport } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
-import { failureOf, isActive } from '@rollcall/restarts/internal/engine';
+import { failureOf, hasProcess, isActive } from '@rollcall/restarts/internal/engine';
 import {
   hasExitedInRotation,
   hasLoaded,
@@ -30,6 +30,7 @@ import {
 import { PAUSED_PROGRAM } from '../pauses/paused-state.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import { WAITING } from '../token-files/token-file-memory.ts';
+import type { FrontProblem } from './watch-front.ts';
 
 export interface Reader {
   readonly config: UnitConfig;
@@ -38,6 +39,7 @@ export interface Reader {
   readonly facts: UnitFacts | undefined;
   readonly problem?: string | undefined;
   readonly lacksFront?: boolean;
+  readonly frontProblem?: FrontProblem | undefined;
   /** systemd is restarting it, because the agent is restarting a unit to which it is tied. */
   readonly isRestartedByTie?: boolean;
   readonly tiedUnits?: ProgramReport['tiedUnits'] | undefined;
@@ -103,6 +105,8 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   if (obstacle !== undefined) return unloaded(reported, obstacle);
   const [failure] = daemons.flatMap(({ memory }) => describeFailure(memory) ?? []);
   if (failure !== undefined) return unloaded(reported, failure);
+  const [frontProblem] = daemons.flatMap((one) => one.frontProblem ?? []);
+  if (frontProblem !== undefined) return unloaded(reported, frontProblem);
   const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
   if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
   if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
@@ -112,6 +116,18 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
     return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
+}
+
+/** Adds what the agent knows about a front and its server to the state of that front's own token file. */
+export function withFront(
+  state: TokenFileState,
+  { memory, facts, frontProblem }: Pick<Reader, 'memory' | 'facts' | 'frontProblem'>,
+): TokenFileState {
+  // The front has loaded its tokens, and its claims still count.
+  if (frontProblem !== undefined) return state.problem === undefined ? { ...state, ...frontProblem } : state;
+  return facts !== undefined && !hasProcess(facts) && !isActive(memory.state)
+    ? { ...state, isServerDown: true }
+    : state;
 }
 
 /** Returns the error for a failed restart. A failed drain and a tied unit that is down each need another remedy. */

@@ -13,7 +13,7 @@ import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
 import { needsOf } from './file-needs.ts';
 import { frontStepOf, isHeld } from './order-front.ts';
-import { describeTiedUnits, programIdOf, withPausedUnits, withUnits } from './report-units.ts';
+import { describeTiedUnits, programIdOf, withFront, withPausedUnits, withUnits } from './report-units.ts';
 import type { KnownFile } from './unit-ports.ts';
 import type { EditWatch } from './watch-edits.ts';
 import { type UnitPorts, WatchedUnit } from './watch-unit.ts';
@@ -95,6 +95,8 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
 
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
     const { config } = unit;
+    // Also for a paused unit, because its front keeps admitting callers.
+    await unit.front?.look(config);
     const own = listManaged().filter((state) => unitReads(config, state));
     if (own.some(({ pausedAs }) => pausedAs !== undefined)) return unit.pause();
     // News must reach every file first, or the unit would restart twice.
@@ -121,6 +123,12 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
 
   function decorate(state: TokenFileState): TokenFileState {
     const readers = state.inPlace ? readersOf(state) : [];
+    // A front with --listen has a token file with the name of its service.
+    const fronted = state.inPlace ? undefined : units.find(({ config }) => config.front && config.name === state.name);
+    if (fronted !== undefined) {
+      const { memory, facts, front } = fronted;
+      return withFront(state, { memory, facts, frontProblem: front?.problem });
+    }
     if (readers.length === 0) return state;
     if (state.pausedAs !== undefined) return withPausedUnits(state, readers);
     return withUnits(
@@ -134,6 +142,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
           problem: unit.problem,
           lacksFront: unit.lacksFront,
         },
+        frontProblem: unit.front?.problem,
         isRestartedByTie: isRestartedByTie(unit),
         tiedUnits: describeTiedUnits(
           unit.tiedUnits,

@@ -25,11 +25,14 @@ import { logChanges } from './log-changes.ts';
 import { orderOf } from './order-front.ts';
 import { type CommandPorts, UnitCommands } from './unit-commands.ts';
 import type { KnownFile, Supervisor, Systemd } from './unit-ports.ts';
+import { type FrontPorts, FrontWatch } from './watch-front.ts';
 
 export interface UnitPorts extends RecordPorts, Pick<CommandPorts, 'checksOf'> {
   readonly clock: Clock;
   readonly log: Log;
   readonly systemd: Systemd;
+  /** Absent where no real front runs. */
+  readonly fronts?: FrontPorts;
   readonly supervisorOf: (unit: string) => Promise<Supervisor>;
 }
 
@@ -69,6 +72,7 @@ export class WatchedUnit {
   /** The agent has stopped following the unit, and has no observation in progress. */
   isPaused = false;
   readonly keys: KeyCommands;
+  readonly front: FrontWatch | undefined;
   readonly #ports: UnitPorts;
   readonly #record: KeptRecord<Stored>;
   readonly #commands: UnitCommands;
@@ -81,6 +85,7 @@ export class WatchedUnit {
     this.#ports = ports;
     this.config = config;
     this.keys = new KeyCommands(ports);
+    this.front = ports.fronts && new FrontWatch({ ...ports, fronts: ports.fronts });
     this.#commands = new UnitCommands(ports);
     const name = `connected-${hash('sha256', config.unit).slice(0, 16)}.json`;
     this.#record = keepRecord<Stored>(ports, name, { memory: NEW_UNIT }, (_stored, changed) => changed);
@@ -197,9 +202,11 @@ export class WatchedUnit {
     if (onDemand) return seeCalledFront(this.#call, answer);
     // The front of a container exits with it, and starts again.
     const isReplaced = facts.hasContainers === true && requestedOf(this.memory.state) !== undefined;
+    // A front that cannot connect to its server holds nothing.
+    const working = answer?.pathFault === undefined ? answer : undefined;
     return {
-      front: answer,
-      lacksFront: front !== undefined && answer === undefined && !isReplaced,
+      front: working,
+      lacksFront: front !== undefined && working === undefined && !isReplaced,
       awaitsFront: false,
     };
   }

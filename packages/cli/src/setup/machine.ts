@@ -1,6 +1,7 @@
 /** The port through which `hub init`, `agent join` and `service connect` start daemons. */
 
 import type { Systemd } from '@rollcall/agent/internal/units';
+import type { DiversionFailure } from '@rollcall/run/internal/divert';
 import type { Handshake, Offer } from '@rollcall/run/internal/tls';
 import type { PortListener } from '../connect/plan/judge-ports.ts';
 import type { Answer, Question, UnitSockets } from '../connect/prove/judge-move.ts';
@@ -71,7 +72,7 @@ export interface Machine {
   /** The inodes of the sockets at this TCP port whose caller is in the control group too. */
   listOwnConnections(controlGroup: string, port: number, pid?: string): Promise<readonly string[]>;
   /** Resolves to the reason if the kernel cannot divert a port. */
-  tryDiversion(): Promise<string | undefined>;
+  tryDiversion(): Promise<DiversionFailure | undefined>;
   /** A system user with its own group. Both can be repeated. */
   addUser(name: string): Promise<void>;
   removeUser(name: string): Promise<void>;

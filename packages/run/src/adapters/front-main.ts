@@ -6,9 +6,10 @@ import { isComposeUnit } from '@rollcall/core/internal/units';
 import { unmapped } from '@rollcall/protocol/internal/tcp-sockets';
 import { type Fates, fatesOf } from '../divert/follow-order.ts';
 import { type FrontPlan, type FrontState, type Order, pinsOf } from '../divert/messages.ts';
+import type { Family } from '../divert/path.ts';
 import type { DivertedPort, Port } from '../plan.ts';
 import { Beside, roleOf } from './divert/beside.ts';
-import { takeOrders } from './divert/control.ts';
+import { reportHealth, takeOrders } from './divert/control.ts';
 import { install, setFates } from './divert/kernel.ts';
 import { Relay } from './divert/relay.ts';
 import { runOfUnit, type ServerRun } from './divert/server-run.ts';
@@ -29,8 +30,9 @@ async function main(): Promise<void> {
   const plan = JSON.parse(readFileSync(process.argv.at(-1) ?? '', 'utf8')) as FrontPlan;
   tuneForForwarding();
   if (!plan.isOnDemand) shrinkWhenQuiet();
-  const cause = await tryDiversion();
-  if (cause !== undefined) throw new RollcallError('front_unsupported', { cause });
+  const failure = await tryDiversion();
+  // A running front reports a broken path to its server, and recovers as soon as that is repaired.
+  if (failure !== undefined && !failure.isDiverted) throw new RollcallError(failure.code, { cause: failure.cause });
   const createFront = await loadFront(plan);
   const check = plan.check && new (await import('./divert/token-check.ts')).TokenCheck(plan.check);
   const tls = plan.tlsKey === undefined ? undefined : await import('./tls/with-server-tls.ts');
@@ -50,7 +52,7 @@ async function main(): Promise<void> {
   const pins = plan.isOnDemand ? undefined : pinsOf(plan.front);
   // Only when it is connected does a server run before its first lasting front.
   const isTrial = (pins === undefined || !existsSync(pins)) && run.isEarlier;
-  const opened = plan.ports.map((own) => ({ own, ...openListener(), watched: new WatchedPort(own, plan.routes) }));
+  const listeners = plan.ports.map((own) => ({ own, ...openListener() }));
   const standing = {
     server: isInContainer ? 'gone' : 'expected',
     hasDisabledVersion: false,
@@ -59,12 +61,13 @@ async function main(): Promise<void> {
   let fates = fatesOf({ ...standing, role: roleOf(plan), isAside: isTrial });
   const { table } = install({
     routes: plan.routes,
-    listeners: opened.map(({ fd }) => fd),
+    listeners: listeners.map(({ fd }) => fd),
     fates,
     pins,
     group: run.group,
   });
   const relay = new Relay(table);
+  const opened = listeners.map((one, at) => ({ ...one, watched: new WatchedPort(one.own, at, plan.routes, relay) }));
   const diverted = opened.map(({ own, fd, watched }) => ({
     listen: { port: own.port, fd },
     to: relay.addressOf(own),
@@ -81,9 +84,9 @@ async function main(): Promise<void> {
   const ports = (withServerTls?.(diverted) ?? diverted) as [DivertedPort, ...DivertedPort[]];
   const front = createFront(ports);
   const watched = opened.map((one) => one.watched);
-  const applyFates = (next: Fates): void => {
-    fates = next;
-    setFates(table, next);
+  const applyFates = ({ IPv4, IPv6 }: Readonly<Record<Family, Fates>>): void => {
+    fates = IPv4;
+    setFates(table, IPv4, IPv6.present);
   };
   const beside = new Beside(
     plan,
@@ -93,6 +96,7 @@ async function main(): Promise<void> {
   relay.onRefused = () => beside.doubt();
   follow = (order) => beside.follow(order);
   if (lastOrder !== undefined) follow(lastOrder);
+  await reportHealth(plan.front, () => beside.findPathFault());
   if (!isInContainer && roleOf(plan) === 'guards' && run.invocation() === '')
     await (await import('./divert/start-server.ts')).startKeptDownServer(plan.unit);
   if (!isInContainer) await getReady();

@@ -137,12 +137,15 @@ export interface Standing {
   readonly server: 'expected' | 'gone' | 'stuck';
   readonly hasDisabledVersion: boolean;
   readonly isStopping: boolean;
+  /** `partly_broken`: the front cannot reach the server at some address of this family. `broken`: it can serve nobody. */
+  readonly path?: 'working' | 'partly_broken' | 'broken';
 }
 
-export function fatesOf({ role, isAside, server, hasDisabledVersion, isStopping }: Standing): Fates {
+export function fatesOf({ role, isAside, server, hasDisabledVersion, isStopping, path }: Standing): Fates {
   if (isAside) return { present: 'pass', absent: 'pass' };
   const absent = role === 'guards' || hasDisabledVersion ? 'refuse' : 'pass';
-  if (isStopping || (server === 'stuck' && absent === 'pass')) return { present: absent, absent };
+  const isImpaired = server === 'stuck' || path === 'partly_broken';
+  if (isStopping || path === 'broken' || (isImpaired && absent === 'pass')) return { present: absent, absent };
   // The first callers of a server that returns would otherwise pass unseen.
   return { present: server !== 'gone' ? 'divert' : role === 'holds' ? 'pass' : 'refuse', absent };
 }

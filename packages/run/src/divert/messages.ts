@@ -67,12 +67,14 @@ export interface FrontState {
   readonly isWorse?: boolean;
   /** The run of the order has no request left that a restart would break. */
   readonly drained?: string | undefined;
-  /** A connection has arrived through the diversion at each port. */
+  /** A connection has arrived through the diversion at each port and in each family, and the path to the server works. */
   readonly isDiverted?: boolean;
   /** Some connections reach the server directly. */
   readonly hasBypass?: boolean;
   /** Why the front does not work with the server. */
   readonly obstacle?: 'silent' | 'refuses' | 'unguarded' | 'tls' | undefined;
+  /** Why the front cannot connect to the server. */
+  readonly pathFault?: string | undefined;
 }
 
 const invocation = decode.optional(decode.matching(/^[\da-f]*$/, 32));
@@ -86,6 +88,7 @@ const state = decode.object({
   isDiverted: decode.flag,
   hasBypass: decode.flag,
   obstacle: decode.ifOneOf(['silent', 'refuses', 'unguarded', 'tls']),
+  pathFault: decode.optional(decode.matching(/^[ -~]*$/, 250)),
 });
 
 /** The front parses strangers' traffic, so its answer is not trusted. Throws `malformed_json`. */
@@ -97,6 +100,8 @@ const baseOf = (front: string): string => front.replace(/\.service$/, '');
 
 /** Only root can reach it. */
 export const controlPathOf = (front: string): string => `/run/${baseOf(front)}/control`;
+/** Answers with the front's `pathFault`, and takes no order. A front of 0.6.0 lacks it. */
+export const healthPathOf = (front: string): string => `/run/${baseOf(front)}/health`;
 /** The server's key that is in use. Only root can open it, and it lasts through a restart of the front. */
 export const savedKeyPathOf = (front: string): string => `/run/${baseOf(front)}/key`;
 export const pinsOf = (front: string): string => `/sys/fs/bpf/${baseOf(front)}`;

@@ -76,6 +76,10 @@ export function divertProgram(routes: readonly Route[], { slots, sockets }: Maps
     ...lookUp(slots, 'r2', 'refuse'),
     load('r8', 'r0', SWITCH.absent),
     load('r9', 'r0', SWITCH.present),
+    load('r2', 'r6', LOOKUP.family),
+    jumpIf('r2', '!=', AF_INET6, 'has fates'),
+    load('r9', 'r0', SWITCH.presentIPv6),
+    'has fates',
     // The kernel takes a socket out of the map when its process ends.
     ...lookUp(sockets, 'r7', 'decide'),
     set('r7', '=', 'r0'),

@@ -24,8 +24,8 @@ export const TICKET_BYTES = 28;
 export const SEEN: number = TICKET_BYTES;
 export const SLOT_BYTES: number = 2 * TICKET_BYTES;
 
-/** The entry after the last slot says what new connections meet, with and without a listening front. */
-export const SWITCH = { present: 0, absent: 4 } as const;
+/** The entry after the last slot says what new connections meet, with and without a listening front. The first is for IPv4. */
+export const SWITCH = { present: 0, absent: 4, presentIPv6: 8 } as const;
 /** The first two are the kernel's own verdicts. A new table refuses. */
 export const FATES = { refuse: 0, pass: 1, divert: 2 } as const;
 export type Fate = keyof typeof FATES;
@@ -43,9 +43,9 @@ export function isSource({ address, port }: Endpoint): boolean {
 }
 
 /** Slots take turns, so that TCP has forgotten the last connection from the same source. */
-export function nextSlot(last: number | undefined, isIPv6: boolean): number {
+export function nextSlot(last: number | undefined, isIPv6: boolean, step = 1): number {
   const [first, end] = isIPv6 ? [0, 1 << PORT_BITS] : [1 << PORT_BITS, SLOTS];
-  return last === undefined || last + 1 >= end ? first : last + 1;
+  return last === undefined ? first : first + ((last - first + step) % (end - first));
 }
 
 export function ticketOf(caller: Endpoint, server: Endpoint): Buffer {

@@ -7,9 +7,13 @@ import { runSafeCommand } from '../system/system-processes.ts';
 export const ENVIRONMENT = { PATH: SYSTEM_PATH, TZ: 'UTC' } as const;
 
 /** Resolves to its output, or to `undefined` if it has failed. */
-export async function systemctl(action: readonly string[], unit: string): Promise<string | undefined> {
+export async function systemctl(action: readonly string[], unit?: string): Promise<string | undefined> {
   const options = { environment: ENVIRONMENT, timeoutMs: 30_000, maxBytes: 1_048_576 };
-  const { output, failure } = await readCommand(runSafeCommand, [...SYSTEMCTL, ...action, '--', unit], options);
+  const { output, failure } = await readCommand(
+    runSafeCommand,
+    [...SYSTEMCTL, ...action, ...(unit === undefined ? [] : ['--', unit])],
+    options,
+  );
   return failure === undefined ? output.toString() : undefined;
 }
 

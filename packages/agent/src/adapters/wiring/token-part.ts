@@ -40,6 +40,7 @@ import { openSystemStore } from '../token-files/system-stores.ts';
 import { systemTokenFileStorage } from '../token-files/token-file-storage.ts';
 import { createFileWatches } from '../token-files/watch-file.ts';
 import { systemEdits } from '../units/edit-ports.ts';
+import { systemFronts } from '../units/front-ports.ts';
 import { listWrappedUnits } from '../units/list-unhonored.ts';
 import { runAsUnit } from '../units/run-side-unit.ts';
 import { systemd } from '../units/systemd.ts';
@@ -110,6 +111,7 @@ export async function openDependents({ options, place, lock, log, state, ending 
     {
       ...storePorts,
       systemd,
+      fronts: systemFronts,
       supervisorOf: createSupervisors(storePorts.clock),
       checksOf: (unit) => services.healthChecksOf(unit),
     },

@@ -1,7 +1,7 @@
 /** Decides whether the kernel can divert a unit's ports, and which addresses it then takes. */
 
 import { isIPv6 } from 'node:net';
-import { needsRestart, type Properties } from '@rollcall/core/internal/units';
+import { findFrontConflict, needsRestart, type PresentFront, type Properties } from '@rollcall/core/internal/units';
 import type { ListenerOptions } from '@rollcall/run/internal/divert';
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
 import type { Port } from '@rollcall/run/internal/launch';
@@ -18,16 +18,9 @@ export type WantedPort = Pick<Port, 'listen' | 'readyPath'> & { readonly listene
 const ALL = ['0.0.0.0', '::'];
 
 /** What keeps a front from standing beside this unit, whatever its ports. */
-export function findUnitObstacle(properties: Properties): string | undefined {
-  const { TriggeredBy = '', IPAddressDeny, RestrictNetworkInterfaces, DefaultDependencies } = properties;
-  const obstacles = [
-    [!needsRestart(properties), 'it is not running, so its addresses are unknown'],
-    [/\.socket\b/.test(TriggeredBy), 'a socket unit has its port'],
-    [IPAddressDeny !== undefined, 'a front beside it would not have its IPAddressDeny'],
-    [/\w/.test(RestrictNetworkInterfaces ?? ''), 'a front beside it would not have its RestrictNetworkInterfaces'],
-    [DefaultDependencies === 'no', 'it starts earlier at boot than a front can'],
-  ] as const;
-  return obstacles.find(([applies]) => applies)?.[1];
+export function findUnitObstacle(properties: Properties, front?: PresentFront): string | undefined {
+  if (!needsRestart(properties)) return 'it is not running, so its addresses are unknown';
+  return findFrontConflict(properties, front);
 }
 
 export function findPortObstacle({ listen: { host, port }, listeners }: WantedPort): string | undefined {
@@ -42,13 +35,16 @@ export function findPortObstacle({ listen: { host, port }, listeners }: WantedPo
       `it listens at ${addresses.join(' and ')}, and the command names another address`,
     ],
     [own.some(({ options }) => options === undefined), `the kernel does not show its socket at port ${port}`],
-    [own.some(({ options }) => options?.hasDevice), `it takes port ${port} on one interface only`],
-    [
-      own.some(({ options }) => !options?.reusesAddress),
-      `it binds port ${port} without SO_REUSEADDR, so held connections would keep it from starting`,
-    ],
   ] as const;
-  return obstacles.find(([applies]) => applies)?.[1];
+  return obstacles.find(([applies]) => applies)?.[1] ?? findSocketObstacle(port, listeners);
+}
+
+/** Returns the option of the unit's sockets at this port that keeps a front from working. */
+export function findSocketObstacle(port: number, listeners: readonly PortListener[]): string | undefined {
+  const own = listeners.flatMap(({ isOwn, options }) => (isOwn && options ? options : []));
+  if (own.some(({ hasDevice }) => hasDevice)) return `it takes port ${port} on one interface only`;
+  if (own.every(({ reusesAddress }) => reusesAddress)) return undefined;
+  return `it binds port ${port} without SO_REUSEADDR, so held connections would keep it from starting`;
 }
 
 /** `guards`: the front may be the only check. Such a port stays closed at the addresses that the server opens later. */

@@ -1,12 +1,13 @@
 /** Works out the front that --listen or --hold gives a unit, or why there can be none. Changes nothing. */
 
 import { isJob, needsRestart } from '@rollcall/core/internal/units';
-import type { FrontPlan } from '@rollcall/run/internal/fronts';
+import { type FrontPlan, readLocalRanges } from '@rollcall/run/internal/fronts';
 import { readSecrets, readTimeout } from '../../run/read-options.ts';
 import { readHold, readProxy } from '../../run/read-ports.ts';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
 import { isInPlace } from '../find/front-state.ts';
+import { readProperties } from '../find/unit-properties.ts';
 import { configOf } from '../records/connection.ts';
 import type { FrontChange } from '../records/front-files.ts';
 import { namesOf, readFront } from '../records/front-files.ts';
@@ -44,10 +45,16 @@ export async function planFront(
         properties['ContainerPID'],
       ),
     });
-  const obstacle = isKnown ? undefined : (findUnitObstacle(properties) ?? found.map(findPortObstacle).find(Boolean));
+  const ofFront = from && {
+    properties: await readProperties(context, from.front),
+    localRanges: await readLocalRanges(),
+  };
+  const obstacle = isKnown
+    ? undefined
+    : (findUnitObstacle(properties, ofFront) ?? found.map(findPortObstacle).find(Boolean));
   if (obstacle !== undefined) return obstacle;
   const failure = from === undefined ? await machine.tryDiversion() : undefined;
-  if (failure !== undefined) return `this host cannot divert a port (${failure})`;
+  if (failure !== undefined) return `this host cannot divert a port (${failure.cause})`;
 
   const [first] = readSecrets(options);
   const wanted = first?.service && { ...first, variable: undefined };

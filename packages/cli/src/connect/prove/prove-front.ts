@@ -64,6 +64,8 @@ export async function awaitServing(
   for (const untilMs = clock.monotonic() + READY_MS; clock.monotonic() < untilMs; await clock.sleep(POLL_MS)) {
     const state = await orderFront(plan.front, 'serve');
     if (state === undefined && plan.isOnDemand) await machine.systemctl(['start'], plan.front);
+    if (state?.pathFault !== undefined)
+      throw new RollcallError('front_failed', { cause: `The front cannot connect to the server: ${state.pathFault}.` });
     if (state?.obstacle === 'refuses' && renew) return renew().then(() => awaitServing(context, plan));
     if (state?.obstacle === 'unguarded') throw new RollcallError('run_port_unguarded');
     if (state?.obstacle !== undefined) throw new RollcallError('front_failed', { cause: OBSTACLES[state.obstacle] });

@@ -89,8 +89,8 @@ RuntimeDirectory=${front.replace(/\.service$/, '')}
 RuntimeDirectoryMode=0700
 LimitNOFILE=524288
 LimitCORE=0
-# Before Linux 5.11, the table of the diversion counts as locked memory.
-LimitMEMLOCK=16M
+# Before Linux 5.11, the BPF objects of all of root's processes count against this limit.
+LimitMEMLOCK=infinity
 
 # It installs the diversion, and then becomes a user without any capability.
 CapabilityBoundingSet=CAP_BPF CAP_NET_ADMIN CAP_SETUID CAP_SETGID${needs}

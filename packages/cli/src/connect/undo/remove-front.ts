@@ -1,6 +1,7 @@
 /** Removes a front, or brings the former one back. Neither closes the port. */
 
 import { basename, dirname } from 'node:path';
+import { filterDropInOf } from '@rollcall/core/internal/units';
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
 import { deleteTokenFiles } from '../../run/delete-token-files.ts';
 import { removeService } from '../../services/change-service.ts';
@@ -34,6 +35,8 @@ export async function removeFront(context: Context, setup: AgentSetup, plan: Fro
   await removeGuard(context, setup, plan);
   await endDiversion(context, plan);
   await configFiles.remove(paths.unit);
+  await configFiles.remove(filterDropInOf(plan.front));
+  await configFiles.removeIfEmpty(dirname(filterDropInOf(plan.front)));
   await machine.systemctl(['daemon-reload']);
   await machine.systemctl(['reset-failed'], plan.front).catch(() => undefined);
   await removeGrant(context, setup, plan);

@@ -20,6 +20,7 @@ import {
   type View,
 } from '../../divert/follow-order.ts';
 import type { FrontPlan, FrontState, Order } from '../../divert/messages.ts';
+import type { Family } from '../../divert/path.ts';
 import type { Address } from '../../plan.ts';
 import type { Backend, Front } from '../front/front.ts';
 import { survive, warnAbout } from '../system/log.ts';
@@ -34,7 +35,7 @@ export interface Parts {
   /** The server's first port. */
   readonly to: Address;
   readonly check: TokenCheck | undefined;
-  readonly setFates: (fates: Fates) => void;
+  readonly setFates: (fates: Readonly<Record<Family, Fates>>) => void;
 }
 
 const LOOK_MS = { serving: 200, otherwise: 25, ports: 1_000 } as const;
@@ -95,6 +96,7 @@ export class Beside {
     const view = this.#view();
     const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(view)];
     const isRejected = served === undefined && this.#rejected === view.invocation;
+    const pathFault = this.findPathFault();
     return {
       secret: this.#plan.check?.secret,
       ...(served && { serving: served.invocation, version: served.version }),
@@ -102,10 +104,16 @@ export class Beside {
       isProven: this.#last?.isProven === true,
       isWorse: isRejected || this.#parts.front.isWorse() || findRefused(view) !== undefined,
       ...((action === 'wait' || action === 'end_streams') && { drained: given.invocation }),
-      isDiverted: this.#parts.ports.every(({ hasArrival }) => hasArrival),
+      isDiverted: pathFault === undefined && this.#parts.ports.every(({ hasArrival }) => hasArrival),
       hasBypass: this.#parts.ports.some(({ hasBypass }) => hasBypass),
       obstacle: this.#obstacle,
+      pathFault,
     };
+  }
+
+  /** Returns why the front cannot connect to the server, in this address family or in any. */
+  findPathFault(family?: Family): string | undefined {
+    return this.#parts.ports.map(({ path }) => path.findFault(family)).find(Boolean);
   }
 
   /** The server has refused a connection. */
@@ -118,8 +126,8 @@ export class Beside {
     const { front, ports, check } = this.#parts;
     const look = (): void => {
       front.look(check?.read());
-      this.#setFates();
-      const bypassed = ports.filter(({ hasBypass, hasSideDoor }) => hasBypass || hasSideDoor);
+      const isPassedBy = this.#setFates().IPv4.absent === 'pass' && this.findPathFault() !== undefined;
+      const bypassed = ports.filter(({ hasBypass, hasSideDoor }) => hasBypass || hasSideDoor || isPassedBy);
       const version = findRefused(this.#view());
       check?.claim([
         ...front.claims(),
@@ -130,11 +138,13 @@ export class Beside {
     survive(look);
     setInterval(() => survive(look), LOOK_MS.serving);
     void this.#followServer();
+    void this.#followPaths();
     while (!ports.some(({ isLost }) => isLost)) {
       if (this.#isEnding()) return 'spent';
-      const { present } = this.#setFates();
-      const standing = { isDiverted: present === 'divert', isOpen: present === 'pass' && this.#server !== 'gone' };
-      for (const port of ports) await port.look(standing).catch(warnAbout);
+      const fates = this.#setFates();
+      const diverted = (['IPv4', 'IPv6'] as const).filter((family) => fates[family].present === 'divert');
+      const isOpen = Object.values(fates).some(({ present }) => present === 'pass') && this.#server !== 'gone';
+      for (const port of ports) await port.look(diverted, isOpen).catch(warnAbout);
       await sleep(LOOK_MS.ports);
     }
     return 'lost';
@@ -155,7 +165,7 @@ export class Beside {
 
   async #stop(): Promise<void> {
     this.#isStopping = true;
-    const { present } = this.#setFates();
+    const { present } = this.#setFates().IPv4;
     if (this.#plan.isOnDemand) await sleep(HANDSHAKE_MS);
     if (present === 'pass') await this.#parts.front.linger?.();
     // Never orderly, since the server goes on without anybody counting its callers.
@@ -168,6 +178,23 @@ export class Beside {
       const isBusy = action !== 'keep' && action !== 'close';
       await sleep(isBusy ? Math.min(1_000, LOOK_MS.otherwise + this.#findingMs() / 20) : LOOK_MS.serving);
     }
+  }
+
+  async #followPaths(): Promise<never> {
+    const { front, ports } = this.#parts;
+    for (;;) {
+      // A restart closes and opens the server's listeners, and its own health test notices a new run that is unreachable.
+      const isRestarting = ['restart', 'reload'].includes(this.#view().order?.step ?? '');
+      if (this.#isTrial || !isRestarting) await Promise.all(ports.map(({ path }) => path.testIfDue().catch(warnAbout)));
+      this.#setFates();
+      if (this.#isCutOff()) front.turnAway?.(false);
+      await sleep(LOOK_MS.ports);
+    }
+  }
+
+  /** Returns whether a broken path may keep the front from finding its server, so that held callers would wait in vain. */
+  #isCutOff(): boolean {
+    return this.#served === undefined && this.findPathFault() !== undefined && this.#view().order?.step !== 'drain';
   }
 
   async #step(): Promise<Action> {
@@ -225,6 +252,8 @@ export class Beside {
 
   async #find(view: View): Promise<void> {
     const [{ front, check, to }, { startTimeoutMs, ports }, { invocation }] = [this.#parts, this.#plan, view];
+    const hasProvenPaths = this.#parts.ports.every(({ path }) => path.isTested) && this.findPathFault() === undefined;
+    if (this.#isTrial && !hasProvenPaths) return;
     this.#findingSinceMs ??= performance.now();
     const timeoutMs = this.#isTrial ? Math.min(TRIAL_MS, startTimeoutMs) : startTimeoutMs;
     const isLate = (): boolean => this.#findingMs() >= timeoutMs;
@@ -270,16 +299,21 @@ export class Beside {
     return { ...server, order, secret: this.#plan.check?.secret, served: this.#served };
   }
 
-  #setFates(): Fates {
+  #setFates(): Readonly<Record<Family, Fates>> {
     // A front that has started since the version was disabled knows it only by its number.
     const versions = [this.#last?.backend.token.version, this.#last?.isProven ? undefined : this.#served?.told];
-    const fates = fatesOf({
+    const standing: Standing = {
       role: roleOf(this.#plan),
       isAside: this.#isTrial || this.#order?.given.step === 'leave',
       server: this.#isClosing ? 'gone' : this.#server,
       hasDisabledVersion: versions.some((version) => this.#parts.check?.isDisabled(version)),
       isStopping: this.#isStopping,
-    });
+    };
+    const fatesIn = (family: Family): Fates => {
+      const ofFamily = this.findPathFault(family) === undefined ? 'working' : 'partly_broken';
+      return fatesOf({ ...standing, path: this.#isCutOff() ? 'broken' : ofFamily });
+    };
+    const fates = { IPv4: fatesIn('IPv4'), IPv6: fatesIn('IPv6') };
     this.#parts.setFates(fates);
     return fates;
   }

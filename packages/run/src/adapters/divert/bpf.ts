@@ -1,13 +1,14 @@
-/** The system call `bpf`. Numbers and layouts are those of linux/bpf.h. Each function throws `front_unsupported`. */
+/** The system call `bpf`. Numbers and layouts are those of linux/bpf.h. Each function throws `front_unsupported` or `front_memory_limit`. */
 import { RollcallError } from '@rollcall/core/errors';
 import { assemble, type Code } from '../../divert/bpf-code.ts';
 import { lastError, libc } from '../system/libc.ts';
+import { findMemoryLimitKib } from './memory-limit.ts';
 
 const COMMANDS = { MAP_CREATE: 0, MAP_UPDATE_ELEM: 2, PROG_LOAD: 5, OBJ_PIN: 6, OBJ_GET: 7, LINK_CREATE: 28 } as const;
 /** The type of each program, and of its attachment. */
 const HOOKS = { divert: [30, 36], peer4: [18, 29], peer6: [18, 30] } as const;
 const [ARRAY, SOCKMAP, MMAPABLE] = [2, 15, 1_024];
-const [READ_WRITE, SHARED] = [3, 1];
+const [READ_WRITE, SHARED, PRIVATE, FIXED, ANONYMOUS] = [3, 1, 2, 0x10, 0x20];
 const ATTRIBUTE_BYTES = 72;
 
 export type Hook = keyof typeof HOOKS;
@@ -21,6 +22,11 @@ export function mapTable(table: number, bytes: number): Buffer {
   const address = libc().mmap(0n, BigInt(bytes), READ_WRITE, SHARED, table, 0n);
   if (address === -1n) throw new RollcallError('front_unsupported', { cause: `mmap: ${lastError()}` });
   return libc().bufferAt(address, bytes);
+}
+
+/** Lets the kernel free the table. Ordinary memory takes its place, so that a late write does no harm. */
+export function unmapTable(table: Buffer): void {
+  libc().mmap(libc().addressOf(table), BigInt(table.length), READ_WRITE, PRIVATE | FIXED | ANONYMOUS, -1, 0n);
 }
 
 /** The sockets must listen. The map has one further, empty entry. */
@@ -65,6 +71,11 @@ function bpf(command: keyof typeof COMMANDS, fields: Readonly<Record<number, num
   }
   const number = process.arch === 'arm64' ? 280n : 321n;
   const result = Number(libc().syscall(number, BigInt(COMMANDS[command]), block, BigInt(ATTRIBUTE_BYTES)));
-  if (result < 0) throw new RollcallError('front_unsupported', { cause: `bpf ${command}: ${lastError()}` });
-  return result;
+  if (result >= 0) return result;
+  const error = lastError();
+  const cause = `bpf ${command}: ${error}`;
+  const allocates = command === 'MAP_CREATE' || command === 'PROG_LOAD';
+  const limitKib = allocates && error === 'EPERM' ? findMemoryLimitKib() : undefined;
+  if (limitKib === undefined) throw new RollcallError('front_unsupported', { cause });
+  throw new RollcallError('front_memory_limit', { cause: `${cause} with a locked-memory limit of ${limitKib} KiB` });
 }

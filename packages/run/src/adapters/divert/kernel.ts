@@ -3,9 +3,20 @@ import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmSync, statfsS
 import { RollcallError } from '@rollcall/core/errors';
 import type { Fates } from '../../divert/follow-order.ts';
 import { divertProgram, peerProgram, type Route } from '../../divert/programs.ts';
-import { FATES, SLOT_BYTES, SLOTS, SWITCH, TICKET_BYTES } from '../../divert/slots.ts';
+import { FATES, type Fate, SLOT_BYTES, SLOTS, SWITCH, TICKET_BYTES } from '../../divert/slots.ts';
 import { attempt } from '../files/usable-files.ts';
-import { attach, createSocketMap, createTable, type Hook, loadProgram, mapTable, openPinned, pin } from './bpf.ts';
+import {
+  attach,
+  createSocketMap,
+  createTable,
+  type Hook,
+  loadProgram,
+  mapTable,
+  openPinned,
+  pin,
+  unmapTable,
+} from './bpf.ts';
+import { raiseMemoryLimit } from './memory-limit.ts';
 
 const BPF_MOUNT = '/sys/fs/bpf';
 const CGROUP_MOUNTS = ['/sys/fs/cgroup', '/sys/fs/cgroup/unified'];
@@ -29,7 +40,7 @@ export interface Installed {
   close(): void;
 }
 
-/** Throws `front_unsupported`. */
+/** Throws `front_unsupported` or `front_memory_limit`. */
 export function install({ routes, listeners, fates, pins, group = '' }: Installation): Installed {
   const typeOf = (path: string): number | undefined => attempt(() => statfsSync(path).type);
   const cgroups = CGROUP_MOUNTS.find((path) => typeOf(path) === CGROUP2_MAGIC);
@@ -37,6 +48,7 @@ export function install({ routes, listeners, fates, pins, group = '' }: Installa
   if (typeOf(BPF_MOUNT) !== BPF_MAGIC)
     throw new RollcallError('front_unsupported', { cause: `${BPF_MOUNT} is not mounted` });
 
+  using _limit = raiseMemoryLimit();
   // The server may still ask for the callers of the earlier process.
   const isKept = pins !== undefined && existsSync(`${pins}/slots`);
   const slots = isKept ? openPinned(`${pins}/slots`) : createTable(SLOTS + 1, SLOT_BYTES);
@@ -60,14 +72,17 @@ export function install({ routes, listeners, fates, pins, group = '' }: Installa
   }
   const close = (): void => {
     for (const fd of [slots, sockets, ...Object.values(links)]) closeSync(fd);
+    unmapTable(table);
   };
   return { table, close };
 }
 
-export function setFates(table: Buffer, { present, absent }: Fates): void {
+/** Sets what new connections meet. `ofIPv6` can differ while the front runs. */
+export function setFates(table: Buffer, { present, absent }: Fates, ofIPv6: Fate = present): void {
   // Single bytes, so that the kernel never reads half of a change.
   table[SLOTS * SLOT_BYTES + SWITCH.absent] = FATES[absent];
   table[SLOTS * SLOT_BYTES + SWITCH.present] = FATES[present];
+  table[SLOTS * SLOT_BYTES + SWITCH.presentIPv6] = FATES[ofIPv6];
 }
 
 function link(hook: Hook, program: number, path: string): number {

@@ -7,6 +7,7 @@ import { lastError, libc } from '../system/libc.ts';
 
 const [AF_INET, AF_INET6, SOCK_STREAM, SOCK_NONBLOCK, SOCK_CLOEXEC] = [2, 10, 1, 0x800, 0x80000];
 const [SOL_SOCKET, SO_REUSEADDR, SO_BINDTODEVICE, SOL_IPV6, IPV6_V6ONLY] = [1, 2, 25, 41, 26];
+const [SOCK_DGRAM, SO_ERROR, SO_LINGER, SOL_TCP, TCP_DEFER_ACCEPT] = [2, 4, 13, 6, 9];
 const [PIDFD_OPEN, PIDFD_GETFD] = [434n, 438n];
 const [ON, OFF] = [Buffer.from([1, 0, 0, 0]), Buffer.alloc(4)];
 const BACKLOG = 4_096;
@@ -29,9 +30,18 @@ export function openListener(): Listener {
   return { fd, port: name.readUInt16BE(2) };
 }
 
-/** Returns the descriptor of a connection that has begun, or the name of the error. It never waits. */
-export function connectFrom(source: Endpoint, target: Endpoint): number | string {
+/**
+ * Returns the descriptor of a connection that has begun, or the name of the error. It never waits.
+ *
+ * With `isHalfOpen`, the kernel delays the last step of the handshake for 200 ms, and closing the socket sends a reset.
+ * If the caller closes it in that time, the listening program never learns of the connection.
+ */
+export function connectFrom(source: Endpoint, target: Endpoint, isHalfOpen = false): number | string {
   const [fd, name] = [bindSocket(source), nameOf(target)];
+  if (typeof fd === 'number' && isHalfOpen) {
+    libc().setsockopt(fd, SOL_TCP, TCP_DEFER_ACCEPT, ON, 4);
+    libc().setsockopt(fd, SOL_SOCKET, SO_LINGER, Buffer.concat([ON, OFF]), 8);
+  }
   if (typeof fd === 'string' || libc().connect(fd, name, name.length) === 0) return fd;
   const error = lastError();
   if (error === 'EINPROGRESS') return fd;
@@ -41,6 +51,27 @@ export function connectFrom(source: Endpoint, target: Endpoint): number | string
 
 export function isConnected(fd: number): boolean {
   return libc().getpeername(fd, Buffer.alloc(28), Buffer.from([28, 0, 0, 0])) === 0;
+}
+
+/** Returns whether the connection has been refused or reset, and clears that error. */
+export function hasFailed(fd: number): boolean {
+  const error = Buffer.alloc(4);
+  libc().getsockopt(fd, SOL_SOCKET, SO_ERROR, error, Buffer.from([4, 0, 0, 0]));
+  return error.some(Boolean);
+}
+
+/** Returns whether the kernel routes this address to this host. It sends nothing. */
+export function isLocalAddress(address: string): boolean {
+  const [source, target, chosen] = [nameOf({ address, port: 0 }), nameOf({ address, port: 9 }), Buffer.alloc(28)];
+  const fd = libc().socket(source.readUInt16LE(0), SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return false;
+  // A bind alone proves nothing with ip_nonlocal_bind. IPv4 has no route from a foreign address, and IPv6 chooses another source.
+  const isRouted =
+    (!isIPv4(address) || libc().bind(fd, source, source.length) === 0) &&
+    libc().connect(fd, target, target.length) === 0 &&
+    libc().getsockname(fd, chosen, Buffer.from([28, 0, 0, 0])) === 0;
+  closeSync(fd);
+  return isRouted && (isIPv4(address) || chosen.subarray(8, 24).equals(bytesOf(address)));
 }
 
 export interface ListenerOptions {
@@ -59,8 +90,8 @@ export function readListenerOptions(pid: number, fd: number): ListenerOptions | 
   if (copy < 0) return undefined;
   const isSet = (level: number, option: number): boolean | undefined => {
     const value = Buffer.alloc(16);
-    const hasFailed = libc().getsockopt(copy, level, option, value, Buffer.from([16, 0, 0, 0])) !== 0;
-    return hasFailed ? undefined : value.some(Boolean);
+    const isHidden = libc().getsockopt(copy, level, option, value, Buffer.from([16, 0, 0, 0])) !== 0;
+    return isHidden ? undefined : value.some(Boolean);
   };
   const isOnlyIPv6 = isSet(SOL_IPV6, IPV6_V6ONLY);
   const options = {

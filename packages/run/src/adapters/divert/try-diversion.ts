@@ -2,7 +2,9 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type Server, Socket } from 'node:net';
+import type { ErrorCode } from '@rollcall/core/errors';
 import { unmapped } from '@rollcall/protocol/internal/tcp-sockets';
+import { describePathFault } from '../../divert/path.ts';
 import { dial } from '../system/dial.ts';
 import { describeError } from '../system/log.ts';
 import { install } from './kernel.ts';
@@ -13,8 +15,15 @@ import { openListener } from './sockets.ts';
 const CALLER = { address: '192.0.2.1', port: 1_024 };
 const WAIT_MS = 10_000;
 
+export interface DiversionFailure {
+  readonly code: ErrorCode;
+  readonly cause: string;
+  /** The kernel has diverted the connection, and only the front's own connection to the server has failed. */
+  readonly isDiverted?: boolean;
+}
+
 /** Resolves to the reason if it cannot. Needs root, and leaves nothing behind. */
-export async function tryDiversion(): Promise<string | undefined> {
+export async function tryDiversion(): Promise<DiversionFailure | undefined> {
   using cleanup = new DisposableStack();
   const serve = (fd: number): Server => cleanup.adopt(createServer().listen({ fd }), (one) => one.close());
   const arrive = async (at: Server, socket: Socket): Promise<string> => {
@@ -34,12 +43,21 @@ export async function tryDiversion(): Promise<string | undefined> {
     });
     cleanup.defer(close);
     await arrive(atFront, new Socket().connect(target.port, target.address));
-    const seen = await arrive(atServer, dial(new Relay(table).addressOf(target, CALLER)));
+    const relay = new Relay(table);
+    const fault = await relay.test(target);
+    if (fault !== undefined)
+      return { code: 'front_path_broken', cause: describePathFault(target, fault), isDiverted: true };
+    const seen = await arrive(atServer, dial(relay.addressOf(target, CALLER)));
     // A command that has entered a container from outside is not in its cgroups, where the addresses are shown.
     const isOutside = /^0::\/\.\./m.test(readFileSync('/proc/self/cgroup', 'utf8'));
-    return seen === CALLER.address || isOutside ? undefined : 'a server would not see the address of its caller';
+    if (seen === CALLER.address || isOutside) return undefined;
+    return { code: 'front_unsupported', cause: 'a server would not see the address of its caller' };
   } catch (thrown) {
     const { code, cause } = describeError(thrown);
-    return code === 'internal' ? `a test connection did not arrive (${cause})` : cause || code;
+    if (code !== 'internal') return { code, cause: cause || code };
+    return {
+      code: 'front_path_broken',
+      cause: `a test connection to 127.0.0.1 did not arrive (${cause}), as if a firewall or an address filter blocks loopback`,
+    };
   }
 }

@@ -1,32 +1,51 @@
-/** Keeps proving that new connections reach the front, and finds those that do not. */
+/** Keeps proving that new connections of each address family reach the front, and finds those that do not. */
 import { isIPv6, type Server, Socket } from 'node:net';
-import { readTcpListeners, readTcpSockets, type TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
+import { readTcpListeners, readTcpSockets, type TcpSocket, unmapped } from '@rollcall/protocol/internal/tcp-sockets';
 import type { FrontPlan, FrontPort } from '../../divert/messages.ts';
+import { type Family, familyOf } from '../../divert/path.ts';
 import { isSource } from '../../divert/slots.ts';
+import type { Relay } from './relay.ts';
+import { WatchedPath } from './watch-path.ts';
 
 /** A connection that waits in the server's backlog has no owner yet, so one look without any is not enough. */
 const CLEAR_LOOKS = 3;
 const TEST_AFTER_LOOKS = 5;
 const LOST_AFTER_LOOKS = 20;
 
+const FAMILIES = ['IPv4', 'IPv6'] as const;
+
+/** What shows that the diversion works for one address family. */
+interface Arrivals {
+  hasAny: boolean;
+  quietLooks: number;
+  test?: Socket;
+}
+
 export class WatchedPort {
+  /** The second half of the way, from the front to the server. */
+  readonly path: WatchedPath;
   /** Some callers reach the server directly. */
   hasBypass = false;
   /** The server listens at an address that is not diverted. */
   hasSideDoor = false;
-  /** A connection has come through the diversion. */
-  hasArrival = false;
   /** The inodes of the server's connections to itself. */
   ownConnections: readonly string[] = [];
   readonly #own: FrontPort;
   readonly #routes: FrontPlan['routes'];
   #looksLeft = CLEAR_LOOKS;
-  #quietLooks = 0;
-  #test: Socket | undefined;
+  readonly #arrivals: Readonly<Record<Family, Arrivals>> = {
+    IPv4: { hasAny: false, quietLooks: 0 },
+    IPv6: { hasAny: false, quietLooks: 0 },
+  };
 
-  constructor(own: FrontPort, routes: FrontPlan['routes']) {
+  /** `listener` is the position of the port in the plan. */
+  constructor(own: FrontPort, listener: number, routes: FrontPlan['routes'], relay: Relay) {
     this.#own = own;
     this.#routes = routes.filter(({ port }) => port === own.port);
+    const diverted = routes.filter((route) => route.listener === listener).map(({ address }) => address);
+    this.path = new WatchedPath(own.port, diverted, relay, async () =>
+      (await this.#readListeners()).filter(({ address }) => !own.neighbors.includes(address)),
+    );
   }
 
   get port(): number {
@@ -35,7 +54,12 @@ export class WatchedPort {
 
   /** Not even the front's own test has arrived for a long time. */
   get isLost(): boolean {
-    return this.#quietLooks > LOST_AFTER_LOOKS;
+    return FAMILIES.some((family) => this.#arrivals[family].quietLooks > LOST_AFTER_LOOKS);
+  }
+
+  /** A connection has come through the diversion in each family that the server has. */
+  get hasArrival(): boolean {
+    return FAMILIES.every((family) => this.#arrivals[family].hasAny || this.#findTestAddress(family) === undefined);
   }
 
   /** Several looks have found no direct connection since the last one could have begun. */
@@ -47,8 +71,14 @@ export class WatchedPort {
   screen(server: Server): void {
     const accepts = server.listeners('connection') as ((socket: Socket) => void)[];
     server.removeAllListeners('connection').on('connection', (socket: Socket) => {
-      if (socket.localPort === this.port) [this.#quietLooks, this.hasArrival] = [0, true];
-      const test = this.#test;
+      const called = unmapped(socket.localAddress ?? '');
+      const arrivals = this.#arrivals[familyOf(called)];
+      if (socket.localPort === this.port) {
+        arrivals.hasAny = true;
+        arrivals.quietLooks = 0;
+        this.path.recordCall(called);
+      }
+      const { test } = arrivals;
       const isTest = test?.localPort === socket.remotePort && socket.remoteAddress?.endsWith(test?.localAddress ?? '');
       if (isTest || socket.remoteAddress === undefined) socket.destroy();
       else for (const accept of accepts) accept.call(server, socket);
@@ -59,10 +89,9 @@ export class WatchedPort {
     return (await this.#readListeners()).some((one) => this.#covers(one) || this.#isWider(one));
   }
 
-  /** Call this once a second. `isOpen`: new connections pass the front by. */
-  async look({ isDiverted, isOpen }: Readonly<Record<'isDiverted' | 'isOpen', boolean>>): Promise<void> {
-    this.#quietLooks = isDiverted ? this.#quietLooks + 1 : 0;
-    if (isDiverted && (!this.hasArrival || this.#quietLooks % TEST_AFTER_LOOKS === 0)) this.#sendTest();
+  /** Call this once a second. `diverted` are the families that the front takes now. `isOpen`: new connections pass the front by. */
+  async look(diverted: readonly Family[], isOpen: boolean): Promise<void> {
+    for (const family of FAMILIES) this.#testDiversion(family, diverted.includes(family));
     const listeners = await this.#readListeners();
     this.hasSideDoor = listeners.some((one) => !this.#covers(one) && !this.#own.neighbors.includes(one.address));
     if (isOpen) this.distrust();
@@ -77,10 +106,19 @@ export class WatchedPort {
     this.#looksLeft = CLEAR_LOOKS;
   }
 
-  #sendTest(): void {
-    this.#test?.destroy();
-    this.#test = new Socket().on('error', () => undefined).connect(this.port, this.#own.address);
-    this.#test.resume();
+  #testDiversion(family: Family, isDiverted: boolean): void {
+    const arrivals = this.#arrivals[family];
+    // Installing the diversion again would not repair a broken path.
+    const address = isDiverted && this.path.findFault(family) === undefined ? this.#findTestAddress(family) : undefined;
+    arrivals.quietLooks = address === undefined ? 0 : arrivals.quietLooks + 1;
+    if (address === undefined || (arrivals.hasAny && arrivals.quietLooks % TEST_AFTER_LOOKS !== 0)) return;
+    arrivals.test?.destroy();
+    arrivals.test = new Socket().on('error', () => undefined).connect(this.port, address);
+    arrivals.test.resume();
+  }
+
+  #findTestAddress(family: Family): string | undefined {
+    return familyOf(this.#own.address) === family ? this.#own.address : this.path.findWorkingAddress(family);
   }
 
   async #readListeners(): Promise<TcpSocket[]> {

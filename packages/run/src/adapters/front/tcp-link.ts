@@ -62,7 +62,8 @@ export class TcpLink implements Link, LingeringLink {
       return;
     }
     const program = dial(this.#owner.to ?? this.backend.to, { allowHalfOpen: true }).setNoDelay();
-    const onRefused = (): void => this.#owner.onRefused(this);
+    const onRefused = ({ code }: NodeJS.ErrnoException): void =>
+      code === 'front_path_broken' ? this.turnAway() : this.#owner.onRefused(this);
     this.#program = program;
     program.once('error', onRefused).once('connect', () => {
       this.#join(program.off('error', onRefused));

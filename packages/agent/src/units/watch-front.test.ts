@@ -1,0 +1,78 @@
+import { type Properties, parseProperties } from '@rollcall/core/internal/units';
+import type { Log } from '@rollcall/core/ports';
+import { expect, it } from 'vitest';
+import { FrontWatch } from './watch-front.ts';
+
+const CONFIG = { unit: 'web.service', front: 'rollcall-front-web.service' };
+const FILTER = { IPAddressDeny: '0.0.0.0/0', IPAddressAllow: '127.0.0.0/8' };
+
+class Host {
+  server: Properties = {};
+  written: string | undefined;
+  loaded: string | undefined;
+  fault: string | undefined;
+  isReadOnly = false;
+  reloads = 0;
+  #nowMs = 0;
+  readonly #watch = new FrontWatch({
+    clock: { monotonic: () => this.#nowMs },
+    log: { info: () => undefined, warn: () => undefined } as unknown as Log,
+    systemd: {
+      glance: async () => '',
+      show: async (unit) =>
+        unit === CONFIG.unit
+          ? { LoadState: 'loaded', ...this.server }
+          : { ...parseProperties(this.loaded ?? ''), NeedDaemonReload: this.loaded === this.written ? 'no' : 'yes' },
+    },
+    fronts: {
+      glanceAtSettings: async () => JSON.stringify([this.server, this.reloads]),
+      putFilter: async (_front, text) => {
+        if (text === this.written) return false;
+        if (this.isReadOnly) throw new Error('EROFS');
+        this.written = text;
+        return true;
+      },
+      reloadUnitFiles: async () => {
+        this.loaded = this.written;
+        this.reloads += 1;
+      },
+      readLocalRanges: async () => ['192.0.2.9/32'],
+      readPathFault: async () => this.fault,
+    },
+  });
+
+  async look(change: Partial<Host> = {}): Promise<string | undefined> {
+    Object.assign(this, change);
+    this.#nowMs += 2_000;
+    await this.#watch.look(CONFIG);
+    return this.#watch.problem && `${this.#watch.problem.problem} ${this.#watch.problem.cause}`;
+  }
+}
+
+it('copies a new filter to the front with one reload, and removes it with the filter of the server', async () => {
+  const host = new Host();
+  expect([await host.look(), host.reloads]).toEqual([undefined, 0]);
+  expect([await host.look({ server: FILTER }), await host.look(), host.reloads]).toEqual([undefined, undefined, 1]);
+  expect(host.loaded).toContain('IPAddressDeny=0.0.0.0/0');
+  expect([await host.look({ server: {} }), host.loaded]).toEqual([undefined, undefined]);
+});
+
+it('loads a filter that an earlier agent has only written, and keeps it while the unit fails to load', async () => {
+  const earlier = new Host();
+  await earlier.look({ server: FILTER });
+  const host = new Host();
+  await host.look({ server: FILTER, written: earlier.written });
+  await host.look({ server: { LoadState: 'bad-setting' } });
+  expect(host.loaded).toContain('IPAddressDeny=0.0.0.0/0');
+});
+
+it.for([
+  [{ server: FILTER, isReadOnly: true }, /^front_outdated .*IPAddressDeny/],
+  [{ server: { PrivateNetwork: 'yes' } }, /^front_outdated .*network namespace/],
+  [{ fault: 'a firewall drops it' }, /^front_path_broken web.service: a firewall/],
+  [{ fault: 'a firewall drops it', server: { IPAddressDeny: '0.0.0.0/0' } }, /^front_path_broken .*IPAddressAllow/],
+] as const)('reports %j until it is undone', async ([change, expected]) => {
+  const host = new Host();
+  expect(await host.look(change)).toMatch(expected);
+  expect(await host.look({ server: {}, fault: undefined })).toBeUndefined();
+});

@@ -1,0 +1,144 @@
+/** Decides what `rollcall doctor` says about one front, and which command repairs it. */
+import { errorTable } from '@rollcall/core/errors';
+import {
+  deniesLoopback,
+  findFrontConflict,
+  findMissingFilter,
+  isKeptDownByFront,
+  type Properties,
+} from '@rollcall/core/internal/units';
+import { type Finding, shellWord } from '@rollcall/protocol';
+import type { DiversionFailure } from '@rollcall/run/internal/divert';
+import { chargesLockedMemory, type FrontPlan } from '@rollcall/run/internal/fronts';
+import { findSocketObstacle, type PortListener } from '../connect/plan/judge-ports.ts';
+import { guards } from '../connect/records/front-files.ts';
+
+export interface ObservedFront {
+  readonly plan: FrontPlan;
+  readonly server: Properties;
+  readonly front: Properties;
+  /** The addresses of this host. */
+  readonly localRanges: readonly string[];
+  /** By port. */
+  readonly listeners: ReadonlyMap<number, readonly PortListener[]>;
+  /** Why the running front cannot connect to its server. */
+  readonly pathFault: string | undefined;
+  /** For a front that does not run: why this host cannot divert a port now. */
+  readonly trialFailure: DiversionFailure | undefined;
+}
+
+export interface ObservedKernel {
+  readonly release: string;
+  readonly hasTcpTimestamps: boolean;
+  /** The installed commands that change the firewall. */
+  readonly firewalls: readonly (keyof typeof ALLOW_LOOPBACK)[];
+}
+
+const ALLOW_LOOPBACK = {
+  iptables: 'for t in iptables ip6tables; do $t -I INPUT -i lo -j ACCEPT; $t -I OUTPUT -o lo -j ACCEPT; done',
+  // Each table can drop a packet, so each of their input and output chains needs the rule.
+  nft: `nft list chains | awk '$1 == "table" { t = $2 " " $3 } $1 == "chain" { c = $2 } /type filter hook (in|out)put/ { print "insert rule", t, c, substr($4, 1, 1) "ifname lo accept" }' | nft -f -`,
+} as const;
+
+/** Returns the findings for one front, with causes before their effects. */
+export function diagnoseFront(observed: ObservedFront, kernel: ObservedKernel): Finding[] {
+  const found = [
+    diagnoseMemoryLimit(observed, kernel),
+    diagnoseSettings(observed),
+    diagnosePath(observed, kernel),
+    diagnoseState(observed),
+  ];
+  return found.flatMap((finding) => finding ?? []);
+}
+
+/** Returns the findings about the kernel's settings, for a host that has a front. */
+export function diagnoseKernel({ hasTcpTimestamps }: ObservedKernel): Finding[] {
+  if (hasTcpTimestamps) return [];
+  return [
+    {
+      code: 'tcp_timestamps_off',
+      about: 'net.ipv4.tcp_timestamps',
+      text: 'Without TCP timestamps, a front cannot reuse a source port for a minute. It can then open only about 68 connections a second for IPv6, and 478 for IPv4. Also correct this setting in /etc/sysctl.d.',
+      remedy: 'sysctl -w net.ipv4.tcp_timestamps=1',
+    },
+  ];
+}
+
+function diagnoseMemoryLimit({ plan, front }: ObservedFront, { release }: ObservedKernel): Finding | undefined {
+  const { LimitMEMLOCK = 'infinity', FragmentPath = '' } = front;
+  if (!chargesLockedMemory(release) || LimitMEMLOCK === 'infinity') return undefined;
+  return {
+    code: 'front_memory_limit',
+    about: plan.front,
+    text: `Linux ${release} counts the BPF objects of all of root's processes against this unit's LimitMEMLOCK. The front fails to start once they exceed it.`,
+    remedy: `sed -i 's/^LimitMEMLOCK=.*/LimitMEMLOCK=infinity/' ${shellWord(FragmentPath)} && systemctl daemon-reload`,
+  };
+}
+
+function diagnoseSettings({ plan, server, front, localRanges, listeners }: ObservedFront): Finding | undefined {
+  const finding = { code: 'front_outdated', about: plan.unit };
+  const present = { properties: front, localRanges };
+  const filter = findMissingFilter(server, present);
+  if (filter !== undefined)
+    return {
+      ...finding,
+      text: `Its front lacks its ${filter}, so a denied host can get in. A running agent copies that setting to the front.`,
+      remedy: 'systemctl restart rollcall-agent',
+    };
+  const conflict =
+    findFrontConflict(server, present) ??
+    [...listeners].map(([port, all]) => findSocketObstacle(port, all)).find(Boolean);
+  if (conflict === undefined) return undefined;
+  const text = `Its front no longer fits it, because ${conflict}. Undo that change, or remove the unit from Rollcall and connect it again.`;
+  return guards(plan)
+    ? {
+        ...finding,
+        text: `${text} Between those two commands, only the server checks the token.`,
+        remedy: `systemctl edit ${shellWord(plan.unit)}`,
+      }
+    : { ...finding, text, remedy: `rollcall service remove ${shellWord(plan.unit)}` };
+}
+
+function diagnosePath(observed: ObservedFront, { firewalls }: ObservedKernel): Finding | undefined {
+  const { plan, server, front, pathFault, trialFailure } = observed;
+  const finding = { code: 'front_path_broken', about: plan.unit };
+  const fault = pathFault ?? (trialFailure?.code === 'front_path_broken' ? trialFailure.cause : undefined);
+  if (deniesLoopback(server) && (fault !== undefined || front['ActiveState'] !== 'active'))
+    return {
+      ...finding,
+      text: 'Its IPAddressDeny blocks loopback, through which its front connects to it.',
+      remedy: `systemctl set-property ${shellWord(plan.unit)} IPAddressAllow=localhost`,
+    };
+  if (fault === undefined) return undefined;
+  const text = `Its front cannot connect to it: ${fault}.`;
+  if (!fault.includes('firewall') || firewalls.length === 0)
+    return { ...finding, text, remedy: `journalctl -u ${shellWord(plan.front)} -n 20` };
+  return {
+    ...finding,
+    text: `${text} This command allows all traffic on loopback until the firewall is reloaded. Also add that rule to its configuration.`,
+    remedy: firewalls.map((name) => ALLOW_LOOPBACK[name]).join('; '),
+  };
+}
+
+function diagnoseState({ plan, server, front, trialFailure }: ObservedFront): Finding | undefined {
+  const [name, isRunning] = [shellWord(plan.front), front['ActiveState'] === 'active'];
+  const startFront = `systemctl restart ${name} || journalctl -u ${name} -n 20`;
+  const startServer = `systemctl start ${shellWord(plan.unit)}`;
+  if (trialFailure !== undefined && trialFailure.code !== 'front_path_broken') {
+    const { text, hint } = errorTable[trialFailure.code];
+    const remedy = `journalctl -u ${name} -n 20`;
+    return { code: trialFailure.code, about: plan.front, text: `${text} ${hint} (${trialFailure.cause})`, remedy };
+  }
+  if (isKeptDownByFront(server))
+    return {
+      code: 'front_blocks_server',
+      about: plan.unit,
+      text: `It is down, because it must not start without ${plan.front}, which ${isRunning ? 'was not running then' : 'does not run'}.`,
+      // A front that starts also starts its server.
+      remedy: isRunning ? startServer : startFront,
+    };
+  if (isRunning || plan.isOnDemand) return undefined;
+  const effect = guards(plan) ? 'refuses every caller' : 'cannot restart without losing requests';
+  const text = `This front does not run, so ${plan.unit} ${effect}.`;
+  return { code: 'front_stopped', about: plan.front, text, remedy: startFront };
+}

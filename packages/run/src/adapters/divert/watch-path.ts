@@ -1,0 +1,100 @@
+/** Keeps proving that the front can connect to its server at one port, at each address and in each address family. */
+import { RollcallError } from '@rollcall/core/errors';
+import type { TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
+import {
+  describePathFault,
+  type Family,
+  familyOf,
+  type PathHealth,
+  toReachable,
+  updateHealth,
+} from '../../divert/path.ts';
+import { say, warnAbout } from '../system/log.ts';
+import type { Relay } from './relay.ts';
+import { isLocalAddress } from './sockets.ts';
+
+const TEST_EVERY_MS = 5_000;
+/** A host can answer at a whole range of addresses. */
+const MOST_CALLED_ADDRESSES = 16;
+
+export class WatchedPath {
+  /** The first round of tests has finished. */
+  isTested = false;
+  readonly #port: number;
+  readonly #planned: readonly string[];
+  readonly #relay: Relay;
+  readonly #readListeners: () => Promise<readonly TcpSocket[]>;
+  /** The front connects to the address that the caller has used, and a firewall can treat each differently. */
+  readonly #called = new Set<string>();
+  readonly #health = new Map<string, PathHealth>();
+  #testedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** `addresses` are those that the front diverts. `readListeners` resolves to the server's listeners at the port. */
+  constructor(
+    port: number,
+    addresses: readonly string[],
+    relay: Relay,
+    readListeners: () => Promise<readonly TcpSocket[]>,
+  ) {
+    this.#port = port;
+    this.#planned = addresses.map(toReachable);
+    this.#relay = relay;
+    this.#readListeners = readListeners;
+  }
+
+  recordCall(address: string): void {
+    if (this.#called.size < MOST_CALLED_ADDRESSES) this.#called.add(address);
+  }
+
+  /** Returns the cause of a broken path, in this family or in any. */
+  findFault(family?: Family): string | undefined {
+    for (const [address, health] of this.#health)
+      if (health.is === 'broken' && (family ?? familyOf(address)) === familyOf(address))
+        return describePathFault({ address, port: this.#port }, health.fault);
+    return undefined;
+  }
+
+  /** Returns a diverted address of this family at which the front reaches the server. */
+  findWorkingAddress(family: Family): string | undefined {
+    return this.#planned.find((one) => familyOf(one) === family && this.#health.get(one)?.is === 'working');
+  }
+
+  /** Tests each address every few seconds, and at each call while anything is in doubt. */
+  async testIfDue(): Promise<void> {
+    const isInDoubt = this.#relay.isWaiting || [...this.#health.values()].some(({ is }) => is !== 'working');
+    if (!isInDoubt && performance.now() - this.#testedAtMs < TEST_EVERY_MS) return;
+    this.#testedAtMs = performance.now();
+    const before = await this.#readListeners();
+    await Promise.all([...new Set([...this.#planned, ...this.#called])].map((one) => this.#test(one, before)));
+    this.isTested = true;
+  }
+
+  async #test(address: string, before: readonly TcpSocket[]): Promise<void> {
+    const accepts = (listener: TcpSocket): boolean =>
+      [address, '::', familyOf(address) === 'IPv4' && '0.0.0.0'].includes(listener.address);
+    // A floating address may have moved to another host.
+    if (!before.some(accepts) || !isLocalAddress(address)) return this.#record(address, undefined);
+    const fault = await this.#relay.test({ address, port: this.#port });
+    const after = fault === undefined ? before : await this.#readListeners();
+    const hasBacklog = [...before, ...after].some((listener) => accepts(listener) && listener.queued > 0);
+    const last = this.#health.get(address);
+    this.#record(address, after.some(accepts) ? updateHealth(last, { fault, hasBacklog }) : undefined);
+  }
+
+  /** Without a health, the server does not listen at this address now. */
+  #record(address: string, health: PathHealth | undefined): void {
+    const server = { address, port: this.#port };
+    const fault = health?.is === 'broken' ? health.fault : undefined;
+    const wasBroken = this.#health.get(address)?.is === 'broken';
+    if (fault !== undefined && !wasBroken)
+      warnAbout(new RollcallError('front_path_broken', { cause: describePathFault(server, fault) }));
+    if (wasBroken && health?.is === 'working') say(`the front reaches the server at ${address} again`);
+    // Source ports become free all the time, so a caller may still get one.
+    this.#relay.setBlocked(server, fault !== undefined && fault !== 'exhausted');
+    if (health !== undefined) this.#health.set(address, health);
+    else {
+      this.#health.delete(address);
+      this.#called.delete(address);
+    }
+  }
+}
