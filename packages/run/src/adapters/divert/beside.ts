@@ -211,7 +211,7 @@ export class Beside {
     this.#setFates();
     if (wasGone && action !== 'close') for (const port of ports) port.distrust();
     if (action === 'find') await this.#find(view);
-    else if (action === 'close') front.turnAway?.(view.invocation === '');
+    else if (action === 'close') this.#turnAway(view);
     else if (action === 'end_streams') this.#endStreams();
     else if (action === 'pause' || action === 'drain') {
       if (action === 'drain') await this.#drain();
@@ -219,6 +219,13 @@ export class Beside {
       this.#served = undefined;
     }
     return action;
+  }
+
+  #turnAway({ invocation, order }: View): void {
+    const isStopped = invocation === '';
+    // Held connections can still reach a server that is starting, also if the front is removed in the middle of a restart.
+    const mayStillServe = roleOf(this.#plan) === 'holds' && (!isStopped || order?.step === 'leave');
+    if (!mayStillServe) this.#parts.front.turnAway?.(isStopped);
   }
 
   async #drain(): Promise<void> {
