@@ -159,6 +159,14 @@ it('returns a server to its previous version if it refuses the new one', () => {
   expect(failureOf(host.memory.state)?.cause).toContain('401');
 });
 
+it('retries with a restart, and not a reload, if the run has failed and no version is left to return to', () => {
+  const host = hostWith({ refuses: 2 });
+  host.file = { ...host.file, accepted: [2] };
+  expect(host.switchTo(2)).toBe('write 2,reload');
+  host.refuses = undefined;
+  expect([host.switchTo(2, 60), failureOf(host.memory.state)]).toEqual(['restart', undefined]);
+});
+
 it('lets a server start with a closed port if it does not start with a held one, and remembers that', () => {
   const host = hostWith({ isProven: false, callsOwnPort: true });
   expect(host.switchTo(2)).toBe('write 2,try-restart,write 1,restart,write 2,restart');

@@ -158,11 +158,12 @@ function findBaseline({ state, run }: UnitMemory, input: UnitInput): Baseline<St
   return withRunningUnits(earlier, input);
 }
 
-/** A drain command may take the program out of service, and only a restart brings it back. */
+/** Only a restart brings back a program that a drain command has taken out of service, or whose run has failed its health test. */
 function chooseMethod(memory: UnitMemory, { drains }: UnitInput): Method {
   const { traits } = memory;
   if (traits.includes('savesAtStop')) return 'stopFirst';
-  return drains || traits.includes('ignoresReload') || isTrialDue(memory) ? 'restart' : 'reload';
+  const isOutOfService = drains === true || failureOf(memory.state)?.program === 'down';
+  return isOutOfService || traits.includes('ignoresReload') || isTrialDue(memory) ? 'restart' : 'reload';
 }
 
 /**
