@@ -24,6 +24,7 @@ export function buildDeb({ arch, executable, licenses, isFast }: DebOptions, out
     'usr/lib/systemd/system/rollcall-hub.service': deployFile('systemd/rollcall-hub.service'),
     'usr/lib/tmpfiles.d/rollcall.conf': deployFile('systemd/tmpfiles.conf'),
     'usr/share/rollcall/fleet.schema.json': deployFile('fleet.schema.json'),
+    'usr/share/rollcall/rollcall.cil': deployFile('selinux/rollcall.cil'),
     'usr/share/rollcall/agent.yaml': deployFile('agent.example.yaml'),
     // Without `listen`, the hub uses the address from `hub init` instead of all interfaces.
     'usr/share/rollcall/hub.yaml': deployFile('hub.example.yaml').replace(/^listen:/m, '#listen:'),
@@ -41,6 +42,7 @@ export function buildDeb({ arch, executable, licenses, isFast }: DebOptions, out
   for (const [path, content] of files) add(path, content, path.startsWith('usr/bin/') ? 0o755 : 0o644);
   for (const script of ['postinst', 'prerm', 'postrm']) add(`DEBIAN/${script}`, deployFile(`debian/${script}`), 0o755);
   add('DEBIAN/control', deployFile('debian/control') + fields);
+  add('DEBIAN/triggers', deployFile('debian/triggers'));
   add('DEBIAN/conffiles', `/${NEEDRESTART_RULE}\n`);
   add('DEBIAN/md5sums', files.map(([path, content]) => `${hash('md5', content)}  ${path}\n`).join(''));
 

@@ -1,9 +1,10 @@
 /** Runs the hub or the agent beyond the current command: as the package's unit, or else in the background. */
 import { join } from 'node:path';
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Io } from '../ports.ts';
 import type { BackgroundCommand, BackgroundProcess, DaemonName } from './machine.ts';
 import { readUnitEnvironment } from './proxy-environment.ts';
+import { checkSelinux } from './selinux.ts';
 
 const POLL_MS = 200;
 
@@ -42,7 +43,7 @@ export async function findDaemon(io: Io, name: DaemonName, place: DaemonPlace): 
     log,
     async start() {
       if (hasUnit) {
-        await machine.systemctl(['enable', '--now'], unit);
+        await startUnit(io, unit);
         return { unit };
       }
       const environment = place.isStandard ? await readUnitEnvironment(io, name) : {};
@@ -61,6 +62,19 @@ export async function findDaemon(io: Io, name: DaemonName, place: DaemonPlace): 
       return true;
     },
   };
+}
+
+/** Enables and starts the unit. Throws `start_failed`, which also reports SELinux, because the unit's log shows only a crash. */
+async function startUnit(io: Io, unit: string): Promise<void> {
+  try {
+    await io.machine.systemctl(['enable', '--now'], unit);
+  } catch (cause) {
+    const [finding] = await checkSelinux(io);
+    if (finding === undefined || !isRollcallError(cause, 'start_failed')) throw cause;
+    // These are no hint, because `hub init` has its own.
+    const details = { ...cause.details, cause: finding.text, fix: `Run \`${finding.remedy}\`.` };
+    throw new RollcallError('start_failed', details, { cause });
+  }
 }
 
 export function startedFields(started: StartedAs | undefined): [string, string][] {

@@ -17,6 +17,7 @@ import type { RunPlan } from '../plan.ts';
 import type { ProcessTemplate } from './files/process-template.ts';
 import { takeCredential } from './files/take-credential.ts';
 import { attempt, readSharedFiles, readTokens } from './files/usable-files.ts';
+import { inCallersDomain, readContexts } from './process/selinux-domain.ts';
 import { F_GETFL, F_SETFD, F_SETFL, libc, SIG_DFL, unblockSignals } from './system/libc.ts';
 import { say, warn } from './system/log.ts';
 
@@ -52,16 +53,19 @@ export function launch(plan: RunPlan, template?: ProcessTemplate): void {
     plan,
     known.flatMap(({ values }) => values),
   );
+  const contexts = readContexts();
   // The first process of a container must reap orphans, which an ordinary job does not.
   if (!plan.restarts && process.pid !== 1) {
     setVariables(all);
     for (const { claims } of credentials) claims.setInherited(true);
     if (rendering !== undefined) libc().fcntl(rendering.fd, F_SETFD, 0n);
-    execute(plan.command[0], command);
+    const job = inCallersDomain(command, contexts);
+    execute(job[0], job);
     return;
   }
   const secrets = plan.secrets.map((secret, at) => ({ ...secret, omits: credentials[at]?.omits }));
-  setVariables({ ...inherited, [PLAN_VARIABLE]: JSON.stringify({ ...plan, secrets, standIns }) });
+  const daemon: RunPlan = { ...plan, command: inCallersDomain(plan.command, contexts), secrets, standIns };
+  setVariables({ ...inherited, [PLAN_VARIABLE]: JSON.stringify(daemon) });
   // The arguments are only for `ps`.
   execute(process.execPath, [WRAPPER_NAME, ...scriptOf('run-main'), ...process.argv.slice(2)]);
   throw new RollcallError('run_unsupported');
