@@ -47,6 +47,8 @@ const alone = 'tests/e2e/**/*.alone.test.ts';
 const timed = 'tests/e2e/**/*.timed.test.ts';
 /** These share one build of the release. The cluster needs a whole core, so only one file runs beside it. */
 const packaged = 'tests/e2e/{kubernetes,package}/**/*.test.ts';
+/** These boot emulated machines, each of which needs a whole core. */
+const vm = 'tests/e2e/vm/**/*.test.ts';
 
 const processes = {
   testTimeout: 240_000,
@@ -61,6 +63,7 @@ const oneAtATime = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 const onlyEachOther = { maxWorkers: 4, sequence: { groupOrder: 3 } };
 /** A member of the field suite needs about a fifth of a core, so three of them run together. */
 const twoAtATime = { maxWorkers: 2, maxConcurrency: 3, sequence: { groupOrder: 4 } };
+const emulated = { maxWorkers: 1, testTimeout: 900_000, hookTimeout: 1_800_000, sequence: { groupOrder: 5 } };
 
 const inSharedWorkers = {
   testTimeout: 60_000,
@@ -85,13 +88,14 @@ const projects: NonNullable<TestProjectInlineConfiguration['test']>[] = [
   {
     name: 'e2e',
     include: ['tests/e2e/**/*.test.ts'],
-    exclude: [main, ...releases, alone, timed, packaged],
+    exclude: [main, ...releases, alone, timed, packaged, vm],
     ...processes,
     ...mostlyWaiting,
   },
   { name: 'alone', include: [alone], ...processes, ...oneAtATime },
   { name: 'timed', include: [timed], ...processes, ...onlyEachOther },
   { name: 'packaged', include: [packaged], ...processes, ...twoAtATime },
+  { name: 'vm', include: [vm], ...processes, ...emulated },
 ];
 
 export default defineConfig({

@@ -13,7 +13,7 @@ const root = process.cwd();
 
 /** The projects of vitest.config.ts. */
 const QUICK_PARTS = ['quick', 'smoke'];
-const LONG_PARTS = ['units', 'simulator', 'main', 'releases', 'e2e', 'alone', 'timed', 'packaged'];
+const LONG_PARTS = ['units', 'simulator', 'main', 'releases', 'e2e', 'alone', 'timed', 'packaged', 'vm'];
 
 const isQuick = process.argv[2] !== '--long';
 const isLong = ['--long', '--full'].includes(process.argv[2]);
