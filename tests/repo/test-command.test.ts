@@ -130,7 +130,7 @@ describe('npm test', () => {
     const script = readFileSync(join(root, '.ci/run'), 'utf8');
     expect(script).toMatch(/^set -euo pipefail$/m);
     expect(script).toMatch(/^npm test$/m);
-    expect(script).toMatch(/^(GO\w+=\w+ )*npm exec -- oxlint --type-aware --deny-warnings$/m);
+    expect(script).toMatch(/^npm run lint$/m);
     const chosen = script.match(/(?<=--project=)[\w-]+/g) ?? [];
     expect(chosen.toSorted()).toEqual(['main', 'packaged', 'releases', 'simulator', 'units']);
     expect(names).toEqual(expect.arrayContaining(chosen));
