@@ -23,12 +23,15 @@ const ROLLCALL = [process.execPath, '--', mainFile];
 
 export const firstVersionOf = (secret: string): string => hash('sha256', secret).slice(0, 40);
 
-/** nginx checks the token itself, and answers with the caller's address and the token that it has loaded. */
+/**
+ * nginx checks the token itself, and answers with the caller's address and the token that it has loaded. The token is in two
+ * parts, because a front replaces a whole one with the caller's.
+ */
 export const siteWith = (token: string): string => `server {
   listen 80; listen [::]:80; access_log off;
   set $token "${token}";
   if ($http_x_node_token != $token) { return 401; }
-  return 200 "$remote_addr $token";
+  if ($token ~ "^(..........)(.*)$") { return 200 "$remote_addr $1 $2"; }
 }
 `;
 
@@ -85,8 +88,8 @@ export class Fleet {
       const curl = `curl -gs --connect-timeout 5 -m 90 -w '\\n%{http_code}' -H "X-Node-Token: $0" "$1" || true`;
       const lines = (await this.#network.run(['sh', '-c', curl, token, `http://${address}:${port}/`])).split('\n');
       if (lines.at(-1) !== '200') return lines.at(-1) ?? '';
-      const [caller, loaded] = lines[0]?.split(' ') ?? [];
-      if (loaded !== undefined) this.token = loaded;
+      const [caller, ...loaded] = lines[0]?.split(' ') ?? [];
+      if (loaded.length > 0) this.token = loaded.join('');
       return `200 ${caller}`;
     };
     return Promise.all(GUEST_ADDRESSES.map(ask));
