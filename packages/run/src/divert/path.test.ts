@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { fatesOf } from './follow-order.ts';
-import { type PathFault, type PathHealth, updateHealth } from './path.ts';
+import { isUnusedIPv6, type PathFault, type PathHealth, updateHealth } from './path.ts';
 
 function healthAfter(faults: readonly (PathFault | undefined)[], hasBacklog = false): string | undefined {
   return faults.reduce<PathHealth | undefined>((last, fault) => updateHealth(last, { fault, hasBacklog }), undefined)
@@ -29,4 +29,15 @@ it.for([
   const standing = { role, hasDisabledVersion, isAside: false, server: 'expected', isStopping: false } as const;
   const paths = ['working', 'partly_broken', 'broken'] as const;
   expect(paths.map((path) => fatesOf({ ...standing, path }).present)).toEqual(expected);
+});
+
+it('does not report blocked IPv6 on a host where no caller can use it', () => {
+  const known = { diverted: ['127.0.0.1', '::1'], ofHost: [] };
+  expect(isUnusedIPv6('::1', 'dropped', known)).toBe(true);
+  expect([
+    isUnusedIPv6('::1', 'dropped', { ...known, ofHost: ['2001:db8::1'] }),
+    isUnusedIPv6('::1', 'dropped', { ...known, diverted: ['::1'] }),
+    isUnusedIPv6('::1', 'exhausted', known),
+    isUnusedIPv6('127.0.0.1', 'dropped', known),
+  ]).toEqual([false, false, false, false]);
 });

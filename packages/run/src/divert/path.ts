@@ -16,6 +16,13 @@ export interface PathTest {
   readonly hasBacklog: boolean;
 }
 
+export interface KnownAddresses {
+  /** The addresses that the front diverts at the port. */
+  readonly diverted: readonly string[];
+  /** The host's IPv6 addresses, without `::1` and the link-local ones. */
+  readonly ofHost: readonly string[];
+}
+
 export const familyOf = (address: string): Family => (isIPv6(address) ? 'IPv6' : 'IPv4');
 
 /** Returns the address through which this host reaches a listener at `address`. */
@@ -28,6 +35,15 @@ export function updateHealth(last: PathHealth | undefined, { fault, hasBacklog }
   if (fault === undefined) return { is: 'working' };
   if (fault === 'dropped' && hasBacklog) return last;
   return last?.is === 'working' ? { is: 'suspect' } : { is: 'broken', fault };
+}
+
+/**
+ * Returns whether a failed test only shows that this host does not use IPv6, as when its firewall drops all of it. Without
+ * another IPv6 address, a caller would connect from `::1` to `::1` as the test does, and would fail without a front too.
+ */
+export function isUnusedIPv6(address: string, fault: PathFault, { diverted, ofHost }: KnownAddresses): boolean {
+  const isBlocked = address === '::1' && (fault === 'dropped' || fault === 'refused');
+  return isBlocked && ofHost.length === 0 && diverted.some((one) => familyOf(one) === 'IPv4');
 }
 
 /** Returns the cause of `front_path_broken`. */

@@ -192,9 +192,10 @@ export class Beside {
     }
   }
 
-  /** Returns whether a broken path may keep the front from finding its server, so that held callers would wait in vain. */
+  /** Returns whether a broken path keeps the front from finding its server, so that held callers would wait in vain. */
   #isCutOff(): boolean {
-    return this.#served === undefined && this.findPathFault() !== undefined && this.#view().order?.step !== 'drain';
+    const cannotAsk = this.#parts.ports.some(({ isCutOff }) => isCutOff);
+    return this.#served === undefined && cannotAsk && this.#view().order?.step !== 'drain';
   }
 
   async #step(): Promise<Action> {

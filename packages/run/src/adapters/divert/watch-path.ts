@@ -5,11 +5,13 @@ import {
   describePathFault,
   type Family,
   familyOf,
+  isUnusedIPv6,
   type PathHealth,
   toReachable,
   updateHealth,
 } from '../../divert/path.ts';
 import { say, warnAbout } from '../system/log.ts';
+import { readIPv6Addresses } from './local-addresses.ts';
 import type { Relay } from './relay.ts';
 import { isLocalAddress } from './sockets.ts';
 
@@ -54,6 +56,10 @@ export class WatchedPath {
     return undefined;
   }
 
+  isBrokenAt(address: string): boolean {
+    return this.#health.get(address)?.is === 'broken';
+  }
+
   /** Returns a diverted address of this family at which the front reaches the server. */
   findWorkingAddress(family: Family): string | undefined {
     return this.#planned.find((one) => familyOf(one) === family && this.#health.get(one)?.is === 'working');
@@ -75,13 +81,15 @@ export class WatchedPath {
     // A floating address may have moved to another host.
     if (!before.some(accepts) || !isLocalAddress(address)) return this.#record(address, undefined);
     const fault = await this.#relay.test({ address, port: this.#port });
+    if (fault && isUnusedIPv6(address, fault, { diverted: this.#planned, ofHost: await readIPv6Addresses() }))
+      return this.#record(address, undefined);
     const after = fault === undefined ? before : await this.#readListeners();
     const hasBacklog = [...before, ...after].some((listener) => accepts(listener) && listener.queued > 0);
     const last = this.#health.get(address);
     this.#record(address, after.some(accepts) ? updateHealth(last, { fault, hasBacklog }) : undefined);
   }
 
-  /** Without a health, the server does not listen at this address now. */
+  /** Without a health, no caller can reach the server at this address now. */
   #record(address: string, health: PathHealth | undefined): void {
     const server = { address, port: this.#port };
     const fault = health?.is === 'broken' ? health.fault : undefined;

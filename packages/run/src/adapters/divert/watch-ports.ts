@@ -57,6 +57,11 @@ export class WatchedPort {
     return FAMILIES.some((family) => this.#arrivals[family].quietLooks > LOST_AFTER_LOOKS);
   }
 
+  /** The path is broken at the address where the front asks whether the server is ready. */
+  get isCutOff(): boolean {
+    return this.path.isBrokenAt(this.#own.address);
+  }
+
   /** A connection has come through the diversion in each family that the server has. */
   get hasArrival(): boolean {
     return FAMILIES.every((family) => this.#arrivals[family].hasAny || this.#findTestAddress(family) === undefined);
