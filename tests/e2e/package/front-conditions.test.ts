@@ -83,6 +83,26 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 300_000 }, () => {
     await expect.poll(async () => [await askBoth('held'), await askBoth('open')], SOON).toEqual(['200,200', '200,200']);
   });
 
+  it("gets the filter of its server's slice, and ignores blocked IPv6 on a host without an address for it", async () => {
+    await host.run(
+      `printf '[Slice]\\nIPAddressDeny=any\\nIPAddressAllow=127.0.0.0/8\\n' > /etc/systemd/system/web.slice`,
+    );
+    await addSettings(host, 'open', 'Slice=web.slice', 'IPAddressDeny=203.0.113.0/24', 'IPAddressAllow=192.0.2.2');
+    await host.run('systemctl restart open');
+    await expect.poll(() => askBoth('open'), SOON).toBe('200,000');
+    await expect.poll(problems, SOON).toContain('front_path_broken');
+    await host.run(`ip address del 2001:db8::1/64 dev lan
+      nft 'add table ip6 none; add chain ip6 none in { type filter hook input priority 0; policy drop; }'`);
+    await isRepaired();
+    await host.run('sleep 12');
+    expect([await host.ask('open'), await host.ask('held')]).toEqual(['200', '200']);
+    expect(await host.run('rollcall doctor || true')).not.toContain('front');
+    await host.run(`nft delete table ip6 none; ip address add 2001:db8::1/64 dev lan nodad
+      rm /etc/systemd/system/open.service.d/later.conf; systemctl daemon-reload; systemctl restart open`);
+    await expect.poll(() => askBoth('open'), SOON).toBe('200,200');
+    await isRepaired();
+  });
+
   it('reports a setting that would have needed a wrapper', async () => {
     await addSettings(host, 'held', 'PrivateNetwork=yes');
     await expect.poll(problems, SOON).toMatch(/front_outdated.*network namespace/s);

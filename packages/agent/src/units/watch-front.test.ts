@@ -11,7 +11,9 @@ class Host {
   written: string | undefined;
   loaded: string | undefined;
   fault: string | undefined;
+  slice: Properties = {};
   isReadOnly = false;
+  isDatedInFuture = false;
   reloads = 0;
   #nowMs = 0;
   readonly #watch = new FrontWatch({
@@ -19,10 +21,12 @@ class Host {
     log: { info: () => undefined, warn: () => undefined } as unknown as Log,
     systemd: {
       glance: async () => '',
-      show: async (unit) =>
-        unit === CONFIG.unit
-          ? { LoadState: 'loaded', ...this.server }
-          : { ...parseProperties(this.loaded ?? ''), NeedDaemonReload: this.loaded === this.written ? 'no' : 'yes' },
+      show: async (unit) => {
+        if (unit === CONFIG.unit) return { LoadState: 'loaded', ...this.server };
+        if (unit.endsWith('.slice')) return this.slice;
+        const isCurrent = this.loaded === this.written && !this.isDatedInFuture;
+        return { ...parseProperties(this.loaded ?? ''), NeedDaemonReload: isCurrent ? 'no' : 'yes' };
+      },
     },
     fronts: {
       glanceAtSettings: async () => JSON.stringify([this.server, this.reloads]),
@@ -75,4 +79,16 @@ it.for([
   const host = new Host();
   expect(await host.look(change)).toMatch(expected);
   expect(await host.look({ server: {}, fault: undefined })).toBeUndefined();
+});
+
+it('reloads systemd only once if systemd keeps asking for a reload', async () => {
+  const host = new Host();
+  for (let count = 0; count < 10; count += 1) await host.look({ server: FILTER, isDatedInFuture: true });
+  expect(host.reloads).toBe(1);
+});
+
+it("copies the address filter of the server's slice", async () => {
+  const host = new Host();
+  expect(await host.look({ server: { Slice: 'web.slice' }, slice: FILTER })).toBeUndefined();
+  expect(host.loaded).toContain('IPAddressDeny=0.0.0.0/0');
 });

@@ -8,6 +8,7 @@ import {
   isKeptDownByFront,
   type PresentFront,
   type Properties,
+  withSliceFilters,
 } from '@rollcall/core/internal/units';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
@@ -57,6 +58,8 @@ export class FrontWatch {
   problem: FrontProblem | undefined;
   readonly #ports: Ports;
   #observed: Observed | undefined;
+  /** The drop-in for which this agent has last reloaded systemd. */
+  #reloadedFor: string | undefined;
   #asked: { readonly atMs: number; readonly fault: string | undefined } | undefined;
 
   constructor(ports: Ports) {
@@ -91,7 +94,8 @@ export class FrontWatch {
     const isSettled = last?.ofUnits === undefined && last?.server['IPAddressDeny'] === undefined;
     const pauseMs = SHOW_EVERY_MS[isSettled ? 'usually' : 'withFilterOrProblem'];
     if (glance === last?.glance && clock.monotonic() - last.shownAtMs < pauseMs) return;
-    const server = await systemd.show(unit);
+    const own = await systemd.show(unit);
+    const server = own && (await withSliceFilters(own, (slice) => systemd.show(slice)));
     // The unit's own observation reports a systemd that does not answer. A unit that failed to load shows no filters.
     if (server === undefined) return;
     const localRanges = server['IPAddressDeny'] === undefined ? [] : await fronts.readLocalRanges();
@@ -106,13 +110,17 @@ export class FrontWatch {
     const { fronts, log, systemd } = this.#ports;
     const show = async (): Promise<Properties | undefined> => (text === undefined ? undefined : systemd.show(front));
     try {
-      if (await fronts.putFilter(front, text)) log.info('gave a front the network filters of its server', { front });
-      else {
+      if (await fronts.putFilter(front, text)) {
+        log.info('gave a front the network filters of its server', { front });
+        this.#reloadedFor = undefined;
+      } else {
         const shown = await show();
         // The agent may have stopped between the write and the reload.
-        if (shown?.['NeedDaemonReload'] !== 'yes') return shown;
+        // But no reload satisfies systemd while a drop-in is dated in the future, as after the clock was set back.
+        if (shown?.['NeedDaemonReload'] !== 'yes' || this.#reloadedFor === text) return shown;
       }
       await fronts.reloadUnitFiles();
+      this.#reloadedFor = text;
     } catch (error) {
       log.warn('cannot give a front the network filters of its server', { front, cause: causeOf(error) });
     }

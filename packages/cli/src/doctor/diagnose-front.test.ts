@@ -16,6 +16,7 @@ const kernel: ObservedKernel = { release: '5.11.0', hasTcpTimestamps: true, fire
 const down = { ActiveState: 'inactive' };
 const refused = { ...down, AssertResult: 'no', AssertTimestampMonotonic: '9', DropInPaths: '/x/rollcall-front.conf' };
 const filter = { IPAddressDeny: '0.0.0.0/0' };
+const onEthernet = { RestrictNetworkInterfaces: 'eth0' };
 const onDevice = { address: '::', isOwn: true, options: { reusesAddress: true, hasDevice: true, takesBoth: true } };
 const diagnose = (change: Partial<ObservedFront>, ofKernel: Partial<ObservedKernel> = {}): string[] =>
   diagnoseFront({ ...healthy, ...change }, { ...kernel, ...ofKernel }).map(({ code, remedy }) => `${code}: ${remedy}`);
@@ -31,6 +32,11 @@ it.for<[string, Partial<ObservedFront>, RegExp]>([
     'a filter without loopback',
     { pathFault: 'a firewall drops it', server: filter, front: { ...healthy.front, ...filter } },
     /^front_path_broken: .*IPAddressAllow=localhost/,
+  ],
+  [
+    'a list of interfaces without loopback',
+    { pathFault: 'a firewall drops it', server: onEthernet, front: { ...healthy.front, ...onEthernet } },
+    /^front_path_broken: systemctl edit web/,
   ],
 ])('diagnoses %s', ([, change, expected]) => {
   expect(diagnose(change)).toEqual([expect.stringMatching(expected)]);

@@ -2,6 +2,7 @@
 import { errorTable } from '@rollcall/core/errors';
 import {
   deniesLoopback,
+  deniesLoopbackInterface,
   findFrontConflict,
   findMissingFilter,
   isKeptDownByFront,
@@ -108,6 +109,12 @@ function diagnosePath(observed: ObservedFront, { firewalls }: ObservedKernel): F
       ...finding,
       text: 'Its IPAddressDeny blocks loopback, through which its front connects to it.',
       remedy: `systemctl set-property ${shellWord(plan.unit)} IPAddressAllow=localhost`,
+    };
+  if (deniesLoopbackInterface(server) && (fault !== undefined || front['ActiveState'] !== 'active'))
+    return {
+      ...finding,
+      text: 'Its RestrictNetworkInterfaces blocks loopback, through which its front connects to it. Allow the interface lo in that setting.',
+      remedy: `systemctl edit ${shellWord(plan.unit)}`,
     };
   if (fault === undefined) return undefined;
   const text = `Its front cannot connect to it: ${fault}.`;

@@ -1,6 +1,6 @@
 /** Observes the fronts of this host for `rollcall doctor`. It needs no running agent. */
 import { dirname } from 'node:path';
-import { isComposeUnit, type Properties, parseProperties } from '@rollcall/core/internal/units';
+import { isComposeUnit, type Properties, parseProperties, withSliceFilters } from '@rollcall/core/internal/units';
 import type { Finding } from '@rollcall/protocol';
 import type { DiversionFailure } from '@rollcall/run/internal/divert';
 import { type FrontPlan, readLocalRanges, readPathFault } from '@rollcall/run/internal/fronts';
@@ -39,7 +39,8 @@ async function observeFront(
 ): Promise<ObservedFront> {
   const plan = JSON.parse((await configFiles.read(path))?.text ?? '') as FrontPlan;
   const show = async (unit: string): Promise<Properties> => parseProperties(await machine.systemctl(['show'], unit));
-  const [server, front] = [isComposeUnit(plan.unit) ? {} : await show(plan.unit), await show(plan.front)];
+  const server = isComposeUnit(plan.unit) ? {} : await withSliceFilters(await show(plan.unit), show);
+  const front = await show(plan.front);
   const { ControlGroup: group } = server;
   const listeners = new Map<number, readonly PortListener[]>();
   if (group !== undefined)

@@ -1,5 +1,13 @@
 import { expect, it } from 'vitest';
-import { deniesLoopback, findFrontConflict, formatFilterDropIn, isKeptDownByFront } from './front-conditions.ts';
+import {
+  deniesLoopback,
+  deniesLoopbackInterface,
+  findFrontConflict,
+  formatFilterDropIn,
+  isKeptDownByFront,
+  withSliceFilters,
+} from './front-conditions.ts';
+import type { Properties } from './unit-kind.ts';
 
 const LOCAL = ['192.0.2.9/32'];
 const FILTER = { IPAddressDeny: '::/0 0.0.0.0/0', IPAddressAllow: '192.0.2.1/32 127.0.0.0/8 ::1/128' };
@@ -28,6 +36,13 @@ it.for([
   [{ RestrictNetworkInterfaces: '~eth1' }, { RestrictNetworkInterfaces: 'eth1' }, 'RestrictNetworkInterfaces'],
   [FILTER, { ...FILTER, IPAddressAllow: `${FILTER.IPAddressAllow} 192.0.2.9/32` }, undefined],
   [FILTER, { ...FILTER, IPAddressAllow: `${FILTER.IPAddressAllow} 192.0.2.8/32` }, 'IPAddressDeny'],
+  [
+    { IPAddressDeny: '10.1.0.0/16 10.0.0.0/8 2001:db8::1/128 2001:db8::/32' },
+    { IPAddressDeny: '10.0.0.0/8 2001:db8::/32' },
+    undefined,
+  ],
+  [{ IPAddressDeny: '10.0.0.0/8 11.0.0.0/16' }, { IPAddressDeny: '10.0.0.0/8' }, 'IPAddressDeny'],
+  [{ IPAddressDeny: '0.0.0.0/0 ::ffff:10.0.0.0/104' }, { IPAddressDeny: '0.0.0.0/0' }, 'IPAddressDeny'],
   [{ PrivateNetwork: 'yes' }, {}, 'network namespace'],
   [{ NetworkNamespacePath: '/run/netns/web' }, {}, 'network namespace'],
 ] as const)('finds the conflict between a server with %j and a front with %j', ([server, front, reason]) => {
@@ -51,4 +66,32 @@ RestrictNetworkInterfaces=~eth1 eth2
 it('recognizes a filter that blocks the loopback addresses of a front', () => {
   const filters = [FILTER, { IPAddressDeny: '192.0.2.3/32' }, { ...FILTER, IPAddressAllow: '127.0.0.1/32 ::1/128' }];
   expect(filters.map(deniesLoopback)).toEqual([false, false, true]);
+});
+
+it("allows the host's addresses in each family in which the server allows loopback", () => {
+  const server = { ...FILTER, IPAddressAllow: '127.0.0.0/8 198.51.100.1/32' };
+  expect(formatFilterDropIn(server, [...LOCAL, '2001:db8::9/128'])).toContain(
+    'IPAddressAllow=127.0.0.0/8 198.51.100.1/32 192.0.2.9/32\n',
+  );
+});
+
+it('recognizes a list of interfaces that forbids loopback', () => {
+  const lists = ['~', 'eth0 lo', '~eth0', 'eth0', '~lo eth0'];
+  const denied = lists.filter((list) => deniesLoopbackInterface({ RestrictNetworkInterfaces: list }));
+  expect(denied).toEqual(['eth0', '~lo eth0']);
+});
+
+it('adds the address filters of the slices that the front does not share', async () => {
+  const slices: Record<string, Properties> = {
+    'system.slice': { IPAddressDeny: '203.0.113.0/24' },
+    'system-web.slice': { IPAddressDeny: '10.0.0.0/8' },
+    'system-web-api.slice': { IPAddressAllow: '10.0.0.1/32' },
+  };
+  const copyIn = async (Slice: string): Promise<string | undefined> => {
+    const server = await withSliceFilters({ Slice, IPAddressDeny: '192.0.2.7/32' }, async (slice) => slices[slice]);
+    return server && formatFilterDropIn(server, [])?.match(/=.+/g)?.join();
+  };
+  expect(await copyIn('system-web-api.slice')).toBe('=10.0.0.0/8 192.0.2.7/32,=10.0.0.1/32');
+  expect([await copyIn('system.slice'), await copyIn('-.slice')]).toEqual(['=192.0.2.7/32', '=192.0.2.7/32']);
+  expect(await copyIn('unanswered.slice')).toBeUndefined();
 });

@@ -1,4 +1,5 @@
 /** Evaluates the settings of a unit that matter to a front beside it. Connecting, the agent, the front and `rollcall doctor` all ask here. */
+import { containsRange, isIPv6Range, reduceRanges } from './address-ranges.ts';
 import type { Properties } from './unit-kind.ts';
 
 /** Returns whether the unit is down because its last start failed the assertion that its front's diversion exists. */
@@ -17,11 +18,29 @@ export interface PresentFront {
   readonly localRanges: readonly string[];
 }
 
-/** For each address family, the ranges that contain all of its loopback addresses. */
-const LOOPBACK_RANGES = [
-  ['0.0.0.0/0', '127.0.0.0/8'],
-  ['::/0', '::1/128'],
-] as const;
+/** The addresses from which a front connects to its server. */
+const SOURCES = { IPv4: '127.83.0.0/29', IPv6: '::1/128' } as const;
+
+/**
+ * Resolves to the unit's properties with the address filters of its slices, which systemd adds to the unit's own. It leaves
+ * out `system.slice`, because the front is in that slice too. Resolves to `undefined` if `show` does for a slice.
+ */
+export async function withSliceFilters<Shown extends Properties | undefined>(
+  server: Properties,
+  show: (slice: string) => Promise<Shown>,
+): Promise<Properties | Shown> {
+  // The slice `a-b.slice` is in `a.slice`.
+  const parts = server['Slice']?.replace(/\.slice$/, '').match(/[^-]+/g) ?? [];
+  const slices = parts.map((_, at) => `${parts.slice(0, at + 1).join('-')}.slice`);
+  const merged = { ...server };
+  for (const slice of slices.filter((one) => one !== 'system.slice')) {
+    const shown = await show(slice);
+    if (shown === undefined) return shown;
+    for (const setting of ['IPAddressDeny', 'IPAddressAllow'])
+      if (shown[setting] !== undefined) merged[setting] = `${merged[setting] ?? ''} ${shown[setting]}`;
+  }
+  return merged;
+}
 
 /** Returns why a front cannot stand beside this unit, or `undefined` if it can. */
 export function findFrontConflict(server: Properties, front?: PresentFront): string | undefined {
@@ -45,8 +64,7 @@ export function findMissingFilter(server: Properties, front: PresentFront | unde
   const has = (setting: string): boolean => readList(server, setting) !== '';
   const differs = (setting: string): boolean => readList(server, setting) !== readList(properties, setting);
   const otherHostsOf = (unit: Properties): string =>
-    readList(unit, 'IPAddressAllow')
-      .split(' ')
+    readRanges(unit, 'IPAddressAllow')
       .filter((range) => !localRanges.includes(range))
       .join();
   const allowsOthers = otherHostsOf(server) !== otherHostsOf(properties);
@@ -59,11 +77,12 @@ export function findMissingFilter(server: Properties, front: PresentFront | unde
  * Returns the drop-in that gives a front the network filters of its server, or `undefined` if the server has none.
  *
  * The front connects to the address that its caller has used, so it must also allow this host's own addresses. That admits
- * nobody new, because local programs can use loopback, which the server must allow anyway.
+ * nobody new in an address family in which the server allows loopback, because local programs can use that.
  */
 export function formatFilterDropIn(server: Properties, localRanges: readonly string[]): string | undefined {
   const [denied, interfaces] = [readList(server, 'IPAddressDeny'), readList(server, 'RestrictNetworkInterfaces')];
-  const allowed = [readList(server, 'IPAddressAllow'), ...(deniesLoopback(server) ? [] : localRanges.toSorted())];
+  const own = localRanges.filter((range) => !deniesRange(server, isIPv6Range(range) ? SOURCES.IPv6 : SOURCES.IPv4));
+  const allowed = [readList(server, 'IPAddressAllow'), ...own.sort()];
   const replace = (setting: string, value: string): string => `${setting}=\n${setting}=${value}\n`;
   const settings = [
     denied && replace('IPAddressDeny', denied) + replace('IPAddressAllow', allowed.join(' ').trim()),
@@ -80,15 +99,28 @@ export function filterDropInOf(front: string): string {
 
 /** Returns whether the unit's address filter blocks loopback, through which a front connects to it. */
 export function deniesLoopback(server: Properties): boolean {
-  const lists = (setting: string, ranges: readonly string[]): boolean =>
-    readList(server, setting)
-      .split(' ')
-      .some((range) => ranges.includes(range));
-  return LOOPBACK_RANGES.some((ranges) => lists('IPAddressDeny', ranges) && !lists('IPAddressAllow', ranges));
+  return Object.values(SOURCES).some((range) => deniesRange(server, range));
+}
+
+/** Returns whether the unit's `RestrictNetworkInterfaces` forbids the loopback interface. */
+export function deniesLoopbackInterface(server: Properties): boolean {
+  const list = readList(server, 'RestrictNetworkInterfaces');
+  return list !== '' && list.split(/[ ~]/).includes('lo') === list.startsWith('~');
+}
+
+function deniesRange(server: Properties, range: string): boolean {
+  const lists = (setting: string): boolean => readRanges(server, setting).some((one) => containsRange(one, range));
+  return lists('IPAddressDeny') && !lists('IPAddressAllow');
+}
+
+/** Returns an address filter without redundant ranges, because systemd may or may not have removed those. */
+function readRanges(properties: Properties, setting: string): string[] {
+  return reduceRanges(properties[setting]?.match(/\S+/g) ?? []);
 }
 
 /** Returns a list in sorted order, because systemd shows it in any order. A leading `~` inverts the whole list. */
 function readList(properties: Properties, setting: string): string {
+  if (setting.startsWith('IPAddress')) return readRanges(properties, setting).join(' ');
   const text = properties[setting] ?? '';
   const items = text.match(/[^\s~]+/g)?.sort() ?? [];
   return items.length === 0 ? '' : `${text.startsWith('~') ? '~' : ''}${items.join(' ')}`;

@@ -1,6 +1,6 @@
 /** Works out the front that --listen or --hold gives a unit, or why there can be none. Changes nothing. */
 
-import { isJob, needsRestart } from '@rollcall/core/internal/units';
+import { isJob, needsRestart, parseProperties, withSliceFilters } from '@rollcall/core/internal/units';
 import { type FrontPlan, readLocalRanges } from '@rollcall/run/internal/fronts';
 import { readSecrets, readTimeout } from '../../run/read-options.ts';
 import { readHold, readProxy } from '../../run/read-ports.ts';
@@ -49,9 +49,12 @@ export async function planFront(
     properties: await readProperties(context, from.front),
     localRanges: await readLocalRanges(),
   };
+  const server = await withSliceFilters(properties, async (slice) =>
+    parseProperties(await machine.systemctl(['show'], slice)),
+  );
   const obstacle = isKnown
     ? undefined
-    : (findUnitObstacle(properties, ofFront) ?? found.map(findPortObstacle).find(Boolean));
+    : (findUnitObstacle(server, ofFront) ?? found.map(findPortObstacle).find(Boolean));
   if (obstacle !== undefined) return obstacle;
   const failure = from === undefined ? await machine.tryDiversion() : undefined;
   if (failure !== undefined) return `this host cannot divert a port (${failure.cause})`;
