@@ -77,6 +77,7 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     await control.run('rollcall --version; ! command -v node');
     await control.run('! systemctl is-active rollcall-hub rollcall-agent');
     expect(await control.run('dpkg --verify rollcall')).toBe('');
+    expect(await control.run('cat /etc/needrestart/conf.d/rollcall.conf')).toContain('override_rc');
   });
 
   it.each(['rollcall-hub', 'rollcall-agent'])(

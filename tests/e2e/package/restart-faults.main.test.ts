@@ -194,8 +194,8 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     expect(await tied.request('/has')).toBe('200');
     // The timer that would have started the group without the agent has existed, and is gone.
     const fallback = `Start ${program.name}.service if the Rollcall agent does not`;
-    expect(await host.run(`journalctl -o cat -u 'rollcall-fallback-*.timer'`)).toContain(fallback);
-    expect(await host.run(`systemctl list-units --all 'rollcall-fallback-*'`)).not.toContain(fallback);
+    expect(await program.host.run(`journalctl -o cat -u 'rollcall-fallback-*.timer'`)).toContain(fallback);
+    expect(await program.host.run(`systemctl list-units --all 'rollcall-fallback-*'`)).not.toContain(fallback);
   });
 
   describe('with a random port below 32768', () => {
