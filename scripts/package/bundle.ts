@@ -27,7 +27,11 @@ export const sources = {
   },
   platform: 'node',
   tsconfig: false,
-  resolve: { conditionNames: ['rollcall-source', 'node', 'default'] },
+  resolve: {
+    conditionNames: ['rollcall-source', 'node', 'default'],
+    // Its main file is UMD, which hides its imports from a bundler.
+    alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
+  },
   // pg loads this optional addon only on request.
   external: ['pg-native'],
   onLog: (level, log, handle) => handle(log.code === 'UNRESOLVED_IMPORT' ? 'error' : level, log),

@@ -82,7 +82,7 @@ describe.skipIf(!canBootMachines)('an active unit', { timeout: 600_000, concurre
     const connect = `${CONNECT} hashing /etc/hashing.conf`;
     const write = `echo PASSWORD=${first('hashing')} > /etc/hashing.conf`;
     await machine.run(`${write}; touch /srv/hash
-      rollcall secret import hashing --env-file /etc/hashing.conf --variable PASSWORD --format keep`);
+      rollcall secret import hashing --env-file /etc/hashing.conf --variable PASSWORD --literal --format keep`);
     await eventually('rollcall agent status | grep -w hashing');
     await expect(machine.run(connect)).rejects.toThrow('managed_file_no_copy');
     await machine.run('systemctl is-active hashing; ! rollcall agent status | grep hashing.conf');

@@ -1,12 +1,17 @@
-/** Renders the contents with which `rollcall service connect` proves that a server reads its secondary. */
+/** Renders versions that do not exist yet, with which `rollcall service connect` tests a file and its server. */
 import { utf8 } from '@rollcall/core/bytes';
-import type { Approval, Secondary } from '@rollcall/core/internal/managed-files';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { withLogin } from '@rollcall/core/internal/credentials';
+import { type Approval, type Secondary, valueIn } from '@rollcall/core/internal/managed-files';
 import { holdingOf } from '@rollcall/core/internal/run';
 import { SecretBytes } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
+import { readTokens } from '../listener/acceptance.ts';
+import type { Proposal } from './approve-places.ts';
 import { listEditions } from './edit-file.ts';
 import { valuesOf } from './find-places.ts';
-import { secondaryContentOf } from './secondary.ts';
+import { type FileAssignment, secondaryContentOf } from './secondary.ts';
 
 /** Three contents of the file that has the secondary. That is the primary file, unless the secondary is a file of its own. */
 export interface TrialContents {
@@ -23,6 +28,43 @@ export interface PrimaryFile {
   readonly approval: Approval;
   /** The version that it contains. */
   readonly version: number;
+}
+
+/**
+ * Throws `managed_file_unsupported` if the agent could not write a next version into the approved places. It renders a
+ * stand-in in memory, and changes nothing.
+ */
+export function assertRotatable(path: string, content: Uint8Array, held: FileAssignment, proposal: Proposal): void {
+  const { copies, approval } = proposal;
+  const [[current] = [], next] = readTokens(held, held.accept);
+  const isDecided = copies.every(({ verdict }) => verdict !== 'undecided');
+  // During a rotation, the approval has already rendered the real next version.
+  if (current === undefined || next !== undefined || !isDecided || approval.places.length === 0) return;
+  const standIn = standInFor(current);
+  if (standIn === undefined) return;
+  const version = Math.max(...[...held.accept, ...(held.refuse ?? [])].map((one) => one.version)) + 1;
+  const accept = [...held.accept, { version, value: new SecretBytes('token', utf8(standIn)) }];
+  try {
+    const { error } = listEditions(path, content, { ...held, accept }, { earlier: [], escapes: [] }, approval);
+    if (error !== undefined) throw error;
+  } catch (error) {
+    if (isRollcallError(error, 'managed_file_no_copy')) return;
+    if (!isRollcallError(error, 'managed_file_unsupported')) throw error;
+    const names = [...new Set(approval.places.map(({ name }) => name))].join(', ');
+    const hint = `A rotation of ${held.secret} could not write its next version here. Edit that line, or use --skip with a setting that must keep its value (${names}).`;
+    throw new RollcallError(error.code, { ...error.details, hint });
+  }
+}
+
+/** Returns a value like the next version, or `undefined` for fields that only their issuer can renew. */
+function standInFor(current: string): string | undefined {
+  const { secret, user, rest, system } = valueIn(current);
+  const password = ''.padEnd(Math.max(secret.length, limits.importedTokenMinCharacters), 'n3Xt7vErS1oN');
+  if (rest === undefined) return password;
+  // Only PostgreSQL cannot keep two passwords for one user.
+  return system && user
+    ? withLogin(current, { user: system === 'postgres' ? `${user}_b` : user, password })
+    : undefined;
 }
 
 /** Renders the contents exactly as the agent will in a rotation. Throws `managed_file_unsupported` if it could not. */

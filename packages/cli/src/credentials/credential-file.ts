@@ -21,10 +21,12 @@ import { readSecretFile } from '../input/input-file.ts';
 import { readAsBefore } from '../legacy/earlier-import.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
+import { splitConnectionString } from './connection-string.ts';
 import { type CommandWith, withAnswers } from './credential-questions.ts';
-import { type FileVariables, readEnvFile, readFileVariables, valuesOf } from './file-variables.ts';
+import { type FileVariables, readConfigFile, readEnvFile, readFileVariables, valuesOf } from './file-variables.ts';
 import { assertOneSource, chooseEntry, type ImportSource, readEntries, readVariable } from './imported-value.ts';
 import type { OpenedCredential } from './opened-credential.ts';
+import { assertNotBinary } from './token-text.ts';
 
 export type CredentialSource = Omit<ImportSource, 'literal'> & Answers;
 
@@ -97,7 +99,7 @@ async function openSource(
   const open = (bytes: Uint8Array, variables = readEnvFile(bytes)): Opened =>
     openVariables(context, bytes, variables, variable, commandWith);
   if (envFile !== undefined) {
-    const bytes = await readSecretFile(context, envFile);
+    const bytes = await readConfigFile(context, envFile);
     return open(bytes, await readFileVariables(envFile, bytes));
   }
   if (store === undefined) {
@@ -149,6 +151,15 @@ function openVariables(
   if (all.size > 0 && (variable === undefined || variable.includes(',')))
     return { parse: (answers) => parseVariables(all, variable?.split(','), answers) };
   const text = textOf(read(variable));
+  const login = new Map(
+    splitConnectionString(file.named.has(variable ?? '') ? (variable ?? '') : 'DB', { line: 0, value: text }),
+  );
+  if (login.size > 0)
+    return {
+      parse: (answers) =>
+        answers.literal ? parseValue(text, answers) : parseVariables(valuesOf(login), [...login.keys()], answers),
+      asBefore: readAsBefore(text, 'variable'),
+    };
   const [user] = namesFor('user', Object.fromEntries([...all.keys()].map((name) => [name, ''])), variable ?? '');
   if (user !== undefined)
     context.progress(`note: ${user} is not imported; a login needs --variable ${user},${variable}`);
@@ -194,5 +205,6 @@ function flagsOf({ file, envFile, store, key, variable, secretField, database, l
 
 /** `parseTokenFile` says why a file is not text. */
 function textOf(bytes: Uint8Array): string {
+  assertNotBinary(bytes);
   return decodeText(bytes)?.trim() ?? parseTokenFile(bytes);
 }

@@ -31,6 +31,10 @@ const applications: Record<string, string> = {
     "<?php\n## don't edit\n$dbuser='«user»';\n$dbpass='«password»';\n$basepath='';\n$dbname='shop';\n$dbserver='db';\n$dbport='6432';\n$dbtype='pgsql';\n/* $config['secret_key'] = 'old'; */\n$config['secret_key'] = '«key»'; // it's new\n",
   'config.php':
     "<?php\n$CONFIG = array (\n  'trusted_domains' => array (\n    0 => 'a',\n  ),\n  'dbtype' => 'pgsql',\n  'dbname' => 'shop',\n  'dbhost' => 'db:6432',\n  'dbuser' => '«user»',\n  'dbpassword' => '«password»',\n  'secret' => '«key»',\n);\n",
+  'application.properties':
+    'spring.datasource.url=jdbc:postgresql://db:6432/shop\nspring.datasource.username=«user»\nspring.datasource.password=«password»\napp.secret-key=«key»\n',
+  'appsettings.json':
+    '{\n  // note\n  "ConnectionStrings": { "Postgres": "Host=db;Port=6432;Database=shop;Username=«user»;Password=«password»" },\n  "SecretKey": "«key»"\n}\n',
   'config.json':
     '{\n\t"database": {\n\t\t"dbType": "postgres",\n\t\t"host": "db",\n\t\t"port": 6432,\n\t\t"name": "shop",\n\t\t"username": "«user»",\n\t\t"password": "«password»"\n\t},\n\t"secretKey": "«key»"\n}\n',
 };
@@ -64,7 +68,9 @@ describe.each(Object.entries(applications))('%s', (path, template) => {
 
   it('reads the same from a pipe, and with CRLF and a byte-order mark', async () => {
     const expected = await read(path, text);
-    expect(await read('-', text)).toMatchObject({ ...expected, ...(path.endsWith('toml') && { ORIGINS: null }) });
+    // Only their name distinguishes properties from other lines with `=`.
+    const piped = path.endsWith('properties') ? path : '-';
+    expect(await read(piped, text)).toMatchObject({ ...expected, ...(path.endsWith('toml') && { ORIGINS: null }) });
     expect(await read(path, `\ufeff${text.replaceAll('\n', '\r\n')}`)).toEqual(expected);
   });
 });
@@ -89,7 +95,21 @@ it.each([
   ['a.ini', '[s]\nx = """\nk = a\n"""', undefined],
   ['a.toml', '[s]\nk = "a#\\"b" # c', 'a#"b'],
   ['a.toml', "s.k = 'a\\b'", 'a\\b'],
-  ['a.toml', '[s]\nk = "a\\u0041"', null],
+  ['a.toml', '[s]\nk = "a\\u0041"', 'aA'],
+  ['a.toml', 's = { k = "a" }', 'a'],
+  ['a.ini', '[s]\nk = abc ;def', null],
+  ['a.ini', '[s]\nk: a=b', 'a=b'],
+  ['a.ini', '[s]\nk[] = a', 'a'],
+  ['a.php', "<?php $s_k = 'dev'; if ($live) { $s_k = getenv('K'); }", null],
+  ['a.php', "<?php $s_k = 'a'; $s_k .= 'b';", null],
+  ['a.php', "<?php $s = ['k' => 'a']; $s = load();", null],
+  ['a.php', "<?php $s_k = null; $s_k = 'a';", 'a'],
+  ['a.php', "<?php $CFG->s_k = 'a';", 'a'],
+  ['a.php', "<?php $t = <<<T\nit's\nT;\nconst S_K = 'a';", 'a'],
+  ['a.php', "<?php class C { public $s_k = 'a'; }", 'a'],
+  ['a.yaml', 'a: 1\n---\ns:\n  k: a', 'a'],
+  ['a.yaml', 's:\n  k: a\n---\ns:\n  k: b', null],
+  ['a.json', '{"s": {\n// "k": "old",\n"k": "b", /* note */}}', 'b'],
   ['a.toml', '[[s]]\nk = "a"\n[[s]]\nk = "b"', null],
   ['a.yaml', "s:\n  k: 'a''b'", "a'b"],
   ['a.yaml', 'd: &d {k: a}\ns:\n  <<: *d', 'a'],
@@ -107,7 +127,8 @@ it.each([
 it.each([
   ['a.yaml', `a: 1\nk: "${KEY}`],
   ['a.yaml', 'a: &a [*a]'],
-  ['a.json', `{\n// "k": "${KEY}",\n"k": "b"}`],
+  ['a.json', `{\n// note\n"k": "${KEY}`],
+  ['a.php', `<?php $k = '${KEY}' '`],
   ['a.toml', `[s\nk: "${KEY}"`],
 ])('refuses all of %s with %j, and repeats none of it', async (path, text) => {
   const error = await read(path, text).catch((thrown: unknown) => thrown);

@@ -2,14 +2,26 @@
 
 import { utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { isEnvFile, parseMasterFile, parseTokenFile } from '@rollcall/core/keys';
+import { rankOf } from '@rollcall/core/internal/credentials';
+import { type EnvVariable, isEnvFile, parseMasterFile, parseTokenFile } from '@rollcall/core/keys';
 import { decodeLossyText, decodeText } from '@rollcall/core/text';
 import { type Entries, WHOLE_VALUE } from '@rollcall/platforms/secret-store';
 import { parseStoreAddress, STORE_FORMS, shellWord } from '@rollcall/protocol';
 import { readSecretFile } from '../input/input-file.ts';
+import { isPasswordHash } from '../proposal/password-hashes.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
-import { type FileVariables, readEnvFile, readFileVariables } from './file-variables.ts';
+import {
+  askForLine,
+  type Choice,
+  chooseOneError,
+  describeChoice,
+  findChoices,
+  isUsable,
+  listLikely,
+} from './choose-line.ts';
+import { type FileVariables, readConfigFile, readEnvFile, readFileVariables } from './file-variables.ts';
+import { assertNoOuterSpace, assertNotBinary, parseKeyText } from './token-text.ts';
 
 export interface ImportSource {
   readonly file?: string;
@@ -20,29 +32,74 @@ export interface ImportSource {
   readonly literal?: boolean;
 }
 
+interface ValueSource extends ImportSource {
+  /** Ask for the line of `envFile`, or without any file for the value. */
+  readonly ask?: boolean;
+  readonly use?: string;
+}
+
 export const storeOptions = [
   { flags: '--store <uri>', description: `read from ${STORE_FORMS}` },
   { flags: '--key <name>', description: 'key to read from --store' },
 ] as const;
 
 /** A master key is raw bytes, and a shared token is text. */
-export async function readImportedValue(context: Context, secret: string, source: ImportSource): Promise<Uint8Array> {
-  const { file, envFile, variable, literal = false } = source;
+export async function readImportedValue(context: Context, secret: string, source: ValueSource): Promise<Uint8Array> {
+  const { file, envFile, store, literal = false } = source;
+  if (source.ask && (file ?? envFile ?? store) === undefined)
+    return toValue(context, secret, await askForValue(context), source);
   assertOneSource(source);
-  if (source.store !== undefined) return readStoredValue(context, secret, source);
-  if (file === undefined && literal) throw usageError('--literal requires --file');
+  if (store !== undefined) return readStoredValue(context, secret, source);
   const path = (file ?? envFile) as string;
   const input: Input = {
     commandWith: (name) => `rollcall secret import ${secret} --env-file ${shellWord(path)} --variable ${name}`,
     flags: { value: '--file', variable: '--variable', envFile: '--env-file' },
     orLiteral: 'If all of the text is the secret, add --literal.',
-    bytes: await readSecretFile(context, path),
+    bytes: await (file === undefined ? readConfigFile : readSecretFile)(context, path),
     note: (text) => context.progress(`note: ${text}`),
   };
-  if (file !== undefined && !literal) assertOnlyValue(input);
-  const bytes =
-    file === undefined ? readVariable(input, variable, await readFileVariables(path, input.bytes)) : input.bytes;
-  return secret === 'master' ? readMaster({ ...input, bytes }) : utf8(parseTokenFile(bytes));
+  if (file === undefined) {
+    const variables = await readFileVariables(path, input.bytes);
+    const isOpen = source.ask && source.variable === undefined;
+    const selector = isOpen ? (await askForLine(context, variables.choices)).selector : source.variable;
+    return toValue(context, secret, readVariable(input, selector, variables), source);
+  }
+  if (secret !== 'master') assertNotBinary(input.bytes);
+  if (!literal) assertOnlyValue(input);
+  return toValue(context, secret, input.bytes, source).catch((error: unknown) => {
+    const hasSettings =
+      path !== '-' && isRollcallError(error, 'malformed_file') && /\s/.test(decodeText(input.bytes)?.trim() ?? '');
+    if (!hasSettings) throw error;
+    const hint = `${error.details['hint']} For a configuration file: \`rollcall secret import ${secret} --env-file ${shellWord(path)}\``;
+    throw new RollcallError(error.code, { ...error.details, hint });
+  });
+}
+
+async function askForValue({ io }: Context): Promise<Uint8Array> {
+  const value = await io.stdin.ask('Type or paste the value. It is not displayed: ', { isHidden: true });
+  return utf8(value.trim());
+}
+
+async function toValue(
+  context: Context,
+  secret: string,
+  bytes: Uint8Array,
+  { use, literal }: ValueSource,
+): Promise<Uint8Array> {
+  if (secret === 'master') return readMaster({ bytes, note: (text) => context.progress(`note: ${text}`) });
+  const text = decodeText(bytes)?.trim() ?? '';
+  if (isPasswordHash(text) && !literal && use !== 'fixed')
+    throw usageError(
+      'the value is a password hash, which no client sends',
+      `Import the password itself from the file of a client, or type it: \`rollcall secret import ${secret} --ask\`. If this text is the secret, add --literal.`,
+    );
+  if (!text.includes(' ')) return utf8(parseTokenFile(bytes));
+  const key = parseKeyText(text);
+  if (use !== undefined && use !== 'sent') return utf8(key);
+  throw new RollcallError('malformed_file', {
+    reason: 'the token contains a space, which a bearer token cannot have',
+    hint: 'The file must contain one token on one line. If it is a key, add --use signs, --use encrypts or --use fixed.',
+  });
 }
 
 async function readStoredValue(context: Context, secret: string, source: ImportSource): Promise<Uint8Array> {
@@ -156,7 +213,7 @@ function assertOnlyValue(input: Input): void {
   if (wrapping !== undefined) throw usageError(wrapping[1], `${wrapping[2]} ${input.orLiteral}`);
 }
 
-function readMaster({ bytes, note }: Input): Uint8Array {
+function readMaster({ bytes, note }: Pick<Input, 'bytes' | 'note'>): Uint8Array {
   const master = parseMasterFile(bytes).reveal();
   const text = decodeText(bytes)?.trimEnd();
   if (text === undefined && master.length < bytes.length) {
@@ -175,27 +232,48 @@ export function readVariable(
   name: string | undefined,
   file: FileVariables = readEnvFile(input.bytes),
 ): Uint8Array {
-  const variables = file.named;
-  if (variables.size === 0)
-    throw usageError('the file has no variables', `If the file contains only the value, use ${input.flags.value}.`);
-  const variable = variables.get(name ?? '');
-  if (variable === undefined) {
-    const missing = `the file has no variable ${PLAIN_NAME.test(name ?? '') ? name : 'of this name'}`;
-    const reason = name === undefined ? `${input.flags.variable} is missing` : missing;
-    const names = listNames(input.bytes, file).join(', ');
+  const reading = file.named.get(name ?? '') ?? selectByLine(input, name, file);
+  if (reading.value === null) {
+    const reason = `the value on line ${reading.line} is ambiguous: ${reading.problem}`;
+    const rivals = findChoices(file.choices, name ?? '');
+    if (rivals.length > 1 && rivals.some(isUsable)) throw chooseOneError(reason, rivals, input.commandWith);
+    const isShell = file.named.has(name ?? '') && !file.isConfig;
     throw usageError(
-      names === '' ? reason : `${reason}; the file has ${names}`,
-      `Choose one: ${commandFor(input, file)}`,
+      reason,
+      `${isShell ? 'Set the variable once, in single quotes. Or pass' : 'Pass'} the value that your service uses to ${input.flags.value}.`,
     );
   }
-  if (variable.value === null) {
-    throw usageError(
-      `the value on line ${variable.line} is ambiguous: ${variable.problem}`,
-      `${file.isConfig ? 'Pass' : 'Set the variable once, in single quotes. Or pass'} the value that your service uses to ${input.flags.value}.`,
-    );
+  assertNoOuterSpace(reading.value);
+  if (reading.note !== undefined) input.note(reading.note);
+  return utf8(reading.value);
+}
+
+/** Returns the value that a line number or a key selects. Throws an error that lists what the file has. */
+function selectByLine(input: Omit<Input, 'orLiteral'>, name: string | undefined, file: FileVariables): EnvVariable {
+  const found: readonly Choice[] = name === undefined ? [] : findChoices(file.choices, name);
+  const [choice] = found;
+  if (found.length > 1)
+    throw chooseOneError(`${input.flags.variable} selects several values`, found, input.commandWith);
+  if (choice !== undefined) {
+    if (isUsable(choice)) input.note(`read ${describeChoice(choice)}`);
+    return choice.reading;
   }
-  if (variable.note !== undefined) input.note(variable.note);
-  return utf8(variable.value);
+  const isLine = /^\d{1,7}(?::\d{1,3})?$/.test(name ?? '');
+  const missing = isLine
+    ? `line ${name} contains no value`
+    : `the file has no variable ${PLAIN_NAME.test(name ?? '') ? name : 'of this name'}`;
+  const reason = name === undefined ? `${input.flags.variable} is missing` : missing;
+  const [names, likely] = [listNames(input.bytes, file), listLikely(file.choices)];
+  const hasNamedSecret = names.some((one) => SECRET_WORD.test(one) && file.named.get(one)?.value);
+  if (hasNamedSecret && !isLine)
+    throw usageError(`${reason}; the file has ${names.join(', ')}`, `Choose one: ${commandFor(input, file)}`);
+  const listed = names.length === 0 || isLine ? reason : `${reason}; the file has ${names.join(', ')}`;
+  if (likely.length > 0) throw chooseOneError(listed, likely, input.commandWith);
+  if (file.named.size > 0) throw usageError(listed, `Choose one: ${commandFor(input, file)}`);
+  throw usageError(
+    isLine ? reason : 'the file has no variables',
+    `If the file contains only the value, use ${input.flags.value}. Otherwise pass the number of its line to ${input.flags.variable}.`,
+  );
 }
 
 /** Short words of one case. Other text before `=` may be a secret, such as a line of base64. */
@@ -221,6 +299,8 @@ function commandFor(
   { commandWith, bytes }: Pick<Input, 'commandWith' | 'bytes'>,
   file: FileVariables = readEnvFile(bytes),
 ): string {
-  const likely = printableNames(bytes, file).find((name) => SECRET_WORD.test(name)) ?? 'NAME';
+  const names = printableNames(bytes, file).filter((name) => SECRET_WORD.test(name));
+  const isImportable = (name: string): boolean => rankOf(name, file.named.get(name)?.value ?? '') >= 0;
+  const likely = names.find(isImportable) ?? names[0] ?? 'NAME';
   return commandWith(likely);
 }

@@ -9,7 +9,11 @@ import type { Context } from '../verb.ts';
 const READABLE_BY_OTHERS = 0o077;
 
 /** Reads a file that contains a secret, and warns if other users can read it. */
-export async function readSecretFile(context: Pick<Context, 'io' | 'progress'>, path: string): Promise<Uint8Array> {
+export async function readSecretFile(
+  context: Pick<Context, 'io' | 'progress'>,
+  path: string,
+  maxBytes: number = limits.secretFileMaxBytes,
+): Promise<Uint8Array> {
   const { io } = context;
   if (isStandardInput(path) && io.stdin.isTerminal) {
     throw usageError(
@@ -17,14 +21,14 @@ export async function readSecretFile(context: Pick<Context, 'io' | 'progress'>, 
       'Redirect standard input (`… < FILE`), or pass a file name.',
     );
   }
-  return attempt(path, limits.secretFileMaxBytes, async () => {
-    if (isStandardInput(path)) return io.stdin.read(limits.secretFileMaxBytes);
+  return attempt(path, maxBytes, async () => {
+    if (isStandardInput(path)) return io.stdin.read(maxBytes);
     const { kind, mode } = await io.files.stat(path);
     if (kind === 'file' && (mode & READABLE_BY_OTHERS) !== 0)
       context.progress(
         `note: other users can read ${path}; unless a program needs it, run chmod 600 on it or delete it`,
       );
-    return io.files.read(path, limits.secretFileMaxBytes);
+    return io.files.read(path, maxBytes);
   });
 }
 

@@ -32,8 +32,8 @@ const RANDOM_WORD = /[A-Za-z\d+]{24,}/g;
 /** Other than `://USER:PASSWORD@`, this also matches the connection strings of libpq, .NET and Go. */
 const HAS_PASSWORD = /:\/\/[^/:@]*:.+@|\b(?:password|pwd)=|:.+@(?:tcp|unix)\(/i;
 
-export function findSecrets(values: Members): Group[] {
-  const names = Object.keys(values).filter((name) => isSecret(name, values[name] ?? ''));
+export function findSecrets(values: Members, chosen?: string): Group[] {
+  const names = Object.keys(values).filter((name) => name === chosen || isSecret(name, values[name] ?? ''));
   const lists = names.map((name) => findListVariable(name, values));
   const holders = names.filter((name) => !lists.includes(name)).map((name) => readHolder(name, values));
   const ids = holders.flatMap(({ parts }) => parts);

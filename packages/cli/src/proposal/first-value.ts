@@ -1,8 +1,7 @@
 /** Reads the first value of a secret from the `variables` that a fleet file names. */
-import { utf8 } from '@rollcall/core/bytes';
 import { parseVariables, pickVariables, urlWithPassword, type Variables } from '@rollcall/core/internal/credentials';
 import type { DeclaredSecret } from '@rollcall/core/internal/fleet-file';
-import { parseTokenFile } from '@rollcall/core/keys';
+import { assertNoOuterSpace, parseKeyText } from '../credentials/token-text.ts';
 
 export interface FirstText {
   readonly text: string;
@@ -14,7 +13,9 @@ export interface FirstText {
 export function readFirstText(all: Variables, { variables = [], database }: DeclaredSecret): FirstText {
   const [variable = ''] = variables;
   const [text = '', ...others] = new Set(Object.values(pickVariables(all, variables)));
-  if (database === undefined && others.length === 0 && urlWithPassword(text) === undefined)
-    return { text: parseTokenFile(utf8(text)), variable };
+  if (database === undefined && others.length === 0 && urlWithPassword(text) === undefined) {
+    assertNoOuterSpace(text);
+    return { text: parseKeyText(text), variable };
+  }
   return { text: parseVariables(all, variables, { database, secretField: variable }) };
 }

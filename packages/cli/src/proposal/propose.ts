@@ -16,6 +16,8 @@ export interface Application {
   readonly issuer?: string | undefined;
   /** The variables are the settings of a configuration file. */
   readonly isConfig?: boolean;
+  /** The variable that an operator has chosen as a secret. */
+  readonly chosen?: string;
 }
 
 export interface Entry extends Proposed {
@@ -23,7 +25,7 @@ export interface Entry extends Proposed {
   readonly isWeak?: boolean;
   /** It cannot be imported until a person has acted on its comment. */
   readonly isLeftOut?: boolean;
-  /** It is left out only because the login names no kind of database. */
+  /** The login names no kind of database. If it is left out, that is the only reason. */
   readonly isDatabaseOpen?: boolean;
   /** For a login that is not a database's: the entry if its password rotates like a token, and its user stays. */
   readonly asToken?: Pick<Entry, 'secret' | 'isWeak'>;
@@ -45,7 +47,7 @@ export function propose(application: Application): Proposal {
   );
   // The name stands in for a value in doubt, so that its entry appears, and says what to correct.
   const values = Object.fromEntries(named.map(([name, { value }]) => [name, value ?? name]));
-  const groups = findSecrets(values);
+  const groups = findSecrets(values, application.chosen);
   const unread = named
     .filter(([name, { value }]) => value === null && /_(?:UR[IL]|DSN)$/i.test(name) && !isSecret(name, name))
     .map(([name]) => leftOut([name], whyUnread([name], application) ?? ''));
@@ -82,7 +84,12 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
     const isOpen = variable === undefined && database === undefined && group.length === 1 && first === login.password;
     const { format } = proposeUse([name], values).secret;
     const asToken = { secret: { variables: [name], ...(format && { format }) }, isWeak: isWeak(first) };
-    return { secret: { ...source, ...secret }, ...proposed, isWeak: isWeak(text), ...(isOpen && { asToken }) };
+    const entry = { secret: { ...source, ...secret }, ...proposed, isWeak: isWeak(text), ...(isOpen && { asToken }) };
+    // Without a host, the program connects to a database on its own machine.
+    const isLocalDatabase = isOpen && login.user !== '' && /(?:^|_)(?:DB|DATABASE)_/i.test(name) && !group[0].system;
+    if (!isLocalDatabase) return entry;
+    const comment = `For a database, add \`database: postgres\`, mysql or redis. ${entry.comment}`;
+    return { ...entry, comment, isDatabaseOpen: true, server: `localhost ${login.port}` };
   } catch (error) {
     if (!isRollcallError(error)) throw error;
     if (error.code !== 'credential_ambiguous')

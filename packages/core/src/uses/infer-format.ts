@@ -83,5 +83,5 @@ function outline(format: Format): string {
 }
 
 export function isListOfKeys(value: string): boolean {
-  return /^[\w+/:-]{20,}={0,2}(?:,[\w+/:-]{20,}={0,2})+$|^\[".+"\]$/.test(value);
+  return /^[\w+/:-]{20,}={0,2}(?:[, ][\w+/:-]{20,}={0,2})+$|^\[".+"\]$/.test(value);
 }

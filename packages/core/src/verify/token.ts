@@ -17,6 +17,8 @@ export interface TokenSet {
   readonly retiring?: TokenVersion;
   /** Accepts values with fewer than 22 characters, which can be guessed. Readiness reports them. */
   readonly weak?: boolean;
+  /** Accepts values with spaces between their other characters. A key may have them, but a bearer token cannot. */
+  readonly allowsSpaces?: boolean;
 }
 
 /** The result of the verification. Never contains the token. */
@@ -60,10 +62,13 @@ export function createTokenVerifier(set: TokenSet): TokenVerifier {
 
 const VISIBLE_ASCII = /^[\x21-\x7e]+$/;
 
-function parseValue(value: unknown, { weak = false }: TokenSet): string {
+function parseValue(value: unknown, { weak = false, allowsSpaces = false }: TokenSet): string {
   const text = typeof value === 'string' ? value.trim() : '';
   if (text.length < (weak ? 1 : limits.importedTokenMinCharacters)) throw new RollcallError('weak_secret');
-  if (text.length > limits.importedTokenMaxCharacters || !VISIBLE_ASCII.test(text)) {
+  if (
+    text.length > limits.importedTokenMaxCharacters ||
+    !VISIBLE_ASCII.test(allowsSpaces ? text.replaceAll(' ', '') : text)
+  ) {
     const hint = `A shared token has at most ${limits.importedTokenMaxCharacters} visible ASCII characters, and no space.`;
     throw new RollcallError('malformed_token', { hint });
   }

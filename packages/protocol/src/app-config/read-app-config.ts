@@ -2,26 +2,55 @@
 import { systemNamedBy } from '@rollcall/core/internal/credentials';
 import type { EnvVariable } from '@rollcall/core/keys';
 import { UNDECODED } from '@rollcall/core/text';
-import { readPhp } from './read-php.ts';
-import { type Dialect, readSections } from './read-sections.ts';
-import { readTree } from './read-tree.ts';
-import { doubt, type Unreadable } from './setting.ts';
+import { readIni } from './read-ini.ts';
+import { readProperties } from './read-properties.ts';
+import { doubt, type Setting, type Unreadable } from './setting.ts';
 
-/** JSON is a part of YAML. */
-export type ConfigFormat = Dialect | 'yaml' | 'php';
+export type ConfigFormat = 'ini' | 'toml' | 'yaml' | 'json' | 'php' | 'properties';
+
+export interface AppConfig {
+  /** A name that the file sets to different values is in doubt. */
+  readonly variables: ReadonlyMap<string, EnvVariable>;
+  /** Each assignment by itself. One without a name that is safe to show has an empty name. */
+  readonly assignments: readonly (readonly [name: string, reading: EnvVariable])[];
+}
+
+/** Each parser is loaded only for a file of its format. */
+const readers: Readonly<Record<ConfigFormat, (text: string) => Promise<Setting[] | Unreadable>>> = {
+  ini: async (text) => readIni(text),
+  properties: async (text) => readProperties(text),
+  php: async (text) => (await import('./read-php.ts')).readPhp(text),
+  yaml: async (text) => (await import('./read-yaml.ts')).readYaml(text),
+  async toml(text) {
+    const settings = (await import('./read-toml.ts')).readToml(text);
+    // Telegraf and others substitute variables first, so their files need not be valid TOML.
+    return Array.isArray(settings) || !/[$]\{?\w|\{\{/.test(text) ? settings : readIni(text);
+  },
+  async json(text) {
+    const settings = (await import('./read-json.ts')).readJson(text);
+    // YAML also reads single quotes and bare keys, but it would take a comment for a setting.
+    return Array.isArray(settings) || /(?<!:)\/[/*]/.test(text) ? settings : readers.yaml(text);
+  },
+};
 
 /** `${NAME}`, `$NAME`, Grafana's `$__file{…}`, `%(name)s`, `%env(NAME)%`, `{{ name }}`, `<%= name %>` and the ciphertext of SOPS. */
 const REFERENCE = /\$(?:__\w+)?\{|^\$[A-Z_][A-Z\d_]*$|%\(\w+\)s|%env\(|\{\{.*\}\}|<%.*%>|^ENC[[(]/;
 
-export function readAppConfig(text: string, format: ConfigFormat): Map<string, EnvVariable> | Unreadable {
-  const settings = format === 'yaml' ? readTree(text) : format === 'php' ? readPhp(text) : readSections(text, format);
+/** PHP has expressions instead, and the random keys of WordPress often contain such characters. */
+const WHOLE_REFERENCE = /^(?:\$\{?[A-Z_][A-Z\d_]*\}?|%env\(.*\)%|\{\{.*\}\}|<%.*%>|ENC[[(].*)$/;
+
+export async function readAppConfig(text: string, format: ConfigFormat): Promise<AppConfig | Unreadable> {
+  const settings = await readers[format](text);
   if (!Array.isArray(settings)) return settings;
+  const reference = format === 'php' ? WHOLE_REFERENCE : REFERENCE;
+  const assignments = settings.map(({ path, reading }) => [nameOf(path) ?? '', validate(reading, reference)] as const);
   const variables = new Map<string, EnvVariable>();
-  for (const { path, reading } of settings) {
-    const name = nameOf(path);
-    if (name !== undefined) variables.set(name, judge(reading, variables.get(name)));
+  for (const [name, reading] of assignments.filter(([name]) => name !== '')) {
+    const earlier = variables.get(name);
+    const isConflict = earlier !== undefined && reading.value !== null && earlier.value !== reading.value;
+    variables.set(name, isConflict ? doubt(reading.line, `line ${earlier.line} sets another value`) : reading);
   }
-  return new Map([...variables, ...findEngines(variables)]);
+  return { variables: new Map([...variables, ...findEngines(variables)]), assignments };
 }
 
 /** A key that looks random may be a secret, and names are shown. */
@@ -32,11 +61,10 @@ function nameOf(path: readonly string[]): string | undefined {
   return /^[A-Za-z]\w{0,63}$/.test(name) ? name.toUpperCase() : undefined;
 }
 
-function judge(reading: EnvVariable, earlier: EnvVariable | undefined): EnvVariable {
+function validate(reading: EnvVariable, reference: RegExp): EnvVariable {
   const { line, value } = reading;
-  if (earlier !== undefined && earlier.value !== value) return doubt(line, `line ${earlier.line} sets another value`);
   if (value?.includes(UNDECODED)) return doubt(line, 'the value is not UTF-8');
-  return REFERENCE.test(value ?? '') ? doubt(line, 'the program replaces it with another value') : reading;
+  return reference.test(value ?? '') ? doubt(line, 'the program replaces it with another value') : reading;
 }
 
 /** A login names its database in `…_ENGINE`. Gitea has `DB_TYPE` instead, Grafana `type`, and Synapse `name` beside `args`. */

@@ -1,72 +1,135 @@
-/** Reads the texts that a PHP configuration assigns to variables, constants and keys of arrays. It runs nothing. */
+/** Reads the texts that a PHP configuration assigns to variables, constants, properties and keys of arrays. It runs nothing. */
 import type { EnvVariable } from '@rollcall/core/keys';
-import { doubt, type Setting } from './setting.ts';
+import { Engine } from 'php-parser';
+import { doubt, type Setting, type Unreadable } from './setting.ts';
 
-interface Token {
-  readonly text: string;
-  readonly line: number;
+/** The fields of php-parser's nodes that matter here. Its own types do not distinguish nodes by `kind`. */
+interface Node {
+  readonly kind: string;
+  readonly loc?: { readonly start: { readonly line: number } };
+  readonly name?: string | Node;
+  readonly value?: string | Node | null;
+  readonly raw?: string;
+  readonly operator?: string;
+  readonly left?: Node;
+  readonly right?: Node;
+  readonly what?: Node;
+  readonly offset?: Node | false;
+  readonly key?: Node | null;
+  readonly variable?: Node;
+  readonly defaultValue?: Node | null;
+  readonly arguments?: readonly Node[];
 }
 
-const TOKEN =
-  /\/\*[\s\S]*?(?:\*\/|$)|(?:\/\/|#).*|'(?:[^'\\]|\\[\s\S])*'|"(?:[^"\\]|\\[\s\S])*"|\$?\w+|=>|[.=!<>?]=+|\n|\S/g;
-/** Such a variable has all settings, so its name says nothing. */
-const WHOLE = /^(?:config|conf|cfg|settings)$/i;
+interface Assignment {
+  readonly path: readonly string[];
+  readonly value: Node;
+  /** As with `.=` and `??=`, the result depends on the earlier value. */
+  readonly isUpdate?: boolean;
+}
 
-export function readPhp(text: string): Setting[] {
-  const tokens = tokenize(text);
-  const at = (index: number): string => tokens[index]?.text ?? '';
-  const settings: Setting[] = [];
-  /** The path of each open bracket. */
-  const open: (readonly string[])[] = [];
-  let assigned: readonly string[] | undefined;
-  for (let index = 0; index < tokens.length; index += 1) {
-    const outer = open.at(-1) ?? [];
-    const [path, next] = readTarget(at, index, outer) ?? [];
-    if (path === undefined || next === undefined) {
-      if (/^[[(]$/.test(at(index))) open.push(assigned ?? outer);
-      if (/^[\])]$/.test(at(index))) open.pop();
-      if (at(index) !== 'array') assigned = undefined;
-      continue;
-    }
-    if (at(index) === 'define') open.push(outer);
-    const value = tokens[next];
-    if (value !== undefined && /^['"\d]/.test(value.text))
-      settings.push({ path: nameDatabase(path), reading: readValue(value, at(next + 1)) });
-    [assigned, index] = [path, next - 1];
+/** Such a variable contains all settings, so its name says nothing. */
+const WHOLE = /^(?:config|conf|cfg|settings|this)$/i;
+const SECRET_NAME = /pass|secret|token|key$|salt$/i;
+const LITERALS = ['string', 'number', 'nowdoc'];
+const PLACEHOLDERS = ['nullkeyword', 'boolean', 'array'];
+
+export function readPhp(text: string): Setting[] | Unreadable {
+  const engine = new Engine({ ast: { withPositions: true }, lexer: { short_tags: true } });
+  try {
+    const program = text.includes('<?') ? engine.parseCode(text, 'configuration') : engine.parseEval(text);
+    return toSettings(findAssignments(program, []));
+  } catch (error) {
+    // The parser's own message may quote a secret.
+    return { line: (error as { lineNumber?: number }).lineNumber ?? 1, problem: 'invalid PHP' };
   }
-  return settings;
 }
 
-function tokenize(text: string): Token[] {
-  let line = 1;
-  return (text.match(TOKEN) ?? []).flatMap((one) => {
-    const token = { text: one, line };
-    line += one.split('\n').length - 1;
-    return /^(?:\n|\/[/*]|#)/.test(one) ? [] : token;
-  });
+/** `outer` is the path of the array that contains this part of the syntax tree. */
+function findAssignments(part: unknown, outer: readonly string[]): Assignment[] {
+  if (typeof part !== 'object' || part === null) return [];
+  const own = readAssignment(part as Node, outer);
+  if (own !== undefined) return [own, ...findAssignments(own.value, own.value.kind === 'array' ? own.path : outer)];
+  return Object.entries(part).flatMap(([field, child]) => (field === 'loc' ? [] : findAssignments(child, outer)));
 }
 
-/** `define('A',`, `'a' =>` or `$a['b'] =`, with the index of its value. */
-function readTarget(
-  at: (index: number) => string,
-  start: number,
-  outer: readonly string[],
-): readonly [path: readonly string[], next: number] | undefined {
-  const keyAt = (index: number): string | undefined => /^(['"])([\w.-]+)\1$/.exec(at(index))?.[2];
-  const [constant, key] = [keyAt(start + 2), keyAt(start)];
-  if (at(start) === 'define' && constant !== undefined && at(start + 3) === ',') return [[constant], start + 4];
-  if (key !== undefined && at(start + 1) === '=>') return [[...outer, key], start + 2];
-  if (!at(start).startsWith('$')) return undefined;
-  const path = WHOLE.test(at(start).slice(1)) ? [] : [at(start).slice(1)];
-  let index = start + 1;
-  for (; at(index) === '[' && at(index + 2) === ']'; index += 3) path.push(keyAt(index + 1) ?? '');
-  return at(index) === '=' ? [path, index + 1] : undefined;
+function readAssignment(node: Node, outer: readonly string[]): Assignment | undefined {
+  const assign = (path: readonly string[] | undefined, value: Node['value']): Assignment | undefined =>
+    path && typeof value === 'object' && value !== null ? { path, value } : undefined;
+  switch (node.kind) {
+    case 'assign':
+    case 'assignref': {
+      const found = assign(pathOf(node.left), node.right);
+      return found && { ...found, isUpdate: node.operator !== '=' };
+    }
+    case 'entry':
+      return assign(keyOf(node.key) === '' ? undefined : [...outer, keyOf(node.key)], node.value);
+    case 'constant':
+    case 'property':
+    case 'parameter':
+      return assign([nameOf(node)], node.value);
+    case 'staticvariable':
+      return assign(pathOf(node.variable), node.defaultValue);
+    case 'call': {
+      const [name, value] = node.arguments ?? [];
+      return assign(/^\\?define$/i.test(nameOf(node.what)) && keyOf(name) !== '' ? [keyOf(name)] : undefined, value);
+    }
+    default:
+      return undefined;
+  }
 }
 
-function readValue({ text, line }: Token, after: string): EnvVariable {
-  if (!/^[;,)\]]$/.test(after)) return doubt(line, 'the program computes it');
-  if (text.startsWith("'")) return { line, value: text.slice(1, -1).replaceAll(/\\(['\\])/g, '$1') };
-  return /[$\\]/.test(text) ? doubt(line, 'it has a variable or an escape') : { line, value: text.replaceAll('"', '') };
+/** Returns the path of `$a`, `$a['b']` or `$a->b`. */
+function pathOf(target: Node | undefined): string[] | undefined {
+  if (target?.kind === 'variable') return WHOLE.test(nameOf(target)) ? [] : [nameOf(target)];
+  if (!target?.kind.endsWith('lookup')) return undefined;
+  const offset = target.offset || undefined;
+  return [...(pathOf(target.what) ?? []), target.kind === 'offsetlookup' ? keyOf(offset) : nameOf(offset)];
+}
+
+function nameOf(node: Node | undefined): string {
+  return typeof node?.name === 'object' ? nameOf(node.name) : (node?.name ?? '');
+}
+
+function keyOf(node: Node | null | undefined): string {
+  return node?.kind === 'string' && typeof node.value === 'string' && /^[\w.-]+$/.test(node.value) ? node.value : '';
+}
+
+/** A computed value is a setting only if it is partly text, if it may be a secret, or if it competes with a literal. */
+function toSettings(assignments: readonly Assignment[]): Setting[] {
+  const literalPaths = new Set(assignments.filter(isLiteral).map(({ path }) => path.join('/')));
+  const settings: Setting[] = [];
+  const seen = new Set<string>();
+  for (const assignment of assignments) {
+    const { path, value } = assignment;
+    const [id, line] = [path.join('/'), value.loc?.start.line ?? 1];
+    const isPartlyText = value.kind === 'encapsed' || value.left?.kind === 'string';
+    const mayMatter = isPartlyText || literalPaths.has(id) || SECRET_NAME.test(path.at(-1) ?? '');
+    if (isLiteral(assignment)) {
+      settings.push({ path, reading: readLiteral(value, line) });
+      for (let length = 1; length <= path.length; length += 1) seen.add(path.slice(0, length).join('/'));
+    } else if (seen.has(id) && !assignment.isUpdate && value.kind !== 'array') {
+      // This replaces the setting, or the whole array that contains it.
+      const replaced = settings.filter((one) => path.every((part, at) => one.path[at] === part));
+      settings.push(...replaced.map((one) => ({ ...one, reading: doubt(line, 'the program computes it') })));
+    } else if (mayMatter && !PLACEHOLDERS.includes(value.kind)) {
+      settings.push({ path, reading: doubt(line, 'the program computes it') });
+    }
+  }
+  return settings.map(({ path, reading }) => ({ path: nameDatabase(path), reading }));
+}
+
+function isLiteral({ value, isUpdate }: Assignment): boolean {
+  return !isUpdate && LITERALS.includes(value.kind);
+}
+
+function readLiteral({ kind, raw = '', value }: Node, line: number): EnvVariable {
+  const text = typeof value === 'string' ? value : '';
+  if (text.includes('\n')) return doubt(line, 'the value has a line break');
+  if (kind !== 'string') return { line, value: text };
+  // php-parser replaces escapes in two passes, and so misreads an escaped backslash before another escape.
+  if (raw.startsWith("'")) return { line, value: raw.slice(1, -1).replaceAll(/\\(['\\])/g, '$1') };
+  return raw.includes('\\') ? doubt(line, 'it has an escape in double quotes') : { line, value: text };
 }
 
 /** Debian's `$dbpass`, Nextcloud's `dbpassword` and MediaWiki's `$wgDBpassword` belong to a login. */

@@ -7,6 +7,7 @@ import { loadBcrypt } from '@rollcall/run/internal/templates';
 import { readTokens } from '../../listener/acceptance.ts';
 import { approvePlaces, type Choices, type Proposal } from '../../managed-files/approve-places.ts';
 import type { FileAssignment } from '../../managed-files/secondary.ts';
+import { assertRotatable } from '../../managed-files/trial-contents.ts';
 import { loadState } from '../../state/load.ts';
 import { resolveDirectory, systemFiles } from '../system/system-files.ts';
 import { withFile } from './with-file.ts';
@@ -29,10 +30,14 @@ export async function readHeldSecrets(stateDir: string): Promise<HeldSecret[]> {
     });
 }
 
-/** Throws what the agent would report, except that a file may have no copy. */
+/** Throws what the agent would report now or in the next rotation, except that a file may have no copy. */
 export async function inspectFile(path: string, { assignment }: HeldSecret, choices: Choices): Promise<Proposal> {
   await loadBcrypt();
-  return withFile(path, async ({ content }) => approvePlaces(path, content, assignment, choices));
+  return withFile(path, async ({ content }) => {
+    const proposal = approvePlaces(path, content, assignment, choices);
+    assertRotatable(path, content, assignment, proposal);
+    return proposal;
+  });
 }
 
 /** `unknown`: the file is in a repository, and git is missing or fails. */

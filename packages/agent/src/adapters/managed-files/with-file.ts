@@ -50,7 +50,10 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   const stats = await file.stat({ bigint: true });
   if (!stats.isFile()) throw unusable('it is not a regular file');
   if (stats.nlink > 1n) throw unusable('it has a second name, which would keep the old version');
-  if (stats.size > limits.tokenFileMaxBytes) throw unusable(`it has more than ${limits.tokenFileMaxBytes} bytes`);
+  if (stats.size > limits.tokenFileMaxBytes)
+    throw unusable(
+      `it has more than ${limits.tokenFileMaxBytes} bytes; move the secret into a smaller file that this one includes`,
+    );
   const { buffer, bytesRead } = await file.read(Buffer.alloc(Number(stats.size)));
   // cron, and patterns such as *.conf, pass over this name.
   const temporary = `${within}/.${basename(path)}.rollcall`;

@@ -3,8 +3,7 @@ import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type FileProblem, type FleetFile, findNamed } from '@rollcall/core/internal/fleet-file';
 import type { FirstValue, ReadFleetFile } from '@rollcall/protocol/internal/fleet-file';
-import { type Readings, readFileVariables, valuesOf } from '../../credentials/file-variables.ts';
-import { readSecretFile } from '../../input/input-file.ts';
+import { type Readings, readConfigFile, readFileVariables, valuesOf } from '../../credentials/file-variables.ts';
 import { readFirstText } from '../../proposal/first-value.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context } from '../../verb.ts';
@@ -31,7 +30,7 @@ export async function readEnvValues(
   if (secrets.length === 0) return [];
   if (envFile === undefined)
     throw usageError(`these new secrets need a value: ${secrets.join(', ')}`, 'Add --env-file with their variables.');
-  const { named } = await readFileVariables(envFile, await readSecretFile(context, envFile));
+  const { named } = await readFileVariables(envFile, await readConfigFile(context, envFile));
   return pickFirstValues(context, read, secrets, { envFile, readings: named });
 }
 

@@ -83,6 +83,19 @@ describe('without a name', () => {
     expect(commandsOf(run)[0]).toMatch(/--variable DB_PASSWORD,DB_USER,DB_HOST,DB_NAME --database mysql {2}# on db-1$/);
   });
 
+  it('asks for the database of a login without a host', async () => {
+    const run = await importAll(`DB_NAME=shop\nDB_USER=shop\nDB_PASSWORD=${PASSWORD}\n`, ['postgres', '1', 'y']);
+    expect(imported(run)).toMatchObject([{ issuer: 'db-1' }]);
+  });
+
+  it('proposes the login of an INI file without --ask', async () => {
+    const text = `[database]\nDB_TYPE = postgres\nHOST = db\nUSER = shop\nPASSWD = ${PASSWORD}\n[security]\nSECRET_KEY = ${KEY}\n`;
+    const { stdout } = await transcript(['secret', 'import', '--env-file', 'app.ini'], {
+      files: { 'app.ini': { text } },
+    });
+    expect(stdout).toContain('database: postgres');
+  });
+
   it.each([
     ['declines', ['1', 'n']],
     ['skips the secret', ['6']],

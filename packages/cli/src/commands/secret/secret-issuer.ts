@@ -13,6 +13,7 @@ import { namedSetupFix } from '../../output/setup-fix.ts';
 import { confirmChange, type YesOptions } from '../../questions/confirm-change.ts';
 import { type Context, defineVerb, type Result, type VerbOptions, yesOption } from '../../verb.ts';
 import { sendDeclaration } from './secret-declare.ts';
+import { type ReplaceOptions, removeMistakenImport } from './secret-replace.ts';
 
 export const issuerOption: VerbOptions = {
   flags: '--issuer <host>',
@@ -36,7 +37,7 @@ export const issuer = defineVerb<YesOptions>({
 export async function importIssued(
   context: Context,
   name: string,
-  options: IssuedImport & Declaration,
+  options: IssuedImport & Declaration & ReplaceOptions,
 ): Promise<Result> {
   const declared = mergeDeclaration({}, options);
   if ((declared.use ?? 'sent') !== 'sent' || declared.format !== undefined)
@@ -45,10 +46,10 @@ export async function importIssued(
   const { usedBy = ['all'], weak = false } = options;
   const body = { host: parseHostId(options.issuer), usedBy: usedBy.map(parseParticipant), weak };
   const opened = await openImportedCredential(context, name, options);
-  const { value, row } = await importOrFallBack(context, opened, async (value) => ({
-    value,
-    row: await context.hub().call(routes.setIssuer, { params: { name }, body: { ...body, value } }),
-  }));
+  const { value, row } = await importOrFallBack(context, opened, async (value) => {
+    await removeMistakenImport(context, name, value, options);
+    return { value, row: await context.hub().call(routes.setIssuer, { params: { name }, body: { ...body, value } }) };
+  });
   const secret = Object.keys(declared).length === 0 ? row : await sendDeclaration(context, name, declared);
   const needsSetup = systemOf(value) !== undefined && row.issuer?.kind === undefined;
   return {

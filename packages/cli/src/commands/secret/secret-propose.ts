@@ -1,13 +1,16 @@
 /** `rollcall secret import --env-file` without a name: proposes a fleet file, which needs no hub. With --ask, it imports. */
 import { resolve } from 'node:path';
+import { secretOf } from '@rollcall/core/issuers';
 import { parseHostId, parseParticipant } from '@rollcall/core/keys';
 import { isStandardInput } from '@rollcall/core/text';
 import { countOf } from '@rollcall/core/wording';
+import { shellWord } from '@rollcall/protocol';
+import { askForLine, chooseOneError, isUsable, listLikely, variableOf } from '../../credentials/choose-line.ts';
 import type { IssuedImport } from '../../credentials/credential-file.ts';
-import { readFileVariables } from '../../credentials/file-variables.ts';
-import { readSecretFile } from '../../input/input-file.ts';
+import { type Readings, readConfigFile, readFileVariables, valuesOf } from '../../credentials/file-variables.ts';
 import { formatProposal } from '../../output/proposal.ts';
-import { propose } from '../../proposal/propose.ts';
+import { readFirstText } from '../../proposal/first-value.ts';
+import { type Application, type Entry, propose } from '../../proposal/propose.ts';
 import { isDialog } from '../../questions/ask.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context, Result } from '../../verb.ts';
@@ -24,16 +27,41 @@ export async function proposeFleetFile(
 ): Promise<Result> {
   const usedBy = options.usedBy?.map(parseParticipant) ?? ['all'];
   const issuer = options.issuer === undefined ? undefined : parseHostId(options.issuer);
-  const { listed, asEnvironment, ...file } = await readFileVariables(envFile, await readSecretFile(context, envFile));
+  const { listed, asEnvironment, ...file } = await readFileVariables(envFile, await readConfigFile(context, envFile));
   if (Math.max(listed.size, asEnvironment.size) > MOST_VARIABLES)
     throw usageError(`the file has over ${MOST_VARIABLES} variables`, ONE_BY_ONE);
   // A script relies on the names that earlier releases have proposed for lines such as `A=b` below a section.
-  const isKnown =
-    !options.ask && file.isConfig && propose({ name: 'app', variables: asEnvironment, usedBy }).entries.length > 0;
+  const isKnown = !options.ask && file.isConfig && findsEverySecret(asEnvironment, listed);
   const [variables, isConfig] = isKnown ? [asEnvironment, false] : [listed, file.isConfig];
   const application = { name: nameApplication(envFile, isConfig), variables, usedBy, issuer, isConfig };
   const proposal = propose(application);
   const { entries } = proposal;
+  const likely = listLikely(file.choices);
+  // A file in a format of its own may have some lines that look like variables.
+  const needsChoice = entries.length === 0 || (!entries.some(isImportable) && likely.some(isUsable));
+  if (options.ask && needsChoice && file.choices.length > 0) {
+    const choice = await askForLine(context, file.choices);
+    const chosen = variableOf(choice) ?? 'SECRET';
+    const one = {
+      ...application,
+      name: nameApplication(envFile, true),
+      isConfig: true,
+      chosen,
+      variables: new Map([[chosen, choice.reading]]),
+    };
+    return importAll(context, propose(one), one, envFile);
+  }
+  if (entries.length === 0 && likely.length > 0) {
+    const name = nameApplication(envFile, true)
+      .toLowerCase()
+      .replaceAll(/[^a-z\d]+/g, '-');
+    const start = `rollcall secret import ${name} --env-file ${shellWord(envFile)}`;
+    throw chooseOneError(
+      'no variable of the file looks like a secret',
+      likely,
+      (line) => `${start} --variable ${line} --format keep`,
+    );
+  }
   if (entries.length === 0) throw usageError('no variable of the file looks like a secret', ONE_BY_ONE);
   if (options.ask) return importAll(context, proposal, application, envFile);
   const ready = entries.filter(({ isLeftOut }) => !isLeftOut);
@@ -49,6 +77,23 @@ export async function proposeFleetFile(
       ...(isDialog(context) ? ['To answer questions and import them now, add --ask.'] : []),
     ],
   };
+}
+
+function isImportable({ isLeftOut, isDatabaseOpen }: Entry): boolean {
+  return !isLeftOut || isDatabaseOpen === true;
+}
+
+/** Returns whether the lines that a shell can read contain each secret of the settings, and each kind of database. */
+function findsEverySecret(asEnvironment: Readings, settings: Readings): boolean {
+  const describe = (application: Application): string[] =>
+    propose(application)
+      .entries.filter(({ isLeftOut }) => !isLeftOut)
+      .map(
+        ({ secret }) => `${secret.database} ${secretOf(readFirstText(valuesOf(application.variables), secret).text)}`,
+      );
+  const found = describe({ name: 'app', usedBy: [], variables: asEnvironment });
+  const all = describe({ name: 'app', usedBy: [], variables: settings, isConfig: true });
+  return found.length > 0 && all.every((one) => found.includes(one));
 }
 
 const GENERIC = /^(?:app|application|appsettings|conf|configuration|custom|data|home|root|secrets?|settings|tmp)$/i;

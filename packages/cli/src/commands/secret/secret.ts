@@ -25,6 +25,7 @@ import { importIssued, issuer, issuerOption } from './secret-issuer.ts';
 import { list } from './secret-list.ts';
 import { owner } from './secret-owner.ts';
 import { policy } from './secret-policy.ts';
+import { type ReplaceOptions, removeMistakenImport } from './secret-replace.ts';
 import { dismiss, scan } from './secret-scan.ts';
 import { verifier } from './secret-verifier.ts';
 import { deleteSecret, destroy, disable, enable } from './secret-versions.ts';
@@ -34,7 +35,7 @@ interface CreateOptions extends Declaration {
   readonly usedBy?: readonly string[];
 }
 
-interface ImportOptions extends CreateOptions, ImportSource, Omit<Answers, 'literal'> {
+interface ImportOptions extends CreateOptions, ImportSource, ReplaceOptions, Omit<Answers, 'literal'> {
   readonly issuer?: string;
   readonly weak?: boolean;
   readonly ask?: boolean;
@@ -82,10 +83,12 @@ const importSecret = defineVerb<ImportOptions>({
   usage: 'import [name]',
   summary: 'Import a secret that the fleet already uses',
   details:
-    'Without a name, it finds all secrets of --env-file, and prints a fleet file for `rollcall apply`. With --ask, it asks what they are for, and imports them.',
+    'Without a name, it finds all secrets of --env-file, and prints a fleet file for `rollcall apply`. With --ask, it asks what they are for, and imports them. With a name, --ask asks for the line of --env-file, or without a file for the value.',
   examples: [
     'rollcall secret import --env-file /etc/gitea/app.ini --ask',
     'rollcall secret import --env-file app.env --issuer db-1 > fleet.yaml',
+    'rollcall secret import redis --env-file redis.conf --variable requirepass',
+    'rollcall secret import backup --ask --replace',
     'rollcall secret import master --file /root/fleet-secret',
     'rollcall secret import master --file - < /root/fleet-secret',
     'rollcall secret import master --file /root/fleet-secret --scheme hmac-sha256 \\',
@@ -97,9 +100,15 @@ const importSecret = defineVerb<ImportOptions>({
   ],
   options: [
     { flags: '--file <file>', description: 'file that contains only the value, or - for standard input' },
-    { flags: '--literal', description: 'accept one word that looks like NAME=value, a URL, JSON or quoted text' },
-    { flags: '--env-file <file>', description: 'environment file, or INI, TOML, YAML, JSON or PHP' },
-    { flags: '--variable <name>', description: 'variable to read from --env-file or --store; for an issuer also A,B' },
+    {
+      flags: '--literal',
+      description: 'accept a value that looks like NAME=value, a URL, JSON, quoted text or a hash',
+    },
+    { flags: '--env-file <file>', description: 'environment file, or any configuration file of a program' },
+    {
+      flags: '--variable <name>',
+      description: 'variable, key or line number in --env-file or --store; for an issuer also A,B',
+    },
     ...storeOptions,
     {
       flags: '--scheme <scheme>',
@@ -113,17 +122,24 @@ const importSecret = defineVerb<ImportOptions>({
     issuerOption,
     ...answerOptions,
     { flags: '--weak', description: 'allow a guessable shared token (under 22 characters)' },
-    { flags: '--ask', description: 'without a name: ask about each secret of --env-file, and import them' },
+    { flags: '--ask', description: 'ask about the secrets of --env-file; without a file, ask for the value' },
+    { flags: '--replace', description: 'correct an earlier import of this name, if nothing depends on it' },
+    yesOption,
   ],
   run: async (context, [name], options) => {
-    if (options.ask && (name !== undefined || !isDialog(context)))
-      throw usageError('--ask requires a terminal, and takes no name', 'Leave out --ask.');
+    if (options.ask && !isDialog(context)) throw usageError('--ask requires a terminal', 'Leave out --ask.');
+    if (options.ask && name !== undefined && options.issuer !== undefined)
+      throw usageError('--ask cannot be combined with both a name and --issuer', 'Leave out the name, or --ask.');
     if (name === undefined) return propose(context, options);
     if (options.issuer !== undefined) return importIssued(context, parseSecretName(name), options);
     if ((options.secretField ?? options.database) !== undefined)
       throw usageError('--secret-field and --database require --issuer');
     const body = { ...(await readImport(context, parseSecretName(name), options)), ...pickDeclaration(options) };
-    const secret = await sendSecret(context, { ...body, ...(await askForUse(context, body)) });
+    const declared = await askForUse(context, body);
+    await removeMistakenImport(context, body.name, Buffer.from(body.value ?? '', 'base64url').toString(), options);
+    const secret = await sendSecret(context, { ...body, ...declared }).catch((error: unknown) => {
+      throw withReplaceHint(error, body.name);
+    });
     const length = Buffer.byteLength(body.value ?? '', 'base64url');
     const size = `The value has ${countOf(length, name === 'master' ? 'byte' : 'character')}.`;
     return {
@@ -226,7 +242,7 @@ export const secretNoun: Noun = {
 
 async function propose(context: Context, options: ImportOptions): Promise<Result> {
   const { envFile, file, literal, variable, store, key, scheme, info, secretField, database, weak } = options;
-  const ofOneSecret = [file, literal, variable, store, key, scheme, info, secretField, database, weak];
+  const ofOneSecret = [file, literal, variable, store, key, scheme, info, secretField, database, weak, options.replace];
   if (envFile === undefined || [...ofOneSecret, ...Object.values(pickDeclaration(options))].some(Boolean))
     throw usageError(
       'the name of the secret is missing',
@@ -283,10 +299,15 @@ async function readImport(context: Context, name: string, options: ImportOptions
   return { name, value, ...noParticipants, ...(scheme === undefined ? {} : { scheme }) };
 }
 
+function withReplaceHint(error: unknown, name: string): unknown {
+  if (!isRollcallError(error, 'secret_exists') || name === 'master') return error;
+  const hint = `To correct a wrong import, add --replace. To give its users a new value, run \`rollcall rotation start ${name}\`.`;
+  return new RollcallError(error.code, { ...error.details, hint });
+}
+
 function withEncodingHint(error: unknown): unknown {
-  if (!isRollcallError(error, 'malformed_file')) return error;
-  const hint =
-    'A fixed value must also be one word of visible ASCII. Import it in base64, and let the program decode it.';
+  if (!isRollcallError(error, 'malformed_file') || String(error.details['reason']).includes('a space')) return error;
+  const hint = 'A fixed value must also be one line of ASCII text. Import it in base64, and let the program decode it.';
   return new RollcallError(error.code, { ...error.details, hint });
 }
 

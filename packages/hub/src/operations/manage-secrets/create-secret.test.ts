@@ -33,6 +33,17 @@ describe('a shared token', () => {
     expect(await runSelfCheck(hub, 'weak_secrets')).toMatchObject({ ok: false, isWarning: true });
   });
 
+  it('can contain spaces only if it is a key', async () => {
+    const body = {
+      name: 'wp',
+      value: encodeBase64url(utf8('x#K{ 9$v|Lq)7 +Zp;w<2@Rt^m8 ,Ye~4Bn!c6&Hs')),
+      usedBy: ['all'],
+    };
+    expect(await codeOf(createSecret(hub, body, operator))).toBe('malformed_token');
+    await createSecret(hub, { ...body, use: 'signs', lifetime: '1d' }, operator);
+    expect([hub.secrets.tokens().includes('wp'), [...hub.secrets.unreadable()]]).toEqual([true, []]);
+  });
+
   it('cannot have a value that another token has or had', async () => {
     const importAs = (name: string, text: string) =>
       codeOf(createSecret(hub, { name, value: encodeBase64url(utf8(text)), usedBy: ['all'] }, operator));

@@ -171,7 +171,9 @@ function readToken(hub: Basics, body: Omit<CreateSecretBody, 'name'>): NewValue 
   const bytes = decodeBase64url(value);
   const text = bytes === undefined ? undefined : decodeUtf8(bytes);
   if (text === undefined) throw new RollcallError('malformed_token');
-  createTokenVerifier({ current: { version: 1, value: text }, weak });
+  // No request carries a key. In a list of keys, a space could separate two of them.
+  const allowsSpaces = (body.use ?? 'sent') !== 'sent' && !body.list?.endsWith('space');
+  createTokenVerifier({ current: { version: 1, value: text }, weak, allowsSpaces });
   const trimmed = text.trim();
   return { value: utf8(trimmed), scheme: null, weak: weak && trimmed.length < limits.importedTokenMinCharacters };
 }

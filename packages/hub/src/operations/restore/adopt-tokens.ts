@@ -109,7 +109,7 @@ async function adopt(
     // Only an import can create a weak version, and a secret has no import after its first version.
     for (const { version, token } of body.accept) {
       const isStored = before.some((stored) => stored.version === version);
-      createTokenVerifier({ current: { version, value: token }, weak: isStored });
+      createTokenVerifier({ current: { version, value: token }, weak: isStored, allowsSpaces: isStored });
     }
     const highest = Math.max(...before.map(({ version }) => version));
     const { unreported } = await findRestoreGap(hub, tx, secret);
@@ -175,7 +175,7 @@ function readOffered({ vault, clock }: Basics, secret: string, { send, accept }:
     throw new RollcallError('malformed_request');
   }
   // Throws if the hub could not verify these tokens later.
-  createTokenVerifier({ current, ...(next === undefined ? {} : { next }), weak: true });
+  createTokenVerifier({ current, ...(next === undefined ? {} : { next }), weak: true, allowsSpaces: true });
   const fields = { secret, state: 'current', scheme: null, createdAtMs: clock.now() } as const;
   return accept.map(({ version, token }) => createVersion(vault, utf8(token.trim()), { ...fields, version }));
 }

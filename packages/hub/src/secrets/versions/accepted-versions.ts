@@ -145,7 +145,7 @@ function assertUsable({ secret, versions }: SecretRows, accepted: readonly numbe
   const [current, next] = accepted.map((version) => ({ version, value: textOf(secret.name, versions, version) }));
   if (current === undefined)
     throw new RollcallError('store_unreadable', { table: 'secret_versions', row: secret.name });
-  createTokenVerifier({ current, ...(next === undefined ? {} : { next }), weak: secret.weak });
+  createTokenVerifier({ current, ...(next === undefined ? {} : { next }), weak: secret.weak, allowsSpaces: true });
 }
 
 /** `version` must be accepted. */

@@ -1,15 +1,14 @@
-/** Reads INI files, and the TOML that looks like them. */
+/** Reads INI files. They have no standard, so a value that programs read in different ways is in doubt. */
 import type { EnvVariable } from '@rollcall/core/keys';
 import { doubt, type Setting, type Unreadable } from './setting.ts';
 
-export type Dialect = 'ini' | 'toml';
-
 const HEADING = /^\[\[?([^[\]]+)\]\]?\s*(?:[#;].*)?$/;
-const ASSIGNMENT = /^([\w"'][\w"'. -]*)=(.*)$/;
+/** Includes Python's `name: value` and PHP-FPM's `env[NAME] = value`. */
+const ASSIGNMENT = /^([\w"'][\w"'.[\] \t-]*)(?:=|:(?=\s))(.*)$/;
 const LONG_QUOTE = /^(?:"""|'''|`)/;
-const TOML_STRING = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
+const STRING = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 
-export function readSections(text: string, dialect: Dialect): Setting[] | Unreadable {
+export function readIni(text: string): Setting[] | Unreadable {
   const lines = text.split(/\r\n?|\n/);
   const settings: Setting[] = [];
   let section: string[] = [];
@@ -22,10 +21,9 @@ export function readSections(text: string, dialect: Dialect): Setting[] | Unread
     const [, key, rest = ''] = ASSIGNMENT.exec(written) ?? [];
     if (key === undefined) continue;
     const value = rest.trim();
-    const end = findLastLine(lines, at, value, dialect);
+    const end = findLastLine(lines, at, value);
     if (end === undefined) return { line, problem: 'a quote or bracket is never closed' };
-    const read = dialect === 'toml' ? readToml : readIni;
-    const reading = end > at ? doubt(line, 'the value has several lines') : read(value, line);
+    const reading = end > at ? doubt(line, 'the value has several lines') : readValue(value, line);
     settings.push({ path: [...section, key], reading });
     at = end;
   }
@@ -33,16 +31,17 @@ export function readSections(text: string, dialect: Dialect): Setting[] | Unread
 }
 
 /** The further lines of a value contain no settings. */
-function findLastLine(lines: readonly string[], at: number, value: string, dialect: Dialect): number | undefined {
+function findLastLine(lines: readonly string[], at: number, value: string): number | undefined {
   const quote = LONG_QUOTE.exec(value)?.[0];
   if (quote !== undefined) {
     if (value.includes(quote, quote.length)) return at;
     const end = lines.findIndex((line, index) => index > at && line.includes(quote));
     return end < 0 ? undefined : end;
   }
-  if (dialect === 'ini' && value !== '[') return isContinued(lines[at] ?? '', lines[at + 1] ?? '') ? at + 1 : at;
+  if (value !== '[') return isContinued(lines[at] ?? '', lines[at + 1] ?? '') ? at + 1 : at;
+  // TOML from a pipe looks like INI, and its lists may have several lines.
   for (let end = at, depth = 0; end < lines.length; end += 1) {
-    const bare = (end === at ? value : (lines[end] ?? '')).replaceAll(TOML_STRING, '').replace(/#.*/, '');
+    const bare = (end === at ? value : (lines[end] ?? '')).replaceAll(STRING, '').replace(/#.*/, '');
     depth += bare.split(/[[{]/).length - bare.split(/[\]}]/).length;
     if (depth <= 0) return end;
   }
@@ -55,21 +54,17 @@ function isContinued(line: string, next: string): boolean {
 }
 
 /** Gitea and Grafana take everything between backticks or triple quotes. Outside them, INI has no common rules. */
-function readIni(written: string, line: number): EnvVariable {
+function readValue(written: string, line: number): EnvVariable {
   const [, , exact] = /^("""|`)(.*)\1(?:\s+[#;].*)?$/.exec(written) ?? [];
   if (exact !== undefined) return { line, value: exact };
   const [, quote, value] = /^(["']?)((?:(?!\s[#;])[^"'`\\#;])*)\1(?:\s+[#;].*)?$/.exec(written) ?? [];
   if (value === undefined) return doubt(line, 'programs read its quotes, backslashes, # or ; in different ways');
   if (value.includes('%%')) return doubt(line, 'Python reads %% as %, and other programs do not');
-  if (quote === '') return { line, value: value.trim() };
-  return { line, value, note: 'the quotes are not imported, but Python’s configparser would keep them' };
-}
-
-function readToml(written: string, line: number): EnvVariable {
-  const [, value] =
-    /^("""[^"\\]*"""|'''[^']*'''|"(?:[^"\\]|\\["\\])*"|'[^']*'|[\w.:+-]+)\s*(?:#.*)?$/.exec(written) ?? [];
-  if (value === undefined) return doubt(line, 'it is a list or a table, or has escapes or stray quotes');
-  const quote = /^(?:"""|'''|"|'|)/.exec(value)?.[0] ?? '';
-  const inner = value.slice(quote.length, value.length - quote.length);
-  return { line, value: quote === '"' ? inner.replaceAll(/\\(.)/g, '$1') : inner };
+  const rest = written.slice(value.length + 2 * (quote ?? '').length);
+  if (quote === '' && /^\s+[#;]+[^\s#;]\S*$/.test(rest))
+    return doubt(line, 'some programs read the text after the space as a comment, and others as part of the value');
+  if (quote !== '')
+    return { line, value, note: 'the quotes are not imported, but Python’s configparser would keep them' };
+  const note = 'the comment is not imported, but Python’s configparser would keep it as part of the value';
+  return { line, value: value.trim(), ...(rest !== '' && { note }) };
 }
