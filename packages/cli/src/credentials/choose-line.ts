@@ -13,6 +13,7 @@ export interface Choice extends LineValue {
 }
 
 const LISTED_CHOICES = 20;
+const LISTED_COMMANDS = 3;
 
 export function toChoices(values: readonly LineValue[]): Choice[] {
   return [...Map.groupBy(values, ({ reading }) => reading.line)].flatMap(([line, inLine]) => {
@@ -64,9 +65,13 @@ export function chooseOneError(
   choices: readonly Choice[],
   commandWith: (selector: string) => string,
 ): Error {
-  const usable = choices.find(isUsable);
+  // A single example would be pasted, even if another line is the right one.
+  const commands = choices
+    .filter(isUsable)
+    .slice(0, LISTED_COMMANDS)
+    .map(({ selector }) => `\`${commandWith(selector)}\``);
   const listed = choices.slice(0, LISTED_CHOICES).map(describeChoice).join('; ');
-  const hint = usable ? `Choose the line, for example: \`${commandWith(usable.selector)}\`` : TYPE_IT;
+  const hint = commands.length > 0 ? `Choose the line: ${commands.join(' or ')}` : TYPE_IT;
   return usageError(listed === '' ? reason : `${reason}. Candidates: ${listed}`, hint);
 }
 

@@ -19,6 +19,7 @@ import { WHOLE_VALUE } from '@rollcall/platforms/secret-store';
 import { routes, shellWord } from '@rollcall/protocol';
 import { readSecretFile } from '../input/input-file.ts';
 import { readAsBefore } from '../legacy/earlier-import.ts';
+import { assertNotBinary } from '../proposal/token-text.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import { splitConnectionString } from './connection-string.ts';
@@ -26,7 +27,6 @@ import { type CommandWith, withAnswers } from './credential-questions.ts';
 import { type FileVariables, readConfigFile, readEnvFile, readFileVariables, valuesOf } from './file-variables.ts';
 import { assertOneSource, chooseEntry, type ImportSource, readEntries, readVariable } from './imported-value.ts';
 import type { OpenedCredential } from './opened-credential.ts';
-import { assertNotBinary } from './token-text.ts';
 
 export type CredentialSource = Omit<ImportSource, 'literal'> & Answers;
 

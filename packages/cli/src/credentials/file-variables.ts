@@ -6,12 +6,12 @@ import { decodeLossyText } from '@rollcall/core/text';
 import { printable } from '@rollcall/core/wording';
 import type { ConfigFormat } from '@rollcall/protocol/internal/app-config';
 import { readSecretFile } from '../input/input-file.ts';
+import { assertNotBinary } from '../proposal/token-text.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import { type Choice, toChoices } from './choose-line.ts';
 import { splitConnectionString } from './connection-string.ts';
 import { type LineValue, listLineValues, toSettingValue } from './line-values.ts';
-import { assertNotBinary } from './token-text.ts';
 
 export type Readings = ReadonlyMap<string, EnvVariable>;
 

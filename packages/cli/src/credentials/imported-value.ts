@@ -9,6 +9,7 @@ import { type Entries, WHOLE_VALUE } from '@rollcall/platforms/secret-store';
 import { parseStoreAddress, STORE_FORMS, shellWord } from '@rollcall/protocol';
 import { readSecretFile } from '../input/input-file.ts';
 import { isPasswordHash } from '../proposal/password-hashes.ts';
+import { assertNoOuterSpace, assertNotBinary, parseKeyText } from '../proposal/token-text.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import {
@@ -21,7 +22,6 @@ import {
   listLikely,
 } from './choose-line.ts';
 import { type FileVariables, readConfigFile, readEnvFile, readFileVariables } from './file-variables.ts';
-import { assertNoOuterSpace, assertNotBinary, parseKeyText } from './token-text.ts';
 
 export interface ImportSource {
   readonly file?: string;
@@ -264,7 +264,7 @@ function selectByLine(input: Omit<Input, 'orLiteral'>, name: string | undefined,
     : `the file has no variable ${PLAIN_NAME.test(name ?? '') ? name : 'of this name'}`;
   const reason = name === undefined ? `${input.flags.variable} is missing` : missing;
   const [names, likely] = [listNames(input.bytes, file), listLikely(file.choices)];
-  const hasNamedSecret = names.some((one) => SECRET_WORD.test(one) && file.named.get(one)?.value);
+  const hasNamedSecret = names.some((one) => rankOf(one, file.named.get(one)?.value ?? '') >= 0);
   if (hasNamedSecret && !isLine)
     throw usageError(`${reason}; the file has ${names.join(', ')}`, `Choose one: ${commandFor(input, file)}`);
   const listed = names.length === 0 || isLine ? reason : `${reason}; the file has ${names.join(', ')}`;

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { secret } from '../fixtures/answers.fixture.ts';
+import type { Answers } from '../fixtures/fake-operator.fixture.ts';
 import { type Given, transcript } from '../fixtures/transcript.fixture.ts';
 
 const [V, OTHER] = ['Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc', 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6'];
@@ -94,7 +95,7 @@ describe('--ask', () => {
 
   it('continues with the usual questions if the secret has no name yet', async () => {
     const planSetup = { changes: [], kept: [], mistakes: [], obstacles: [], needsValue: [], dependents: [] };
-    const answers = { exportSetup: { version: 1 }, planSetup, applySetup: { changes: [], kept: [] } } as const;
+    const answers: Answers = { exportSetup: { version: 1 }, planSetup, applySetup: { changes: [], kept: [] } };
     const result = await run('redis.conf', text, ['--ask'], { terminal: ['2', 'sent', 'y'], answers });
     expect(result).toMatchObject({ value: V, output: expect.stringContaining('redis-masterauth') });
   });

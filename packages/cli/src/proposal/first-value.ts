@@ -1,7 +1,7 @@
 /** Reads the first value of a secret from the `variables` that a fleet file names. */
 import { parseVariables, pickVariables, urlWithPassword, type Variables } from '@rollcall/core/internal/credentials';
 import type { DeclaredSecret } from '@rollcall/core/internal/fleet-file';
-import { assertNoOuterSpace, parseKeyText } from '../credentials/token-text.ts';
+import { assertNoOuterSpace, parseKeyText } from './token-text.ts';
 
 export interface FirstText {
   readonly text: string;

@@ -11,7 +11,11 @@ export function readProperties(text: string): Setting[] {
   let line = 1;
   for (const [whole, written = ''] of text.matchAll(LOGICAL_LINE)) {
     const [, key, value = ''] = PROPERTY.exec(written.replaceAll(/\\\n[ \t\f]*/g, '')) ?? [];
-    if (key !== undefined) settings.push({ path: [decode(key)], reading: readScalar(line, decode(value), false) });
+    const note = /^["']|\s#/.test(value) && {
+      note: 'Java keeps quotes and # as part of the value, so they are imported',
+    };
+    if (key !== undefined)
+      settings.push({ path: [decode(key)], reading: { ...readScalar(line, decode(value), false), ...note } });
     line += whole.split('\n').length - 1;
   }
   return settings;

@@ -59,7 +59,7 @@ export async function proposeFleetFile(
     throw chooseOneError(
       'no variable of the file looks like a secret',
       likely,
-      (line) => `${start} --variable ${line} --format keep`,
+      (line) => `${start} --variable ${line}`,
     );
   }
   if (entries.length === 0) throw usageError('no variable of the file looks like a secret', ONE_BY_ONE);
