@@ -31,6 +31,8 @@ export interface Proof {
 
 const POLL_MS = 200;
 const CHECK_MS = 15_000;
+/** How long the wrapper itself may take to start on a slow or busy host. */
+const WRAPPER_START_MS = 60_000;
 
 const REFUSAL =
   'The program refuses the token. Name the file that it reads, and where requests have the token, such as --header NAME.';
@@ -66,6 +68,14 @@ function timingsOf({ startTimeoutMs }: Proof): Timings {
   return { ...unitTimings(startTimeoutMs), ...stay, readyWithinMs: limitMs, startedWithinMs: limitMs };
 }
 
+/**
+ * Returns how long a wrapper may take to report that its program is up, once the unit counts as ready. A unit without a port
+ * is ready before its wrapper has started, and that wrapper then waits for the whole `--start-timeout`.
+ */
+export function findWrapperLimitMs(startTimeoutMs: number, hasPort: boolean): number {
+  return startTimeoutMs + (hasPort ? STAY_UP_MS : WRAPPER_START_MS);
+}
+
 /** Resolves to the observation with the unit's ports, whoever listens there, and with what its wrapper reports. */
 async function withWrapper(
   context: Context,
@@ -82,7 +92,7 @@ async function withWrapper(
   if (readyForMs !== undefined) await proof.guard?.checkStrangers();
   const addresses = (record ?? proof).ports.map((port) => `:${port}`);
   const listeners = await Promise.all(addresses.map((address) => context.io.machine.listenersAt(portOf(address))));
-  const isOverdue = (readyForMs ?? 0) > timingsOf(proof).readyWithinMs;
+  const isOverdue = (readyForMs ?? 0) > findWrapperLimitMs(proof.startTimeoutMs, addresses.length > 0);
   return {
     ...observation,
     // The unit's own limit for a start may be much longer than --start-timeout.
