@@ -133,8 +133,11 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 300_000 }, () => {
   });
 
   it('stops at once after its server, and turns a waiting caller away', async () => {
-    const took = await host.run(`begin=$(date +%s); systemctl stop held
-      curl -sm 60 192.0.2.1:8003 & sleep .02; systemctl stop rollcall-front-held; wait; echo $(($(date +%s) - begin))`);
+    const took = await host.run(`for _ in $(seq 40); do
+        for address in 192.0.2.1 '[2001:db8::1]'; do ${AS_STRANGER} curl -gso /dev/null -m 60 "$address:8003" & done
+        sleep .02
+      done &
+      sleep .3; begin=$(date +%s); systemctl stop held rollcall-front-held; echo $(($(date +%s) - begin))`);
     expect(Number(took)).toBeLessThan(10);
   });
 });

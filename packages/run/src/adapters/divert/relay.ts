@@ -81,6 +81,14 @@ export class Relay {
       if (textOf(target) === textOf(server)) socket.destroy(errorOf('front_path_broken'));
   }
 
+  /**
+   * Fails the waiting connections to a port at which nothing listens, with `ECONNREFUSED`. Linux cannot deliver its own refusal
+   * to `::1` from another IPv6 address of this host, so those connections would wait for minutes.
+   */
+  refuseWaiting(port: number): void {
+    for (const [socket, target] of this.#waiting) if (target.port === port) socket.destroy(errorOf('ECONNREFUSED'));
+  }
+
   #open<Kind extends Socket>(
     server: Endpoint,
     caller: Endpoint | undefined,

@@ -71,6 +71,7 @@ export class WatchedPath {
     if (!isInDoubt && performance.now() - this.#testedAtMs < TEST_EVERY_MS) return;
     this.#testedAtMs = performance.now();
     const before = await this.#readListeners();
+    if (before.length === 0) this.#relay.refuseWaiting(this.#port);
     await Promise.all([...new Set([...this.#planned, ...this.#called])].map((one) => this.#test(one, before)));
     this.isTested = true;
   }
