@@ -57,5 +57,7 @@ export const setIssuerBody = Type.Object({
   value: Type.Optional(secretIn(limits.importedTokenMaxCharacters)),
   usedBy: Type.Optional(Type.Array(participant(), { maxItems: limits.importedHosts })),
   weak: Type.Optional(Type.Boolean()),
+  /** With `value`: replaces the imported secret of this name in the same transaction. */
+  replace: Type.Optional(Type.Boolean()),
 });
 export type SetIssuerBody = Static<typeof setIssuerBody>;

@@ -170,6 +170,8 @@ export const createSecretBody = Type.Object({
     ]),
   ),
   weak: Type.Optional(Type.Boolean()),
+  /** Replaces the imported secret of this name in the same transaction. No host may still have it. */
+  replace: Type.Optional(Type.Boolean()),
   /** The environment variable that had the value. `rollcall run` sets it by default. */
   variable: Type.Optional(Type.String({ kind: 'word', maxLength: 64, pattern: '^[A-Za-z_][A-Za-z0-9_]*$' })),
   usedBy: Type.Optional(Type.Array(participant(), { maxItems: limits.importedHosts })),

@@ -13,7 +13,7 @@ import { namedSetupFix } from '../../output/setup-fix.ts';
 import { confirmChange, type YesOptions } from '../../questions/confirm-change.ts';
 import { type Context, defineVerb, type Result, type VerbOptions, yesOption } from '../../verb.ts';
 import { sendDeclaration } from './secret-declare.ts';
-import { type ReplaceOptions, removeMistakenImport } from './secret-replace.ts';
+import { importOrReplace, type ReplaceOptions } from './secret-replace.ts';
 
 export const issuerOption: VerbOptions = {
   flags: '--issuer <host>',
@@ -47,8 +47,10 @@ export async function importIssued(
   const body = { host: parseHostId(options.issuer), usedBy: usedBy.map(parseParticipant), weak };
   const opened = await openImportedCredential(context, name, options);
   const { value, row } = await importOrFallBack(context, opened, async (value) => {
-    await removeMistakenImport(context, name, value, options);
-    return { value, row: await context.hub().call(routes.setIssuer, { params: { name }, body: { ...body, value } }) };
+    const row = await importOrReplace(context, name, options, (fields) =>
+      context.hub().call(routes.setIssuer, { params: { name }, body: { ...body, value, ...fields } }),
+    );
+    return { value, row };
   });
   const secret = Object.keys(declared).length === 0 ? row : await sendDeclaration(context, name, declared);
   const needsSetup = systemOf(value) !== undefined && row.issuer?.kind === undefined;

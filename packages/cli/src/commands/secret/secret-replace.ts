@@ -1,57 +1,72 @@
-/** `rollcall secret import --replace`: removes a mistaken import, so that the command can import the right value. */
+/** `rollcall secret import --replace`: takes a mistaken import from its hosts, so that the hub can replace it. */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { nameDependent } from '@rollcall/core/internal/dependents';
 import { limits } from '@rollcall/core/limits';
-import { routes, type SecretRow } from '@rollcall/protocol';
+import { type ParticipantsBody, routes, type SecretRow } from '@rollcall/protocol';
 import { confirmChange, type YesOptions } from '../../questions/confirm-change.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context } from '../../verb.ts';
 
 export interface ReplaceOptions extends YesOptions {
   readonly replace?: boolean;
-  readonly weak?: boolean;
 }
+
+/** Sends the import to the hub, with these further fields. */
+type Send = (fields: { readonly replace?: true }) => Promise<SecretRow>;
 
 const RETRY_MS = 2_000;
 
 /**
- * With --replace, deletes the secret of this name if nothing has ever depended on it. Call it with the new `value`, just
- * before the import. If it throws, the secret and its hosts are as before.
+ * Imports a secret with `send`. With --replace, the hub exchanges it for the secret of this name in one transaction, if
+ * nothing depends on that secret. If the hub refuses, the secret keeps its value and its hosts.
  */
-export async function removeMistakenImport(
+export async function importOrReplace(
   context: Context,
   name: string,
-  value: string,
   options: ReplaceOptions,
-): Promise<void> {
-  if (!options.replace) return;
+  send: Send,
+): Promise<SecretRow> {
+  if (!options.replace) return send({});
   if (name === 'master') throw usageError('--replace applies only to shared tokens', 'Rotate the master key instead.');
-  if (value.length < limits.importedTokenMinCharacters && !options.weak) throw new RollcallError('weak_secret');
   const params = { name };
-  const secret = await context
+  const before = await context
     .hub()
     .call(routes.showSecret, { params })
     .catch((error: unknown) => {
       if (!isRollcallError(error, 'secret_unknown')) throw error;
     });
-  if (secret === undefined) return;
-  assertUnused(secret);
-  await confirmChange(
-    context,
-    { deleteSecret: name },
-    options,
-    `Delete the present value of ${name}, and import this one?`,
-  );
+  if (before === undefined) return send({});
+  assertUnused(before);
+  const question = `Delete the present value of ${name}, and import this one?`;
+  await confirmChange(context, { deleteSecret: name }, options, question);
 
   // The operator may have taken long to answer.
-  assertUnused(await context.hub().call(routes.showSecret, { params }));
-  const { usedBy = [] } = secret;
-  using _held = context.io.machine.holdInterrupts();
-  if (usedBy.length > 0) await context.hub().call(routes.changeParticipants, { params, body: { remove: usedBy } });
+  const secret = await context.hub().call(routes.showSecret, { params });
+  assertUnused(secret);
   try {
-    await deleteWhenDropped(context, name);
+    return await send({ replace: true });
   } catch (error) {
-    if (usedBy.length > 0) await context.hub().call(routes.changeParticipants, { params, body: { add: usedBy } });
+    // A hub of 0.6 ignores the field, and so gives no reason.
+    if (isRollcallError(error, 'secret_exists') && error.details['reason'] === undefined)
+      throw new RollcallError(error.code, { ...error.details, hint: 'Upgrade the hub to use --replace.' });
+    // The hub checks this last, so it accepts the new value and its options.
+    if (!isRollcallError(error, 'secret_received')) throw error;
+  }
+  return unassignAndReplace(context, secret, send);
+}
+
+async function unassignAndReplace(context: Context, { name, usedBy = [] }: SecretRow, send: Send): Promise<SecretRow> {
+  const change = async (body: ParticipantsBody): Promise<void> => {
+    if (usedBy.length > 0) await context.hub().call(routes.changeParticipants, { params: { name }, body });
+  };
+  using _held = context.io.machine.holdInterrupts();
+  await change({ remove: usedBy });
+  try {
+    return await replaceWhenDropped(context, name, usedBy, send);
+  } catch (error) {
+    // The hub may have committed the new value, which the former hosts must not receive.
+    if (isRollcallError(error, 'hub_unreachable')) throw error;
+    await change({ add: usedBy });
     if (!isRollcallError(error, 'secret_received')) throw error;
     const hint =
       'These hosts did not confirm that they dropped the value, so nothing was replaced. Repeat the command when their agents run.';
@@ -82,17 +97,24 @@ function findUse({
 }
 
 /** The hub refuses until each host has confirmed with a heartbeat that it has dropped the secret. */
-async function deleteWhenDropped(context: Context, name: string): Promise<void> {
+async function replaceWhenDropped(
+  context: Context,
+  name: string,
+  usedBy: readonly string[],
+  send: Send,
+): Promise<SecretRow> {
   const { clock } = context.io;
   const endMs = clock.monotonic() + 2 * limits.heartbeatMaxMs;
   for (let attempt = 1; ; attempt += 1) {
     try {
-      await context.hub().call(routes.deleteSecret, { params: { name } });
-      return;
+      return await send({ replace: true });
     } catch (error) {
       if (!isRollcallError(error, 'secret_received') || clock.monotonic() > endMs) throw error;
     }
-    if (attempt === 1) context.progress('Waiting until the hosts have dropped the present value.');
+    if (attempt === 1)
+      context.progress(
+        `Waiting until the hosts have dropped the present value. If this command is interrupted, repeat it, or undo it with \`rollcall secret assign ${name} ${usedBy.join(' ')}\`.`,
+      );
     await clock.sleep(RETRY_MS);
   }
 }

@@ -25,7 +25,7 @@ import { importIssued, issuer, issuerOption } from './secret-issuer.ts';
 import { list } from './secret-list.ts';
 import { owner } from './secret-owner.ts';
 import { policy } from './secret-policy.ts';
-import { type ReplaceOptions, removeMistakenImport } from './secret-replace.ts';
+import { importOrReplace, type ReplaceOptions } from './secret-replace.ts';
 import { dismiss, scan } from './secret-scan.ts';
 import { verifier } from './secret-verifier.ts';
 import { deleteSecret, destroy, disable, enable } from './secret-versions.ts';
@@ -136,9 +136,10 @@ const importSecret = defineVerb<ImportOptions>({
       throw usageError('--secret-field and --database require --issuer');
     const body = { ...(await readImport(context, parseSecretName(name), options)), ...pickDeclaration(options) };
     const declared = await askForUse(context, body);
-    await removeMistakenImport(context, body.name, Buffer.from(body.value ?? '', 'base64url').toString(), options);
-    const secret = await sendSecret(context, { ...body, ...declared }).catch((error: unknown) => {
-      throw withReplaceHint(error, body.name);
+    const secret = await importOrReplace(context, body.name, options, (fields) =>
+      sendSecret(context, { ...body, ...declared, ...fields }),
+    ).catch((error: unknown) => {
+      throw options.replace ? error : withReplaceHint(error, body.name);
     });
     const length = Buffer.byteLength(body.value ?? '', 'base64url');
     const size = `The value has ${countOf(length, name === 'master' ? 'byte' : 'character')}.`;

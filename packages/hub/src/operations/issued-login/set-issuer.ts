@@ -27,7 +27,7 @@ export async function setIssuer(
   body: SetIssuerBody,
   actor: Actor,
 ): Promise<SecretRow> {
-  const { host, value, usedBy = ['all'], weak = false } = body;
+  const { host, value, usedBy = ['all'], weak = false, replace = false } = body;
   if (!versionRulesOf(name).isShared) throw new RollcallError('issuer_not_possible');
   await catchUp(hub);
   let canceled: string | undefined;
@@ -37,7 +37,7 @@ export async function setIssuer(
     canceled = await assignIssuer(hub, tx, name, host, actor);
   };
   if (value === undefined) await commitChange(hub, write);
-  else await createSecret(hub, { name, value: encodeBase64url(utf8(value)), usedBy, weak }, actor, write);
+  else await createSecret(hub, { name, value: encodeBase64url(utf8(value)), usedBy, weak, replace }, actor, write);
   hub.wakeups.wake(host);
   return { ...(await showSecret(hub, hub.db, name)), ...(canceled !== undefined && { canceled }) };
 }

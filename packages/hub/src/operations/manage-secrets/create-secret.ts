@@ -38,6 +38,7 @@ import {
 } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { declareNewSecret } from './declare-secret.ts';
+import { replaceImport } from './replace-import.ts';
 import { showSecret } from './show-secret.ts';
 
 export async function createSecret(
@@ -47,12 +48,13 @@ export async function createSecret(
   alsoWrite?: (tx: Tx) => Promise<void>,
 ): Promise<SecretRow> {
   const name = parseNewSecretName(body.name);
-  await commitChange(hub, async (tx) => {
+  const store = async (tx: Tx): Promise<void> => {
     if ((await findSecret(tx, hub.vault, name)) !== undefined)
       throw new RollcallError('secret_exists', { secret: name });
     await storeSecret(hub, tx, name, body, actor);
     await alsoWrite?.(tx);
-  });
+  };
+  await (body.replace ? replaceImport(hub, name, actor, store) : commitChange(hub, store));
   hub.nudgeRotation();
   return showSecret(hub, hub.db, name);
 }
