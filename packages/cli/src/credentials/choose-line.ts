@@ -47,9 +47,9 @@ export function isUsable({ reading: { value } }: Choice): boolean {
 }
 
 /** Returns the name of an environment variable for the value, if its key is safe to show. */
-export function variableOf({ key }: LineValue): string | undefined {
+export function variableOf({ key, isKeyPrivate }: LineValue): string | undefined {
   const name = toVariable(key);
-  return isSecretKey(key) && isPlainName(name) ? name : undefined;
+  return isSecretKey(key) && !isKeyPrivate && isPlainName(name) ? name : undefined;
 }
 
 export function describeChoice(choice: Choice): string {

@@ -60,7 +60,7 @@ export async function readImportedValue(context: Context, secret: string, source
   };
   if (file === undefined) {
     const variables = await readFileVariables(path, input.bytes);
-    const isOpen = source.ask && source.variable === undefined;
+    const isOpen = source.ask && source.variable === undefined && variables.choices.length > 0;
     const selector = isOpen ? (await askForLine(context, variables.choices)).selector : source.variable;
     return toValue(context, secret, readVariable(input, selector, variables), source);
   }

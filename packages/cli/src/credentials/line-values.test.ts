@@ -85,6 +85,44 @@ it.each([
   expect((await run(path, text, ['it', '--variable', '1', ...flags])).value).toBe(value);
 });
 
+it.each([
+  ['a.py', `PASSWORD = "abc" "${V}"`, '1:2'],
+  ['a.py', `PASSWORD = prefix + "${V}"`, '1:2'],
+  ['a.py', `PASSWORD = f"{host}${V}"`, '1:2'],
+  ['a.py', `PASSWORD = ("abc"\n  "${V}")`, '2'],
+  ['a.xml', `<password>${V}&rest;</password>`, '1'],
+  ['a.conf', `<password><![CDATA[${V}]]></password>`, '1'],
+  ['a.env', `DATABASE_URL=postgres://app:${V}@db/app\n`, 'PASSWORD'],
+])('imports no wrong value from %s with %j', async (path, text, selector) => {
+  expect(await run(path, text, ['it', '--variable', selector])).toMatchObject({ exit: 2, value: undefined });
+});
+
+it.each([`bot:horse_secret:${V}\n`, `user bot horse_secret ${V}\n`])(
+  'shows no password as a key in %j',
+  async (text) => {
+    const { output } = await run('users', text, ['it']);
+    expect(output).toContain('********');
+    expect(output).not.toContain('horse');
+  },
+);
+
+it.each([
+  ['a.conf', `requirepass ${V}\n${'<!--\n/*\n'.repeat(20_000)}${' '.repeat(400_000)}x`, '1'],
+  ['a.php', `<?php $token = '${V}';\n$a = 'x';\n${'$a = trim($a);\n'.repeat(60)}`, 'TOKEN'],
+  ['a.properties', `a=b\r\ntoken : ${V.slice(0, 9)}\\\r\n  ${V.slice(9)}\r\n`, 'TOKEN'],
+])('reads an awkward %s in time', async (path, text, selector) => {
+  expect((await run(path, text, ['it', '--variable', selector])).value).toBe(V);
+});
+
+it('keeps the name that 0.6 proposed for a secret of an INI file, and adds the secrets that it missed', async () => {
+  const files = { 'blog.ini': { text: `[api]\nAPI_TOKEN=${V}\n[mail]\ntoken: ${OTHER}\n` } };
+  const { stdout } = await transcript(['secret', 'import', '--env-file', 'blog.ini', '--json'], { files });
+  expect(JSON.parse(stdout).secrets).toEqual({
+    'blog-ini-api-token': expect.objectContaining({ variables: ['API_TOKEN'] }),
+    'blog-mail-token': expect.objectContaining({ variables: ['MAIL_TOKEN'] }),
+  });
+});
+
 describe('--ask', () => {
   const text = `requirepass ${OTHER}\nmasterauth ${V}\n`;
 

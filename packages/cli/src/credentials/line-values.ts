@@ -10,6 +10,8 @@ import { isPasswordHash } from '../proposal/password-hashes.ts';
 export interface LineValue {
   /** The word before the value, or the name of its setting. It may be another secret, unless `isSecretKey`. */
   readonly key: string;
+  /** The key may be a secret that merely contains a word such as `secret`. */
+  readonly isKeyPrivate?: boolean;
   readonly reading: EnvVariable;
   /** Its key, its position or its form suggests a secret. */
   readonly isLikely: boolean;
@@ -34,19 +36,23 @@ interface Found {
 interface Word {
   readonly text: string;
   readonly quote: string;
+  /** The last characters before it. */
+  readonly before: string;
   /** The rest of the line. */
   readonly after: string;
 }
 
 const LONGEST_LINE = 8_192;
-const BLOCK_COMMENT = /<!--[\s\S]*?-->|(?<=^[ \t]*|[;{}][ \t]+)\/\*[\s\S]*?\*\//gm;
+const MOST_FIELDS = 16;
+/** Also matches an opening that is never closed, so that the search does not start again at each later one. */
+const BLOCK_COMMENTS = [/<!--[\s\S]*?(?:(-->)|$)/g, /\/\*(?<=(?:^|\n|[;{}][ \t])[ \t]*..)[\s\S]*?(?:(\*\/)|$)/g];
 const XML_COMMENT = /<!--[\s\S]*?(?:-->|$)/g;
 const LONG_STRING = /"""[\s\S]*?"""|'''[\s\S]*?'''/g;
 const COMMENT = /^(?:#|;|\/\/)/;
 const WORD = /"((?:[^"\\]|\\.)*)"|'([^']*)'|[^\s"']+/g;
 /** `USER:PASSWORD`, or several fields with colons between them. */
 const RECORD = /^[\w.@*/-]+:(?![\s"']|\/\/)./;
-const ELEMENT = /<([\w.:-]+)(?:\s[^<>]*)?>\s*([^<>]*[^<>\s])\s*<\/\1>/g;
+const ELEMENT = /<([\w.:-]+)(?:\s[^<>]*)?>([^<>]*)<\/\1>/g;
 const ASSIGNED = /^([\w.-]+)=(?!=*$)(.+)$/;
 const SEPARATOR = /^[\])]?(?:=>?|:|:=)$/;
 /** Keys that `rankOf` does not know: of Redis, LDAP clients, SNMP, chrony and HTTP. */
@@ -63,17 +69,39 @@ export function listLineValues(path: string, text: string): LineValue[] {
     isXml: path.endsWith('.xml') || /^\s*<(?:\?xml|configuration\b)/.test(text),
     hasBraces: /\{\s*$|\s\{\s/m.test(text),
   };
-  const hidden = syntax.isXml ? XML_COMMENT : syntax.isPython ? LONG_STRING : BLOCK_COMMENT;
-  const lines = text.replaceAll(hidden, (part) => part.replaceAll(/[^\n]+/g, ' ')).split('\n');
+  const lines = blankOutComments(text, syntax).split('\n');
   return lines.flatMap((written, at) => {
     const line = written.trim();
     if (line.length > LONGEST_LINE || COMMENT.test(line)) return [];
-    // Python joins a string with one that begins the next line.
-    const isContinued = syntax.isPython && /["']$/.test(line) && /^\s*["'+%.]/.test(lines[at + 1] ?? '');
+    const isJoined = syntax.isPython && (joinsStrings(lines[at - 1], line) || joinsStrings(line, lines[at + 1]));
     return findInLine(line, syntax)
       .filter((found) => found.text !== '')
-      .map((found) => toValue(isContinued ? { ...found, problem: COMPUTED } : found, at + 1, syntax));
+      .map((found) => ({
+        ...toValue(isJoined ? { ...found, problem: COMPUTED } : found, at + 1, syntax),
+        isKeyPrivate: isSecretKey(found.key) && !standsAsKey(found.key, line),
+      }));
   });
+}
+
+/** Replaces block comments and Python's long strings with spaces, and keeps their line breaks. */
+function blankOutComments(text: string, { isXml, isPython }: Syntax): string {
+  const blank = (part: string): string => part.replaceAll(/[^\n]+/g, ' ');
+  if (isXml || isPython) return text.replaceAll(isXml ? XML_COMMENT : LONG_STRING, blank);
+  return BLOCK_COMMENTS.reduce((rest, form) => rest.replaceAll(form, (part, end) => (end ? blank(part) : part)), text);
+}
+
+/** Returns whether Python continues a string of the first line in the second. */
+function joinsStrings(first = '', second = ''): boolean {
+  const end = first.trimEnd().slice(-8);
+  return /["']\s*[+\\]$/.test(end) || (/["']$/.test(end) && /^\s*(?:[+%.]|[rbfu]{0,2}["'])/i.test(second));
+}
+
+/** Returns whether the word is certainly a key, and not a password such as `top-secret` before another word. */
+function standsAsKey(key: string, line: string): boolean {
+  if (OTHER_KEY.test(key) || /^(?:-.*|pass(?:wd|word)?|secret|token|key)$/i.test(key) || line.startsWith(key))
+    return true;
+  const asKey = RECORD.test(line) ? [] : [`<${key}`, `${key}=`, `${key} =`, `${key}: `, `key="${key}"`];
+  return asKey.some((form) => line.includes(form));
 }
 
 /** Returns the value of a setting that the parser of a known format has read. */
@@ -98,7 +126,7 @@ const UNCLEAR_END = 'programs disagree about where it ends';
 
 function findInLine(line: string, syntax: Syntax): Found[] {
   if (RECORD.test(line) && !syntax.isPython && !syntax.isXml && !syntax.hasBraces) return findInRecord(line);
-  const elements = [...line.matchAll(ELEMENT)].map(([, key = '', text = '']) => ({ key, text }));
+  const elements = [...line.matchAll(ELEMENT)].map(([, key = '', text = '']) => ({ key, text: text.trim() }));
   const rest = line.replaceAll(ELEMENT, (element) => element.slice(0, element.indexOf('>') + 1));
   return [...findInWords(rest, syntax, false), ...elements];
 }
@@ -108,7 +136,7 @@ function findInRecord(line: string): Found[] {
   const fields = line.split(':');
   const hash = fields.slice(1).find(isPasswordHash);
   if (hash !== undefined) return [{ key: fields[0] ?? '', text: hash, isLikely: true }];
-  return fields.slice(1).map((_field, at) => {
+  return fields.slice(1, MOST_FIELDS).map((_field, at) => {
     const text = fields.slice(at + 1).join(':');
     const problem = /\s/.test(text) ? UNCLEAR_END : undefined;
     return { key: fields[at] ?? '', text, isLikely: true, problem };
@@ -122,7 +150,8 @@ function findInWords(line: string, syntax: Syntax, isQuoted: boolean): Found[] {
   for (const match of line.matchAll(WORD)) {
     const [whole, double, single] = match;
     const quote = (double ?? single) === undefined ? '' : whole.charAt(0);
-    const word = { text: double ?? single ?? whole, quote, after: line.slice(match.index + whole.length) };
+    const before = line.slice(Math.max(0, match.index - 40), match.index);
+    const word = { text: double ?? single ?? whole, quote, before, after: line.slice(match.index + whole.length) };
     const isFirst = match.index === 0;
     if (quote === '' && /^(?:#|\/\/)/.test(whole) && !isQuoted && !syntax.isXml) break;
     if (quote === '' && SEPARATOR.test(whole)) {
@@ -148,7 +177,7 @@ function isQuotedName(key: string, { text, quote, after }: Word): boolean {
 
 /** Returns the key that this word gives to the next one, or the empty string. */
 function keyAfter({ text, quote }: Word, isName: boolean): string {
-  const name = /([\w.-]+)(?:=>?|:)?$/.exec(text)?.[1] ?? '';
+  const name = /(?<![\w.-])([\w.-]+)(?:=>?|:)?$/.exec(text)?.[1] ?? '';
   const isBareName = quote === '' && !ASSIGNED.test(text) && (name === text || /[=:>]$/.test(text));
   return isName || isBareName ? name : '';
 }
@@ -157,10 +186,11 @@ function keyAfter({ text, quote }: Word, isName: boolean): string {
 function findInWord(key: string, word: Word, syntax: Syntax, isFirst: boolean, takesLine: boolean): Found[] {
   const { text, quote, after } = word;
   const password = urlWithPassword(text)?.login.password;
-  if (password !== undefined) return [{ key: 'password', text: password }];
+  if (password !== undefined) return [{ key: '', text: password, isLikely: true }];
   if (quote !== '' && /\s/.test(text)) return findInWords(text, syntax, true);
+  // A value without a key in the file gets none here, so that --variable PASSWORD never selects it by accident.
   const part = (name: string, inner: string | undefined): Found[] | undefined =>
-    inner === undefined ? undefined : [readWord(name, { ...word, text: inner }, syntax, false)];
+    inner === undefined ? undefined : [{ ...readWord(name, { ...word, text: inner }, syntax, false), isLikely: true }];
   const query = [...text.matchAll(/[?&]([\w.-]+)=([^&#]+)/g)].filter(([, name = '']) => isSecretKey(name));
   if (query.length > 0 && text.includes('://'))
     return query.map(([, name = '', inner = '']) => ({
@@ -170,10 +200,10 @@ function findInWord(key: string, word: Word, syntax: Syntax, isFirst: boolean, t
     }));
   const [, name, assigned] = ASSIGNED.exec(text) ?? [];
   const parts =
-    (/^(?:-u|--user)$/.test(key) ? part('password', /^[^:]*:(.+)/.exec(text)?.[1]) : undefined) ??
-    (/^(?:-h|--host|MPD_HOST)$/.test(key) ? part('password', /^(.+)@/.exec(text)?.[1]) : undefined) ??
+    (/^(?:-u|--user)$/.test(key) ? part('', /^[^:]*:(.+)/.exec(text)?.[1]) : undefined) ??
+    (/^(?:-h|--host|MPD_HOST)$/.test(key) ? part('', /^(.+)@/.exec(text)?.[1]) : undefined) ??
     // The option of mysql, the ACL of Redis, and a header without a space.
-    part('password', /^(?:-p|>)(?![>/&-])(.{9,})/.exec(text)?.[1]) ??
+    part('', /^(?:-p|>)(?![>/&-])(.{9,})/.exec(text)?.[1]) ??
     (isSecretKey(text.split(':', 1)[0] ?? '') ? part(text.split(':', 1)[0] ?? '', /:(.+)/.exec(text)?.[1]) : undefined);
   if (parts !== undefined) return parts;
   if (name !== undefined && assigned !== undefined) {
@@ -188,11 +218,13 @@ function findInWord(key: string, word: Word, syntax: Syntax, isFirst: boolean, t
 }
 
 /** `takesLine`: its key begins the line, so the program may read all the rest of the line as the value. */
-function readWord(key: string, { text, quote, after }: Word, syntax: Syntax, takesLine: boolean): Found {
+function readWord(key: string, { text, quote, before, after }: Word, syntax: Syntax, takesLine: boolean): Found {
   const doubted = (problem: string): Found => ({ key, text, problem });
   if (quote !== '') {
     if (!/^(?:$|[\s,;)}\]>/])/.test(after) || /^\s*(?:[+%.]\s|if\s)/.test(after)) return doubted(COMPUTED);
     if (syntax.isPython && /^\s*[^\s,)}\]#]/.test(after)) return doubted(COMPUTED);
+    // The second part of a concatenation, and a formatted string.
+    if (syntax.isPython && /(?:["'+%]\s*|\b(?:fr?|rf))$/i.test(before)) return doubted(COMPUTED);
     if (quote === '"' && /\$[A-Za-z_(]|`/.test(text) && !syntax.isPython && !syntax.isXml)
       return doubted('the program may replace a variable in it');
     // MPD has the permissions of a password after it.
@@ -208,12 +240,17 @@ function readWord(key: string, { text, quote, after }: Word, syntax: Syntax, tak
 
 function toValue({ key, text, isLikely = false, problem }: Found, line: number, { isXml }: Syntax): LineValue {
   const value = isXml ? decodeEntities(text) : text;
-  const reason = isPasswordHash(text) ? undefined : (problem ?? findProblem(value, isXml));
+  const reason = isPasswordHash(text) ? undefined : (problem ?? findMarkup(text, isXml) ?? findProblem(value, isXml));
   return {
     key,
     reading: reason === undefined ? { line, value } : { line, value: null, problem: reason },
     isLikely: looksSecret(key, value, isLikely),
   };
+}
+
+function findMarkup(written: string, isXml: boolean): string | undefined {
+  if (written.includes('<![CDATA[')) return 'it is in a CDATA section';
+  return isXml && written.replaceAll(ENTITY, '').includes('&') ? 'it has an entity that the file defines' : undefined;
 }
 
 function findProblem(value: string, isXml: boolean): string | undefined {

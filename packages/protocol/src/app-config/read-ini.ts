@@ -35,8 +35,8 @@ function findLastLine(lines: readonly string[], at: number, value: string): numb
   const quote = LONG_QUOTE.exec(value)?.[0];
   if (quote !== undefined) {
     if (value.includes(quote, quote.length)) return at;
-    const end = lines.findIndex((line, index) => index > at && line.includes(quote));
-    return end < 0 ? undefined : end;
+    for (let end = at + 1; end < lines.length; end += 1) if (lines[end]?.includes(quote)) return end;
+    return undefined;
   }
   if (value !== '[') return isContinued(lines[at] ?? '', lines[at + 1] ?? '') ? at + 1 : at;
   // TOML from a pipe looks like INI, and its lists may have several lines.

@@ -110,7 +110,10 @@ function toSettings(assignments: readonly Assignment[]): Setting[] {
       for (let length = 1; length <= path.length; length += 1) seen.add(path.slice(0, length).join('/'));
     } else if (seen.has(id) && !assignment.isUpdate && value.kind !== 'array') {
       // This replaces the setting, or the whole array that contains it.
-      const replaced = settings.filter((one) => path.every((part, at) => one.path[at] === part));
+      // Doubts are left out, because each further replacement would double them.
+      const replaced = settings.filter(
+        (one) => one.reading.value !== null && path.every((part, at) => one.path[at] === part),
+      );
       settings.push(...replaced.map((one) => ({ ...one, reading: doubt(line, 'the program computes it') })));
     } else if (mayMatter && !PLACEHOLDERS.includes(value.kind)) {
       settings.push({ path, reading: doubt(line, 'the program computes it') });

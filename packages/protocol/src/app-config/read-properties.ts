@@ -9,7 +9,7 @@ const CONTROLS: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', 
 export function readProperties(text: string): Setting[] {
   const settings: Setting[] = [];
   let line = 1;
-  for (const [whole, written = ''] of text.matchAll(LOGICAL_LINE)) {
+  for (const [whole, written = ''] of text.replaceAll(/\r\n?/g, '\n').matchAll(LOGICAL_LINE)) {
     const [, key, value = ''] = PROPERTY.exec(written.replaceAll(/\\\n[ \t\f]*/g, '')) ?? [];
     const note = /^["']|\s#/.test(value) && {
       note: 'Java keeps quotes and # as part of the value, so they are imported',

@@ -1,6 +1,6 @@
 /** Reads TOML. */
 import { parse, TomlError } from 'smol-toml';
-import { doubt, type Setting, type Unreadable } from './setting.ts';
+import { doubt, type Setting, TOO_DEEP, type Unreadable } from './setting.ts';
 
 export function readToml(text: string): Setting[] | Unreadable {
   const findLine = createLineFinder(text);
@@ -16,6 +16,7 @@ export function readToml(text: string): Setting[] | Unreadable {
   try {
     return visit(parse(text, { integersAsBigInt: true }), []);
   } catch (error) {
+    if (error instanceof RangeError) return TOO_DEEP;
     if (!(error instanceof TomlError)) throw error;
     // The parser's own message quotes the line.
     return { line: error.line, problem: 'invalid TOML' };

@@ -1,16 +1,15 @@
 /** `rollcall secret import --env-file` without a name: proposes a fleet file, which needs no hub. With --ask, it imports. */
 import { resolve } from 'node:path';
-import { secretOf } from '@rollcall/core/issuers';
 import { parseHostId, parseParticipant } from '@rollcall/core/keys';
 import { isStandardInput } from '@rollcall/core/text';
 import { countOf } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import { askForLine, chooseOneError, isUsable, listLikely, variableOf } from '../../credentials/choose-line.ts';
 import type { IssuedImport } from '../../credentials/credential-file.ts';
-import { type Readings, readConfigFile, readFileVariables, valuesOf } from '../../credentials/file-variables.ts';
+import { readConfigFile, readFileVariables } from '../../credentials/file-variables.ts';
+import { proposeWithEarlierNames } from '../../legacy/earlier-proposal.ts';
 import { formatProposal } from '../../output/proposal.ts';
-import { readFirstText } from '../../proposal/first-value.ts';
-import { type Application, type Entry, propose } from '../../proposal/propose.ts';
+import { type Entry, propose } from '../../proposal/propose.ts';
 import { isDialog } from '../../questions/ask.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context, Result } from '../../verb.ts';
@@ -30,11 +29,10 @@ export async function proposeFleetFile(
   const { listed, asEnvironment, ...file } = await readFileVariables(envFile, await readConfigFile(context, envFile));
   if (Math.max(listed.size, asEnvironment.size) > MOST_VARIABLES)
     throw usageError(`the file has over ${MOST_VARIABLES} variables`, ONE_BY_ONE);
-  // A script relies on the names that earlier releases have proposed for lines such as `A=b` below a section.
-  const isKnown = !options.ask && file.isConfig && findsEverySecret(asEnvironment, listed);
-  const [variables, isConfig] = isKnown ? [asEnvironment, false] : [listed, file.isConfig];
-  const application = { name: nameApplication(envFile, isConfig), variables, usedBy, issuer, isConfig };
-  const proposal = propose(application);
+  const { isConfig } = file;
+  const application = { name: nameApplication(envFile, isConfig), variables: listed, usedBy, issuer, isConfig };
+  const asBefore = { name: nameApplication(envFile, false), variables: asEnvironment, usedBy, issuer };
+  const proposal = isConfig && !options.ask ? proposeWithEarlierNames(application, asBefore) : propose(application);
   const { entries } = proposal;
   const likely = listLikely(file.choices);
   // A file in a format of its own may have some lines that look like variables.
@@ -81,19 +79,6 @@ export async function proposeFleetFile(
 
 function isImportable({ isLeftOut, isDatabaseOpen }: Entry): boolean {
   return !isLeftOut || isDatabaseOpen === true;
-}
-
-/** Returns whether the lines that a shell can read contain each secret of the settings, and each kind of database. */
-function findsEverySecret(asEnvironment: Readings, settings: Readings): boolean {
-  const describe = (application: Application): string[] =>
-    propose(application)
-      .entries.filter(({ isLeftOut }) => !isLeftOut)
-      .map(
-        ({ secret }) => `${secret.database} ${secretOf(readFirstText(valuesOf(application.variables), secret).text)}`,
-      );
-  const found = describe({ name: 'app', usedBy: [], variables: asEnvironment });
-  const all = describe({ name: 'app', usedBy: [], variables: settings, isConfig: true });
-  return found.length > 0 && all.every((one) => found.includes(one));
 }
 
 const GENERIC = /^(?:app|application|appsettings|conf|configuration|custom|data|home|root|secrets?|settings|tmp)$/i;
