@@ -3,7 +3,7 @@ name: Release packages
 
 on:
   push:
-    tags: ['v*']
+    tags: ["v*"]
   workflow_dispatch:
 
 permissions:
