@@ -37,6 +37,6 @@ it.each([
   [ROLLCALL, {}],
 ])('adds SELinux to the failed start of a unit only if Rollcall lacks its domain: %s', async (context, added) => {
   const daemon = await findDaemon(hostWith('0 0', context), 'agent', { dir: '/state', flags: [], isStandard: true });
-  const { code, details } = await daemon.start().catch((error) => error);
+  const { code, details } = (await daemon.start().catch((error: unknown) => error)) as RollcallError;
   expect({ code, details }).toEqual({ code: 'start_failed', details: { log: 'journalctl', ...added } });
 });
