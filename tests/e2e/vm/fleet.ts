@@ -77,7 +77,7 @@ export class Fleet {
 
   /** Joins the guest as the tutorial does, and gives nginx a front that checks the token. */
   async joinAndConnect(): Promise<void> {
-    await this.guest.run(`echo 'scan_paths: [/etc/nginx]' >> /etc/rollcall/agent.yaml
+    await this.guest.run(`mkdir -p /etc/app; echo 'scan_paths: [/etc/nginx, /etc/app]' >> /etc/rollcall/agent.yaml
       rollcall agent join --timeout 5m < join-token; rm join-token
       ${CONNECT} nginx ${SITE} --listen :80`);
   }

@@ -35,8 +35,8 @@ describe.skipIf(!canBootGuests)('a host with Linux 6.1', () => {
     const { guest } = fleet;
     await Promise.all([fleet.addHost(), fleet.importSecret('other')]);
     await guest.write('/srv/mptcp-server.py', readFileSync(join(import.meta.dirname, 'mptcp-server.py'), 'utf8'));
-    await guest.write('/etc/mptcp.env', `TOKEN=${firstVersionOf('other')}\n`);
-    const mptcp = 'EnvironmentFile=/etc/mptcp.env\nExecStart=/usr/bin/python3 /srv/mptcp-server.py';
+    await guest.write('/etc/app/mptcp.env', `TOKEN=${firstVersionOf('other')}\n`);
+    const mptcp = 'EnvironmentFile=/etc/app/mptcp.env\nExecStart=/usr/bin/python3 /srv/mptcp-server.py';
     await guest.write('/etc/systemd/system/mptcp.service', unitWith(mptcp));
     await guest.write(
       '/etc/systemd/system/wrapped.service',
@@ -50,8 +50,10 @@ describe.skipIf(!canBootGuests)('a host with Linux 6.1', () => {
   afterAll(() => fleet.stop());
 
   it('answers IPv4 and IPv6 through the front of an MPTCP listener', async () => {
-    expect(await run('uname -r; ss -HMln')).toMatch(/^6\.1\..*\n.*\*:8001/);
-    await run(`${CONNECT} mptcp /etc/mptcp.env --hold :${MPTCP_PORT} --start-timeout 20s`);
+    expect(await run('uname -r')).toMatch(/^6\.1\./);
+    const sockets = '/proc/$(systemctl show -P MainPID mptcp)/fd/*';
+    expect(await run(`getfattr --only-values -n system.sockprotoname ${sockets} || true`)).toContain('MPTCPv6');
+    await run(`${CONNECT} mptcp /etc/app/mptcp.env --hold :${MPTCP_PORT} --start-timeout 20s`);
     expect(await fleet.call(MPTCP_PORT)).toEqual(ALL_SERVED);
     // Only the front can hold the requests of both families while the server restarts.
     await fleet.onHub('rotation', 'accept', 'other', 'no_service', '--for', 'all', '--reason', 'It is only sent');
