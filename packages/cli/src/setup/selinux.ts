@@ -18,8 +18,9 @@ export async function checkSelinux(io: Pick<Io, 'files'>): Promise<Finding[]> {
       (content) => Buffer.from(content).toString(),
       () => '',
     );
-  const deniesExecmem = (await read(ALLOW_EXECMEM)).startsWith('0');
-  if (!deniesExecmem || (await read('/proc/self/attr/current')).split(':')[2] === 'rollcall_t') return [];
+  // Rollcall's own domain may not read the boolean, and the attempt would be logged as a denial.
+  if ((await read('/proc/self/attr/current')).split(':')[2] === 'rollcall_t') return [];
+  if (!(await read(ALLOW_EXECMEM)).startsWith('0')) return [];
   return [
     {
       code: 'selinux_module_missing',
