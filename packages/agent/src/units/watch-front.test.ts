@@ -29,7 +29,7 @@ class Host {
       },
     },
     fronts: {
-      glanceAtSettings: async () => JSON.stringify([this.server, this.reloads]),
+      readSettingsStamp: async () => JSON.stringify([this.server, this.reloads]),
       putFilter: async (_front, text) => {
         if (text === this.written) return false;
         if (this.isReadOnly) throw new Error('EROFS');

@@ -22,8 +22,8 @@ export interface FrontProblem {
 }
 
 export interface FrontPorts {
-  /** Starts no process. The result changes when systemd reloads its units, or sets a property of this one. */
-  glanceAtSettings(unit: string): Promise<string>;
+  /** Resolves to a text that changes when systemd reloads its units, or sets a property of this one. Starts no process. */
+  readSettingsStamp(unit: string): Promise<string>;
   /** Writes the drop-in with the front's filters, or deletes it. Resolves to whether that changed anything. */
   putFilter(front: string, text: string | undefined): Promise<boolean>;
   /** Makes systemd read its unit files. It then applies changed filters to running units. */
@@ -42,7 +42,8 @@ interface Ports {
 }
 
 interface Observed {
-  readonly glance: string;
+  /** Changes when systemd reloads its units, or when the server or its front starts or stops. */
+  readonly stamp: string;
   readonly shownAtMs: number;
   readonly server: Properties;
   /** What the settings and the state of the two units show. */
@@ -85,15 +86,15 @@ export class FrontWatch {
 
   async #observeUnits(unit: string, front: string): Promise<void> {
     const { clock, fronts, systemd } = this.#ports;
-    const glance = [
-      await fronts.glanceAtSettings(unit),
+    const stamp = [
+      await fronts.readSettingsStamp(unit),
       await systemd.glance(unit),
       await systemd.glance(front),
     ].join();
     const last = this.#observed;
     const isSettled = last?.ofUnits === undefined && last?.server['IPAddressDeny'] === undefined;
     const pauseMs = SHOW_EVERY_MS[isSettled ? 'usually' : 'withFilterOrProblem'];
-    if (glance === last?.glance && clock.monotonic() - last.shownAtMs < pauseMs) return;
+    if (stamp === last?.stamp && clock.monotonic() - last.shownAtMs < pauseMs) return;
     const own = await systemd.show(unit);
     const server = own && (await withSliceFilters(own, (slice) => systemd.show(slice)));
     // The unit's own observation reports a systemd that does not answer. A unit that failed to load shows no filters.
@@ -102,7 +103,7 @@ export class FrontWatch {
     const text = formatFilterDropIn(server, localRanges);
     const properties = server['LoadState'] === 'loaded' ? await this.#putFilter(front, text) : undefined;
     const ofFront = properties && { properties, localRanges };
-    this.#observed = { glance, shownAtMs: clock.monotonic(), server, ofUnits: evaluateUnits(unit, server, ofFront) };
+    this.#observed = { stamp, shownAtMs: clock.monotonic(), server, ofUnits: evaluateUnits(unit, server, ofFront) };
   }
 
   /** Resolves to the properties of the front afterward, if it should have a filter. */

@@ -15,6 +15,7 @@ export interface Choice extends LineValue {
 const LISTED_CHOICES = 20;
 const LISTED_COMMANDS = 3;
 
+/** Returns the values, each with the line number that selects it. */
 export function toChoices(values: readonly LineValue[]): Choice[] {
   return [...Map.groupBy(values, ({ reading }) => reading.line)].flatMap(([line, inLine]) => {
     const likely = inLine.filter(({ isLikely }) => isLikely);
@@ -42,6 +43,7 @@ export function listLikely(choices: readonly Choice[]): Choice[] {
   return choices.filter(({ isLikely }) => isLikely).toSorted((a, b) => Number(isUsable(b)) - Number(isUsable(a)));
 }
 
+/** Returns whether the choice can be imported: its value is unambiguous, and is no password hash. */
 export function isUsable({ reading: { value } }: Choice): boolean {
   return value !== null && !isPasswordHash(value);
 }
@@ -52,6 +54,7 @@ export function variableOf({ key, isKeyPrivate }: LineValue): string | undefined
   return isSecretKey(key) && !isKeyPrivate && isPlainName(name) ? name : undefined;
 }
 
+/** Returns one line of a listing, with the value masked. */
 export function describeChoice(choice: Choice): string {
   const { selector, reading } = choice;
   const start = `line ${selector}: ${variableOf(choice) === undefined ? '' : `${choice.key} `}********`;

@@ -42,7 +42,8 @@ export async function readFileVariables(path: string, bytes: Uint8Array): Promis
   const text = decodeLossyText(bytes) ?? '';
   const file = await readByFormat(path, text, readEnvFile(bytes));
   const choices = file.isConfig ? file.choices : toChoices(listLineValues(path, text));
-  const [listed, asEnvironment] = [withLogins(file.listed), withLogins(file.asEnvironment)];
+  const listed = withLogins(file.listed);
+  const asEnvironment = withLogins(file.asEnvironment);
   return { ...file, choices, listed, asEnvironment, named: new Map([...withLogins(file.named), ...file.named]) };
 }
 

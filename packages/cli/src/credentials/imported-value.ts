@@ -263,7 +263,8 @@ function selectByLine(input: Omit<Input, 'orLiteral'>, name: string | undefined,
     ? `line ${name} contains no value`
     : `the file has no variable ${PLAIN_NAME.test(name ?? '') ? name : 'of this name'}`;
   const reason = name === undefined ? `${input.flags.variable} is missing` : missing;
-  const [names, likely] = [listNames(input.bytes, file), listLikely(file.choices)];
+  const names = listNames(input.bytes, file);
+  const likely = listLikely(file.choices);
   const hasNamedSecret = names.some((one) => rankOf(one, file.named.get(one)?.value ?? '') >= 0);
   if (hasNamedSecret && !isLine)
     throw usageError(`${reason}; the file has ${names.join(', ')}`, `Choose one: ${commandFor(input, file)}`);

@@ -128,7 +128,8 @@ function diagnosePath(observed: ObservedFront, { firewalls }: ObservedKernel): F
 }
 
 function diagnoseState({ plan, server, front, trialFailure }: ObservedFront): Finding | undefined {
-  const [name, isRunning] = [shellWord(plan.front), front['ActiveState'] === 'active'];
+  const name = shellWord(plan.front);
+  const isRunning = front['ActiveState'] === 'active';
   const startFront = `systemctl restart ${name} || journalctl -u ${name} -n 20`;
   const startServer = `systemctl start ${shellWord(plan.unit)}`;
   if (trialFailure !== undefined && trialFailure.code !== 'front_path_broken') {

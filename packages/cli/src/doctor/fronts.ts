@@ -46,7 +46,8 @@ async function observeFront(
   if (group !== undefined)
     for (const { port } of plan.ports) listeners.set(port, await machine.inspectPort(group, port));
   const trialFailure = front['ActiveState'] === 'active' ? undefined : await tryDiversion();
-  const [localRanges, pathFault] = [await readLocalRanges(), await readPathFault(plan.front)];
+  const localRanges = await readLocalRanges();
+  const pathFault = await readPathFault(plan.front);
   return { plan, server, front, localRanges, listeners, trialFailure, pathFault };
 }
 

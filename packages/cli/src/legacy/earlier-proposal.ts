@@ -9,7 +9,8 @@ import { type Application, type Entry, type Proposal, propose } from '../proposa
  * that the settings reveal as a database login keeps its earlier name.
  */
 export function proposeWithEarlierNames(settings: Application, asEnvironment: Application): Proposal {
-  const [current, earlier] = [propose(settings), propose(asEnvironment)];
+  const current = propose(settings);
+  const earlier = propose(asEnvironment);
   const missed = new Map(listReady(current, settings));
   const known = new Map(listReady(earlier, asEnvironment));
   if (known.size === 0) return current;

@@ -17,6 +17,7 @@ export function reduceRanges(ranges: readonly string[]): string[] {
   return kept.sort();
 }
 
+/** Returns whether the range contains IPv6 addresses. */
 export function isIPv6Range(range: string): boolean {
   return range.includes(':');
 }

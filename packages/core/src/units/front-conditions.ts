@@ -80,7 +80,8 @@ export function findMissingFilter(server: Properties, front: PresentFront | unde
  * nobody new in an address family in which the server allows loopback, because local programs can use that.
  */
 export function formatFilterDropIn(server: Properties, localRanges: readonly string[]): string | undefined {
-  const [denied, interfaces] = [readList(server, 'IPAddressDeny'), readList(server, 'RestrictNetworkInterfaces')];
+  const denied = readList(server, 'IPAddressDeny');
+  const interfaces = readList(server, 'RestrictNetworkInterfaces');
   const own = localRanges.filter((range) => !deniesRange(server, isIPv6Range(range) ? SOURCES.IPv6 : SOURCES.IPv4));
   const allowed = [readList(server, 'IPAddressAllow'), ...own.sort()];
   const replace = (setting: string, value: string): string => `${setting}=\n${setting}=${value}\n`;
@@ -93,6 +94,7 @@ export function formatFilterDropIn(server: Properties, localRanges: readonly str
   return settings === '' ? undefined : `${heading}\n[Service]\n${settings}`;
 }
 
+/** Returns the path of the drop-in in which the agent gives a front its server's network filters. */
 export function filterDropInOf(front: string): string {
   return `/etc/systemd/system/${front}.d/rollcall-filter.conf`;
 }

@@ -39,6 +39,7 @@ const REFERENCE = /\$(?:__\w+)?\{|^\$[A-Z_][A-Z\d_]*$|%\(\w+\)s|%env\(|\{\{.*\}\
 /** PHP has expressions instead, and the random keys of WordPress often contain such characters. */
 const WHOLE_REFERENCE = /^(?:\$\{?[A-Z_][A-Z\d_]*\}?|%env\(.*\)%|\{\{.*\}\}|<%.*%>|ENC[[(].*)$/;
 
+/** Resolves to the settings of the file as variables, or to the line and the reason if it cannot be parsed. */
 export async function readAppConfig(text: string, format: ConfigFormat): Promise<AppConfig | Unreadable> {
   const settings = await readers[format](text);
   if (!Array.isArray(settings)) return settings;

@@ -8,6 +8,7 @@ const ASSIGNMENT = /^([\w"'][\w"'.[\] \t-]*)(?:=|:(?=\s))(.*)$/;
 const LONG_QUOTE = /^(?:"""|'''|`)/;
 const STRING = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 
+/** Returns the settings of the file, or the line and the reason if it cannot be parsed. */
 export function readIni(text: string): Setting[] | Unreadable {
   const lines = text.split(/\r\n?|\n/);
   const settings: Setting[] = [];

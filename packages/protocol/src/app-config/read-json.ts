@@ -3,6 +3,7 @@ import { type Node, type ParseError, parseTree } from 'jsonc-parser';
 import { LineCounter } from 'yaml';
 import { readScalar, type Setting, TOO_DEEP, type Unreadable } from './setting.ts';
 
+/** Returns the settings of the file, or the line and the reason if it cannot be parsed. */
 export function readJson(text: string): Setting[] | Unreadable {
   const lines = new LineCounter();
   for (const { index } of text.matchAll(/^/gm)) lines.addNewLine(index);

@@ -34,6 +34,7 @@ const SECRET_NAME = /pass|secret|token|key$|salt$/i;
 const LITERALS = ['string', 'number', 'nowdoc'];
 const PLACEHOLDERS = ['nullkeyword', 'boolean', 'array'];
 
+/** Returns the settings of the file, or the line and the reason if it cannot be parsed. */
 export function readPhp(text: string): Setting[] | Unreadable {
   const engine = new Engine({ ast: { withPositions: true }, lexer: { short_tags: true } });
   try {
@@ -102,7 +103,8 @@ function toSettings(assignments: readonly Assignment[]): Setting[] {
   const seen = new Set<string>();
   for (const assignment of assignments) {
     const { path, value } = assignment;
-    const [id, line] = [path.join('/'), value.loc?.start.line ?? 1];
+    const id = path.join('/');
+    const line = value.loc?.start.line ?? 1;
     const isPartlyText = value.kind === 'encapsed' || value.left?.kind === 'string';
     const mayMatter = isPartlyText || literalPaths.has(id) || SECRET_NAME.test(path.at(-1) ?? '');
     if (isLiteral(assignment)) {

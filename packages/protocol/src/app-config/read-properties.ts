@@ -6,6 +6,7 @@ const LOGICAL_LINE = /[ \t\f]*[#!].*\n?|((?:[^\\\n]|\\[\s\S]?)*)\n?/g;
 const PROPERTY = /^[ \t\f]*((?:[^\\\s=:]|\\.)+)[ \t\f]*[=:]?[ \t\f]*(.*)$/;
 const CONTROLS: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', f: '\f' };
 
+/** Returns the settings of the file. Any text is a valid properties file. */
 export function readProperties(text: string): Setting[] {
   const settings: Setting[] = [];
   let line = 1;

@@ -2,6 +2,7 @@
 import { parse, TomlError } from 'smol-toml';
 import { doubt, type Setting, TOO_DEEP, type Unreadable } from './setting.ts';
 
+/** Returns the settings of the file, or the line and the reason if it cannot be parsed. */
 export function readToml(text: string): Setting[] | Unreadable {
   const findLine = createLineFinder(text);
   const visit = (value: unknown, path: readonly string[]): Setting[] => {

@@ -4,6 +4,7 @@ import { doubt, readScalar, type Setting, TOO_DEEP, type Unreadable } from './se
 
 const MOST_NODES = 20_000;
 
+/** Returns the settings of the file, or the line and the reason if it cannot be parsed. */
 export function readYaml(text: string): Setting[] | Unreadable {
   const lineCounter = new LineCounter();
   const options = { lineCounter, uniqueKeys: false, prettyErrors: false, logLevel: 'error' } as const;

@@ -14,6 +14,7 @@ export function mayBeSslCheck({ hmacHeader = [] }: Places, headers: readonly str
   );
 }
 
+/** Returns whether the request is Slack's certificate test, according to its headers and its body. */
 export function isSslCheck(places: Places, { headers, body = '' }: RequestText): boolean {
   return mayBeSslCheck(places, headers) && body.split('&').includes('ssl_check=1');
 }

@@ -9,7 +9,7 @@ import type { FrontPorts } from '../../units/watch-front.ts';
 import { systemctl } from './systemctl.ts';
 
 export const systemFronts: FrontPorts = {
-  async glanceAtSettings(unit) {
+  async readSettingsStamp(unit) {
     // Each reload recreates the generators' directories in the first. `systemctl set-property` writes to the others.
     const paths = ['/run/systemd', `/etc/systemd/system.control/${unit}.d`, `/run/systemd/system.control/${unit}.d`];
     const found = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));

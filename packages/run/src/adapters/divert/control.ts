@@ -18,6 +18,7 @@ export async function takeOrders(front: string, follow: (order: Order) => FrontS
   await once(server.listen(controlPathOf(front)), 'listening');
 }
 
+/** Opens the front's health socket, which answers each connection with the current path fault. */
 export async function reportHealth(front: string, findPathFault: () => string | undefined): Promise<void> {
   rmSync(healthPathOf(front), { force: true });
   const server = createServer((socket) => {

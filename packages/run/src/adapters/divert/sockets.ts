@@ -62,7 +62,9 @@ export function hasFailed(fd: number): boolean {
 
 /** Returns whether the kernel routes this address to this host. It sends nothing. */
 export function isLocalAddress(address: string): boolean {
-  const [source, target, chosen] = [nameOf({ address, port: 0 }), nameOf({ address, port: 9 }), Buffer.alloc(28)];
+  const source = nameOf({ address, port: 0 });
+  const target = nameOf({ address, port: 9 });
+  const chosen = Buffer.alloc(28);
   const fd = libc().socket(source.readUInt16LE(0), SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return false;
   // A bind alone proves nothing with ip_nonlocal_bind. IPv4 has no route from a foreign address, and IPv6 chooses another source.
