@@ -92,7 +92,7 @@ describe.skipIf(!canBootMachines)('an active unit', { timeout: 600_000, concurre
   it('is not connected if it rewrites a file whose secret is a password hash', async () => {
     const connect = `${CONNECT} saving /etc/saving.conf`;
     await machine.run(`echo 'PASSWORD={${first('saving')}Ab3dEf7h' > /etc/saving.conf; touch /srv/save
-      rollcall secret import saving --env-file /etc/saving.conf --variable PASSWORD --format keep`);
+      rollcall secret import saving --env-file /etc/saving.conf --variable PASSWORD --format keep --literal`);
     await eventually('rollcall agent status | grep -w saving');
     await expect(machine.run(connect)).rejects.toThrow('managed_file_unsupported');
     await machine.run('systemctl is-active saving; ! rollcall agent status | grep saving.conf');
