@@ -29,7 +29,7 @@ import { readGiven, tolerateAbsent } from '../startup/read-given.ts';
 import { decideStart, type Given, tokenDigest, withoutSpentPoolToken } from '../startup/start.ts';
 import { loadState, prepareDirectory } from '../state/load.ts';
 
-/** Queries the agent that is running on this state directory. Throws `agent_not_running`. */
+/** Queries the agent that is running on this state directory. Throws `agent_not_running` or `agent_no_answer`. */
 export async function readAgentStatus(stateDir: string): Promise<AgentStatusAnswer> {
   return askStatus(await resolveDirectory(stateDir));
 }

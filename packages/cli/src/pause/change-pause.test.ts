@@ -60,7 +60,7 @@ it.each([
 it.each([
   ['an earlier release', 'pause_agent_too_old', { tokenFiles: [] }, undefined],
   ['unfinished work', 'pause_unconfirmed', reporting(null), PATH],
-  ['no answer', 'agent_not_running', new RollcallError('agent_not_running', { cause: 'unknown' }), undefined],
+  ['no answer', 'agent_no_answer', new RollcallError('agent_no_answer'), undefined],
 ])('does not claim a pause for an agent with %s', async (_what, code, status, pausedAs) => {
   const host = createHost(status);
   await expect(host.pause()).rejects.toMatchObject({ code });

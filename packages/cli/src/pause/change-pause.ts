@@ -106,8 +106,8 @@ async function reloadIfRunning({ io }: Context, { stateDir }: AgentSetup): Promi
   return (await (await loadAgent(io)).reloadAgent(stateDir).catch(ignoreStopped)) !== undefined;
 }
 
-/** An agent that only failed to answer in time may still be at work. */
+/** Ignores the error of a stopped agent, and throws any other. An agent that did not answer may still be working. */
 function ignoreStopped(error: unknown): undefined {
-  if (isRollcallError(error, 'agent_not_running') && error.details['cause'] !== 'unknown') return undefined;
+  if (isRollcallError(error, 'agent_not_running')) return undefined;
   throw error;
 }

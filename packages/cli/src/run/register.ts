@@ -1,11 +1,11 @@
 /** Adds the token file that `rollcall run` needs to the agent's configuration. Only the agent's own user can do that. */
 
 import { hash } from 'node:crypto';
-import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { RollcallError } from '@rollcall/core/errors';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { generatedText } from '@rollcall/protocol';
 import { loadAgent } from '../optional-package.ts';
-import { type AgentSetup, findDropIn, tokenFilesOf } from '../services/local-agent.ts';
+import { type AgentSetup, findDropIn, isAgentUnavailable, tokenFilesOf } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import type { Grant, WantedSecret } from './read-options.ts';
@@ -67,7 +67,7 @@ export async function register(
     return true;
   } catch (error) {
     // An agent that is only slow may have loaded the file, and a parallel run may rely on it.
-    if (isRollcallError(error, 'agent_not_running')) return false;
+    if (isAgentUnavailable(error)) return false;
     await (existing === undefined
       ? io.configFiles.remove(file)
       : io.configFiles.put({ path: file, text: existing.text }));
@@ -86,7 +86,7 @@ export async function assertAssigned(
   // The delivery may be on its way, right after a join or an import.
   for (const untilMs = io.clock.monotonic() + SECRET_WAIT_MS; ; await io.clock.sleep(100)) {
     const status = await agent.readAgentStatus(stateDir).catch((error: unknown) => {
-      if (!isRollcallError(error, 'agent_not_running')) throw error;
+      if (!isAgentUnavailable(error)) throw error;
     });
     if (!status) return false;
     if (status.tokens?.some((one) => one.secret === secret && one.accepts.length > 0)) return true;

@@ -75,9 +75,7 @@ export async function removeService(context: Context, setup: AgentSetup, name: s
     if (tokenFiles.some((one) => one.name === name)) throw new RollcallError('drop_in_ignored', { file });
     return existing !== undefined || changed.length > 0;
   } catch (error) {
-    // An agent that only failed to answer in time may still have the service.
-    const isStopped = isRollcallError(error, 'agent_not_running') && error.details['cause'] !== 'unknown';
-    if (isStopped) return existing !== undefined;
+    if (isRollcallError(error, 'agent_not_running')) return existing !== undefined;
     if (existing !== undefined) await configFiles.put({ path: file, text: existing.text });
     throw error;
   }

@@ -51,6 +51,11 @@ export async function findStateDir(context: Context, choice: AgentChoice): Promi
   return readAgentConfig(await readConfigSource(context, choice.config), {}).stateDir ?? stateDirOf(io, choice);
 }
 
+/** Returns whether the error means that the agent is stopped, or did not answer in time. */
+export function isAgentUnavailable(error: unknown): boolean {
+  return isRollcallError(error, 'agent_not_running') || isRollcallError(error, 'agent_no_answer');
+}
+
 export async function readStatus({ io }: Pick<Context, 'io'>, stateDir: string): Promise<AgentStatusAnswer> {
   return (await loadAgent(io)).readAgentStatus(stateDir).catch((error: unknown) => {
     if (!isRollcallError(error, 'agent_not_running')) throw error;

@@ -3,6 +3,7 @@
 export const agentRows = {
   // --- Agent: state, startup and hub connection. A detail named `hint` replaces the hint of the row.
   agent_not_running: [503, 1, 'No agent runs with this state directory.', 'Start it: `rollcall agent join --state DIR`. If you chose its configuration file, add --config FILE.', 'retry'],
+  agent_no_answer: [504, 1, 'The agent is running, but did not answer.', 'The request may have succeeded. Check the load on this host and `journalctl -u rollcall-agent`, and then repeat the command.', 'retry'],
   state_loose_mode: [500, 2, 'Other users can read the state directory or a file in it.', 'Run the command shown under `fix`. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
   state_wrong_owner: [500, 2, 'The state directory or a file in it belongs to another user.', 'Start the agent as that user, or run the command shown under `fix`. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
   state_unreadable: [500, 1, 'The agent cannot read its state. Nothing was changed.', 'Fix the problem shown under `cause`. Do not delete the file: it holds this host\'s identity.'],

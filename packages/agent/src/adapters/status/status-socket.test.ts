@@ -8,7 +8,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { FakeClock } from '@rollcall/core/testing';
 import { type AgentStatusAnswer, agentRoutes } from '@rollcall/protocol';
 import { createLog } from '@rollcall/protocol/adapters/log';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { describeAgent } from '../../doctor/agent-status.ts';
 import { durableState, random } from '../../fleet.fixture.ts';
 import { watchLease } from '../../hub/lease.ts';
@@ -117,6 +117,17 @@ describe('the status socket', () => {
     await stopped.close();
     expect(await readdir(directory)).toEqual([]);
     await expect(askStatus(directory)).rejects.toMatchObject({ code: 'agent_not_running' });
+  });
+
+  it('waits a minute for a busy agent, and does not report it as stopped', async () => {
+    const timeout = new AbortController();
+    const timer = vi.spyOn(AbortSignal, 'timeout').mockReturnValue(timeout.signal);
+    onTestFinished(() => timer.mockRestore());
+    const reload = () => new Promise<never>(() => timeout.abort());
+    socket = await serveStatus(directory, { ...agent, reload }, ports);
+    expect(await askStatus(directory)).toEqual(status);
+    await expect(askReload(directory)).rejects.toMatchObject({ code: 'agent_no_answer' });
+    expect(timer.mock.calls).toEqual([[60_000], [60_000]]);
   });
 
   it('rejects a path that is too long for a socket', async () => {

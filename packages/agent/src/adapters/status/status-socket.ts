@@ -96,7 +96,7 @@ async function close(server: Server, path: string): Promise<void> {
   await new Promise<void>((resolve) => server.close(() => resolve()));
 }
 
-/** Queries the running agent. Throws `agent_not_running`, `file_unreadable` or `malformed_json`. */
+/** Queries the running agent. Throws `agent_not_running`, `agent_no_answer`, `file_unreadable` or `malformed_json`. */
 export async function askStatus(directory: string): Promise<AgentStatusAnswer> {
   const { json } = await ask(directory, routes.agentStatus);
   return decode.anyObject(json, 'status') as JsonValue & AgentStatusAnswer;
@@ -235,13 +235,11 @@ async function ask(
   return { status, json: parseJson(body) };
 }
 
-/** A probe takes longer because it sends one request per version, and the other two wait for remote systems. */
+/** Returns how long to wait for an answer. Even the status can take many seconds on a busy host. */
 function timeoutMs(route: Route): number {
   if (route === routes.agentSearch) return limits.scanMs + limits.operatorCallMs;
   if (route.path.startsWith(agentRoutes.probe.path)) return PROBE_MS;
-  return route === routes.agentLeave || route === routes.diagnoseAgent
-    ? limits.operatorCallMs
-    : limits.headersTimeoutMs;
+  return limits.operatorCallMs;
 }
 
 /** The command of a check can time out with each version, and a test of the agent may still be running. */
@@ -260,11 +258,20 @@ async function send(socketPath: string, route: Route, body?: string): Promise<An
     });
   } catch (error) {
     const cause = signal.aborted ? 'ETIMEDOUT' : (systemCode(error) ?? 'unknown');
-    const isForeign = cause === 'EACCES' || cause === 'EPERM';
-    const hint = isForeign
-      ? 'Run the command as the agent’s user: `sudo -u USER rollcall …`.'
-      : errorTable.agent_not_running.hint.replace('DIR', () => shellWord(dirname(socketPath)));
-    const code = isForeign ? 'file_unreadable' : 'agent_not_running';
-    throw new RollcallError(code, { file: socketPath, cause, hint }, { cause: error });
+    throw explainFailure(socketPath, cause, error);
   }
+}
+
+/** The agent has the socket open in these cases. `EAGAIN` means that its queue of connections is full. */
+const UNANSWERED: readonly string[] = ['ETIMEDOUT', 'EAGAIN', 'unknown'];
+
+/** Returns the error for a failed request. Callers treat only `agent_not_running` as a stopped agent. */
+function explainFailure(file: string, cause: string, error: unknown): RollcallError {
+  if (UNANSWERED.includes(cause)) return new RollcallError('agent_no_answer', { file, cause }, { cause: error });
+  const isForeign = cause === 'EACCES' || cause === 'EPERM';
+  const hint = isForeign
+    ? 'Run the command as the agent’s user: `sudo -u USER rollcall …`.'
+    : errorTable.agent_not_running.hint.replace('DIR', () => shellWord(dirname(file)));
+  const code = isForeign ? 'file_unreadable' : 'agent_not_running';
+  return new RollcallError(code, { file, cause, hint }, { cause: error });
 }

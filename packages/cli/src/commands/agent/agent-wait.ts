@@ -1,11 +1,12 @@
 /** `rollcall agent wait`: delays the start of a program until its token files are current. */
-import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { RollcallError } from '@rollcall/core/errors';
 import type { AgentStatusAnswer, TokenFileStatus } from '@rollcall/protocol';
 import { type StateOptions, stateDirOf, stateOption } from '../../config/agent-state.ts';
 import { durationOption } from '../../input/time-option.ts';
 import { loadAgent } from '../../optional-package.ts';
 import { formatFields, type View, wrap } from '../../output/page.ts';
 import { tokenFileFields } from '../../output/token-files.ts';
+import { isAgentUnavailable } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
 import { defineVerb, type Result } from '../../verb.ts';
 
@@ -38,7 +39,7 @@ export const wait = defineVerb<StateOptions & { readonly timeout?: string; reado
         if (isDone || isLastAttempt) return result;
       } catch (error) {
         // The agent may be starting at the same time.
-        if (isLastAttempt || !isRollcallError(error, 'agent_not_running')) throw error;
+        if (isLastAttempt || !isAgentUnavailable(error)) throw error;
       }
       await io.clock.sleep(AGENT_WAIT_INTERVAL_MS);
     }
