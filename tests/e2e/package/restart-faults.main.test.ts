@@ -141,8 +141,8 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     const { port, secret } = nginx;
     const rules = `if ($http_x_node_token != "${secret.first}") { return 401; } return 200;`;
     web1.write('/etc/nginx/conf.d/api.conf', `server { listen 127.0.0.1:${port}; ${rules} }\n`);
-    await web1.run(`systemctl start nginx
-      rollcall service connect nginx /etc/nginx/conf.d/api.conf --listen 127.0.0.1:${port} --share-port --yes`);
+    await web1.run('systemctl start nginx');
+    await web1.connect(`nginx /etc/nginx/conf.d/api.conf --listen 127.0.0.1:${port} --share-port`);
     const readToken = (): string => /"(\w+)"/.exec(web1.read('/etc/nginx/conf.d/api.conf'))?.[1] ?? '';
     const ask = (token: string): Promise<string> => nginx.request('/', token);
     const showRun = (): Promise<string> => web1.run('systemctl show -p MainPID,InvocationID,ActiveState nginx');

@@ -33,9 +33,7 @@ export async function connectGroup(
 /** Returns the output of `service connect`. */
 async function connect(program: Program, flags: string): Promise<string> {
   // A shorter timeout than the default lets the first rotation begin earlier.
-  const output = await program.host.run(
-    `rollcall service connect ${program.name} ${flags} --start-timeout 11s --yes 2>&1`,
-  );
+  const output = await program.host.connect(`${program.name} ${flags} --start-timeout 11s`);
   await program.waitUntilServing('old');
   program.reset(program.oldToken);
   return output;

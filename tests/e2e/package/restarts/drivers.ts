@@ -122,7 +122,7 @@ async function deployUnit(program: Program, need?: Need): Promise<void> {
     front: `--hold 127.0.0.1:${port} --drain-timeout 10m --hold-timeout 10m`,
     reload: `${file} --listen 127.0.0.1:${port} --share-port --hold-timeout 10m`,
   };
-  await host.run(`rollcall service connect ${name} ${(need && flags[need]) ?? ''} --yes`);
+  await host.connect(`${name} ${(need && flags[need]) ?? ''}`);
 }
 
 async function deployContainer(program: Program, need?: Need): Promise<void> {
@@ -142,7 +142,7 @@ async function deployContainer(program: Program, need?: Need): Promise<void> {
   await host.run(`cd /srv/${name}; /usr/local/bin/docker-compose up --detach`);
   await program.waitUntilServing('old');
   const flags: Flags = { drain: formatDrain(program), front: `--listen :${port} --share-port --drain-timeout 10m` };
-  await host.run(`rollcall service connect compose:${name}/app ${(need && flags[need]) ?? ''} --yes`);
+  await host.connect(`compose:${name}/app ${(need && flags[need]) ?? ''}`);
 }
 
 async function deployWrapped(program: Program): Promise<void> {
@@ -150,9 +150,7 @@ async function deployWrapped(program: Program): Promise<void> {
   await startUnit(program);
   // The start timeout is that of the other drivers, so that a slow machine does not look like a hang.
   const limits = '--start-timeout 90s --drain-timeout 10m --hold-timeout 10m';
-  await host.run(
-    `rollcall service connect ${name} --hold 127.0.0.1:${port} --to 127.0.0.1:${host.takePort()} ${limits} --yes`,
-  );
+  await host.connect(`${name} --hold 127.0.0.1:${port} --to 127.0.0.1:${host.takePort()} ${limits}`);
 }
 
 /**

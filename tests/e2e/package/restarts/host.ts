@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { prepareImage } from '../../../field/harness/image.ts';
 import { exchange } from '../../harness/exchange.ts';
+import { limitConcurrency } from '../../harness/limit-concurrency.ts';
 import { createRecorder } from '../../harness/recorder.ts';
 import { waitUntil } from '../../harness/wait-until.ts';
 import { DISK } from '../compose/host.ts';
@@ -12,6 +13,9 @@ import { linkReleaseFiles } from '../release-files.ts';
 
 /** The limit of each wait. Dozens of cases share a host, and other tests share its processors. */
 export const PATIENCE_MS = 420_000;
+
+/** Each connect starts several Node processes. Dozens at once would starve the agents and fronts on two cores. */
+const inConnectSlot = limitConcurrency(6);
 
 export class Host {
   readonly name: string;
@@ -56,6 +60,11 @@ export class Host {
 
   run(script: string): Promise<string> {
     return (this.#machine as Machine).run(script);
+  }
+
+  /** Runs `rollcall service connect` with these arguments as soon as a slot is free, and returns its output. */
+  connect(args: string): Promise<string> {
+    return inConnectSlot(() => this.run(`rollcall service connect ${args} --yes 2>&1`));
   }
 
   /** Reads from the hub's API. Polling with a command would need more processor time than everything else. */
