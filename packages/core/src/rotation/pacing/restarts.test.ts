@@ -86,6 +86,7 @@ it.each<[string, Partial<Instance>, Partial<Instance>[], string | undefined, num
   ['a failure, whatever the budget', {}, [{}, failed, {}], '1', 5],
   ['a lost peer', { hasTurn: true }, [{ state: 'lost', hasTurn: true }, {}], '0', 5],
   ['its own retry', failed, [failed, {}], undefined],
+  ['a retry after all instances have failed', failed, [failed, failed], undefined],
   ['a retry of the last one that serves', failed, [{ state: 'crashed' }], '0'],
   ['an offline peer', {}, [offline, {}], undefined],
   ['a peer that went offline in its turn', {}, [{ ...busy, ...offline }, {}], '0'],

@@ -78,8 +78,12 @@ function isBesideAsked(other: Instance, own: Instance): boolean {
   return other.host === own.host || other.state !== 'up' || other.presence !== 'online' || other.isSilent === true;
 }
 
-/** Instances that got their turns while a third one was healthy would wait for each other once that one has left. */
+/**
+ * Returns whether `own` need not wait for `other`, because both would otherwise wait for each other. That happens if both have
+ * failed, which a deadline can cause, or if both got their turns while a third instance was healthy and that one has left.
+ */
 function waitsBehind(other: Instance, own: Instance): boolean {
+  if (own.state === 'failed' && other.state === 'failed') return true;
   const isWaiting = other.hasTurn && other.state === 'up' && other.isBehind;
   return own.hasTurn && isWaiting && `${other.host} ${other.id}` > `${own.host} ${own.id}`;
 }
