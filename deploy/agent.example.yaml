@@ -158,12 +158,12 @@ join: /etc/rollcall/join-token
 #    # test_url: https://api.example.org/v1/account  # For a key that you create and revoke by hand: a URL that answers GET with 2xx only for a valid key.
 #    # header: X-Api-Key  # The header that carries the key to `test_url`; by default Authorization, with Bearer.
 #    # mysql: mysql://rollcall@db.example.com:3306/app  # URL of the primary MySQL or MariaDB server, with the user that `rollcall agent issuer-setup` creates.
+#    # container: compose:shop/db  # The Compose service on this host that the host in `postgres`, `mysql` or `redis` stands for. Docker gives its address.
 #    password_file: /etc/rollcall/postgres-password  # File with the password of the user in the URL of the server.
 #    logins: [app, app_a, app_b]  # The logins that take turns, including the one that programs use today. The issuer changes no other login. With `mysql`, a single login gets two passwords in turn.
 #    replicas: ["db-2.example.com:5432"]  # The replicas or standbys of the server. The issuer logs in there with the same user, password and TLS settings.
 #    ignore_replicas: [delayed]  # Replicas that no program uses, by name or address. Rotations do not wait for them.
 #    postgres: postgresql://rollcall@127.0.0.1:5432/postgres  # URL of the PostgreSQL server itself, not of a pooler, with a user that has CREATEROLE.
-#    # container: compose:shop/db  # The Compose service on this host that the host in `postgres` stands for. Docker gives its address and its log.
 #    owner: app  # The role that has the privileges. Both logins act as this role.
 #    log: /var/log/postgresql/postgresql-15-main.log  # The server log with `log_connections`; use * if its name changes. Without a log, usage is unverified.
 #    # log_query: select rollcall.log_since($1)  # For servers whose log is not on this host: a query for its lines since the time `$1`.

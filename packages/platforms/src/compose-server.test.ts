@@ -1,6 +1,14 @@
 import { type Container, composeUnitOf } from '@rollcall/core/internal/units';
 import { describe, expect, it } from 'vitest';
-import { addressOfContainer, chooseServer, nameCallers, splitLog, type WantedServer } from './compose-server.ts';
+import {
+  addressOfContainer,
+  chooseServer,
+  mysqlVariableOf,
+  nameCallers,
+  nameUses,
+  splitLog,
+  type WantedServer,
+} from './compose-server.ts';
 
 interface Traits {
   readonly variables?: readonly string[];
@@ -36,7 +44,7 @@ describe('the container of a server', () => {
     containerOf('blog/web', { variables: ['POSTGRES_PASSWORD=other'] }),
   ];
   const choose = (wanted: Partial<WantedServer>, among: readonly Container[] = all): string | undefined => {
-    const found = chooseServer(among, { host: 'db', password: 'a/b', file: undefined, program: 'postgres', ...wanted });
+    const found = chooseServer(among, { host: 'db', password: 'a/b', file: undefined, kind: 'postgres', ...wanted });
     return found && composeUnitOf(found);
   };
 
@@ -48,6 +56,7 @@ describe('the container of a server', () => {
     [{ host: 'shop-db-1' }, 'compose:shop/db'],
     [{ host: '', password: 'other' }, 'compose:blog/db'],
     [{ host: '' }, 'compose:shop/db'],
+    [{ host: '', kind: 'mysql' as const }, undefined],
     [{ password: 'a' }, undefined],
     [{ host: 'db.example.com', file: '/srv/shop/.env' }, undefined],
   ])('for %o is %s', (wanted, unit) => expect(choose(wanted)).toBe(unit));
@@ -97,6 +106,24 @@ describe('the names of callers', () => {
     expect(after(containerOf('shop/job', { address: '172.18.0.3', isOneOff: true }))).toBe('compose:shop/job');
     expect(after({ ...web, Labels: {} })).toBe('172.18.0.3');
   });
+});
+
+it('adds up the open connections of the containers of one service', () => {
+  const uses = [
+    { version: 1, address: '172.18.0.3', userAgent: '', open: 2 },
+    { version: 1, address: '172.18.0.4', userAgent: '', open: 1 },
+    { version: 2, address: '172.18.0.4', userAgent: '', open: 5 },
+  ];
+  expect(nameUses(uses, () => 'compose:shop/web').slice(1)).toEqual([
+    { version: 1, address: 'compose:shop/web', userAgent: '', open: 3 },
+    { version: 2, address: 'compose:shop/web', userAgent: '', open: 5 },
+  ]);
+});
+
+it('prefers the variables of MariaDB to those of MySQL, as its image does', () => {
+  const variables = new Map(Object.entries({ MYSQL_USER: 'a', MARIADB_USER: 'b', MYSQL_ROOT_PASSWORD_FILE: 'c' }));
+  const names = ['USER', 'ROOT_PASSWORD', 'PASSWORD'];
+  expect(names.map((name) => mysqlVariableOf(variables, name))).toEqual(['b', 'c', undefined]);
 });
 
 it('reads a log with and without the headers of the engine', () => {

@@ -1,13 +1,15 @@
 /** Decisions about a database that is a Compose service on this host. */
-import { basename, dirname } from 'node:path/posix';
+import { dirname } from 'node:path/posix';
 import {
   type Container,
   composeFilesOf,
   composeUnitOf,
   isRunning,
-  runsServerOfImage,
+  type ServerKind,
+  serverKindOf,
   settingsOf,
 } from '@rollcall/core/internal/units';
+import type { Use } from './issuer.ts';
 import { SetupRefusal } from './issuer-setup.ts';
 
 /** The fields of the engine's `GET /containers/json` that an issuer uses. */
@@ -24,8 +26,8 @@ export interface WantedServer {
   readonly password: string;
   /** The absolute path of the file that has the login. */
   readonly file: string | undefined;
-  /** For a login without a host. A backup job often has the image of the server, but another command. */
-  readonly program: string;
+  /** Chooses the server for a login without a host. */
+  readonly kind: ServerKind;
 }
 
 /** It is stored with the position in the log. */
@@ -46,13 +48,10 @@ const REMEMBERED_CLIENTS = 200;
  * have the login: in a file of its folder, or else in the settings of a container.
  */
 export function chooseServer(all: readonly Container[], wanted: WantedServer): Container | undefined {
-  const { host, password, file, program } = wanted;
+  const { host, password, file, kind } = wanted;
   const services = all.filter((one) => composeUnitOf(one) !== undefined);
-  const servers = services.filter((one) => (host === '' ? runs(one, program) : namesOf(one).includes(host)));
-  const hasFile = (one: Container): boolean => {
-    const { directory, envFiles } = composeFilesOf(one);
-    return file !== undefined && (dirname(file) === directory || envFiles.includes(file));
-  };
+  const servers = services.filter((one) => (host === '' ? serverKindOf(one) === kind : namesOf(one).includes(host)));
+  const hasFile = (one: Container): boolean => file !== undefined && isFileOfProject(one, file);
   const hasPassword = (one: Container): boolean =>
     [...settingsOf(one).values()].some((text) =>
       [password, encodeURIComponent(password)].some((form) => text === form || text.includes(`:${form}@`)),
@@ -70,8 +69,16 @@ export function chooseServer(all: readonly Container[], wanted: WantedServer): C
   return found.find(isRunning) ?? found[0];
 }
 
-export function variableOf(container: Container, name: string): string | undefined {
-  return settingsOf(container).get(`environment.${name}`) || undefined;
+/** Returns whether `file` is in the folder of the container's project, or is its `--env-file`. */
+export function isFileOfProject(container: Container, file: string): boolean {
+  const { directory, envFiles } = composeFilesOf(container);
+  return dirname(file) === directory || envFiles.includes(file);
+}
+
+/** Returns the value that the official image of MySQL or MariaDB takes for a variable such as `USER` or `ROOT_PASSWORD`. */
+export function mysqlVariableOf(variables: ReadonlyMap<string, string>, name: string): string | undefined {
+  const names = ['MARIADB', 'MYSQL'].flatMap((prefix) => [`${prefix}_${name}`, `${prefix}_${name}_FILE`]);
+  return names.map((one) => variables.get(one)).find(Boolean);
 }
 
 /** Where this host reaches the container. */
@@ -93,6 +100,18 @@ export function nameCallers(memory: CallerMemory, running: readonly RunningConta
       memory.clients = [name, ...memory.clients].slice(0, REMEMBERED_CLIENTS);
     return name;
   };
+}
+
+/** Returns the uses with the names of their callers. The open connections of one service's containers are added up. */
+export function nameUses(uses: readonly Use[], nameOf: (address: string) => string): Use[] {
+  const open = new Map<string, number>();
+  return uses.map((use) => {
+    const named = { ...use, address: nameOf(use.address) };
+    if (use.open === undefined) return named;
+    const key = JSON.stringify([use.version, named.address, use.userAgent]);
+    open.set(key, (open.get(key) ?? 0) + use.open);
+    return { ...named, open: open.get(key) ?? 0 };
+  });
 }
 
 /** The engine puts a header before each piece of a log, unless the container has a terminal. */
@@ -117,16 +136,12 @@ function serviceOf({ Labels }: RunningContainer): string | undefined {
   return project && service && `compose:${project}/${service}`;
 }
 
-function runs({ Config: { Cmd, Entrypoint, Image } }: Container, program: string): boolean {
-  const [[first = ''], [entrypoint = '']] = [Cmd ?? [], Entrypoint ?? []];
-  return runsServerOfImage(entrypoint, first) ? Image.includes(program) : basename(first) === program;
-}
-
 function projectOf(container: Container): string | undefined {
   return composeUnitOf(container)?.split('/')[0];
 }
 
-function namesOf(container: Container): (string | undefined)[] {
+/** Returns the host names under which other containers reach this one. */
+export function namesOf(container: Container): (string | undefined)[] {
   const aliases = Object.values(container.NetworkSettings.Networks ?? {}).flatMap(({ Aliases }) => Aliases ?? []);
   return [composeUnitOf(container)?.split('/')[1], container.Name.slice(1), ...aliases];
 }

@@ -1,4 +1,5 @@
 /** The settings that the issuers of databases have in common. */
+import { parseComposeUnit } from '@rollcall/core/internal/units';
 import { absolutePath, type ConfigKind, text } from './settings.ts';
 
 const MOST_REPLICAS = 16;
@@ -40,6 +41,15 @@ function distinct(
         : undefined,
   };
 }
+
+export const container = {
+  key: 'container',
+  kind: text('must be compose:PROJECT/SERVICE', (unit) => parseComposeUnit(unit) !== undefined),
+  about:
+    'The Compose service on this host that the host in `postgres`, `mysql` or `redis` stands for. Docker gives its address.',
+  example: 'compose:shop/db',
+  isAlternative: true,
+} as const;
 
 export const passwordFile = {
   key: 'password_file',

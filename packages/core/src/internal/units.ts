@@ -1,5 +1,6 @@
 export * from '../units/container-places.ts';
 export * from '../units/containers.ts';
+export * from '../units/database-servers.ts';
 export * from '../units/front-conditions.ts';
 export * from '../units/syntax.ts';
 export * from '../units/unit-kind.ts';

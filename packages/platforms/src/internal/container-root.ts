@@ -1,1 +1,1 @@
-export { reachInside } from '../adapters/container-root.ts';
+export { reachInside, readInside } from '../adapters/container-root.ts';

@@ -1,2 +1,3 @@
-export { findServerAddress } from '../adapters/compose-server.ts';
+export { findServerAddress, readVariables } from '../adapters/compose-server.ts';
 export * from '../adapters/docker.ts';
+export { isFileOfProject, mysqlVariableOf, namesOf } from '../compose-server.ts';

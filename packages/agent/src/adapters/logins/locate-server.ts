@@ -7,7 +7,7 @@ export async function locateServer(
   secret: string,
   host: string,
 ): Promise<string> {
-  const { container, postgres = '' } = issuers?.find((one) => one.secret === secret) ?? {};
-  if (container === undefined || URL.parse(postgres)?.hostname !== host) return host;
+  const { container, postgres, mysql, redis } = issuers?.find((one) => one.secret === secret) ?? {};
+  if (container === undefined || URL.parse(postgres ?? mysql ?? redis ?? '')?.hostname !== host) return host;
   return (await import('@rollcall/platforms/internal/docker')).findServerAddress(container);
 }

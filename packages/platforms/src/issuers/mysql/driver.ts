@@ -5,6 +5,7 @@ import type { Login } from '@rollcall/core/internal/credentials';
 import { loginTargetOf } from '@rollcall/core/internal/login-test';
 import { decodeText } from '@rollcall/core/text';
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
+import { findServerAddress, withServiceNames } from '../../adapters/compose-server.ts';
 import { systemRoots } from '../../adapters/dial.ts';
 import { formatServerAddress, parseServerAddress } from '../../database-settings.ts';
 import { codeOf, describeError } from '../../error-text.ts';
@@ -19,6 +20,7 @@ import { errnoOf, type OwnLogin, quoteAccount, type Server, type Session } from 
 
 export interface Settings {
   readonly mysql?: string;
+  readonly container?: string;
   readonly passwordFile?: string;
   readonly logins?: readonly string[];
   readonly replicas?: readonly string[];
@@ -37,10 +39,10 @@ export const TLS_MODES = {
 } as const;
 
 export function openMysqlIssuer(settings: Settings, context: IssuerContext): Issuer {
-  const { mysql = '', passwordFile, logins = [], ignoreReplicas = [] } = settings;
+  const { mysql = '', container, passwordFile, logins = [], ignoreReplicas = [] } = settings;
   const url = parseServerUrl(mysql);
   if (url === undefined) throw new TypeError('issuers: the setting mysql is no valid URL');
-  const primary = createServer('the server', url, passwordFile, context);
+  const primary = createServer('the server', { ...url, container }, passwordFile, context);
   const hurried = { ...context, timeoutMs: Math.min(context.timeoutMs, REPLICA_TIMEOUT_MS) };
   const replicas = (settings.replicas ?? []).map((address): Server => {
     const target = { ...url, ...parseServerAddress(address), socket: undefined };
@@ -66,7 +68,7 @@ export function openMysqlIssuer(settings: Settings, context: IssuerContext): Iss
   };
   return {
     ...createMysqlIssuer(servers, logins, createAddressTest(servers, otherAddressOf, context), context),
-    usage: createMysqlUsage(primary, replicas, logins, ignoreReplicas, context.clock),
+    usage: withServiceNames(createMysqlUsage(primary, replicas, logins, ignoreReplicas, context.clock), container),
   };
 }
 
@@ -80,6 +82,7 @@ export function createServer(
   const open = createConnector(url, passwordFile, context);
   return {
     name,
+    isContainer: url.container !== undefined,
     ownLogins,
     ownRefusals: context.ownRefusals?.at(name) ?? [],
     connect: (act, login) =>
@@ -139,12 +142,14 @@ function createConnector(
 }
 
 async function withConnection<T>(
-  { host, port, socket }: ServerUrl,
+  { host, port, socket, container }: ServerUrl,
   options: ConnectionOptions,
   { timeoutMs, signal }: IssuerContext,
   act: (connection: Connection) => Promise<T>,
 ): Promise<T> {
-  const stream = socket === undefined ? connect({ host, port, noDelay: true }) : connect(socket);
+  // Only containers can resolve the name of a service. A certificate must still have that name.
+  const reached = container !== undefined && socket === undefined ? await findServerAddress(container) : host;
+  const stream = socket === undefined ? connect({ host: reached, port, noDelay: true }) : connect(socket);
   const stopped = Promise.withResolvers<never>();
   const stop = (): void => stopped.reject(new Error(`${socket ?? host} did not answer within ${timeoutMs} ms`));
   const timer = setTimeout(stop, timeoutMs);

@@ -50,6 +50,18 @@ export async function readLogins(session: Session, logins: readonly string[]): P
   return { epoch, rows: [...rows.values()], keyOf };
 }
 
+/**
+ * Turns MariaDB's `userstat` on again, which each restart turns off. Returns whether that has worked.
+ * The issuer's own login was not counted, so the quiet window starts again.
+ */
+export async function resumeCounting({ isMariadb, query }: Session): Promise<boolean> {
+  if (!isMariadb) return false;
+  return query('set global userstat = 1').then(
+    () => true,
+    () => false,
+  );
+}
+
 async function readByAddress(session: Session): Promise<(Caller & { count: number })[] | string> {
   try {
     const rows = await session.query<Caller & { count: number }>(`select coalesce(user, '') as user,

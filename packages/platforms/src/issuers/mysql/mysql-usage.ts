@@ -6,7 +6,7 @@ import type { Clock } from '@rollcall/core/ports';
 import { compareCounters, expectOwn } from '../../counters.ts';
 import { describeError } from '../../error-text.ts';
 import type { HeldVersion, Issuer, UsageCursor, Use } from '../../issuer.ts';
-import { readLogins, readRefusals } from './login-counters.ts';
+import { readLogins, readRefusals, resumeCounting } from './login-counters.ts';
 import { attribute, readPasswordLog } from './password-log.ts';
 import { feedsReplica, listThreads, nameReplica, type Thread } from './sessions.ts';
 import { type Server, show } from './sql.ts';
@@ -96,7 +96,7 @@ export function createMysqlUsage(
 
 /** Moves the cursor only after everything is read, so that a failure loses no use. */
 async function look(
-  { name, connect, ownLogins, ownRefusals }: Server,
+  { name, isContainer, connect, ownLogins, ownRefusals }: Server,
   { logins, versions, nowMs }: Subject,
   cursor: UsageCursor,
 ): Promise<Sight> {
@@ -105,7 +105,9 @@ async function look(
   const [single] = logins.length === 1 ? logins : [];
   const { reading, refusals, log, all, variables } = await connect(async (session) => ({
     all: await listThreads(session),
-    reading: await readLogins(session, logins),
+    reading: await readLogins(session, logins).then(async (found) =>
+      typeof found === 'string' && isContainer && (await resumeCounting(session)) ? readLogins(session, logins) : found,
+    ),
     // Read last, so that it has each login that the two above have.
     log: single === undefined ? undefined : await readPasswordLog(session, single, versions, logBefore),
     refusals: await readRefusals(session, logins),

@@ -1,10 +1,14 @@
 /** Sets a server up for an issuer, with an administrator's login. */
 import { encodeHex } from '@rollcall/core/bytes';
+import { type ComposeServer, findComposeServer } from '../../adapters/compose-server.ts';
+import { reachInside } from '../../adapters/container-root.ts';
 import { findExisting, isThisMachine } from '../../adapters/this-machine.ts';
+import { mysqlVariableOf } from '../../compose-server.ts';
 import { describeError } from '../../error-text.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import {
   type Administrator,
+  type Application,
   freeLogins,
   HIDDEN,
   type Preparation,
@@ -29,13 +33,17 @@ const KEEP_COUNTING =
 
 export async function prepare(request: SetupRequest<Settings>, context: IssuerContext): Promise<Preparation> {
   const { settings, credential, ownUser } = request;
-  const mysql = settings?.mysql ?? urlFor(request);
+  const inside = await findComposeServer(request, 'mysql');
+  const container = inside?.unit;
+  const defaults = inside && { host: inside.host, dbname: mysqlVariableOf(inside.variables, 'DATABASE') ?? '' };
+  const application = (): Application => readApplication(credential, 'mysql', defaults);
+  const mysql = settings?.mysql ?? urlFor(application(), ownUser);
   const url = parseServerUrl(mysql);
   if (url === undefined)
     throw new SetupRefusal(`the issuer cannot use the TLS parameters of the login; ${WRITE_ENTRY}`);
-  const asAdmin = await logIn(request.admin, url, context);
+  const asAdmin = await logIn(request.admin, { ...url, container }, inside, context);
   const facts = await asAdmin(readFacts);
-  const logins = settings?.logins ?? chooseLogins(facts, readApplication(credential, 'mysql').user);
+  const logins = settings?.logins ?? chooseLogins(facts, application().user);
   const setsPassword = url.user === ownUser || !facts.users.includes(url.user);
   const [existing] = await asAdmin(({ query }) =>
     query<{ name: string }>(`select host as name from mysql.user where user = ${quoteText(url.user)} order by 1`),
@@ -43,18 +51,21 @@ export async function prepare(request: SetupRequest<Settings>, context: IssuerCo
   const account = quoteAccount({ user: url.user, host: existing?.name ?? '%' });
   const plugin = facts.isMariadb ? 'mysql_native_password' : 'caching_sha2_password';
   const { needed, optional } = grantsOf(facts, account, url.database, logins.length > 1);
+  const losesCounters = facts.isMariadb && !facts.hasPerformanceSchema;
+  // The issuer then turns `userstat` on after each restart. Root on this host has that power over a container anyway.
+  if (losesCounters && inside !== undefined) optional.push(`GRANT SUPER ON *.* TO ${account}`);
   const neededWith = (hash: string): string[] => {
     const verb = facts.users.includes(url.user) ? 'ALTER' : 'CREATE';
     return [...(setsPassword ? [`${verb} USER ${account} IDENTIFIED WITH ${plugin} AS '${hash}'`] : []), ...needed];
   };
   return {
-    entry: { mysql, logins },
+    entry: { mysql, container, logins },
     statements: [...neededWith(HIDDEN), ...optional].map((text) => `${text};`),
     setsPassword,
     run: (password) =>
       asAdmin(async (session) => {
         await runAll(session, neededWith(hashPassword(plugin, password, encodeHex(context.random(10)))));
-        const warnings = facts.isMariadb && !facts.hasPerformanceSchema ? [KEEP_COUNTING] : [];
+        const warnings = losesCounters && inside === undefined ? [KEEP_COUNTING] : [];
         for (const text of optional)
           await session
             .query(text)
@@ -64,8 +75,7 @@ export async function prepare(request: SetupRequest<Settings>, context: IssuerCo
   };
 }
 
-function urlFor({ credential, ownUser }: SetupRequest<Settings>): string {
-  const { address, dbname, tls, caFile, parameters } = readApplication(credential, 'mysql');
+function urlFor({ address, dbname, tls, caFile, parameters }: Application, ownUser: string): string {
   // With a CA, the default checks the certificate but not its name.
   const isDefault = caFile === undefined ? tls === 'preferred' : !/verify.?(?:identity|full)/i.test(parameters);
   return withParameters(`mysql://${ownUser}@${address}/${encodeURIComponent(dbname)}`, {
@@ -80,8 +90,14 @@ function chooseLogins({ users, hasErrorLog }: Facts, user: string): string[] {
   return hasErrorLog ? [user] : [user, ...freeLogins(user, users).slice(0, 1)];
 }
 
-function logIn(admin: Administrator, url: ServerUrl, context: IssuerContext): Promise<AsAdmin> {
+function logIn(
+  admin: Administrator,
+  url: ServerUrl,
+  inside: ComposeServer | undefined,
+  context: IssuerContext,
+): Promise<AsAdmin> {
   const { user = 'root' } = admin;
+  const known = inside && user === 'root' ? mysqlVariableOf(inside.variables, 'ROOT_PASSWORD') : undefined;
   const attempt = (target: ServerUrl, password = ''): Promise<AsAdmin> => {
     const server = createServer('the server', target, undefined, context);
     const asAdmin: AsAdmin = (act) =>
@@ -93,16 +109,27 @@ function logIn(admin: Administrator, url: ServerUrl, context: IssuerContext): Pr
     });
   };
   const bySocket = async (password?: string): Promise<AsAdmin> => {
-    if (!(await isThisMachine(url.host))) throw new Error('the server is on another machine');
-    const named = url.socket ?? context.environment['MYSQL_UNIX_PORT'];
-    const socket = findExisting(named ? [named] : SOCKETS);
-    if (socket === undefined) throw new Error(`there is no socket ${named ?? SOCKETS[0]}`);
+    const socket = inside ? findSocketInside(inside) : await findLocalSocket(url, context);
     return attempt({ ...url, socket, tlsMode: 'DISABLED' }, password);
   };
-  return admin.logIn(user, (password) => {
+  return admin.logIn(user, (password = known) => {
     if (password === undefined) return bySocket();
     const byAddress = attempt(url, password);
     // Also with a password, root@localhost may get in only through the socket. If both fail, the first error counts.
     return byAddress.catch(() => bySocket(password)).catch(() => byAddress);
   });
+}
+
+function findSocketInside({ unit, container }: ComposeServer): string {
+  const socket = SOCKETS.map((path) => reachInside(container.State.Pid, path)).find(Boolean);
+  if (socket === undefined) throw new Error(`${unit} has no socket ${SOCKETS[0]}`);
+  return socket;
+}
+
+async function findLocalSocket(url: ServerUrl, { environment }: IssuerContext): Promise<string> {
+  if (!(await isThisMachine(url.host))) throw new Error('the server is on another machine');
+  const named = url.socket ?? environment['MYSQL_UNIX_PORT'];
+  const socket = findExisting(named ? [named] : SOCKETS);
+  if (socket === undefined) throw new Error(`there is no socket ${named ?? SOCKETS[0]}`);
+  return socket;
 }

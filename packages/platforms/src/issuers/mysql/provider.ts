@@ -1,5 +1,5 @@
 import { addressedLoginOf, type Login } from '@rollcall/core/internal/credentials';
-import { logins, passwordFile, replicas } from '../../database-settings.ts';
+import { container, logins, passwordFile, replicas } from '../../database-settings.ts';
 import { ignoreReplicas } from '../../ignore-replicas.ts';
 import type { CredentialFormat, IssuerProvider } from '../../issuer-provider.ts';
 import { text } from '../../settings.ts';
@@ -27,6 +27,7 @@ const settings = {
     example: 'mysql://rollcall@db.example.com:3306/app',
     isAlternative: true,
   },
+  container,
   passwordFile,
   logins,
   replicas,
@@ -46,7 +47,9 @@ export const mysql: IssuerProvider<typeof settings> = {
       : [];
   },
   conflictOf: (one, other) =>
-    placeOf(one.mysql) === placeOf(other.mysql) && one.logins?.some((name) => other.logins?.includes(name))
+    placeOf(one.mysql) === placeOf(other.mysql) &&
+    one.container === other.container &&
+    one.logins?.some((name) => other.logins?.includes(name))
       ? { name: 'logins', problem: 'belongs to another issuer' }
       : undefined,
   setupOf: async (given) => (await import('./setup.ts')).setupOf(given.mysql ?? '', given.logins?.length !== 1),

@@ -10,6 +10,8 @@ export interface ServerUrl extends ServerAddress {
   readonly socket: string | undefined;
   readonly tlsMode: (typeof TLS_MODES)[number];
   readonly caFile: string | undefined;
+  /** The Compose service that `host` stands for. It is not part of the URL. */
+  readonly container?: string | undefined;
 }
 
 export function parseServerUrl(text: string): ServerUrl | undefined {

@@ -20,6 +20,8 @@ export interface OwnLogin {
 export interface Server {
   /** A replica that no program uses. Nothing waits for it, but its sessions end after a leak. */
   readonly isIgnored?: boolean;
+  /** It is a Compose service, which any `docker compose up` may create again. */
+  readonly isContainer?: boolean;
   /** `the server`, or `the replica HOST:PORT`. */
   readonly name: string;
   /** The issuer's logins since the last reading of the counters, which empties this list. */

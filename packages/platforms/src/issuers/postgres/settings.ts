@@ -1,5 +1,4 @@
-import { parseComposeUnit } from '@rollcall/core/internal/units';
-import { logins, passwordFile, replicas } from '../../database-settings.ts';
+import { container, logins, passwordFile, replicas } from '../../database-settings.ts';
 import { ignoreReplicas } from '../../ignore-replicas.ts';
 import { absolutePath, type ConfigKind, command, type ItemOf, text } from '../../settings.ts';
 
@@ -33,14 +32,7 @@ export const settings = {
     about: 'URL of the PostgreSQL server itself, not of a pooler, with a user that has CREATEROLE.',
     example: 'postgresql://rollcall@127.0.0.1:5432/postgres',
   },
-  container: {
-    key: 'container',
-    kind: text('must be compose:PROJECT/SERVICE', (unit) => parseComposeUnit(unit) !== undefined),
-    about:
-      'The Compose service on this host that the host in `postgres` stands for. Docker gives its address and its log.',
-    example: 'compose:shop/db',
-    isAlternative: true,
-  },
+  container,
   passwordFile,
   owner: {
     key: 'owner',

@@ -4,6 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 // The whole client has 1.5 MB of commands, and chooses by itself how to log in.
 import { Decoder } from '@redis/client/dist/lib/RESP/decoder.js';
 import type { Clock } from '@rollcall/core/ports';
+import { findServerAddress } from '../../adapters/compose-server.ts';
 import { connectDirectly } from '../../adapters/dial.ts';
 import type { ServerAddress } from '../../database-settings.ts';
 
@@ -15,6 +16,8 @@ const MOST_BYTES = 64 * 1024 * 1024;
 export interface Target extends ServerAddress {
   readonly user: string;
   readonly password: string;
+  /** The Compose service that `host` stands for. */
+  readonly container?: string | undefined;
   readonly tls?: ConnectionOptions | undefined;
 }
 
@@ -36,10 +39,14 @@ export function isRefusal(error: unknown): boolean {
 
 /** Connects and logs in. A host that starts with `/` is a Unix socket. The timeout is for the whole connection. */
 export async function logIn(
-  { host, port, tls, user, password }: Target,
+  { host, port, container, tls, user, password }: Target,
   { timeoutMs, signal, clock }: Bounds,
 ): Promise<Connection> {
-  const socket = connectDirectly({ host, port }, tls);
+  // Only containers can resolve the name of a service. A certificate must still have that name.
+  const socket =
+    container === undefined
+      ? connectDirectly({ host, port }, tls)
+      : connectDirectly({ host: await findServerAddress(container), port }, tls && { ...tls, servername: host });
   const waiting: { resolve(reply: never): void; reject(error: Error): void }[] = [];
   let failure: Error | undefined;
   const fail = (error: Error): void => {

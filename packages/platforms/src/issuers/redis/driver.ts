@@ -1,6 +1,7 @@
 /** Two ACL users take turns, so that a connection shows its version. Without `logins`, `default` has two passwords for a while. */
 import { loginOf, withLogin } from '@rollcall/core/internal/credentials';
 import type { UsageGap } from '@rollcall/core/issuers';
+import { withServiceNames } from '../../adapters/compose-server.ts';
 import { formatServerAddress } from '../../database-settings.ts';
 import type { Ending, Issuer, ListedCredential } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
@@ -52,7 +53,7 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
       changes.end(servers, accountOf(value), keep.map(accountOf), isUrgent).then(() => missed),
     );
 
-  return {
+  const issuer: Issuer = {
     kind: 'redis',
     original: leavesDefault
       ? { name: DEFAULT_USER, isLoginOf: (value) => loginOf(value, 'redis')?.user === DEFAULT_USER }
@@ -68,8 +69,8 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
     check: (current) =>
       visit(async (servers, missed) => {
         assertNoneMissed(missed);
-        const [issuer, next] = [issuerUserOf(settings), accountOf(successorOf(current, '0'.repeat(64)))];
-        await atEach(servers, (server) => checkServer(server, files, issuer, accountOf(current), next));
+        const next = accountOf(successorOf(current, '0'.repeat(64)));
+        await atEach(servers, (server) => checkServer(server, files, issuerUserOf(settings), accountOf(current), next));
         await assertAllListed(servers);
       }),
 
@@ -144,6 +145,7 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
       destroy: async (value, ending) => void (await end(value, ending)),
     },
   };
+  return { ...issuer, usage: withServiceNames(issuer.usage, settings.container) };
 }
 
 function assertNoneMissed([first]: readonly MissedServer[]): void {

@@ -1,6 +1,7 @@
 /** Sets the servers up for an issuer, with an administrator's login. */
 import { loginOf } from '@rollcall/core/internal/credentials';
-import { parseServerAddress } from '../../database-settings.ts';
+import { requirepassOf } from '@rollcall/core/internal/units';
+import { type ComposeServer, findComposeServer } from '../../adapters/compose-server.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import {
   freeLogins,
@@ -14,7 +15,7 @@ import {
 import { type Connection, logIn } from './connection.ts';
 import { planRemoval } from './requirepass.ts';
 import { atEach, createVisit, readTls } from './servers.ts';
-import { DEFAULT_USER, issuerUserOf, type RedisSettings, RIGHTS, serversOf } from './settings.ts';
+import { DEFAULT_USER, issuerUserOf, type RedisSettings, RIGHTS, targetsOf } from './settings.ts';
 import { UserFiles } from './user-files.ts';
 import { hashOf } from './users.ts';
 
@@ -22,11 +23,20 @@ type Request = SetupRequest<RedisSettings>;
 
 export async function prepare(request: Request, context: IssuerContext): Promise<Preparation> {
   const { admin, ownUser, passwordFile } = request;
-  const settings = request.settings ?? { redis: urlFor(request), passwordFile };
+  const inside = await findComposeServer(request, 'redis');
+  if (inside !== undefined && requirepassOf(inside.container) !== undefined)
+    throw new SetupRefusal(
+      `${inside.unit} gets its password from --requirepass, and would lose the issuer's changes at each restart; rotate that password with a cutover instead: see docs/guides/compose.md#redis`,
+    );
+  const settings = request.settings ?? {
+    redis: urlFor(request, inside),
+    ...(inside && { container: inside.unit }),
+    passwordFile,
+  };
   const [user, login] = [issuerUserOf(settings), loginOf(request.credential, 'redis')];
   const { user: adminUser = DEFAULT_USER } = admin;
   const tls = await readTls(new URL(settings.redis ?? ''), context);
-  const addresses = serversOf(settings).flatMap((one) => parseServerAddress(one) ?? []);
+  const addresses = targetsOf(settings);
   // With requirepass, the application's password is the administrator's.
   const known = login?.user === adminUser ? login.password : '';
   const servers = await admin.logIn(adminUser, (password = known) =>
@@ -52,6 +62,7 @@ export async function prepare(request: Request, context: IssuerContext): Promise
   return {
     entry: {
       redis: settings.redis,
+      container: settings.container,
       logins: hasUser ? [login.user, ...freeLogins(login.user, users).slice(0, 1)] : undefined,
     },
     statements: [commandWith(setsPassword && HIDDEN), 'ACL SAVE (without an aclfile: CONFIG REWRITE, if that is safe)'],
@@ -73,8 +84,8 @@ export async function prepare(request: Request, context: IssuerContext): Promise
   };
 }
 
-function urlFor({ credential, ownUser }: Request): string {
-  const { address, tls, caFile } = readApplication(credential, 'redis');
+function urlFor({ credential, ownUser }: Request, inside: ComposeServer | undefined): string {
+  const { address, tls, caFile } = readApplication(credential, 'redis', inside && { host: inside.host, dbname: '' });
   return tls === 'off'
     ? `redis://${ownUser}@${address}`
     : withParameters(`rediss://${ownUser}@${address}`, { cacert: caFile });

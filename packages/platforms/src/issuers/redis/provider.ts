@@ -26,6 +26,7 @@ export const redis: IssuerProvider<typeof settings> = {
       : [];
   },
   conflictOf: (one, other) =>
+    one.container === other.container &&
     serversOf(one).some((server) => serversOf(other).includes(server)) &&
     usersOf(one).some((name) => usersOf(other).includes(name))
       ? { name: 'redis', problem: 'has another issuer for the same user' }

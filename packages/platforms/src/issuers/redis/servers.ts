@@ -1,13 +1,13 @@
 /** The servers of one issuer. Users are not replicated, so all get the same commands, whichever is the primary now. */
 import type { ConnectionOptions } from 'node:tls';
 import { decodeText } from '@rollcall/core/text';
-import { formatServerAddress, parseServerAddress, type ServerAddress } from '../../database-settings.ts';
+import { formatServerAddress, type ServerAddress } from '../../database-settings.ts';
 import { describeError } from '../../error-text.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import type { Connection, Target } from './connection.ts';
 import { type OwnLogins, ownLoginsAt } from './own-logins.ts';
 import { type Facts, parseFacts } from './replies.ts';
-import { type RedisSettings, serversOf } from './settings.ts';
+import { type RedisSettings, targetsOf } from './settings.ts';
 
 export interface Server extends Connection, ServerAddress {
   /** `HOST:PORT` */
@@ -32,7 +32,7 @@ const RETRY_MS = 2_000;
 export function createVisit(settings: RedisSettings, context: IssuerContext): Visit {
   const { redis = '', passwordFile = '' } = settings;
   const url = new URL(redis);
-  const addresses = serversOf(settings).flatMap((one) => parseServerAddress(one) ?? []);
+  const addresses = targetsOf(settings);
   const silent = new Set<ServerAddress>();
   // The other half is for the work at the servers that answer.
   const patienceWith = (address: ServerAddress): number =>
@@ -72,7 +72,7 @@ export function describeMissed({ name, cause }: MissedServer): string {
 
 async function open(target: Target, context: IssuerContext, withinMs: number): Promise<Server | MissedServer> {
   const address = { host: target.host, port: target.port, name: formatServerAddress(target) };
-  const own = ownLoginsAt(address.name, context.random);
+  const own = ownLoginsAt(target.container ?? address.name, context.random);
   const given = new AbortController();
   const cancelTimer = context.clock.after(withinMs, () => given.abort());
   try {

@@ -1,6 +1,13 @@
 /** The settings of an issuer for Redis or Valkey. */
 
-import { logins, parseServerAddress, passwordFile, replicas } from '../../database-settings.ts';
+import {
+  container,
+  logins,
+  parseServerAddress,
+  passwordFile,
+  replicas,
+  type ServerAddress,
+} from '../../database-settings.ts';
 import { ignoreReplicas } from '../../ignore-replicas.ts';
 import { absolutePath, type ItemOf, text } from '../../settings.ts';
 
@@ -34,6 +41,7 @@ export const settings = {
     example: 'redis://rollcall@127.0.0.1:6379',
     isAlternative: true,
   },
+  container,
   passwordFile,
   logins,
   replicas,
@@ -53,6 +61,14 @@ export function issuerUserOf({ redis = '' }: RedisSettings): string {
 /** Each as `HOST:PORT`. */
 export function serversOf(given: RedisSettings): string[] {
   return [...new Set([addressOf(given.redis ?? ''), ...(given.replicas ?? [])])];
+}
+
+/** Returns the servers to which the issuer connects. The first has the Compose service that its host stands for, if any. */
+export function targetsOf(given: RedisSettings): (ServerAddress & { readonly container: string | undefined })[] {
+  return serversOf(given).flatMap((one, at) => {
+    const address = parseServerAddress(one);
+    return address ? { ...address, container: at === 0 ? given.container : undefined } : [];
+  });
 }
 
 function addressOf(url: string): string {
