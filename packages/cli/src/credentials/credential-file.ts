@@ -27,6 +27,7 @@ import { type CommandWith, withAnswers } from './credential-questions.ts';
 import { type FileVariables, readConfigFile, readEnvFile, readFileVariables, valuesOf } from './file-variables.ts';
 import { assertOneSource, chooseEntry, type ImportSource, readEntries, readVariable } from './imported-value.ts';
 import type { OpenedCredential } from './opened-credential.ts';
+import { completeFromProject } from './running-project.ts';
 
 export type CredentialSource = Omit<ImportSource, 'literal'> & Answers;
 
@@ -100,7 +101,11 @@ async function openSource(
     openVariables(context, bytes, variables, variable, commandWith);
   if (envFile !== undefined) {
     const bytes = await readConfigFile(context, envFile);
-    return open(bytes, await readFileVariables(envFile, bytes));
+    const read = await readFileVariables(envFile, bytes);
+    if (variable === undefined || !needsProject(read, variable, source)) return open(bytes, read);
+    const { variables: named, roles } = await completeFromProject(envFile, read.named);
+    if (roles.get(variable)?.kind !== 'login') return open(bytes, { ...read, named });
+    return { parse: (answers) => parseVariables(valuesOf(named), undefined, { ...answers, secretField: variable }) };
   }
   if (store === undefined) {
     const text = textOf(await readSecretFile(context, file as string));
@@ -126,6 +131,12 @@ async function openSource(
     return parseCredential(text, answers, key ?? keys[0]);
   };
   return { parse, asBefore: readAsBefore(text, 'store') };
+}
+
+/** Returns whether the command names a login of which the file has only some parts: one password with `--database`, or a list. */
+function needsProject({ named, isConfig }: FileVariables, variable: string, { database }: CredentialSource): boolean {
+  if (isConfig) return false;
+  return variable.includes(',') ? variable.split(',').some((name) => !named.get(name)?.value) : database !== undefined;
 }
 
 function openVariables(

@@ -1,6 +1,6 @@
 /** The import of all secrets of a file: what was found, and what will be imported. */
 import type { DeclaredSecret } from '@rollcall/core/internal/fleet-file';
-import { countOf } from '@rollcall/core/wording';
+import { countOf, printable } from '@rollcall/core/wording';
 import type { Entry, Proposal } from '../proposal/propose.ts';
 import { meaningOf } from './declaration.ts';
 import { formatNames, indented, type View, wrap } from './page.ts';
@@ -8,7 +8,8 @@ import { formatNames, indented, type View, wrap } from './page.ts';
 export function formatFound({ entries, settings }: Proposal, existing: readonly Entry[], view: View): string[] {
   const describe = (entry: Entry): string => {
     if (existing.includes(entry)) return `: the hub already has ${entry.name}, which stays as it is`;
-    return entry.isLeftOut && !entry.isDatabaseOpen ? `: left out. ${entry.comment}` : '';
+    if (entry.isLeftOut && !entry.isDatabaseOpen) return `: left out. ${entry.comment}`;
+    return entry.origin === undefined ? '' : `: ${printable(entry.origin)}`;
   };
   const rename =
     'Names start with the name of the file. If those secrets belong to another application, rename the file, and repeat the command.';

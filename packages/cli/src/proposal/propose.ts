@@ -18,11 +18,23 @@ export interface Application {
   readonly isConfig?: boolean;
   /** The variable that an operator has chosen as a secret. */
   readonly chosen?: string;
+  /** By variable: what the running Compose project does with its password. */
+  readonly roles?: ReadonlyMap<string, PasswordRole>;
 }
+
+/** `unit` is the server's Compose service. */
+export type PasswordRole = { readonly unit: string } & (
+  | { readonly kind: 'login'; readonly user: string }
+  | { readonly kind: 'root' }
+  /** `variable` has only the password. */
+  | { readonly kind: 'requirepass'; readonly variable: string }
+);
 
 export interface Entry extends Proposed {
   readonly name: string;
   readonly isWeak?: boolean;
+  /** What the running Compose project has shown about it. */
+  readonly origin?: string;
   /** It cannot be imported until a person has acted on its comment. */
   readonly isLeftOut?: boolean;
   /** The login names no kind of database. If it is left out, that is the only reason. */
@@ -39,6 +51,7 @@ export interface Proposal {
 
 /** A scan would find a shorter word in unrelated files. */
 const SHORTEST_SECRET = 9;
+const TOO_SHORT = 'The value is too short to search for. If it is a secret, replace it.';
 
 export function propose(application: Application): Proposal {
   // Other text before `=` may be a secret, such as the last line of a PEM key.
@@ -52,7 +65,7 @@ export function propose(application: Application): Proposal {
     .filter(([name, { value }]) => value === null && /_(?:UR[IL]|DSN)$/i.test(name) && !isSecret(name, name))
     .map(([name]) => leftOut([name], whyUnread([name], application) ?? ''));
   const entries: Entry[] = [];
-  for (const entry of [...groups.map((group) => proposeEntry(group, groups, values, application)), ...unread]) {
+  for (const entry of [...groups.map((group) => proposeInProject(group, groups, values, application)), ...unread]) {
     const name = chooseName(application.name, entry.secret.variables?.[0] ?? '', entries);
     entries.push({ ...entry, name, secret: { ...entry.secret, used_by: [...application.usedBy] } });
   }
@@ -61,6 +74,32 @@ export function propose(application: Application): Proposal {
 }
 
 type Unnamed = Omit<Entry, 'name'>;
+
+function proposeInProject(group: Group, groups: readonly Group[], values: Members, application: Application): Unnamed {
+  const names = group.map(({ name }) => name);
+  const role = names.map((name) => application.roles?.get(name)).find(Boolean);
+  if (role === undefined) return proposeEntry(group, groups, values, application);
+  if (role.kind === 'login')
+    return { ...proposeEntry(group, groups, values, application), origin: `the login ${role.user} at ${role.unit}` };
+  if (role.kind === 'root')
+    return leftOut(
+      names,
+      `It is the password of root at ${role.unit}, which Rollcall does not rotate. A program needs a user and a password of its own.`,
+    );
+  // Such a server forgets an issuer's changes at each restart, so its password rotates like a token.
+  const { variable, unit } = role;
+  const password = values[variable] ?? '';
+  if (!names.includes(variable))
+    return leftOut(names, `It contains the password in ${variable}, and changes with that.`);
+  if (password.length < SHORTEST_SECRET) return leftOut(names, TOO_SHORT);
+  const { format } = proposeUse([variable], values).secret;
+  return {
+    secret: { variables: [variable], use: 'sent', ...(format && { format }) },
+    comment: 'The server accepts one password at a time.',
+    origin: `the --requirepass of ${unit}`,
+    isWeak: isWeak(password),
+  };
+}
 
 function proposeEntry(group: Group, groups: readonly Group[], values: Members, application: Application): Unnamed {
   const variables = [...new Set([...group.map(({ name }) => name), ...group.flatMap(({ parts }) => parts)])];
@@ -73,8 +112,7 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
   if (hasInnerPassword(first) && !urlWithPassword(first))
     return leftOut(variables, 'Write it as a URL with one host, and with %XX for special characters.');
   const database = group.find(({ system }) => system !== undefined && system !== 'other')?.system;
-  if (database === undefined && group[0].login.password.length < SHORTEST_SECRET)
-    return leftOut(variables, 'The value is too short to search for. If it is a secret, replace it.');
+  if (database === undefined && group[0].login.password.length < SHORTEST_SECRET) return leftOut(variables, TOO_SHORT);
   const source = { variables, ...(database && { database }) };
   try {
     const { text, variable } = readFirstText(new Map(Object.entries(values)), source);

@@ -7,6 +7,7 @@ import { shellWord } from '@rollcall/protocol';
 import { askForLine, chooseOneError, isUsable, listLikely, variableOf } from '../../credentials/choose-line.ts';
 import type { IssuedImport } from '../../credentials/credential-file.ts';
 import { readConfigFile, readFileVariables } from '../../credentials/file-variables.ts';
+import { completeFromProject } from '../../credentials/running-project.ts';
 import { proposeWithEarlierNames } from '../../legacy/earlier-proposal.ts';
 import { formatProposal } from '../../output/proposal.ts';
 import { type Entry, propose } from '../../proposal/propose.ts';
@@ -30,7 +31,9 @@ export async function proposeFleetFile(
   if (Math.max(listed.size, asEnvironment.size) > MOST_VARIABLES)
     throw usageError(`the file has over ${MOST_VARIABLES} variables`, ONE_BY_ONE);
   const { isConfig } = file;
-  const application = { name: nameApplication(envFile, isConfig), variables: listed, usedBy, issuer, isConfig };
+  // A fleet file may name only variables that the environment file has.
+  const inProject = options.ask && !isConfig ? await completeFromProject(envFile, listed) : { variables: listed };
+  const application = { name: nameApplication(envFile, isConfig), ...inProject, usedBy, issuer, isConfig };
   const asBefore = { name: nameApplication(envFile, false), variables: asEnvironment, usedBy, issuer };
   const proposal = isConfig && !options.ask ? proposeWithEarlierNames(application, asBefore) : propose(application);
   const { entries } = proposal;
