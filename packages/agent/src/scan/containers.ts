@@ -32,6 +32,8 @@ export interface SeenContainer {
   readonly directory: string;
   /** Only for a Compose service. */
   readonly project?: ComposeFiles;
+  /** Only for a running database server: the text of the scripts that its first start has run. */
+  readonly firstScripts?: string;
   /** The unit of Podman's monitor. */
   readonly unit?: string | undefined;
 }

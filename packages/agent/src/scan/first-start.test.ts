@@ -35,6 +35,20 @@ it("leaves out a server's first password in its variables, but no other use and 
   expect(listUsedSettings(containerOf(settings), tokensIn)).toEqual(Object.values(settings));
 });
 
+it.each<[string, string, Record<string, string>, boolean]>([
+  ['POSTGRES_APP_PASSWORD', 'psql -c "CREATE USER app PASSWORD \'$POSTGRES_APP_PASSWORD\'"', {}, false],
+  ['POSTGRES_APP_PASSWORD', 'echo $POSTGRES_APP_PASSWORD_HINT', {}, true],
+  ['POSTGRES_APP_PASSWORD', 'echo $POSTGRES_APP_PASSWORD', { 'healthcheck.1': 'check $POSTGRES_APP_PASSWORD' }, true],
+  ['PGPASSWORD', 'echo $PGPASSWORD', {}, true],
+  ['BACKUP_KEY', 'restore $BACKUP_KEY', {}, true],
+  ['MYSQL_PASSWORD', '', { 'healthcheck.1': 'mysqladmin ping' }, false],
+  ['MYSQL_PASSWORD', '', { 'healthcheck.1': 'mysql -p"$MYSQL_PASSWORD"' }, true],
+  ['POSTGRES_PASSWORD', '', { 'healthcheck.1': 'PGPASSWORD=$POSTGRES_PASSWORD psql' }, false],
+])('decides whether a server still uses %s, with the first script %j and %j', (name, firstScripts, more, isUsed) => {
+  const container = containerOf({ ...server, [`environment.${name}`]: 'FIRST', ...more }, { firstScripts });
+  expect(listUsedSettings(container, (text) => new Set(text.match(/FIRST/g))).includes('FIRST')).toBe(isUsed);
+});
+
 it("leaves out a server's password file and first scripts", () => {
   const settings = { 'environment.MYSQL_ROOT_PASSWORD_FILE': '/run/secrets/db' };
   const paths = ['/run/secrets/db', '/docker-entrypoint-initdb.d/users.sql', '/run/secrets/other'];

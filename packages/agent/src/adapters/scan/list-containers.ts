@@ -11,9 +11,11 @@ import {
   type SeenContainer,
 } from '../../scan/containers.ts';
 import type { Coverage } from '../../scan/coverage.ts';
+import { isDatabaseServer } from '../../scan/first-start.ts';
 import type { RunningProcess } from '../../scan/process-owners.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
 import { readProcess } from '../system/read-proc.ts';
+import { readFirstScripts } from './first-scripts.ts';
 import { createNamedFiles } from './named-files.ts';
 
 /** The place that an operator can dismiss if the engine does not answer. */
@@ -50,6 +52,7 @@ export function describeContainers(
   const { realPath } = createNamedFiles([]);
   return all.map((container) => ({
     ...container,
+    ...(isDatabaseServer(container) && { firstScripts: readFirstScripts(container.pid) }),
     mounts: container.mounts.map((mount) => ({ ...mount, source: realPath(mount.source) ?? mount.source })),
   }));
 }
