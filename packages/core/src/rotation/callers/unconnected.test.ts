@@ -20,6 +20,8 @@ it.each([
     { address: '[local]', verifier: 'issuer:batch' },
     ['batch'],
   ],
+  ['a container beside a connected one', { address: 'compose:blog/web', verifier: 'issuer:web' }, []],
+  ['a container on a host with only the issuer', { address: 'compose:blog/web', verifier: 'issuer:batch' }, ['batch']],
   ['a host that the database reports by its name', { address: 'batch' }, ['batch']],
   ['a connected host that the database reports by its name', { address: 'web' }, []],
   ['an origin that the database does not know', { address: 'unknown' }, []],

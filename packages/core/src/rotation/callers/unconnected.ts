@@ -2,6 +2,7 @@
  * Finds the callers that no rotation can give the next version. The search can miss a copy, but a server still sees the
  * program that uses it.
  */
+import { isComposeUnit } from '../../units/containers.ts';
 import { isWorkload } from '../../wording/workloads.ts';
 import { type Caller, reporterOf, UNVERIFIED_PROBE } from '../evidence/callers.ts';
 import type { Participant } from '../model/participant.ts';
@@ -48,6 +49,9 @@ function mayHaveProgram({ kind, tokenFiles, seesUnits }: Host): boolean {
 }
 
 function hostOf(caller: Caller): string | null {
-  const local = LOCAL_ADDRESS.test(caller.address) ? reporterOf(caller).replace(/^issuer:/, '') : undefined;
+  // An issuer names the containers of its own host after their services.
+  const isOwnContainer = isComposeUnit(caller.address) && reporterOf(caller).startsWith('issuer:');
+  const local =
+    isOwnContainer || LOCAL_ADDRESS.test(caller.address) ? reporterOf(caller).replace(/^issuer:/, '') : undefined;
   return caller.host ?? caller.place ?? local ?? null;
 }

@@ -13,6 +13,8 @@ type Restarted = Pick<
   Program,
   'service' | 'handover' | 'holdsOnDemand' | 'budget' | 'restartMs' | 'stopMs' | 'unhonored' | 'tiedUnits'
 > & {
+  /** Absent if the agent does not name its programs. */
+  readonly id?: string;
   readonly times: number;
   readonly front?: (typeof fronts)[number] | undefined;
 };
@@ -28,7 +30,10 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
   for (const entry of registry.entries()) {
     if (entry.status !== 'active' || !hasToken(entry, secret)) continue;
     const { tokenFiles } = reports.of(entry.id, entry.incarnation);
-    all.push(...filterBySecret(tokenFiles, secret).flatMap((file) => listRestarted(file, tokenFiles)));
+    const own = filterBySecret(tokenFiles, secret).flatMap((file) => listRestarted(file, tokenFiles));
+    // A program appears under each of its files, as with the user of a login in one and its password in another.
+    const mostOftenLast = own.toSorted((a, b) => a.times - b.times);
+    all.push(...new Map(mostOftenLast.map((one) => [one.id ?? one, one])).values());
   }
   const services = [...Map.groupBy(all, ({ service }) => service)].map(([service, instances]): PlannedRestart => {
     const times = instances.some((one) => one.times > 1) ? VERIFIER_RESTARTS : 1;

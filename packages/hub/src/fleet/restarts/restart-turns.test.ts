@@ -30,6 +30,8 @@ interface Machine {
   hasTurn: boolean;
   restarts: number;
   shutDown?: string[];
+  /** Its program reads each secret from two files. */
+  hasSecondFiles?: boolean;
   /** The state of a connected proxy, which uses only the secret `queue`. */
   proxy?: string;
   /** A command on it wants to restart a unit. */
@@ -77,6 +79,7 @@ async function beat(machine: Machine): Promise<void> {
       programs: [...(program === undefined ? [] : [own]), ...(secret === 'queue' ? listProxy(machine) : [])],
     };
   });
+  if (machine.hasSecondFiles) tokenFiles.push(...tokenFiles.map((file) => ({ ...file, name: `${file.name}-user` })));
   const asked = machine.asks && {
     askedTurns: [{ id: 'connect-1', service: 'web', secrets: SECRETS, budget: '1', ...machine.asks }],
   };
@@ -478,6 +481,12 @@ it('lists the restarts in the plan, with their losses and their time', async () 
     ]),
   );
   expect(plan.duration.switchMs).toBeGreaterThan(2 * 37_000);
+});
+
+it('counts a program with two files of a secret as one instance in the plan', async () => {
+  machines[0].hasSecondFiles = true;
+  await settle();
+  expect((await planRotation(hub, 'db')).restarts).toMatchObject([{ service: 'web', instances: 3 }]);
 });
 
 it('says in the plan that a port held on demand can lose a request, unless an instance holds nothing', async () => {
