@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import type { ErrorCode } from '@rollcall/core/errors';
 import {
   DEFAULT_BUDGET,
+  MAX_STALE_VARIABLES,
   MAX_TIED_UNITS,
   type ProgramState,
   type Reencryption,
@@ -209,6 +210,11 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   const failure = failureOf(memory.state);
   const obstacle = obstacleOf(reader);
   const needsRestart = failure !== undefined || isBehind(memory, file) || isTrialDue(memory);
+  const staleVariables = (facts?.staleVariables ?? [])
+    // The hub refuses a whole heartbeat with another name.
+    .filter(({ secret, variable }) => secret === file.secret && /^\w{1,64}$/.test(variable))
+    .map(({ unit, variable }) => ({ unit, variable }))
+    .slice(0, MAX_STALE_VARIABLES);
   const holds = config.front !== undefined && !memory.traits.includes('needsClosedPort') && !isComposeUnit(config.unit);
   return {
     id: programIdOf(config),
@@ -226,6 +232,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     ...(failure && { cause: failure.cause.replace(/^with version \d+, it /, '') }),
     ...(reader.tiedUnits?.length && { tiedUnits: reader.tiedUnits }),
     ...(obstacle && { obstacle }),
+    ...(staleVariables.length > 0 && { staleVariables }),
     ...(reencryption && { reencryption }),
     ...(reader.pendingEdit && { pendingEdit: reader.pendingEdit }),
   };

@@ -4,7 +4,8 @@ import { formatFix } from '@rollcall/core/internal/fixes';
 import type { AgentSetup } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import { planConnection } from './connect.ts';
-import { type AskForSecondary, proposeFront } from './find/checks/propose-front.ts';
+import { type AskForSecondary, type Proposal, proposeFront } from './find/checks/propose-front.ts';
+import { proposeRedisCheck } from './find/checks/redis-check.ts';
 import { type Flags, fixOf } from './find/target.ts';
 import { offerHttpsFront } from './offer-https-front.ts';
 import type { Plan, Request } from './plan/plan.ts';
@@ -32,7 +33,10 @@ export async function withFrontIfChecking(
   if (readCheckEntries(setup).some(({ config }) => config.unit === to.unit)) return plan;
   const held = plan.all.filter(({ secret }) => to.secrets.includes(secret));
   const copies = files.flatMap((file) => file.copies);
-  const proposal = await proposeFront(context, request.target, { held, copies }, request.options, ask);
+  const paths = files.map(({ path }) => path);
+  const proposal: Proposal | undefined =
+    (plan.kind === 'compose' && (await proposeRedisCheck(context, request.target, plan.containers, { held, paths }))) ||
+    (await proposeFront(context, request.target, { held, copies }, request.options, ask));
   if (proposal === undefined) return plan;
   const { httpsFront, triedCheck } = proposal;
   const planWith = (flags: Flags | undefined): Promise<Plan> =>

@@ -30,6 +30,7 @@ import { formatOutlook } from './policy.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { formatUnassigned } from './scan.ts';
 import { formatSettlingRules } from './settling-rules.ts';
+import { staleFields } from './stale-variables.ts';
 import { type Cell, formatTable } from './table.ts';
 import { unreadFields } from './unread-files.ts';
 import { type Detail, formatVerdict } from './verdict.ts';
@@ -96,6 +97,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
         ...verificationFields(status, view),
         ...cutoverFields(status, view),
         ...unreadFields(status, view),
+        ...staleFields(status, view),
         ...fields,
         ...formatIssuerProgress(status),
         ...reportField(rotation),

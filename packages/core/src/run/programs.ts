@@ -34,6 +34,8 @@ export const UNIT_ID_PREFIX = 'unit-';
 
 /** How many tied units a report or a plan lists. */
 export const MAX_TIED_UNITS = 32;
+/** How many variables with a replaced password a report lists for one program. */
+export const MAX_STALE_VARIABLES = 8;
 
 export const DEFAULT_BUDGET = '1';
 /** How many instances of a service may be unavailable: a number, or a share such as `25%`. */
@@ -70,6 +72,7 @@ export interface Program {
   readonly drains?: boolean | undefined;
   readonly passedTrials?: readonly string[] | undefined;
   readonly obstacle?: { readonly problem: string; readonly cause: string } | undefined;
+  readonly staleVariables?: readonly { readonly unit: string; readonly variable: string }[] | undefined;
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */
   readonly endedAtMs?: number;

@@ -1,5 +1,5 @@
 /** The evidence in a heartbeat: probes, usage, token files, services and scans. */
-import { MAX_TIED_UNITS } from '@rollcall/core/internal/run';
+import { MAX_STALE_VARIABLES, MAX_TIED_UNITS } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import {
@@ -147,6 +147,10 @@ export const programReport = Type.Object({
       sinceMs: count(),
       onlyWarns: Type.Optional(Type.Boolean()),
     }),
+  ),
+  /** The variables in which a database of its Compose project has another version than this file. They block nothing. */
+  staleVariables: Type.Optional(
+    Type.Array(Type.Object({ unit: programName(), variable: sentence(64) }), { maxItems: MAX_STALE_VARIABLES }),
   ),
   /** A drain command runs before each of its restarts. */
   drains: Type.Optional(Type.Boolean()),

@@ -280,6 +280,13 @@ export const rotationStatus = Type.Object({
   unreadFiles: Type.Optional(
     Type.Array(Type.Object({ host: hostId(), path: sentence(limits.placeCharacters), reads: word() })),
   ),
+  /**
+   * The variables in which a database container has kept a replaced password, because only its first start reads them.
+   * They block nothing. Absent if there are none.
+   */
+  staleVariables: Type.Optional(
+    Type.Array(Type.Object({ host: hostId(), unit: sentence(limits.placeCharacters), variable: sentence(64) })),
+  ),
   /** Of all rotations of the secret. */
   oldValues,
   /** Shared tokens only: callers rejected for sending the version that this rotation disabled, newest first. */

@@ -23,6 +23,8 @@ export interface UnitFacts extends Status {
   /** The rest is only for a Compose service. */
   readonly settings?: Settings | undefined;
   readonly obstacle?: Obstacle | undefined;
+  /** The variables in which a database of its project has kept a replaced password from its first start. */
+  readonly staleVariables?: readonly Readonly<Record<'unit' | 'variable' | 'secret', string>>[] | undefined;
 }
 
 /** A container keeps its settings through every restart, and shows them. So they need no inference. */

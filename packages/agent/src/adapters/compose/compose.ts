@@ -19,6 +19,7 @@ import type { Question, Supervisor, UnitDriver } from '../../units/unit-ports.ts
 import { systemd } from '../units/systemd.ts';
 import { findObstacle, type Reading, readService } from './check-service.ts';
 import { EngineEvents, wasAskedToStop } from './engine-events.ts';
+import { listServerCopies } from './list-server-copies.ts';
 import { forgetReplacing, readReplacing, startReplacing } from './replace-containers.ts';
 import { findProgram } from './run-compose.ts';
 import { LayerWatch } from './watch-layers.ts';
@@ -30,6 +31,7 @@ interface Checked {
   readonly atMs: number;
   readonly reading: Reading | undefined;
   readonly obstacle: Obstacle | undefined;
+  readonly staleVariables?: UnitFacts['staleVariables'];
 }
 
 /** One service at one moment. */
@@ -133,7 +135,13 @@ export class Compose implements Supervisor {
     const lastsMs = mayRestart && !isRestarting ? CHECK_LASTS_MS.beforeRestart : CHECK_LASTS_MS.otherwise;
     if (last?.occasion === occasion && ((isIdle && !mayRestart) || isRestarting || atMs - last.atMs < lastsMs))
       return last;
-    const checked = { ...(await check(target, question, this.#layers)), occasion, atMs: this.#clock.monotonic() };
+    const staleVariables = (await listServerCopies(target.project, files)).filter(({ isStale }) => isStale);
+    const checked = {
+      ...(await check(target, question, this.#layers)),
+      staleVariables,
+      occasion,
+      atMs: this.#clock.monotonic(),
+    };
     this.#checked.set(config.unit, checked);
     return checked;
   }
@@ -166,11 +174,15 @@ function notRenewed(target: Target): Obstacle {
   return { problem: 'compose_unusable', cause };
 }
 
-function describe({ reading, obstacle }: Checked, { files }: Question): Pick<UnitFacts, 'settings' | 'obstacle'> {
+function describe(
+  { reading, obstacle, staleVariables }: Checked,
+  { files }: Question,
+): Pick<UnitFacts, 'settings' | 'obstacle' | 'staleVariables'> {
   const namesOf = (some: readonly { name: string }[]): string[] => some.map(({ name }) => name);
   const accepted = Object.fromEntries(files.map((file) => [file.name, file.accepted.join()]));
   return {
     obstacle,
+    staleVariables,
     settings: reading && { unmounted: namesOf(reading.unmounted), outdated: namesOf(reading.outdated), accepted },
   };
 }

@@ -650,6 +650,15 @@ describe.each(['status', 'watch'])('rollcall rotation %s of a finished rotation'
     expect((await run(status, '--json')).json).toMatchObject({ verification: { verified: false, reasons } });
   });
 
+  it('names a stale variable of a database, with the command that updates it', async () => {
+    const staleVariables = [{ host: 'web-1', unit: 'compose:blog/db', variable: 'MYSQL_PASSWORD' }];
+    const { exit, stdout } = await run({ ...done, staleVariables });
+    expect(exit).toBe(0);
+    expect(stdout).toMatch(/stale copy +MYSQL_PASSWORD in compose:blog\/db on web-1\n/);
+    expect(stdout).toContain('`docker compose up -d --force-recreate db`');
+    expect((await run(done)).stdout).not.toContain('stale copy');
+  });
+
   it('names the files that nobody has read, with their hosts', async () => {
     const unreadFiles = [
       ...['web-1', 'web-2'].map((host) => ({ host, path: '/etc/job.env', reads: 'unread' })),

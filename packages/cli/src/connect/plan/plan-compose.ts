@@ -1,9 +1,9 @@
 /** Works out what connecting a Compose service changes, and refuses one that a rotation could not recreate as it is. */
 
-import type { Target as ComposeTarget, ServiceFile } from '@rollcall/agent/internal/compose';
+import type { Target as ComposeTarget, ServerCopy, ServiceFile } from '@rollcall/agent/internal/compose';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { namesHash } from '@rollcall/core/internal/managed-files';
-import { countReplicas } from '@rollcall/core/internal/units';
+import { type Container, countReplicas } from '@rollcall/core/internal/units';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
 import type { FoundService } from '../find/compose/find-service.ts';
@@ -20,6 +20,9 @@ export interface ComposePlan extends Omit<PlainPlan, 'kind'> {
   /** Its settings have a secret, so a restart is not enough. */
   readonly isRecreated: boolean;
   readonly isBehind: boolean;
+  readonly containers: readonly Container[];
+  /** Its secrets in variables that only the first start of a database reads. Those of a connected database are left out. */
+  readonly serverCopies: readonly ServerCopy[];
 }
 
 /** As many as the agent's settings take. */
@@ -67,7 +70,27 @@ async function planService(context: Context, setup: AgentSetup, found: FoundServ
   const isBehind = reading.outdated.length > 0 || survey.files.some(({ isCurrent }) => !isCurrent);
   // The agent restarts it in its turn, where a restart now could meet that of another instance.
   const later = { restart: undefined, isStale: false, watched: [] };
-  return { ...plain, ...later, kind: 'compose', to, losses, isRecreated: reading.project !== undefined, isBehind };
+  const about = { containers: target.containers, serverCopies: await listUnmanagedCopies(found, files) };
+  return {
+    ...plain,
+    ...later,
+    ...about,
+    kind: 'compose',
+    to,
+    losses,
+    isRecreated: reading.project !== undefined,
+    isBehind,
+  };
+}
+
+async function listUnmanagedCopies(
+  { service, connections }: FoundService,
+  files: readonly ServiceFile[],
+): Promise<ServerCopy[]> {
+  const { listServerCopies } = await import('@rollcall/agent/internal/compose');
+  return (await listServerCopies(service.project, files)).filter(
+    ({ unit, secret }) => !connections.some((one) => one.unit === unit && one.secrets.includes(secret)),
+  );
 }
 
 async function planOwnFront(

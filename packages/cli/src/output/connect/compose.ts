@@ -1,5 +1,6 @@
 /** What `service connect` says about a Compose service, before and after. */
 
+import { formatFix } from '@rollcall/core/internal/fixes';
 import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import type { Connected } from '../../connect/connect.ts';
@@ -18,6 +19,7 @@ export function describeComposePlan(plan: ComposePlan, view: View): Description 
       ...wrapAll(front ? describeFront(front) : [], view),
       ...files.flatMap(describeManagedFile),
       ...wrapAll(describeRotation(plan), view),
+      ...describeServerCopies(plan, view),
       ...describeDrain(plan),
     ],
     question: riskOf(plan)
@@ -42,4 +44,21 @@ function describeRotation({ unit: { id }, isRecreated, losses }: ComposePlan): s
       ? [`Warning: that discards its data in ${printable(losses.join(', '))}, which no volume has.`]
       : []),
   ];
+}
+
+/** Explains the choice between a database that keeps running and a variable that stays current. */
+function describeServerCopies({ unit: { id }, serverCopies }: ComposePlan, view: View): string[] {
+  return [...Map.groupBy(serverCopies, ({ unit }) => unit)].flatMap(([unit, same]) => {
+    const variables = printable([...new Set(same.map(({ variable }) => variable))].join(' and '));
+    const fact = `The server in ${unit} reads ${variables} only at its first start`;
+    if (unit === id)
+      return wrapAll(
+        [
+          `${fact}, so it does not need a new container for that. Connecting it keeps the variable current for commands such as backups, but restarts the database up to twice in each rotation.`,
+        ],
+        view,
+      );
+    const lead = `${fact}, so rotations leave it running, and that variable keeps the old password. A backup that uses the variable through \`docker compose exec\` is then refused, until your next \`docker compose up -d\` creates the database again. To keep the variable current, let each rotation restart the database too:`;
+    return [...wrapAll([lead], view), `  ${formatFix({ command: 'service connect', args: [unit] })}`];
+  });
 }

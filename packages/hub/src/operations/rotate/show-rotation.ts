@@ -20,6 +20,7 @@ import { showReverted } from '../../fleet/liveness/show-reverted.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
 import { reportedStores } from '../../secrets/dependents/reported.ts';
+import { showStaleVariables } from '../../secrets/evidence/stale-variables.ts';
 import { showUnreadFiles } from '../../secrets/evidence/unread-files.ts';
 import { readRotation, viewRegistry } from '../../secrets/master-key/view.ts';
 import { listVerified, showVerification } from '../../secrets/phases/verification.ts';
@@ -82,6 +83,7 @@ export async function showRotation(
     ...(hub.secrets.refused(rotation.secret).includes(rotation.from) && { oldRevoked: true }),
     ...(await showVerification(hub, view.rotation)),
     ...showUnreadFiles(hub, view.rotation),
+    ...showStaleVariables(hub, view.rotation),
     ...(await showOldValues(hub, hub.db, rotation.secret)),
     cutOff: await readCutOffOfLegs(hub, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],

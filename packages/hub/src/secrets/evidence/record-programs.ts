@@ -87,6 +87,9 @@ function toRecord(program: ProgramReport, revision: number | null): ProgramRecor
     ...(program.passedTrials && { passedTrials: program.passedTrials }),
     ...(unhonored && { unhonored: { unit: unhonored.unit, settings: unhonored.settings } }),
     ...(program.tiedUnits && { tiedUnits: program.tiedUnits.map(({ unit, program: id }) => ({ unit, program: id })) }),
+    ...(program.staleVariables && {
+      staleVariables: program.staleVariables.map(({ unit, variable }) => ({ unit, variable })),
+    }),
     ...(obstacle && { obstacle: { problem: obstacle.problem, cause: obstacle.cause } }),
     ...(edit && {
       pendingEdit: { unit: edit.unit, file: edit.file, sinceMs: edit.sinceMs, onlyWarns: edit.onlyWarns },

@@ -433,6 +433,28 @@ describe('a finished rotation', () => {
     expect(await unreadFiles()).toBeUndefined();
   });
 
+  it('names a stale variable once, until the database has a new container, and does not wait for it', async () => {
+    const stale = { unit: 'compose:blog/db', variable: 'MYSQL_PASSWORD' };
+    const programsWith = (more: object): object[] =>
+      ['web', 'worker'].map((id) => ({
+        id,
+        service: id,
+        state: 'up',
+        isBehind: false,
+        handover: 'closes',
+        budget: '1',
+        ...more,
+      }));
+    fileNotes = { programs: programsWith({ staleVariables: [stale] }) };
+    await start(quiet);
+    await finish(quiet);
+    await expectReasons();
+    expect((await showRotation(hub, 'fleet')).staleVariables).toEqual([{ host: 'node-1', ...stale }]);
+    fileNotes = { programs: programsWith({}) };
+    await rounds(1, quiet);
+    expect((await showRotation(hub, 'fleet')).staleVariables).toBeUndefined();
+  });
+
   it('is verified by a server with one version', async () => {
     await start(oneVersion);
     await rounds(3, oneVersion);
