@@ -18,7 +18,12 @@ const COMMAND_MS = 900_000;
 const PROMPT = /[?:\]] $/;
 
 /** Rejects at a question without an answer. */
-export async function typeOnTerminal(site: Site, host: Host, command: string, answers: Answers): Promise<Typed> {
+export async function typeOnTerminal(
+  site: Pick<Site, 'until'>,
+  host: Pick<Host, 'name' | 'run' | 'read' | 'write'>,
+  command: string,
+  answers: Answers,
+): Promise<Typed> {
   const base = `/root/.terminal-${randomUUID()}`;
   host.write(`${base}.sh`, `stty cols 120; ${command}`);
   await host.run(`mkfifo ${base}.in; touch ${base}.out ${base}.status

@@ -1,0 +1,9 @@
+<?php
+foreach (['NAME', 'USER', 'PASSWORD', 'HOST'] as $part) {
+    define("DB_$part", getenv("WORDPRESS_DB_$part"));
+}
+define('WP_HTTP_BLOCK_EXTERNAL', true);
+define('DISABLE_WP_CRON', true);
+$table_prefix = 'wp_';
+defined('ABSPATH') || define('ABSPATH', __DIR__ . '/');
+require_once ABSPATH . 'wp-settings.php';
