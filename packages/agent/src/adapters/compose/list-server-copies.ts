@@ -3,7 +3,7 @@ import { composeUnitOf, isRunning, serverKindOf, settingsOf } from '@rollcall/co
 import { listContainers, readVariables } from '@rollcall/platforms/internal/docker';
 import { findServerCopies, type ServerCopy, type ServerVariables } from '../../compose/server-copies.ts';
 import { listFirstStartVariables } from '../../scan/first-start.ts';
-import { readFirstScripts } from '../scan/first-scripts.ts';
+import { readFirstScripts } from './first-scripts.ts';
 
 /** Returns the copies of the secrets of these files in such variables. Rejects if the engine does not answer. */
 export async function listServerCopies(

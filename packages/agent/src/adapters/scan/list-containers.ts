@@ -14,8 +14,8 @@ import type { Coverage } from '../../scan/coverage.ts';
 import { isDatabaseServer } from '../../scan/first-start.ts';
 import type { RunningProcess } from '../../scan/process-owners.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
+import { readFirstScripts } from '../compose/first-scripts.ts';
 import { readProcess } from '../system/read-proc.ts';
-import { readFirstScripts } from './first-scripts.ts';
 import { createNamedFiles } from './named-files.ts';
 
 /** The place that an operator can dismiss if the engine does not answer. */
