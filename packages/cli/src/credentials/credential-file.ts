@@ -25,9 +25,11 @@ import type { Context } from '../verb.ts';
 import { splitConnectionString } from './connection-string.ts';
 import { type CommandWith, withAnswers } from './credential-questions.ts';
 import { type FileVariables, readConfigFile, readEnvFile, readFileVariables, valuesOf } from './file-variables.ts';
-import { assertOneSource, chooseEntry, type ImportSource, readEntries, readVariable } from './imported-value.ts';
+import { assertOneSource, type ImportSource } from './import-source.ts';
 import type { OpenedCredential } from './opened-credential.ts';
 import { completeFromProject } from './running-project.ts';
+import { readVariable } from './select-variable.ts';
+import { chooseEntry, readEntries } from './store-entries.ts';
 
 export type CredentialSource = Omit<ImportSource, 'literal'> & Answers;
 

@@ -9,7 +9,8 @@ import { parseParticipant, parsePurpose, parseSecretName } from '@rollcall/core/
 import { countOf, printable } from '@rollcall/core/wording';
 import { type CreateSecretBody, type ParticipantsBody, routes, type SecretRow } from '@rollcall/protocol';
 import { answerOptions } from '../../credentials/credential-questions.ts';
-import { type ImportSource, readImportedValue, storeOptions } from '../../credentials/imported-value.ts';
+import { type ImportSource, storeOptions } from '../../credentials/import-source.ts';
+import { readImportedValue } from '../../credentials/imported-value.ts';
 import { formatDeclared, formatImported } from '../../output/declaration.ts';
 import { firstOf } from '../../output/page.ts';
 import { formatSecret, formatSecrets } from '../../output/secrets.ts';
