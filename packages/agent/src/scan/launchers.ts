@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import {
   type Account,
+  credentialSourcesOf,
   findWrapperObstacle,
   formatUserUnit,
   isJob,
@@ -23,7 +24,9 @@ export interface UnitFile extends Launcher {
   readonly environmentFiles: readonly string[];
   /** The file from which a generator, such as Podman's Quadlet, has made it. */
   readonly source: string | undefined;
-  /** The sources of `LoadCredential`, and the directories for its configuration and state. */
+  /** The files, folders and patterns from which systemd copies its credentials. */
+  readonly credentials: readonly string[];
+  /** The directories for its configuration and state. */
   readonly places: readonly string[];
   /** What systemd fills or empties at each start. */
   readonly runtimeDirectories: readonly string[];
@@ -99,13 +102,14 @@ export function parseUnit(name: string, texts: readonly string[], hasTimer = fal
   };
   const split = (key: string): string[] => all(key).flatMap(splitWords);
   const below = (top: string, key: string): string[] => split(key).map((one) => `${top}/${one.split(':')[0]}`);
-  const credentials = all('LoadCredential').flatMap((one) => /:(\/.*)/.exec(one)?.[1] ?? `/etc/credstore/${one}`);
+  const lines = [...settings].flatMap(([key, values]) => values.map((value) => [key, value] as const));
   return {
-    words: [...wordsIn(['ExecStart', 'ExecStartPre', 'Environment'].flatMap(all).join(' ')), ...credentials],
+    words: wordsIn(['ExecStart', 'ExecStartPre', 'Environment'].flatMap(all).join(' ')),
+    credentials: credentialSourcesOf(lines).map(({ pattern }) => pattern),
     directory: owner && ['', '~'].includes(last('WorkingDirectory')) ? owner.home : all('WorkingDirectory').at(-1),
     environmentFiles: all('EnvironmentFile'),
     source: all('SourcePath').at(-1),
-    places: [...credentials, ...below(tops.E, 'ConfigurationDirectory'), ...below(tops.S, 'StateDirectory')],
+    places: [...below(tops.E, 'ConfigurationDirectory'), ...below(tops.S, 'StateDirectory')],
     runtimeDirectories: [`${tops.t}/credentials/${name}`, ...below(tops.t, 'RuntimeDirectory')],
     args: split('ExecStart'),
     variables: split('Environment'),

@@ -1,9 +1,14 @@
 /** Writes a unit that runs one command, either with the user, variables and sandbox of a service, or as plain root. */
 import {
+  type Credential,
+  credentialSourcesOf,
   environmentFilesOf,
   formatCommand,
+  listCredentials,
   type Properties,
+  rootOfSource,
   serviceSettingsOf,
+  specifiersOf,
   toWord,
 } from '@rollcall/core/internal/units';
 
@@ -13,6 +18,8 @@ export interface Model {
   readonly texts: readonly string[];
   /** The real paths of the files that a path or pattern names now. */
   readonly resolve: (pattern: string) => readonly string[];
+  /** Returns the path itself for a file, and all files below it for a folder. */
+  readonly listFiles: (path: string) => readonly string[];
 }
 
 /** The command sees `copy` at `path`, and so does systemd when it loads variables and credentials. */
@@ -67,20 +74,19 @@ export function formatEnvironmentFile(variables: Readonly<Record<string, string>
     .join('');
 }
 
-function copySettings({ properties, texts, resolve }: Model, substitutes: readonly Substitute[]): string[] {
+function copySettings({ properties, texts, resolve, listFiles }: Model, substitutes: readonly Substitute[]): string[] {
   const { Id = '', User, Group } = properties;
   const copyOf = (path: string): string =>
     substitutes.find((one) => one.path === (resolve(path)[0] ?? path))?.copy ?? path;
   const own = texts
     .flatMap(serviceSettingsOf)
     .filter(([key]) => !OF_ITS_PROGRAM.test(key) && key !== 'EnvironmentFile')
-    .map(([key, value]) => [key, expandNames(value, Id)] as const)
-    .map(([key, value]) => `${key}=${key === 'LoadCredential' ? value.replace(/(?<=:).*/, copyOf) : value}`);
+    .map(([key, value]) => [key, expandNames(value, Id)] as const);
   const environment = environmentFilesOf(properties).flatMap(({ pattern, isOptional }) =>
     resolve(pattern).map((path) => `EnvironmentFile=${isOptional ? '-' : ''}${toWord(copyOf(path), ':')}`),
   );
   return [
-    ...own,
+    ...withCredentialCopies(own, copyOf, listFiles),
     ...environment,
     // A dynamic user is named after its unit, and units with the same name share it.
     ...(User ? [`User=${User}`] : []),
@@ -90,7 +96,31 @@ function copySettings({ properties, texts, resolve }: Model, substitutes: readon
   ];
 }
 
-/** Expands the specifiers that depend on the name of the unit. */
+/**
+ * Returns the settings as lines, with each credential that has a substitute loaded from its copy. systemd reads credentials
+ * before the unit's bind mounts exist.
+ */
+function withCredentialCopies(
+  settings: readonly (readonly [key: string, value: string])[],
+  copyOf: (path: string) => string,
+  listFiles: Model['listFiles'],
+): string[] {
+  const credentialsOf = (some: typeof settings): Credential[] => {
+    const sources = credentialSourcesOf(some);
+    return listCredentials(sources, sources.map(rootOfSource).flatMap(listFiles));
+  };
+  const hasCopy = ({ path }: Credential): boolean => copyOf(path) !== path;
+  const format = ({ id, path }: Credential): string => `LoadCredential=${id}:${copyOf(path)}`.replaceAll('%', '%%');
+  const lines = settings.flatMap(([key, value]) => {
+    const loaded = key === 'LoadCredential' ? credentialsOf([[key, value]]) : [];
+    return loaded.some(hasCopy) ? loaded.map(format) : `${key}=${value}`;
+  });
+  // `LoadCredential=` takes precedence over `ImportCredential=`.
+  const imported = credentialsOf(settings).filter(hasCopy).map(format);
+  return [...lines, ...imported.filter((line) => !lines.includes(line))];
+}
+
+/** Expands the specifiers that depend on the name of the unit, and those of the usual directories. */
 function expandNames(value: string, unit: string): string {
   const N = unit.replace(/\.service$/, '');
   const [p = '', i = ''] = N.split('@');
@@ -98,6 +128,7 @@ function expandNames(value: string, unit: string): string {
     text.replaceAll('-', '/').replaceAll(/\\x(\w\w)/g, (_all, hex: string) => String.fromCodePoint(Number(`0x${hex}`)));
   const j = p.slice(p.lastIndexOf('-') + 1);
   const names: Record<string, string | undefined> = {
+    ...specifiersOf(),
     ...{ n: unit, N, p, i, j },
     ...{ P: toPath(p), I: toPath(i), J: toPath(j), f: `/${toPath(i || p)}` },
   };

@@ -1,5 +1,7 @@
+export * from '../run/unit-id.ts';
 export * from '../units/container-places.ts';
 export * from '../units/containers.ts';
+export * from '../units/credentials.ts';
 export * from '../units/database-servers.ts';
 export * from '../units/front-conditions.ts';
 export * from '../units/syntax.ts';

@@ -26,6 +26,7 @@ export function wrapperDropInOf(unit: string): string {
 const SETTINGS = [
   'LoadCredential',
   'LoadCredentialEncrypted',
+  'ImportCredential',
   'ExecStartPre',
   'ExecStartPost',
   'ExecStop',

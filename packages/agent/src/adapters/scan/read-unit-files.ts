@@ -48,10 +48,12 @@ export function readUnitFiles(
     ? [...unit.variables, ...loaded.map(files.readText).flatMap(parseVariables), ...system.readVariables(first.pid)]
     : [];
   const own = owner ? listOwnDirectories(id, owner, first ? [first.name] : []) : [];
+  const credentials = unit.credentials.flatMap(files.expand);
   return {
     ...{ ...unit, owner, files, loaded },
     paths: [...paths, ...source],
-    places: [...unit.places, ...own],
+    words: [...unit.words, ...credentials],
+    places: [...credentials, ...unit.places, ...own],
     inVariables: listVariablePaths(variables),
   };
 }

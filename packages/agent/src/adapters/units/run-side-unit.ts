@@ -3,8 +3,9 @@
  * for it, and takes only some of a service's settings.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, globSync, realpathSync } from 'node:fs';
+import { existsSync, globSync, readdirSync, realpathSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { formatCommand, isUserUnit, toWord, unitFilesOf } from '@rollcall/core/internal/units';
 import { attempt } from '@rollcall/run/internal/run-files';
 import type { RunOptions, RunOutcome } from '../../token-files/ports.ts';
@@ -51,7 +52,7 @@ export async function runBeside(given: KeyCommand, signal: AbortSignal): Promise
     const settings = [`EnvironmentFile=${directory}/variables`];
     const read = async (path: string): Promise<string> =>
       Buffer.from(contents.get(path) ?? (await readFile(path))).toString();
-    const model = { properties, resolve, texts: await Promise.all(unitFilesOf(properties).map(read)) };
+    const model = { properties, resolve, listFiles, texts: await Promise.all(unitFilesOf(properties).map(read)) };
     const side = { command: ['/bin/sh', '-c', script], model, substitutes, settings, isLogged };
     const outcome = await runSideUnit(name, side, { timeoutMs: NO_LIMIT_MS, signal });
     return outcome.kind === 'exited' ? outcome.status : undefined;
@@ -63,6 +64,13 @@ export async function runBeside(given: KeyCommand, signal: AbortSignal): Promise
 function resolve(pattern: string): string[] {
   const found = globSync(pattern).sort();
   return found.length === 0 ? [pattern] : found.map((path) => attempt(() => realpathSync(path)) ?? path);
+}
+
+/** Like systemd, it ignores the links in a folder. */
+function listFiles(path: string): string[] {
+  const entries = attempt(() => readdirSync(path, { recursive: true, withFileTypes: true }));
+  if (entries === undefined) return existsSync(path) ? [path] : [];
+  return entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name));
 }
 
 /** Returns an unused name for a temporary unit. */
