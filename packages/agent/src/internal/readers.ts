@@ -1,5 +1,5 @@
 /** Which running units probably read a file, by the rule of the search for copies. */
-export { listProjectFiles } from '../adapters/scan/container-files.ts';
+export { readProjectFiles } from '../adapters/scan/container-files.ts';
 export { findReaders, listListeningUnits } from '../adapters/scan/find-readers.ts';
 export { mountsFile } from '../adapters/scan/list-containers.ts';
 export { askSearch } from '../adapters/status/status-socket.ts';

@@ -62,6 +62,11 @@ it.each<[object, string[], boolean?]>([
   [[{ readers: [service, job, bare] }, { readers: [service], place: service.name }], ['compose:shop/web']],
   [{ readers: [{ ...service, hasFiles: true }] }, ['compose:shop/web /a']],
   [{ readers: [{ ...service, name: 'compose:a/$(b)' }] }, ['compose:PROJECT/SERVICE']],
+  [{ readers: [unit], mayBeData: true }, ['web.service /a']],
+  [
+    [{ readers: [unit] }, { readers: [unit], place: '/b', mayBeData: true }],
+    ['web.service /a', 'web.service /b'],
+  ],
   [{ readers: [bare] }, ['/a']],
   [{ readers: [{ ...bare, source: 'environment' }], place: bare.name, pid: 7 }, []],
 ])('prints one command for both hosts: %j', (copy, commands, isToken = true) => {

@@ -27,6 +27,8 @@ const CONNECT = 'Connect each program as root, on a terminal.';
 export const DETACH =
   'End that command, and run `docker compose up -d` instead. In a unit, also set Type=oneshot and RemainAfterExit=yes.';
 const UNREAD = 'Rollcall cannot tell which program reads these files. Connect each that is in use, on a terminal.';
+const MAY_BE_DATA =
+  'These files may contain data, which a rotation would overwrite. Connect one only if its program reads its settings there. Otherwise dismiss the copy.';
 const UNPRINTABLE = 'The scan cannot print this name. Fill it in, and connect the program.';
 const IF_BINARY = 'Rollcall does not rewrite a binary file. Give its program the token in a text file or a variable.';
 const BY_FILE_KIND: ReadonlyMap<string, string> = new Map([
@@ -43,7 +45,7 @@ export function listSteps(secret: Secret, copies: readonly Copy[]): Step[] {
   const usesOf = ({ unit }: Target): Use[] => uses.filter(({ reader }) => reader.name === unit && isUnit(reader));
   // The command of a unit also connects the files of its variables, without naming them.
   const connected = programs.flatMap((one) => [...one.paths, ...usesOf(one).map(({ copy }) => pathOf(copy))]);
-  const rest = others.filter((copy) => isText(copy) && readersOf(copy).length > 0);
+  const rest = others.filter((copy) => isText(copy) && !copy.mayBeData && readersOf(copy).length > 0);
   const files = [...new Set(rest.flatMap((copy) => pathOf(copy) ?? []))].filter(
     (path) => isExact(path) && !connected.includes(path),
   );
@@ -180,7 +182,10 @@ function stepOfProcess(secret: Secret, uses: Uses, ports: Set<number>): Step {
   return { text, fix: forPerson({ command: 'run', args: [...args, '--', 'PROGRAM'] }) };
 }
 
-function stepOfFile({ fileKind }: Copy): Step {
+function stepOfFile(copy: Copy): Step {
+  const { fileKind, place, readers = [] } = copy;
+  if (copy.mayBeData && hasExactPath(copy))
+    return { text: MAY_BE_DATA, fix: forPerson(fixOf({ unit: readers.find(isUnit)?.name, paths: [place] })) };
   if (fileKind === undefined) return { text: UNPRINTABLE, fix: forPerson(connect('FILE')) };
   return { text: BY_FILE_KIND.get(fileKind) ?? IF_BINARY };
 }

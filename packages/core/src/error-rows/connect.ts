@@ -9,6 +9,7 @@ export const connectRows = {
   unit_file_foreign: [409, 2, 'A user unit can have only files that its user may read, and that belong to that user or that you name yourself.', 'Check the path, where its links point, and its owner and mode. Then repeat the command.'],
   unit_needs_wrapper: [409, 2, 'The unit needs `rollcall run` for this.', 'Repeat the command without --unwrap.'],
   unit_secret_missing: [409, 2, 'The unit and its files have no secret of this host.', 'Add the path of the file that the program reads. `rollcall secret scan NAME` on the hub finds it. If a server keeps only a hash, add --secret NAME, --check and --set-command. To pass a secret in a variable, add --secret NAME.'],
+  unit_file_may_be_data: [409, 2, 'The secret is only in a file that may contain data, which a rotation would overwrite.', 'If the program reads its settings from that file, add its path to the command.'],
   unit_port_unclear: [409, 2, 'Rollcall cannot move the program to another port.', 'Set a loopback address such as 127.0.0.1:8081 in its configuration, and do not restart it. Then repeat the command with --to and that address.'],
   unit_change_undone: [409, 1, 'The change failed, and the unit is as it was before.', 'Fix the cause, and repeat the command. Its log has the details.'],
   unit_down: [500, 1, 'The unit has its previous configuration again, but DOES NOT WORK.', 'Read its log now, fix the cause, and restart it.'],

@@ -2,6 +2,7 @@
 export * from '../managed-files/choose-holding.ts';
 export { concealDigest, tagOf } from '../managed-files/conceal-digest.ts';
 export * from '../managed-files/copies.ts';
+export * from '../managed-files/data-files.ts';
 export * from '../managed-files/doubts.ts';
 export * from '../managed-files/file-kind.ts';
 export { digestOf, type Earlier, findEarlier, isDistinct } from '../managed-files/find-words.ts';

@@ -39,7 +39,7 @@ export interface Container {
     readonly RestartPolicy: { readonly Name: string };
     readonly LogConfig: { readonly Config: Texts | null };
   };
-  readonly Mounts: readonly { readonly Type: string; readonly Source: string; readonly Destination: string }[];
+  readonly Mounts: readonly Mount[];
   readonly NetworkSettings: {
     readonly Networks: Readonly<Record<string, Attachment>> | null;
     /** By `PORT/tcp`: where the host publishes it. */
@@ -47,9 +47,18 @@ export interface Container {
   };
 }
 
+interface Mount {
+  readonly Type: string;
+  readonly Source: string;
+  readonly Destination: string;
+  /** The container may write there. */
+  readonly RW?: boolean;
+}
+
 interface Attachment {
   readonly Aliases?: readonly string[] | null;
   readonly IPAddress: string;
+  readonly IPPrefixLen?: number;
   readonly Gateway?: string;
   /** Has an address only if the container's settings choose one. */
   readonly IPAMConfig?: { readonly IPv4Address?: string } | null;

@@ -292,6 +292,8 @@ export const tokenCopy = Type.Object({
   times: Type.Optional(count(1)),
   /** For a file that is no configuration: `database`, `map`, `log`, `cache`, `binary`, or `runtime` if a unit's start makes it. */
   fileKind: Type.Optional(word()),
+  /** Programs open this text file themselves, and nothing shows that it contains settings. */
+  mayBeData: Type.Optional(Type.Boolean()),
   /** The copy is the password of a credential with several fields. */
   isLogin: Type.Optional(Type.Boolean()),
   /** The agent has recognized the copy by the fingerprint of a leaked version, whose value it lacks. */

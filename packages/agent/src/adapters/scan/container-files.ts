@@ -31,9 +31,9 @@ export function createProjectFiles(files: NamedFiles): (project: ComposeFiles) =
   };
 }
 
-export function listProjectFiles(project: ComposeFiles): string[] {
-  const { own, mentioned } = readProject(project, createNamedFiles([project.directory]));
-  return [...own, ...mentioned];
+/** Returns the files of one project. */
+export function readProjectFiles(project: ComposeFiles): ProjectFiles {
+  return readProject(project, createNamedFiles([project.directory]));
 }
 
 function readProject({ directory, composeFiles, envFiles }: ComposeFiles, files: NamedFiles): ProjectFiles {

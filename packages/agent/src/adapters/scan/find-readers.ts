@@ -2,10 +2,12 @@
 import { type Container, isComposeUnit } from '@rollcall/core/internal/units';
 import { attributeCopies, findUnconnected, withoutConnected } from '../../scan/attribute-copies.ts';
 import type { Findings } from '../../scan/findings.ts';
+import { markData } from '../../scan/mark-data.ts';
 import { isOrdinaryUnit } from '../../scan/process-owners.ts';
 import type { SearchRequest, TokenCopy } from '../../scan/search.ts';
 import { listeningPorts, listProcesses, startedBeforeChange } from '../system/read-proc.ts';
-import { askDocker, describeContainers } from './list-containers.ts';
+import { askDocker } from './ask-docker.ts';
+import { describeContainers } from './list-containers.ts';
 import { listPrograms } from './list-programs.ts';
 import { createNamedFiles } from './named-files.ts';
 import { type System, thisSystem } from './system.ts';
@@ -20,8 +22,10 @@ export function withReaders(
   const { inManagedFiles } = findings;
   const programs = listPrograms(findings, [...copies, ...inManagedFiles], system, request.units);
   const setup = { ...request, hasSystemd: system.hasSystemd() };
+  const attributed = attributeCopies(withoutConnected(copies, inManagedFiles, programs, setup), programs, setup);
+  const { readText } = createNamedFiles(copies.map(({ place }) => place));
   return [
-    ...attributeCopies(withoutConnected(copies, inManagedFiles, programs, setup), programs, setup),
+    ...markData(attributed, request.tokens, readText),
     ...findUnconnected(inManagedFiles, programs, setup, startedBeforeChange, copies),
   ];
 }
@@ -29,8 +33,8 @@ export function withReaders(
 /** For the real path of each file, the running systemd units that probably read it, connected or not. Call it as root. */
 export async function findReaders(paths: readonly string[]): Promise<ReadonlyMap<string, readonly string[]>> {
   if (!thisSystem.hasSystemd()) return findReadersAmong(paths, [], thisSystem);
-  const docker = await askDocker({});
-  return findReadersAmong(paths, listProcesses(), thisSystem, docker);
+  const { containers } = await askDocker({});
+  return findReadersAmong(paths, listProcesses(), thisSystem, containers);
 }
 
 /** Returns the running systemd services that listen on a TCP port, apart from those of the system itself. Call it as root. */

@@ -61,8 +61,17 @@ function describeRest(
   options: ConnectOptions,
 ): string[] {
   const commands = unread.map((target) => `  ${printable(formatFix(fixOf(target, options)))}`);
-  const ofOthers = printable(`Rollcall cannot connect ${formatNames([...new Set(others.map(({ place }) => place))])}.`);
-  const notes = [...(others.length > 0 ? [ofOthers] : []), ...(isComplete ? [] : ['The search is incomplete.'])];
+  const describe = (lead: string, copies: Findings['others']): string[] =>
+    copies.length > 0 ? [printable(`${lead} ${formatNames([...new Set(copies.map(({ place }) => place))])}.`)] : [];
+  const data = others.filter(({ mayBeData }) => mayBeData);
+  const notes = [
+    ...describe('These files may contain data, and stay as they are:', data),
+    ...describe(
+      'Rollcall cannot connect',
+      others.filter((copy) => !data.includes(copy)),
+    ),
+    ...(isComplete ? [] : ['The search is incomplete.']),
+  ];
   return [
     ...(unread.length > 0
       ? ['Rollcall cannot tell which program reads these files. Connect each that is in use:', ...commands]

@@ -1,7 +1,10 @@
 /** Finds everything about a unit that a plan needs: its earlier connection, its secrets, and the files that have them. */
 
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
+import { RollcallError } from '@rollcall/core/errors';
+import { citeCommand } from '@rollcall/core/internal/fixes';
 import type { Secondary } from '@rollcall/core/internal/managed-files';
+import { printable } from '@rollcall/core/wording';
 import { type RunOptions, readSecrets } from '../../run/read-options.ts';
 import { assertAssigned } from '../../run/register.ts';
 import type { AgentSetup } from '../../services/local-agent.ts';
@@ -55,6 +58,8 @@ export interface FoundUnit {
   readonly all: readonly HeldSecret[];
   readonly held: readonly HeldSecret[];
   readonly sources: readonly FoundFile[];
+  /** The files with a secret that may contain data, and stay as they are. */
+  readonly leftOut?: readonly string[];
   /** The managed files from which it gets secrets by a reload. Those secrets are left out above. */
   readonly reloadedFiles?: readonly string[];
   /** A set command gives it each secret that the command is about, without a file. */
@@ -89,9 +94,27 @@ export async function findUnit(
   const planned = options.plannedSecondary?.secondary;
   const isSecondary = (path: string): boolean =>
     primaryFileOf(setup, path) !== path || (planned?.kind === 'file' && planned.path === path);
-  const sources = (await findSources(context, setup, unit, { given: paths, earlier }, held)).filter(
+  const found = (await findSources(context, setup, unit, { given: paths, earlier }, held)).filter(
     ({ path, secrets }) => !isSecondary(path) && (secrets.length > 0 || !reloadedFiles.includes(path)),
   );
+  const sources = found.filter(({ isLeftOut }) => !isLeftOut);
+  const leftOut = found.filter(({ isLeftOut }) => isLeftOut);
   const isOnlyChecked = reloaded.length > 0 && from === undefined && (chosen ?? []).every(isReloaded);
-  return { unit, options, connections, from, chosen, all, held, sources, reloadedFiles, isOnlyChecked };
+  const survey = { unit, options, connections, from, chosen, all, held, sources, reloadedFiles, isOnlyChecked };
+  assertOtherSource(survey, leftOut);
+  return { ...survey, leftOut: leftOut.map(({ path }) => path) };
+}
+
+/** Throws `unit_file_may_be_data` if the program could get a wanted secret only from a file that is left out. */
+function assertOtherSource(found: FoundUnit, leftOut: readonly FoundFile[]): void {
+  const { unit, options, from, chosen, sources, reloadedFiles = [] } = found;
+  const needsNoFile = options.setCommand !== undefined || options.secret?.some((text) => text.includes('='));
+  if (needsNoFile || from?.isWrapped || reloadedFiles.length > 0) return;
+  const isMissing = (secret: string): boolean =>
+    chosen === undefined ? sources.length === 0 : !sources.some(({ secrets }) => secrets.includes(secret));
+  const file = leftOut.find(({ secrets }) => secrets.some(isMissing));
+  if (file === undefined) return;
+  const path = printable(file.path);
+  const hint = `If the program reads its settings from that file, name it, with your other flags: ${citeCommand('service connect', unit.id, path)}.`;
+  throw new RollcallError('unit_file_may_be_data', { file: path, hint });
 }

@@ -18,7 +18,7 @@ export interface Findings {
   readonly programs: readonly FoundProgram[];
   /** Files without a running reader. One may be a backup, which must keep its value. */
   readonly unread: readonly FoundProgram[];
-  /** What `service connect` cannot keep up to date. */
+  /** What `service connect` cannot keep up to date, or only for an operator who names the file because it may be data. */
   readonly others: readonly Copy[];
 }
 
@@ -30,7 +30,9 @@ export function groupFindings(all: readonly Copy[]): Findings {
   const isOfMap = (copy: Copy): boolean =>
     maps.some(({ paths: [source] }) => source === pathOf(copy) || source === POSTFIX_MAP.exec(copy.place)?.[1]);
   const rest = copies.filter((copy) => !isOfMap(copy));
-  const plain = rest.filter((copy) => (copy.fileKind ?? 'runtime') === 'runtime' && isExact(pathOf(copy) ?? ''));
+  const plain = rest.filter(
+    (copy) => (copy.fileKind ?? 'runtime') === 'runtime' && !copy.mayBeData && isExact(pathOf(copy) ?? ''),
+  );
   const uses = plain.flatMap((copy) => (copy.readers ?? []).map((reader) => ({ copy, reader })));
   const ofUnits = uses.filter(({ reader }) => isUnit(reader));
   const units = [...Map.groupBy(ofUnits, ({ reader }) => reader.name)].map(([unit, same]): FoundProgram => {

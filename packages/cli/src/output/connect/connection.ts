@@ -20,7 +20,8 @@ import { describePlainOutcome, describePlainPlan } from './plain.ts';
 import { describeLimits, describeWrapperOutcome, describeWrapperPlan } from './wrapper.ts';
 
 export function describePlan(plan: Plan, view: View): Description {
-  const program = describeProgram(plan, view);
+  const { lines, question } = describeProgram(plan, view);
+  const program = { lines: [...lines, ...describeLeftOut(plan, view)], question };
   return plan.check !== undefined && changesAnything(plan) ? withCheck(plan, plan.check, program, view) : program;
 }
 
@@ -29,6 +30,19 @@ function describeProgram(plan: Plan, view: View): Description {
   if (!changesProgram(plan)) return { lines: [] };
   if (plan.kind === 'wrapper') return describeWrapperPlan(plan, view);
   return plan.kind === 'compose' ? describeComposePlan(plan, view) : describePlainPlan(plan, view);
+}
+
+function describeLeftOut(plan: Plan, view: View): string[] {
+  if (plan.kind === 'files') return [];
+  return (plan.leftOut ?? []).flatMap((path) => [
+    ...wrapAll(
+      [
+        `${printable(path)} also contains a secret, but may be data, so it stays as it is. If it is data, dismiss that copy when a rotation reports it. If the program reads its settings there, connect it too:`,
+      ],
+      view,
+    ),
+    printable(`  rollcall service connect ${shellWord(plan.unit.id)} ${shellWord(path)}${choiceFlags(plan.options)}`),
+  ]);
 }
 
 /** Without `hasRestarted`, it says what the plan expects. */
@@ -48,6 +62,7 @@ export function planJson(plan: Plan, hasRestarted?: boolean): object {
     dropIn,
     secrets,
     files,
+    ...(plan.leftOut?.length && { leftOut: plan.leftOut }),
     ...check,
   };
   return json;

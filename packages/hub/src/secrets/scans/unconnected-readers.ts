@@ -16,9 +16,11 @@ export function listUnconnected({ copies, hashes = [], suspects = [] }: ScanRepo
   return [...copies, ...hashes, ...suspects].flatMap((copy, at) => {
     if (copy.secret !== secret || copy.innerOf !== undefined) return [];
     const { version, pid, place, hash, readers = [] } = copy;
+    // With a bare path, the advice would be a command that connects the file.
+    const described = copy.mayBeData ? `${place} (which may be data)` : place;
     return readers
       .filter(({ isUnconnected }) => isUnconnected)
-      .map(({ name, clue, file = pid === undefined ? place : undefined }) => ({
+      .map(({ name, clue, file = pid === undefined ? described : undefined }) => ({
         copy,
         reader: { name, version, file, isGuess: (clue ?? hash) !== undefined, isListed: at < copies.length },
       }));

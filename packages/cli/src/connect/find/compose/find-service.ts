@@ -33,11 +33,16 @@ export async function findService(
   { id, paths, options }: { readonly id: string; readonly paths: readonly string[]; readonly options: Options },
 ): Promise<FoundService> {
   assertFlags(options);
-  const { findTarget } = await import('@rollcall/agent/internal/compose');
+  const { findProgram, findTarget } = await import('@rollcall/agent/internal/compose');
   const service = await findTarget(id).catch(() => {
     throw new RollcallError('compose_unknown', { hint: 'Start Docker. `docker ps` must work for root on this host.' });
   });
   if (service === undefined) throw new RollcallError('compose_unknown');
+  if ((await findProgram('docker')) === undefined)
+    throw new RollcallError('compose_unusable', {
+      cause: 'the agent finds no `docker` command that only root can change, and cannot run that of a snap',
+      hint: 'Install the `docker` command and Compose from packages, such as docker-ce-cli and docker-compose-plugin. The engine can stay.',
+    });
   if (service.containers.some(({ State }) => State.Status === 'running' && State.Health?.Status === 'unhealthy'))
     throw new RollcallError('compose_unusable', {
       cause: 'it fails its health check, which would be the proof of each restart',

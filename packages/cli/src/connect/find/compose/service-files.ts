@@ -7,10 +7,12 @@ import { kindOfFile } from '@rollcall/core/internal/managed-files';
 import { composeFilesOf, settingsOf } from '@rollcall/core/internal/units';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import type { Context } from '../../../verb.ts';
-import { secretsIn, withSentVersion } from '../held-secrets.ts';
+import { entriesOf } from '../../records/managed-entries.ts';
+import { copiesIn, secretsIn, withSentVersion } from '../held-secrets.ts';
 import { readIfFile, realPathOf } from '../read-unit.ts';
 import type { FoundFile, findFiles } from '../unit-files.ts';
 import { addUsers } from './add-users.ts';
+import { mayBeServiceData, type ServiceLayout } from './service-data.ts';
 
 /** For each mounted folder. A deeper file can be named in the command. */
 const LIMITS = { depth: 3, entries: 2_000 } as const;
@@ -18,9 +20,10 @@ const OF_TOOLS = /\/(?:\.git|node_modules|vendor|__pycache__|\.?venv|site-packag
 
 /** One `.env` serves a whole project, so it counts only for the secrets that reach this service. */
 export function findFilesOf(target: ComposeTarget): typeof findFiles {
-  return async (context, { home, stateDir }, _unit, { given, earlier }, held) => {
+  return async (context, setup, _unit, { given, earlier }, held) => {
+    const { home, stateDir } = setup;
     const { listMounted, readService } = await import('@rollcall/agent/internal/compose');
-    const { isSharedFolder, listProjectFiles } = await import('@rollcall/agent/internal/readers');
+    const { isSharedFolder, readProjectFiles } = await import('@rollcall/agent/internal/readers');
     const reading = await readService(target, [], true);
     const settings = [...settingsOf(target.containers[0]), ...('problem' in reading ? [] : reading.wanted)];
     const set = secretsIn(Buffer.from(settings.map((pair) => pair.join('=').replace(/^\w+\./, '')).join('\n')), held);
@@ -29,7 +32,8 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
     );
     const seen = (await Promise.all(mounted.map((path) => listBelow(context, path)))).flat();
     const files = new Map<string, FoundFile>();
-    const ofProject = listProjectFiles(composeFilesOf(target.containers[0]));
+    const { own, mentioned } = readProjectFiles(composeFilesOf(target.containers[0]));
+    const ofProject = [...own, ...mentioned];
     for (const path of [...earlier, ...given, ...ofProject, ...seen]) {
       const real = await realPathOf(context, path);
       const content = await readIfFile(context, path);
@@ -45,16 +49,38 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
       if (isGiven || secrets.length > 0 || ofProject.includes(real))
         files.set(real, { path, content, secrets, isUnitFile: false, isLoaded: true, isCurrent });
     }
+    const layout = await readLayout(context, target, own, new Map(settings));
+    const data = [...files].filter(([real, { path, content }]) => {
+      const isChosen = given.includes(path) || entriesOf(setup, real).length > 0;
+      return !isChosen && mayBeServiceData(real, copiesIn(content, held), layout);
+    });
+    for (const [real] of data) files.delete(real);
+    const leftOut = data.map(([, file]): FoundFile => ({ ...file, isLeftOut: true }));
     const lost = set.find((secret) => ![...files.values()].some(({ secrets }) => secrets.includes(secret)));
     if (lost !== undefined)
       throw new RollcallError('compose_unusable', {
         cause: `it has ${lost}, but Rollcall finds no file of its project with that`,
         hint: 'Add the file to the command. A variable of your shell must be in the file .env.',
       });
-    return (await addUsers(files, target, new Map(settings), held)).filter(
+    return [...(await addUsers(files, target, new Map(settings), held)), ...leftOut].filter(
       ({ path, secrets }) => secrets.length > 0 || given.includes(path),
     );
   };
+}
+
+async function readLayout(
+  context: Context,
+  { containers: [{ Mounts }] }: ComposeTarget,
+  own: ReadonlySet<string>,
+  settings: ServiceLayout['settings'],
+): Promise<ServiceLayout> {
+  const { MOUNTED } = await import('@rollcall/agent/internal/compose');
+  const attached = [...settings].flatMap(([key, path]) => (key.startsWith(MOUNTED) ? realPathOf(context, path) : []));
+  const mounts = Mounts.filter(({ Source }) => Source).map(async (one) => ({
+    ...one,
+    Source: await realPathOf(context, one.Source),
+  }));
+  return { loaded: [...own, ...(await Promise.all(attached))], mounts: await Promise.all(mounts), settings };
 }
 
 /** The nearest first. The result includes folders. */
