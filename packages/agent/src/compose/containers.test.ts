@@ -82,6 +82,12 @@ describe('a service whose file has the new version', () => {
     expect(follow({ ...running, settings: settings([], '1') }).report.state).toBe('unreloaded');
   });
 
+  it('may still need a restart while Docker has not described it', () => {
+    const reader = { config: { unit: 'compose:shop/web', files: [] }, memory: NEW_UNIT, facts: undefined };
+    const report = withUnits({ name: 'env', state: 'reloaded' } as never, file, [reader]);
+    expect(report).toMatchObject({ state: 'unreloaded', restartsAtSwitch: true });
+  });
+
   it('is not restarted while it has an obstacle', () => {
     const obstacle = { problem: 'compose_differs', cause: 'its settings have changed' } as const;
     const { request, report } = follow({ ...running, settings: settings(['env']), obstacle });

@@ -1,5 +1,4 @@
 /** Adds the connected units of a managed file to its state. The file is loaded once none of them is behind it. */
-import { hash } from 'node:crypto';
 import type { ErrorCode } from '@rollcall/core/errors';
 import {
   DEFAULT_BUDGET,
@@ -7,10 +6,9 @@ import {
   MAX_TIED_UNITS,
   type ProgramState,
   type Reencryption,
-  UNIT_ID_PREFIX,
   versionIn,
 } from '@rollcall/core/internal/run';
-import { isComposeUnit } from '@rollcall/core/internal/units';
+import { isComposeUnit, programIdOfUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import type { ProgramReport } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
@@ -54,7 +52,7 @@ const UNHEALTHY: Obstacle = { problem: 'compose_unusable', cause: 'it fails its 
 const EMPTY: Obstacle = { problem: 'run_daemon_gone', cause: 'it has no process left' };
 
 export function programIdOf({ unit }: UnitConfig): string {
-  return `${UNIT_ID_PREFIX}${hash('sha256', unit).slice(0, 16)}`;
+  return programIdOfUnit(unit);
 }
 
 /** Returns the tied units as a heartbeat lists them. The connected ones come first, because they share the restart slot. */
@@ -87,7 +85,9 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   const unseen = all.find(({ facts }) => facts === undefined);
   if (unseen !== undefined) {
     const cause = unseen.problem && `${unseen.config.unit}: ${unseen.problem}`;
-    return unloaded(known, cause ? { problem: 'unit_state_unknown', cause } : {});
+    // Until the unit is observed, its host must not count as switched.
+    const mayRestart = { ...known, ...(!hasList && { restartsAtSwitch: true }) };
+    return unloaded(mayRestart, cause ? { problem: 'unit_state_unknown', cause } : {});
   }
   const daemons = all.filter(({ facts }) => facts?.isJob === false);
   const programs = daemons.map((one) => reportProgram(one, file));

@@ -3,18 +3,25 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
 import { type Container, labelsOf, parseComposeUnit } from '@rollcall/core/internal/units';
+import type { ContainerEvent } from '../finished-jobs.ts';
 
 const SOCKET = '/run/docker.sock';
-const PID_FILE = '/run/docker.pid';
+/** The second is that of Docker's snap. */
+const PID_FILES = ['/run/docker.pid', '/run/snap.docker/docker.pid'];
 const ANSWER_MS = 30_000;
+/** The engine reads the whole image to list a container's changes, and continues even if nobody waits for the answer. */
+const CHANGES_MS = 600_000;
 const ANSWER_BYTES = 16 * 2 ** 20;
 const TAR_BLOCK = 512;
 /** The bits of Go's `fs.ModeType`. */
 const NOT_REGULAR = 0x8f28_0000;
 
+/** By id: the containers whose changes this process is waiting for. */
+const locked = new Map<string, Container>();
+
 /** A connection alone would make systemd start an engine that someone has stopped. */
 export function hasEngine(): boolean {
-  return existsSync(PID_FILE);
+  return PID_FILES.some((path) => existsSync(path));
 }
 
 /** Resolves to `undefined` for what does not exist. Rejects if the engine does not run, or fails. */
@@ -71,10 +78,37 @@ export async function listContainers(label: readonly string[] = []): Promise<Con
   if (listed === undefined) throw new Error('Docker does not list its containers');
   const containers: Container[] = [];
   for (const { Id } of listed) {
-    const container = await askEngine<Container>(`/containers/${Id}/json`);
+    const container = locked.get(Id) ?? (await askEngine<Container>(`/containers/${Id}/json`));
     if (container !== undefined) containers.push(container);
   }
   return containers;
+}
+
+/**
+ * Resolves to what `docker diff` lists. The engine locks the container meanwhile, so it neither changes nor describes it.
+ * `listContainers` therefore uses this description, instead of making every other project wait.
+ */
+export async function listChanges<Change>(container: Container): Promise<Change[]> {
+  locked.set(container.Id, container);
+  try {
+    return (await askEngine<Change[] | null>(`/containers/${container.Id}/changes`, CHANGES_MS)) ?? [];
+  } finally {
+    locked.delete(container.Id);
+  }
+}
+
+/** Resolves to the latest events of containers with these actions. The engine remembers only 256 events of all kinds. */
+export async function listEvents(
+  actions: readonly string[],
+  sinceMs: number,
+  untilMs: number,
+): Promise<ContainerEvent[]> {
+  const query = filterQuery({ type: ['container'], event: actions });
+  const lines = await readEngine(`/events?since=${sinceMs / 1_000}&until=${untilMs / 1_000}&${query}`);
+  return String(lines ?? '')
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line) as ContainerEvent);
 }
 
 /** `unit` is `compose:PROJECT/SERVICE`. */

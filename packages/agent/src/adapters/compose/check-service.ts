@@ -2,7 +2,13 @@
 import { realpath } from 'node:fs/promises';
 import { holdsOnly } from '@rollcall/core/internal/run';
 import { type Container, composeFilesOf, settingsOf } from '@rollcall/core/internal/units';
-import { askEngine, isContainerData, listContainers, readContainerFile } from '@rollcall/platforms/internal/docker';
+import {
+  askEngine,
+  isContainerData,
+  listChanges,
+  listContainers,
+  readContainerFile,
+} from '@rollcall/platforms/internal/docker';
 import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import type { Obstacle } from '@rollcall/restarts/internal/units';
 import { compareSettings, hasUser, type KnownSecret, versionsIn } from '../../compose/compare-settings.ts';
@@ -31,9 +37,6 @@ export interface Reading {
   readonly unmounted: readonly ServiceFile[];
   readonly outdated: readonly ServiceFile[];
 }
-
-/** Listing a layer reads all files of the image. */
-const CHANGES_MS = 120_000;
 
 const unusable = (cause: string): Obstacle => ({ problem: 'compose_unusable', cause });
 const differs = (cause: string): Obstacle => ({ problem: 'compose_differs', cause });
@@ -186,7 +189,7 @@ export async function listLayerData(
 ): Promise<string[]> {
   const found: string[] = [];
   for (const container of project === undefined ? [] : containers) {
-    const changes = (await askEngine<Change[] | null>(`/containers/${container.Id}/changes`, CHANGES_MS)) ?? [];
+    const changes = await listChanges<Change>(container);
     const mounts = container.Mounts.map(({ Destination }) => Destination);
     for (const path of listOwnPaths(changes, [...discards, ...mounts, ...listCopied(wanted)])) {
       if (found.length >= most) break;

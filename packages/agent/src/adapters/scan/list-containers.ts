@@ -10,30 +10,11 @@ import {
   readMonitor,
   type SeenContainer,
 } from '../../scan/containers.ts';
-import type { Coverage } from '../../scan/coverage.ts';
 import { isDatabaseServer } from '../../scan/first-start.ts';
 import type { RunningProcess } from '../../scan/process-owners.ts';
-import type { SearchedPlaces } from '../../scan/search.ts';
 import { readFirstScripts } from '../compose/first-scripts.ts';
 import { readProcess } from '../system/read-proc.ts';
 import { createNamedFiles } from './named-files.ts';
-
-/** The place that an operator can dismiss if the engine does not answer. */
-const ENGINE = '/run/docker.sock';
-
-/** The engine would also name the containers that are outside a narrowed search. */
-export async function askDocker(
-  { processes = 'all' }: Pick<SearchedPlaces, 'processes'>,
-  coverage?: Coverage,
-): Promise<Container[]> {
-  if (processes !== 'all') return [];
-  const { hasEngine, listContainers } = await import('@rollcall/platforms/internal/docker');
-  if (!hasEngine()) return [];
-  return listContainers().catch((error: unknown) => {
-    coverage?.skip(ENGINE, (error as NodeJS.ErrnoException).code === 'EACCES' ? 'protected_process' : 'unreadable');
-    return [];
-  });
-}
 
 /** The sources of their mounts are real paths. */
 export function describeContainers(

@@ -10,8 +10,8 @@ import { limits } from '@rollcall/core/limits';
 import { attempt } from '@rollcall/run/internal/run-files';
 import { createFindings } from '../../scan/findings.ts';
 import type { TokenCopy } from '../../scan/search.ts';
+import { ENGINE_PLACE } from './ask-docker.ts';
 import { withReaders } from './find-readers.ts';
-import { askDocker } from './list-containers.ts';
 import { searchHost } from './search-host.ts';
 import type { SearchInput } from './search-process.ts';
 import { thisSystem } from './system.ts';
@@ -45,8 +45,9 @@ async function search(): Promise<void> {
     // A cluster that does not answer must leave time for the host.
     await searchCluster(request.cluster, findings, AbortSignal.timeout(limits.scanMs / 2));
   }
+  if (request.docker?.failure) findings.coverage.skip(ENGINE_PLACE, request.docker.failure);
   const options = {
-    docker: await askDocker(request, findings.coverage),
+    docker: request.docker?.containers ?? [],
     maxMs: limits.scanMs - (request.spentMs ?? 0) - performance.now(),
     isAbandoned: () => process.ppid !== parent,
   };

@@ -5,9 +5,12 @@ import { createCoverage } from '../../scan/coverage.ts';
 import type { StoreContent } from '../../scan/read-stores.ts';
 import type { Search, SearchRequest, SearchResult, TokenCopy } from '../../scan/search.ts';
 import { ownCommand } from '../system/own-command.ts';
+import { askDocker, type DockerAnswer } from './ask-docker.ts';
 
 export interface SearchInput extends SearchRequest {
   readonly storeContents?: readonly StoreContent[];
+  /** The agent asks the engine, because only the agent knows which containers it keeps locked with `listChanges`. */
+  readonly docker?: DockerAnswer;
   /** The time that reading the stores has taken from `scanMs`. */
   readonly spentMs?: number;
 }
@@ -18,8 +21,10 @@ const SEARCH_PROCESS_NAME = 'rollcall-search';
 /** The process exits after `scanMs` unless it hangs on a broken disk. */
 const KILL_MS = limits.scanMs + 10_000;
 
-export const searchInProcess: Search = async (request, signal) =>
-  runSearch(request.stores === undefined ? request : await withStoreContents(request, signal), signal);
+export const searchInProcess: Search = async (request, signal) => {
+  const input = request.stores === undefined ? request : await withStoreContents(request, signal);
+  return runSearch({ ...input, docker: await askDocker(request) }, signal);
+};
 
 async function withStoreContents(request: SearchRequest, stopped: AbortSignal): Promise<SearchInput> {
   const startedAtMs = performance.now();

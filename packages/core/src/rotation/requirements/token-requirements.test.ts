@@ -51,6 +51,24 @@ const running = { reason: 'leak', terms: { auto: 'off', batch: 1, deadlineMs: no
 const source = { address: '127.0.0.23', userAgent: 'curl/8', route: '/v1/echo', host: null, atMs: now - 5 } as const;
 const endless = { reason: 'leak', terms: { auto: 'off', batch: 1, deadlineMs: null } } as const;
 
+describe('the switch phase', () => {
+  const obstacle = { problem: 'compose_unusable', cause: '`docker diff` fails' };
+  const withFile = (file: object): string => {
+    const tokenFiles = [{ ...outdated, restartsAtSwitch: true, ...file }];
+    return summary(find(tokenRotation('switch'), [hub, participant('a', { tokenFiles })]));
+  };
+
+  it('waits for a unit that cannot restart yet, or that the agent cannot observe', () => {
+    const withProgram = (isBehind: boolean): string =>
+      withFile({ problem: obstacle.problem, programs: [{ service: 'web', isBehind, obstacle }] });
+    expect([withProgram(true), withFile({ problem: 'unit_state_unknown' }), withProgram(false)]).toEqual([
+      'a: token_file_not_reloaded',
+      'a: token_file_not_reloaded',
+      'none',
+    ]);
+  });
+});
+
 type Case = readonly [
   what: string,
   phase: Phase,

@@ -133,9 +133,11 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
 function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): Reason | undefined {
   const code = 'token_file_not_reloaded';
   const failed = tokenFiles?.find(
-    ({ name, problem }) =>
-      (isStartFailure(problem) || problem === 'rollout_failed' || problem === 'service_paused') &&
-      !excluded.includes(serviceId(id, name)),
+    (file) =>
+      (isStartFailure(file.problem) ||
+        ['rollout_failed', 'service_paused'].includes(file.problem ?? '') ||
+        cannotRestart(file)) &&
+      !excluded.includes(serviceId(id, file.name)),
   );
   if (failed?.problem)
     return { code, ...nameFile(failed), problem: failed.problem, ...(failed.cause && { place: failed.cause }) };
@@ -152,6 +154,12 @@ function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): R
 }
 
 const WAITING = 'token_file_restart_waiting';
+
+/** Returns whether a unit may still need its restart, and the agent cannot observe it or has found an obstacle. */
+function cannotRestart({ problem, restartsAtSwitch, programs = [] }: TokenFileState): boolean {
+  if (restartsAtSwitch !== true) return false;
+  return problem === 'unit_state_unknown' || programs.some(({ isBehind, obstacle }) => isBehind && obstacle);
+}
 
 /** A program that waits for no other host gets its turn with a later heartbeat. */
 function findTurnWait(file: TokenFileState): Reason | undefined {

@@ -313,8 +313,11 @@ function usesOf(participants: readonly Participant[]): number {
 
 /** A program that waits for its restart still has the old version. */
 function hasSwitched(host: Participant, rotation: Rotation): boolean {
-  const isWaiting = host.tokenFiles?.some(({ programs, isCurrent }) =>
-    programs?.some(({ isBehind }) => isBehind || !isCurrent),
+  const isWaiting = host.tokenFiles?.some(({ programs = [], isCurrent, path, restartsAtSwitch }) =>
+    // An agent lists no programs for a managed file until it has observed its units.
+    programs.length === 0
+      ? path !== undefined && restartsAtSwitch && !isCurrent
+      : programs.some(({ isBehind }) => isBehind || !isCurrent),
   );
   return withStores(host, rotation).provenVersion === rotation.to && !(isWaiting && rotation.phase === 'switch');
 }
