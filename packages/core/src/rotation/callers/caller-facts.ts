@@ -17,6 +17,8 @@ export interface CallerFacts {
   readonly wasLate: boolean;
   /** It cannot call again: its pool host has left, it ran only once in Kubernetes, or a pod with the new version has followed its own. */
   readonly hasEnded: boolean;
+  /** It is a connected Compose service that is stopped, and whose next run gets the new version, as a migration does. */
+  readonly isStoppedService: boolean;
   /** Its last call is known to have had the new version. Where the order of its calls is unknown, the old version counts as later. */
   readonly hasSwitched: boolean;
   /** It was late and has switched, but a second program with its address and name may have sent the new version. */
@@ -56,6 +58,7 @@ export function describeCaller(caller: OldCaller, terms: CallerTerms): CallerFac
     wasSeenInRotation: wasBehindIn(terms.rotation, history),
     wasLate,
     hasEnded: hasHostLeft(caller, terms) || ranOnlyOnce(caller, terms) || hasPodEnded(caller, terms),
+    isStoppedService: terms.isStoppedService?.(call) === true,
     hasSwitched,
     mayBeTwoPrograms: hasSwitched && wasLate && (hasAlternated(caller, terms) || sharesDefaultName(caller, terms)),
     hasAlternated: hasAlternated(caller, terms),

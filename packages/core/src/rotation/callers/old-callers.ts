@@ -17,6 +17,8 @@ export interface CallerTerms extends Timing {
   readonly pods?: PodNames;
   /** When the agent on the caller's host last found that a file had lost its copy of the old version. */
   readonly copyRemovedAtMs?: (caller: Caller) => number;
+  /** Whether the caller is a connected Compose service that is stopped, and would start with the new version. */
+  readonly isStoppedService?: (caller: Caller) => boolean;
 }
 
 export interface OldCaller {

@@ -32,6 +32,7 @@ interface Case {
   readonly leftOn?: number;
   readonly copyRemovedOn?: number;
   readonly isUnattended?: true;
+  readonly isStopped?: true;
   /** The first whole day on which it needs a person, and the first on which it is settled. */
   readonly asksOn?: number;
   readonly settlesOn?: number;
@@ -46,6 +47,8 @@ const fixedCurl = { userAgent: 'curl/8', old: [1], next: [1.5] };
 
 const cases: readonly Case[] = [
   { rule: 'ended', story: 'its pool host has left', old: steadily(-3, 0), leftOn: 0, settlesOn: 0 },
+  { rule: 'stopped_service', story: 'a migration', old: [-2], isUnattended: true, isStopped: true, settlesOn: 0 },
+  { rule: 'stopped_service', story: 'a migration during accept', old: [-0.5], isStopped: true, settlesOn: 0 },
   { rule: 'alternated', story: 'the old version returns', ...alternating, settlesOn: 37 },
   { rule: 'alternated', story: 'it has just returned', old: [2], next: [1, 2.5], asksOn: 2, settlesOn: 37 },
   { rule: 'maybe_monthly_job', story: 'a curl job with one late run', ...fixedCurl, settlesOn: 36 },
@@ -67,6 +70,7 @@ const cases: readonly Case[] = [
   { rule: 'replaced', story: 'a daemon that has rested', old: [-6, ...steadily(-3, 0)], elsewhere: [1], settlesOn: 7 },
   { rule: 'idle', story: 'a weekly job before the start', old: [-9, -2], isUnattended: true, settlesOn: 13 },
   { rule: 'next_run_awaited', story: 'a weekly job at the switch', old: [-7, 0], isUnattended: true, asksOn: 15 },
+  { rule: 'not_switched', story: 'a stopped service that was late', old: [1], isStopped: true, asksOn: 1 },
   { rule: 'not_switched', story: 'a forgotten job', old: [-6, 1], isUnattended: true, asksOn: 1 },
   { rule: 'not_switched', story: 'a job at the switch, while a person attends', old: [-7, 0], asksOn: 0 },
 ];
@@ -90,6 +94,7 @@ it.each(cases)('$rule: $story', (one) => {
     isUnattended: one.isUnattended === true,
     delayMs: 0,
     nowMs: toMs(day),
+    isStoppedService: () => one.isStopped === true,
     copyRemovedAtMs: () => toMs(one.copyRemovedOn ?? -Infinity),
   });
   const firstDay = Math.floor(Math.max(0, ...one.old, ...(one.next ?? [])));

@@ -60,6 +60,13 @@ export const settlingRules: readonly SettlingRule[] = [
     applies: (caller) => caller.hasEnded,
     wait: none,
   },
+  {
+    name: 'stopped_service',
+    condition: 'It is a stopped Compose service that would start with the new version, and has made no late call.',
+    // A late call shows that it gets the old version from somewhere else.
+    applies: (caller) => caller.isStoppedService && !caller.wasLate,
+    wait: none,
+  },
 
   // Its last call had the new version. A removed copy only ends the minimum, because another job may have a copy too.
   {

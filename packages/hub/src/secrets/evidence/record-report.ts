@@ -265,6 +265,7 @@ function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile
   const { secret, name, state, problem, revision, digest, checksTokens, restartsAtSwitch, gaps, store, cause } = file;
   // A file with the right version does not count before its programs have reloaded it.
   const isInForce = state === 'reloaded' && problem === undefined;
+  const stoppedUnits = (file.programs ?? []).flatMap((one) => (one.state === 'stopped' && file.inPlace ? one.id : []));
   return {
     secret,
     name,
@@ -279,6 +280,7 @@ function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile
     ...(file.reads && { reads: file.reads }),
     ...(file.hasSecondary && { hasSecondary: true }),
     ...(file.onlySigns && { onlySigns: true }),
+    ...(stoppedUnits.length > 0 && { stoppedUnits }),
     ...(file.skipsTurns && { skipsTurns: true }),
     ...(cause && { cause }),
     ...(store && { store: copyStoreReport(store) }),

@@ -27,6 +27,8 @@ export interface TokenFileReport {
   readonly reencrypters?: readonly Reencrypter[];
   /** The programs that take turns to restart, with those that are missed. */
   readonly programs?: readonly ProgramRecord[];
+  /** The ids of its connected units that are stopped, which `programs` leaves out. */
+  readonly stoppedUnits?: readonly string[];
   /** A wrapper from before 0.5 restarts its program without a turn. */
   readonly skipsTurns?: true;
   /** The hub has added it at an adoption, and the agent has not reported since. */

@@ -1,6 +1,14 @@
 /** Attributes a caller to the only host that sends its heartbeats from the caller's address. */
 import { findUnconnectedCallers } from '@rollcall/core/internal/callers';
-import { type Caller, type Participant, type Rotation, reporterOf, retiringVersion } from '@rollcall/core/rotation';
+import { isComposeUnit, programIdOfUnit } from '@rollcall/core/internal/units';
+import {
+  type Caller,
+  type Participant,
+  type Rotation,
+  reporterOf,
+  retiringVersion,
+  stayingVersion,
+} from '@rollcall/core/rotation';
 import type { ScanAnswer } from '@rollcall/protocol';
 import type { Tx } from '../../database/schema.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
@@ -41,6 +49,21 @@ export function findRemovedCopies(hub: Using<'evidence'>, rotation: Rotation): (
         secret === rotation.secret && version === retiringVersion(rotation) && pid === undefined,
     );
     return Math.max(...removed.map(({ goneAtMs = -Infinity }) => goneAtMs));
+  };
+}
+
+/** Returns `isStoppedService` of `CallerTerms`. Only an issuer names a caller after a Compose service, which is then on its own host. */
+export function findStoppedServices(hub: Using<'evidence'>, rotation: Rotation): (call: Caller) => boolean {
+  return (call) => {
+    const [, host] = /^issuer:(.+)/.exec(reporterOf(call)) ?? [];
+    const entry = host !== undefined && isComposeUnit(call.address) ? hub.registry.get(host) : undefined;
+    if (entry === undefined) return false;
+    const id = programIdOfUnit(call.address);
+    const files = hub.reports
+      .of(entry.id, entry.incarnation)
+      .tokenFiles.filter(({ secret, stoppedUnits }) => secret === rotation.secret && stoppedUnits?.includes(id));
+    // A file holds a version only once the settings of each of its containers have that version.
+    return files.length > 0 && files.every(({ holds }) => holds === stayingVersion(rotation));
   };
 }
 

@@ -28,7 +28,7 @@ import type { Using } from '../../hub.ts';
 import { timingOf } from '../evidence/timing.ts';
 import type { Counterpart } from '../kinds/counterpart.ts';
 import { policyOf } from '../policy/policy.ts';
-import { findRemovedCopies, withHosts } from './caller-hosts.ts';
+import { findRemovedCopies, findStoppedServices, withHosts } from './caller-hosts.ts';
 
 export interface JudgedCallers {
   /** Callers that may still need the retiring version, newest first. */
@@ -67,6 +67,7 @@ export async function judgeCallers(
     delayMs,
     pods: hub.reports.podNames(secret),
     copyRemovedAtMs: findRemovedCopies(hub, rotation),
+    isStoppedService: findStoppedServices(hub, rotation),
     nowMs: hub.clock.now(),
   };
   const all = new CallerList(

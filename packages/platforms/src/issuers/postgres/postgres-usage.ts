@@ -2,8 +2,10 @@
 import { postgresLoginOf, type UsageGap } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import { listRunning } from '../../adapters/compose-server.ts';
+import { listEvents } from '../../adapters/docker.ts';
 import { nameCallers } from '../../compose-server.ts';
 import { describeError } from '../../error-text.ts';
+import { findFinishedJob, JOB_ACTIONS } from '../../finished-jobs.ts';
 import type { Issuer, Use } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import { chooseLog } from './choose-log.ts';
@@ -36,17 +38,20 @@ export function createPostgresUsage(
   });
   const { logins = [] } = settings;
   const sortSessions = createSessionSorter();
+  /** The times of the last two passes. The log can show a login one pass after its container has exited. */
+  let passesAtMs: readonly number[] = [];
 
   return {
     async usage(versions, cursor: PostgresCursor, note, leniency) {
       const versionOf = new Map(versions.map(({ version, value }) => [postgresLoginOf(value)?.user ?? '', version]));
-      let nameOf = (address: string): string => address;
+      let nameOf = (address: string, _isOpen: boolean): string => address;
       const noteLogin = (
         { user, address, application }: LoggedLogin,
         more: Pick<Use, 'open' | 'refused' | 'mayBeTest'>,
       ): void => {
         const version = versionOf.get(user);
-        if (version !== undefined) note({ version, address: nameOf(address), userAgent: application, ...more });
+        if (version !== undefined)
+          note({ version, address: nameOf(address, Boolean(more.open)), userAgent: application, ...more });
       };
       const found = await survey(leniency);
       const answering = [
@@ -80,7 +85,11 @@ export function createPostgresUsage(
       // After the look, so that the list has each container that has logged in before it, and still runs.
       if (settings.container !== undefined) {
         cursor.containers ??= { passes: [], clients: [] };
-        nameOf = nameCallers(cursor.containers, await listRunning());
+        const [running, nowMs] = [await listRunning(), ports.clock.now()];
+        const serviceOf = nameCallers(cursor.containers, running);
+        const jobOf = findFinishedJob(await listEvents(JOB_ACTIONS, passesAtMs[0] ?? nowMs, nowMs), running);
+        passesAtMs = [...passesAtMs.slice(-1), nowMs];
+        nameOf = (address, isOpen) => (isOpen ? undefined : jobOf(address)) ?? serviceOf(address);
       }
       // No reader may go on after this call has ended, because its uses would be lost.
       const results = await Promise.allSettled(
