@@ -213,4 +213,22 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('WordPress in Compo
     const old = `exec -T worker redis-cli --no-auth-warning -u redis://jobs:${first('jobs')}@redis ping`;
     expect(await compose(old, 'queue')).toContain('WRONGPASS');
   });
+
+  it('does not propose a database for a password that only a script of its first start reads', async () => {
+    const variables = { MARIADB_ROOT_PASSWORD: 'unused', MARIADB_PASSWORD: 'unused', JOB_PASSWORD: '$JOB_PASSWORD' };
+    const serverWith = (...volumes: string[]): object => ({
+      ...{ image: 'mariadb', pull_policy: 'never', volumes: ['/usr:/usr:ro', ...volumes] },
+      environment: { ...variables, MARIADB_USER: 'app', MARIADB_DATABASE: 'app' },
+    });
+    const services = { scripted: serverWith('./job.sh:/docker-entrypoint-initdb.d/job.sh'), plain: serverWith() };
+    await machine.run('mkdir /srv/flows');
+    machine.write('/srv/flows/job.sh', `mariadb -punused -e "CREATE USER job IDENTIFIED BY '$JOB_PASSWORD'"\n`);
+    machine.write('/srv/flows/.env', `JOB_PASSWORD=${first('job')}\n`);
+    machine.write('/srv/flows/compose.yaml', JSON.stringify({ services }));
+    await compose('up --detach', 'flows');
+    await machine.run(
+      'rollcall secret import job --env-file /srv/flows/.env --variable JOB_PASSWORD --format keep --used-by web',
+    );
+    expect(await shows('rollcall secret scan job', 'compose:flows/plain')).not.toContain('compose:flows/scripted');
+  });
 });
