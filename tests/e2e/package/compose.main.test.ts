@@ -21,7 +21,7 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
       copied: app({ secrets: ['variable'], file: '/run/secrets/variable' }),
       folder: app({ volumes: ['./mounted:/conf:ro'], file: '/conf/app/app.conf' }),
     };
-    const dependency = { interpolated: { condition: 'service_started', restart: true } };
+    const dependency = { interpolated: { condition: 'service_started' } };
     const others = {
       standby: app({ environment: INTERPOLATED }),
       bystander: app({ environment: { TOKEN: first('other') }, depends_on: dependency }),
@@ -71,7 +71,7 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     expect(await host.refuse(`${CONNECT} compose:drift/web`)).toContain('compose_differs');
     await host.start('drift');
     await host.shows('rollcall rotation status drift', 'its settings have changed');
-    await host.run('tar -C image -c . | docker import -m newer - drift; sed -i /DEBUG/d /srv/drift/.env');
+    await host.run('tar -C image -c . | docker import -c "ENV NEWER=1" - drift; sed -i /DEBUG/d /srv/drift/.env');
     await host.shows('rollcall rotation status drift', 'the image drift has changed');
     await write('/another');
     await host.run('docker tag app drift');

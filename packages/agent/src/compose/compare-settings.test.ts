@@ -1,7 +1,7 @@
 import { digestOf } from '@rollcall/core/internal/managed-files';
 import { describe, expect, it } from 'vitest';
 import { compareSettings, versionsIn } from './compare-settings.ts';
-import { askForVariables, formatWith, wantedSettings } from './compose-config.ts';
+import { askForVariables, formatProject, wantedSettings, withSettings } from './compose-config.ts';
 
 const [OLD, NEW] = ['old+secret/0123456789abcdef', 'new+secret/0123456789abcdef'];
 const secretOf = (...values: [string, string][]) => ({
@@ -51,11 +51,31 @@ describe('the output of `compose config`', () => {
   };
 
   it('has each dollar sign twice, and so has a copy with other settings', () => {
-    const copy = JSON.parse(formatWith(config, 'web', new Map([['command.1', '$1$']])));
+    const copy = withSettings(config, 'web', new Map([['command.1', '$1$']]));
     expect(Object.fromEntries(wantedSettings(copy, 'web'))).toEqual({
       'environment.A': 'a$b',
       'command.0': 'run',
       'command.1': '$1$',
+    });
+  });
+
+  it("gets a container's former secret in its hooks too", () => {
+    const hooked = (token: string) => ({
+      services: { web: { post_start: [{ command: ['register', `t=${token}`] }] } },
+    });
+    expect(withSettings(hooked('new$$'), 'web', new Map(), new Map([['new$', 'old$']]))).toEqual(hooked('old$$'));
+  });
+
+  it('is corrected where Compose cannot read it again', () => {
+    const web = {
+      ulimits: { core: {}, nofile: { hard: 5 }, nproc: 9 },
+      memswap_limit: '-1',
+      blkio_config: { weight: 10, device_read_bps: [{ Path: '/dev/sda', Rate: '1024' }] },
+    };
+    expect(JSON.parse(formatProject({ services: { web } })).services.web).toEqual({
+      ulimits: { core: { soft: 0, hard: 0 }, nofile: { soft: 0, hard: 5 }, nproc: 9 },
+      memswap_limit: -1,
+      blkio_config: { weight: 10, device_read_bps: [{ path: '/dev/sda', rate: '1024' }] },
     });
   });
 

@@ -20,16 +20,28 @@ export interface Target extends ComposeService {
 export interface Means {
   /** Absent if the containers stay, and only restart. */
   readonly compose: Command | undefined;
+  /** Present if the service has hooks, which only Compose runs. */
+  readonly composeForHooks?: Command | undefined;
   readonly docker: string;
   readonly starts: boolean;
+  readonly isRollback?: boolean;
   /** The unit of its front. */
   readonly front: string | undefined;
+  /** In the order of their restarts. */
+  readonly dependents?: readonly DependentTarget[];
+}
+
+export interface DependentTarget {
+  readonly service: string;
+  readonly containers: readonly Container[];
+  /** Present if the service has hooks. */
+  readonly compose: Command | undefined;
 }
 
 export const DOCKER_CONFIG = '/root/.docker';
 export const REPLACING_PREFIX = 'rollcall-compose-';
 const UNNAMED_VOLUME = /\/volumes\/[\da-f]{64}\/_data$/;
-/** Beyond the time that the containers may take to stop. */
+/** For each service, beyond the time that its containers may take to stop. */
 const SPARE_SECONDS = 600;
 const CHANGE = /\b(?:Recreate|Creating|Removing|Stopping|Pulling|Building)\b/;
 
@@ -73,12 +85,9 @@ export function changesOnlyContainers(output: string): boolean {
   return output.split('\n').every((line) => !CHANGE.test(line) || /\bContainer /.test(line));
 }
 
-/** Whether each container was created from the settings that the output of `config --hash` stands for. */
-export function hasConfigHash({ service, containers }: Target, output: string): boolean {
-  const lines = output.split('\n');
-  return containers.every(({ Config }) =>
-    lines.includes(`${service} ${Config.Labels?.['com.docker.compose.config-hash']}`),
-  );
+/** Returns whether each container was created from settings with one of these hashes. */
+export function hasConfigHash({ containers }: Target, hashes: readonly string[]): boolean {
+  return containers.every(({ Config }) => hashes.includes(Config.Labels?.['com.docker.compose.config-hash'] ?? ''));
 }
 
 export function replacingUnitOf(unit: string): string {
@@ -94,24 +103,38 @@ export function subjectOf({ project, service, containers }: Target): Subject {
   return { project, service, directory, composeFiles };
 }
 
-export function planReplacement(target: Target, { compose, docker, starts, front }: Means): Replacement {
-  const ids = target.containers.map(({ Id }) => Id);
-  const up = (...flags: string[]): Command | undefined =>
-    compose && [...compose, ...projectArguments(target), ...upArguments(target, ...flags)];
+export function planReplacement(target: Target, means: Means): Replacement {
+  const { compose, composeForHooks, docker, starts, isRollback = false, front, dependents = [] } = means;
+  const idsOf = (containers: readonly Container[]): string[] => containers.map(({ Id }) => Id);
+  const ids = idsOf(target.containers);
+  const inProject = (program: Command | undefined, ...words: string[]): Command | undefined =>
+    program && [...program, ...projectArguments(target), ...words];
+  const start = inProject(compose ?? composeForHooks, ...upArguments(target, '--detach', '--no-recreate'));
   return {
     subject: subjectOf(target),
+    docker,
     ids,
+    isRollback,
     hasUnnamedVolumes: target.containers.some(({ Mounts }) => Mounts.some(({ Source }) => UNNAMED_VOLUME.test(Source))),
-    create: up('--no-start', '--force-recreate'),
+    create: inProject(compose, ...upArguments(target, '--no-start', '--force-recreate')),
     ...(starts && {
+      stopWithHooks: inProject(composeForHooks, 'stop', target.service),
       stop: [docker, 'stop', ...ids],
       restartFront: front === undefined ? undefined : [...SYSTEMCTL, 'restart', front],
-      start: up('--detach', '--no-recreate') ?? [docker, 'start', ...ids],
+      start: start ?? [docker, 'start', ...ids],
+      dependents: dependents.map(({ service, containers, compose: own }) => ({
+        service,
+        ids: idsOf(containers),
+        restart: inProject(own, 'restart', '--no-deps', service) ?? [docker, 'restart', ...idsOf(containers)],
+      })),
     }),
   };
 }
 
-/** systemd runs the replacement, so that it also ends if the agent does not. The second word of `program` is its name. */
+/**
+ * Returns the unit in which systemd runs the replacement, so that it also finishes if the agent exits. The second word of
+ * `program` is its name. `stopMs` is how long all containers of the service and its dependents may take to stop.
+ */
 export function formatReplacingUnit(target: Target, program: Command, plan: Replacement, stopMs: number): string {
   const quote = (words: readonly string[], prefix: string): string =>
     formatCommand({ prefix, words: words.map((word) => toWord(word, ':')) });
@@ -125,7 +148,7 @@ export function formatReplacingUnit(target: Target, program: Command, plan: Repl
     // A message of Compose can quote a password.
     'UMask=0077',
     `StandardOutput=append:${logOf(target)}`,
-    `TimeoutStartSec=${SPARE_SECONDS + Math.ceil(stopMs / 1_000) * target.containers.length}`,
+    `TimeoutStartSec=${SPARE_SECONDS * (1 + (plan.dependents?.length ?? 0)) + Math.ceil(stopMs / 1_000)}`,
     `Environment=${quote(variables, '')}`,
     `ExecStart=${quote([...program, JSON.stringify(plan)], '@:')}`,
     '',

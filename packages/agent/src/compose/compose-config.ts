@@ -6,17 +6,33 @@ type Texts = Record<string, string | null>;
 interface Attached {
   readonly source: string;
   readonly target?: string;
+  readonly mode?: string | number;
 }
 
-interface Service {
-  readonly environment?: Texts;
+type Ulimits = Record<string, number | { readonly soft?: number; readonly hard?: number }>;
+
+/** The settings that Rollcall reads or rewrites. A service has many others. */
+export interface Service extends Partial<Record<(typeof HOOKS)[number], readonly object[]>> {
+  readonly environment?: Texts | undefined;
   readonly command?: string[] | null;
   readonly entrypoint?: string[] | null;
   readonly labels?: Texts;
   readonly healthcheck?: { readonly test?: string[] };
   readonly logging?: { readonly options?: Texts };
-  readonly secrets?: readonly Attached[];
-  readonly configs?: readonly Attached[];
+  readonly secrets?: readonly Attached[] | undefined;
+  readonly configs?: readonly Attached[] | undefined;
+  readonly depends_on?:
+    | Readonly<Record<string, { readonly condition?: string; readonly restart?: boolean }>>
+    | undefined;
+  readonly profiles?: readonly string[] | undefined;
+  readonly networks?: Readonly<Record<string, unknown>>;
+  readonly volumes?: readonly { readonly bind?: Readonly<Record<string, unknown>> }[];
+  readonly devices?: readonly (string | Readonly<Record<'source' | 'target' | 'permissions', string>>)[];
+  readonly deploy?: object | undefined;
+  readonly build?: { readonly ulimits?: Ulimits } | undefined;
+  readonly ulimits?: Ulimits;
+  readonly blkio_config?: Record<string, number | readonly object[]>;
+  readonly memswap_limit?: string | number;
 }
 
 interface Definition {
@@ -29,6 +45,7 @@ interface Definition {
 /** Each `$` in it is doubled. */
 export interface ComposeConfig {
   readonly services?: Readonly<Record<string, Service>>;
+  readonly networks?: Readonly<Record<string, { readonly name?: string }>>;
   readonly secrets?: Readonly<Record<string, Definition>>;
   readonly configs?: Readonly<Record<string, Definition>>;
   readonly [VARIABLES]?: Texts;
@@ -38,6 +55,17 @@ export interface ComposeConfig {
 export const COPIED = 'content.';
 export const MOUNTED = 'source.';
 const VARIABLES = 'x-rollcall';
+const HOOKS = ['pre_start', 'post_start', 'pre_stop'] as const;
+
+/** Returns whether the service has commands that Compose runs at a start or a stop, and Docker does not. */
+export function hasHooks(config: ComposeConfig, service: string): boolean {
+  return HOOKS.some((name) => config.services?.[service]?.[name]?.length);
+}
+
+/** Returns a further Compose file that removes `build.ssh`, because Compose cannot write a key file as JSON. */
+export function formatWithoutSsh(services: readonly string[]): string {
+  return ['services:', ...services.map((name) => `  ${JSON.stringify(name)}: {build: {ssh: !reset null}}`)].join('\n');
+}
 
 /** A further Compose file, with which the output shows the variables of secrets and configs. `undefined` if they have none. */
 export function askForVariables(config: ComposeConfig, service: string): string | undefined {
@@ -63,15 +91,51 @@ export function wantedSettings(config: ComposeConfig, service: string): Map<stri
   );
 }
 
-/** The project as a Compose file, with these settings of the service replaced. */
-export function formatWith(config: ComposeConfig, service: string, settings: ReadonlyMap<string, string>): string {
+/**
+ * Returns the project with these settings of the service replaced. A container does not record its hooks, so each key of
+ * `inHooks` is replaced wherever it occurs in them.
+ */
+export function withSettings(
+  config: ComposeConfig,
+  service: string,
+  settings: ReadonlyMap<string, string>,
+  inHooks: ReadonlyMap<string, string> = new Map(),
+): ComposeConfig {
   const changed = structuredClone(config);
-  const parts = partsOf(changed.services?.[service] ?? {});
+  const own = changed.services?.[service] ?? {};
+  const parts = partsOf(own);
+  const escaped = (text: string): string => text.split('$').join('$$');
   for (const [key, text] of settings) {
     const [part = '', name = ''] = key.split(/\.(.*)/s);
-    Object.assign(parts[part] ?? {}, { [name]: text.split('$').join('$$') });
+    Object.assign(parts[part] ?? {}, { [name]: escaped(text) });
   }
-  return JSON.stringify(changed);
+  const longestFirst = [...inHooks].sort(([a], [b]) => b.length - a.length);
+  const replace = (_key: string, value: unknown): unknown =>
+    typeof value === 'string'
+      ? longestFirst.reduce((text, [from, to]) => text.split(escaped(from)).join(escaped(to)), value)
+      : value;
+  for (const name of HOOKS) if (own[name]) own[name] = JSON.parse(JSON.stringify(own[name]), replace) as object[];
+  return changed;
+}
+
+/** Returns the project as a Compose file. That corrects the settings that Compose writes in a form that it cannot read. */
+export function formatProject(config: ComposeConfig): string {
+  const copy = structuredClone(config);
+  for (const service of Object.values(copy.services ?? {})) {
+    const { ulimits, build, blkio_config: blkio = {}, memswap_limit: swap } = service;
+    // The output omits a limit of 0.
+    for (const limits of [ulimits ?? {}, build?.ulimits ?? {}])
+      for (const [name, limit] of Object.entries(limits))
+        if (typeof limit === 'object') limits[name] = { soft: 0, hard: 0, ...limit };
+    for (const [name, devices] of Object.entries(blkio))
+      if (typeof devices === 'object') blkio[name] = devices.map(withLowercaseKeys);
+    if (swap === '-1') Object.assign(service, { memswap_limit: -1 });
+  }
+  return JSON.stringify(copy);
+}
+
+function withLowercaseKeys(settings: object): object {
+  return Object.fromEntries(Object.entries(settings).map(([key, value]) => [key.toLowerCase(), value]));
 }
 
 function partsOf(service: Service): Record<string, Texts | string[] | null | undefined> {

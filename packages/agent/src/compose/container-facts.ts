@@ -43,6 +43,11 @@ export function containerFacts(containers: readonly Container[], { nowMs, isQueu
   };
 }
 
+/** Returns how long these containers may take to stop, one after another. */
+export function sumStopMs(containers: readonly Container[]): number {
+  return containers.reduce((sum, { Config }) => sum + 1_000 * Math.max(0, Config.StopTimeout ?? STOP_SECONDS), 0);
+}
+
 /** `stopped` has the ids of those that the engine has been asked to stop since their start. */
 export function containerEnding(containers: readonly Container[], stopped: ReadonlySet<string>): Ending {
   const ended = containers.filter((one) => !isRunning(one));

@@ -6,7 +6,9 @@ import { describe, expect, it } from 'vitest';
 import { withUnits } from '../units/report-units.ts';
 import { changesNothing, formatReplacingUnit, planReplacement } from './compose-commands.ts';
 import { containerEnding, containerFacts } from './container-facts.ts';
-import { findOtherProxy, findStrandedProxy } from './unseen-changes.ts';
+import { configFromLabels, listDependents } from './dependents.ts';
+import { isSameImage } from './same-image.ts';
+import { findAddedNetwork, findOtherProxy } from './unseen-changes.ts';
 
 const NOW_MS = 1_000_000;
 const LABELS = {
@@ -152,6 +154,27 @@ describe('the commands for Compose', () => {
     expect(planReplacement(target, { ...replacement, starts: false })).not.toHaveProperty('start');
   });
 
+  it('use Compose for a service or a dependent with hooks, also if its containers stay', () => {
+    const restart = (compose: string[] | undefined) => {
+      const dependents = [{ service: 'worker', containers: [container()], compose }];
+      const plan = planReplacement(target, {
+        ...replacement,
+        compose: undefined,
+        composeForHooks: compose,
+        dependents,
+      });
+      const commands = [plan.stopWithHooks, plan.create, plan.start, plan.dependents?.[0]?.restart];
+      return commands.map((words) => words?.join(' ').replace(/--project-name.*b\.yaml /, ''));
+    };
+    expect(restart(undefined)).toEqual([undefined, undefined, '/bin/docker start one', '/bin/docker restart one']);
+    expect(restart(['compose'])).toEqual([
+      'compose stop web',
+      undefined,
+      expect.stringContaining('compose up --detach --no-recreate'),
+      'compose restart --no-deps worker',
+    ]);
+  });
+
   it('keep a path as text in a unit', () => {
     const unit = formatReplacingUnit(target, ['/bin/rollcall', 'name'], planReplacement(target, replacement), 0);
     expect(unit).toContain('ExecStart=@:/bin/rollcall name "{');
@@ -164,24 +187,65 @@ describe('the commands for Compose', () => {
   });
 });
 
-describe('a new container', () => {
-  const member = (service: string, last: number, dependsOn = '', published: object[] = []) => {
-    const labels = { project: 'shop', service, depends_on: dependsOn };
-    const Labels = Object.fromEntries(Object.entries(labels).map(([key, text]) => [`com.docker.compose.${key}`, text]));
-    const Networks = { shop: { Gateway: '172.18.0.1', IPAddress: `172.18.0.${last}` } };
-    return {
-      ...container(),
-      Config: { Labels },
-      NetworkSettings: { Networks, Ports: { '80/tcp': published } },
-    } as never;
-  };
+describe('the dependents of a service', () => {
+  it('are those with `restart: true`, each after its own dependencies', () => {
+    const restart = { restart: true };
+    const services = {
+      proxy: { depends_on: { db: restart, web: restart } },
+      web: { depends_on: { db: restart } },
+      backup: { depends_on: { db: {} } },
+      db: {},
+    };
+    expect(['db', 'web', 'proxy'].map((name) => listDependents({ services }, name))).toEqual([
+      ['web', 'proxy'],
+      ['proxy'],
+      [],
+    ]);
+  });
 
-  it('strands a proxy only if a lower address is free', () => {
-    const [db, web] = [member('db', 2), member('web', 3)];
-    const [nginx, worker] = [member('nginx', 4, 'web:service_started:false', [{}]), member('worker', 5, 'web')];
-    const find = (...all: Container[]) =>
-      findStrandedProxy({ project: 'shop', service: 'web', containers: [web] }, all);
-    expect([find(web, nginx), find(db, web, nginx), find(web, worker)]).toEqual(['nginx', undefined, undefined]);
+  it('come from labels if Compose cannot read the project', () => {
+    const labels = {
+      project: 'shop',
+      service: 'web',
+      oneoff: 'False',
+      depends_on: 'db:service_healthy:true,mail:service_started:false',
+    };
+    const Labels = Object.fromEntries(Object.entries(labels).map(([key, text]) => [`com.docker.compose.${key}`, text]));
+    const config = configFromLabels([{ Config: { Labels } } as never]);
+    expect(['db', 'mail'].map((name) => listDependents(config, name))).toEqual([['web'], []]);
+  });
+});
+
+describe('an image with another id', () => {
+  const own = { Id: 'first', RootFS: { Layers: ['a'] }, Config: { Cmd: ['run'] } };
+  const running = { ...container(), Image: 'first' };
+
+  it('is the same if it has the same layers and settings', () => {
+    const byNewerCompose = { Config: { ...own.Config, Labels: { 'com.docker.compose.version': '5.5.1' } } };
+    const changes = [{}, byNewerCompose, { RootFS: { Layers: ['b'] } }, { Config: { Cmd: ['debug'] } }];
+    const verdicts = changes.map((change) => isSameImage(running, { ...own, Id: 'second', ...change }, own));
+    expect(verdicts).toEqual([true, true, false, false]);
+  });
+
+  it("needs the container's manifest once the engine has dropped the first image", () => {
+    const rebuilt = { ...own, Id: 'second', Manifests: [{ ID: 'amd64' }, { ID: 'attestation' }] };
+    const descriptors = [{ digest: 'amd64' }, { digest: 'older' }, null];
+    const verdicts = descriptors.map((one) =>
+      isSameImage({ ...running, ImageManifestDescriptor: one }, rebuilt, undefined),
+    );
+    expect(verdicts).toEqual([true, false, false]);
+  });
+});
+
+describe('a new container', () => {
+  it('would lack a network that its Compose file does not list', () => {
+    const config = { services: { web: { networks: { default: null } } }, networks: { default: { name: 'shop' } } };
+    const find = (Networks: object) =>
+      findAddedNetwork(
+        { project: 'shop', service: 'web', containers: [{ NetworkSettings: { Networks } } as never] },
+        config,
+      );
+    expect([find({ shop: {} }), find({ shop: {}, edge: {} })]).toEqual([undefined, 'edge']);
   });
 
   it("would get root's proxies, unless its settings choose one", () => {

@@ -5,6 +5,8 @@ import { followIntent, type Intent, intentOf } from './team-commands.ts';
 
 const subject = { project: 'shop', service: 'web', directory: '/srv/shop', composeFiles: ['/srv/shop/compose.yaml'] };
 
+const PLAN = { subject, docker: 'docker', ids: ['old'], isRollback: false, hasUnnamedVolumes: false };
+
 describe('a command of Compose', () => {
   const judge = (line: string, directory = '/srv/shop', ageMs = 0) =>
     intentOf({ args: `/usr/libexec/docker-compose compose ${line}`.split(' '), directory, ageMs }, subject);
@@ -62,7 +64,7 @@ describe('a replacement', () => {
       start: () => ({ [Object.keys(containers)[0] ?? 'ours']: true }),
     };
     const isDone = await replaceContainers(
-      { subject, ids: ['old'], hasUnnamedVolumes: false, ...steps, ...more },
+      { ...PLAN, ...steps, ...more },
       {
         run: async ([step = '']) => {
           ran.push(step);
@@ -74,6 +76,9 @@ describe('a replacement', () => {
         listContainers: async () =>
           Object.entries(containers).map(([Id, runs]) => ({ Id, State: { Status: runs ? 'running' : '' } }) as never),
         yieldToTeam: async () => intent,
+        keepAddresses: async () => true,
+        releaseAddresses: async () => undefined,
+        pause: async () => undefined,
       },
     );
     return [isDone, ran.join(' '), containers];
@@ -121,5 +126,63 @@ describe('a replacement', () => {
     const renewal = { stop: undefined, start: undefined };
     expect(await replace(undefined, renewal, { old: false })).toEqual([true, 'create', { ours: false }]);
     expect(await replace(undefined, renewal)).toEqual([true, '', { old: true }]);
+  });
+});
+
+describe('a replacement with hooks and dependents', () => {
+  interface Faults {
+    /** The step that fails. */
+    readonly failing?: string;
+    /** What the health check of the new container reports after its start. */
+    readonly health?: string;
+    readonly isRollback?: boolean;
+    /** What the team does once the service runs again. The worker is down by then. */
+    readonly intent?: Intent;
+  }
+
+  async function replace({ failing, health = 'healthy', isRollback = false, intent }: Faults = {}) {
+    const steps: string[] = [];
+    const step = async (name: string) => {
+      steps.push(name);
+      return name !== failing;
+    };
+    const stateOfWeb = () =>
+      steps.includes('start')
+        ? { Status: 'running', Health: { Status: steps.includes('pause') ? health : 'starting' } }
+        : { Status: steps.includes('stop') ? 'exited' : 'running' };
+    const dependents = [{ service: 'worker', ids: ['old'], restart: ['restart'] }];
+    const isDone = await replaceContainers(
+      { ...PLAN, isRollback, stopWithHooks: ['hooks'], stop: ['stop'], start: ['start'], dependents },
+      {
+        run: ([name = '']) => step(name),
+        listContainers: async (service) => [
+          { Id: 'old', RestartCount: 0, State: service === 'web' ? stateOfWeb() : { Status: 'exited' } } as never,
+        ],
+        yieldToTeam: async () => (steps.includes('start') ? intent : undefined),
+        keepAddresses: (service) => step(`keep:${service}`),
+        releaseAddresses: async () => void (await step('release')),
+        pause: async () => void (await step('pause')),
+      },
+    );
+    return [isDone, steps.join(' ')];
+  }
+  const OWN = 'keep:web hooks stop keep:web start release pause';
+  const ALL = `${OWN} keep:worker restart release`;
+
+  it('keeps each address, and restarts a dependent once the service is healthy', async () => {
+    expect(await replace()).toEqual([true, ALL]);
+    expect(await replace({ health: 'unhealthy' })).toEqual([true, OWN]);
+    expect(await replace({ failing: 'restart' })).toEqual([false, ALL]);
+  });
+
+  it('leaves the service running if `pre_stop` or a placeholder fails, except in a rollback', async () => {
+    expect(await replace({ failing: 'hooks' })).toEqual([false, 'keep:web hooks release']);
+    expect(await replace({ failing: 'keep:web' })).toEqual([false, 'keep:web release']);
+    for (const failing of ['hooks', 'keep:web'])
+      expect(await replace({ failing, isRollback: true })).toEqual([true, ALL]);
+  });
+
+  it('does not start a dependent that the team may have stopped', async () => {
+    expect(await replace({ intent: 'changes' })).toEqual([true, OWN]);
   });
 });

@@ -1,6 +1,6 @@
 /** What a new container would change although Compose sees no difference. */
-import { type Container, isRunning } from '@rollcall/core/internal/units';
 import type { Target } from './compose-commands.ts';
+import type { ComposeConfig } from './compose-config.ts';
 
 type Settings = ReadonlyMap<string, string>;
 
@@ -18,31 +18,12 @@ export function findOtherProxy(
   })?.[0];
 }
 
-/**
- * The name of a proxy that could lose the service. Docker gives a starting container the lowest free address,
- * and nginx, for one, looks a name up only at its own start.
- */
-export function findStrandedProxy(
-  { project, service, containers }: Target,
-  all: readonly Container[],
-): string | undefined {
-  const running = all.filter(isRunning);
-  const isProxy = ({ Config: { Labels }, NetworkSettings: { Ports } }: Container): boolean =>
-    Labels?.['com.docker.compose.project'] === project &&
-    `,${Labels['com.docker.compose.depends_on']}:`.includes(`,${service}:`) &&
-    Object.values(Ports ?? {}).some((published) => published?.length);
-  const attachments = containers.filter(isRunning).flatMap((one) => Object.entries(one.NetworkSettings.Networks ?? {}));
-  for (const [network, { IPAddress, Gateway, IPAMConfig }] of attachments) {
-    const addressOf = (one: Container): string | undefined => one.NetworkSettings.Networks?.[network]?.IPAddress;
-    if (!Gateway || !IPAddress || IPAMConfig?.IPv4Address) continue;
-    const [low, own] = [numberOf(Gateway), numberOf(IPAddress)];
-    const below = running.map((one) => numberOf(addressOf(one) ?? '')).filter((one) => one > low && one < own);
-    const proxy = below.length < own - low - 1 && running.find((one) => addressOf(one) && isProxy(one));
-    if (proxy) return proxy.Config.Labels?.['com.docker.compose.service'];
-  }
-  return undefined;
-}
-
-function numberOf(address: string): number {
-  return address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
+/** Returns a network that someone has added with `docker network connect`, and that a new container would lack. */
+export function findAddedNetwork({ service, containers }: Target, config: ComposeConfig): string | undefined {
+  const declared = Object.keys(config.services?.[service]?.networks ?? {}).map((key) => config.networks?.[key]?.name);
+  // With `network_mode`, a service declares none. A file may also give the id of a network instead of its name.
+  return containers
+    .map(({ NetworkSettings }) => Object.keys(NetworkSettings.Networks ?? {}))
+    .find((attached) => declared.length > 0 && attached.length > declared.length)
+    ?.find((name) => !declared.includes(name));
 }

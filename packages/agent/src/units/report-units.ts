@@ -62,7 +62,7 @@ export function describeTiedUnits(
 ): ProgramReport['tiedUnits'] {
   const described = names
     // The hub refuses a whole heartbeat with another name.
-    .filter((unit) => /^\w[\w:.@\\-]{0,254}$/.test(unit))
+    .filter((unit) => /^\w[\w:.@/\\-]{0,254}$/.test(unit))
     .map((unit) => {
       const config = connected.find((one) => one.unit === unit);
       return config === undefined ? { unit } : { unit, program: programIdOf(config) };
@@ -181,7 +181,7 @@ function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {
 function obstacleOf({ config, facts, memory }: Reader): Obstacle | undefined {
   const sickness = memory.run?.isEmpty ? EMPTY : facts?.isHealthy === false ? UNHEALTHY : undefined;
   const obstacle = facts?.obstacle ?? (memory.state.name === 'idle' ? sickness : undefined);
-  return obstacle && { ...obstacle, cause: `${config.unit}: ${obstacle.cause}` };
+  return obstacle && { ...obstacle, cause: `${config.unit}: ${obstacle.cause}`.slice(0, limits.placeCharacters) };
 }
 
 /** A rotation must not pass a phase before the containers were checked in it. */

@@ -64,7 +64,7 @@ export class WatchedUnit {
   config: UnitConfig;
   memory: UnitMemory = NEW_UNIT;
   facts: UnitFacts | undefined;
-  /** The units that systemd restarts together with this one. */
+  /** The units that restart together with this one. */
   tiedUnits: readonly string[] = [];
   problem: string | undefined;
   awaits: ByFile<number> | undefined;

@@ -10,6 +10,8 @@ export interface Container {
   readonly Name: string;
   /** The id of its image. */
   readonly Image: string;
+  /** The manifest of its platform in that image. Only the containerd store of Docker 28 and later reports it. */
+  readonly ImageManifestDescriptor?: { readonly digest: string } | null;
   readonly RestartCount: number;
   readonly State: {
     readonly Status: 'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead';
@@ -60,6 +62,7 @@ interface Attachment {
   readonly IPAddress: string;
   readonly IPPrefixLen?: number;
   readonly Gateway?: string;
+  readonly GlobalIPv6Address?: string;
   /** Has an address only if the container's settings choose one. */
   readonly IPAMConfig?: { readonly IPv4Address?: string } | null;
 }

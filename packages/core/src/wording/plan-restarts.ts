@@ -1,4 +1,5 @@
 /** What the restarts of a rotation mean for callers, in words. */
+import { isComposeUnit } from '../units/containers.ts';
 import { describeUnhonored } from '../units/wrapped-unit.ts';
 import { formatSpan } from './age.ts';
 import { countOf } from './phrases.ts';
@@ -50,9 +51,10 @@ export function describeRestart(restart: PlannedRestart): string[] {
   ];
 }
 
-/** Returns the sentence, without a period, about the units that systemd restarts together with a connected one. */
+/** Returns the sentence, without a period, about the units that restart together with a connected one. */
 export function describeTiedUnits(units: readonly string[]): string {
-  return `systemd also restarts ${printable(units.join(', '))}, which must become healthy too`;
+  const restarter = units.some(isComposeUnit) ? 'Docker' : 'systemd';
+  return `${restarter} also restarts ${printable(units.join(', '))}, which must become healthy too`;
 }
 
 function describeEndings(front: string, isOnDemand: boolean): string[] {

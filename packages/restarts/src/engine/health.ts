@@ -109,7 +109,8 @@ function testReadiness(from: string, expected: Activity, program: ProgramObserva
     const isIdle = facts.state === 'inactive' && facts.isOnDemand;
     return ending?.wasStopped || isIdle ? { is: 'stopped' } : exited;
   }
-  if (!isNew) return { is: 'failed', cause: `was not restarted by ${facts.hasContainers ? 'Docker' : 'systemd'}` };
+  if (!isNew && facts.hasContainers) return { is: 'failed', cause: ending?.exit ?? 'was not restarted by Docker' };
+  if (!isNew) return { is: 'failed', cause: 'was not restarted by systemd' };
   if (facts.isHealthy === false) return { is: 'failed', cause: 'failed its health check' };
   const isServed = front === undefined || front.serving === facts.invocation;
   if (isServed && front?.isWorse) return { is: 'failed', cause: 'answered 401 or 403' };

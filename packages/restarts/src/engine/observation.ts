@@ -80,7 +80,7 @@ export interface ProgramObservation {
 export interface Observation extends ProgramObservation {
   /** A monotonic clock. */
   readonly nowMs: number;
-  /** The units that systemd restarts together with this one, by name. */
+  /** The units that restart together with this one, by name. */
   readonly tied?: Readonly<Record<string, ProgramObservation>> | undefined;
   /** A front is starting, and the restart must wait until it can hold requests. */
   readonly awaitsFront?: boolean;

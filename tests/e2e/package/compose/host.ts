@@ -12,6 +12,7 @@ export const CONNECT = 'rollcall service connect --start-timeout 3s --yes';
 export const first = (name: string): string => hash('sha256', name).slice(0, 40);
 
 export const DISK = { packages: ['docker.io', 'busybox-static', 'iptables'], condaPackages: ['docker-compose=5.5.1'] };
+const COMPOSE = '/usr/local/bin/docker-compose';
 const HEALTH = {
   test: ['CMD', '/busybox', 'wget', '-qO-', 'http://127.0.0.1:8000/health'],
   ...{ interval: '2s', retries: 3, start_period: '10s', timeout: '10s' },
@@ -58,18 +59,27 @@ export class Host {
       printf 'scan_paths: [/srv]\\n' >> /etc/rollcall/agent.yaml; systemctl restart rollcall-agent`);
   }
 
+  /** Installs another version of Compose beside the current one, and resolves to its path. */
+  async installCompose(version: string): Promise<string> {
+    const image = await prepareImage({ ...DISK, condaPackages: [`docker-compose=${version}`] });
+    const path = `/opt/compose-${version}/docker-compose`;
+    await this.#write(path, readFileSync(join(image, COMPOSE)));
+    await this.run(`chmod +x ${path}`);
+    return path;
+  }
+
   /** `files` are beside its Compose file and its `.env`, which has TOKEN. */
-  async deploy(name: string, project: object, files: Record<string, string> = {}): Promise<void> {
+  async deploy(name: string, project: object, files: Record<string, string> = {}, program = COMPOSE): Promise<void> {
     const all = { 'compose.yaml': JSON.stringify(project, null, 2), '.env': `TOKEN=${first(name)}\n`, ...files };
     for (const [path, text] of Object.entries(all)) await this.#write(`/srv/${name}/${path}`, text);
-    await this.compose(name, "--profile '*' up --detach --wait");
+    await this.compose(name, "--profile '*' up --detach --wait", program);
     await this.run(`rollcall secret import ${name} --env-file /srv/${name}/.env --variable TOKEN --format keep --used-by web
       rollcall secret policy ${name} --unattended`);
     await this.shows('rollcall agent status', `\\b${name}\\b`);
   }
 
-  compose(name: string, words: string): Promise<string> {
-    return this.run(`cd /srv/${name}; /usr/local/bin/docker-compose ${words} 2>&1`);
+  compose(name: string, words: string, program = COMPOSE): Promise<string> {
+    return this.run(`cd /srv/${name}; ${program} ${words} 2>&1`);
   }
 
   /** The value that the program itself has. */

@@ -13,10 +13,25 @@ import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import type { Obstacle } from '@rollcall/restarts/internal/units';
 import { compareSettings, hasUser, type KnownSecret, versionsIn } from '../../compose/compare-settings.ts';
 import { subjectOf, type Target } from '../../compose/compose-commands.ts';
-import { COPIED, type ComposeConfig, formatWith, MOUNTED, wantedSettings } from '../../compose/compose-config.ts';
+import {
+  COPIED,
+  type ComposeConfig,
+  hasHooks,
+  MOUNTED,
+  wantedSettings,
+  withSettings,
+} from '../../compose/compose-config.ts';
 import { type Change, listOwnPaths, scopeOf } from '../../compose/layer-data.ts';
-import { findOtherProxy, findStrandedProxy } from '../../compose/unseen-changes.ts';
-import { findCompose, isDeployed, readConfig, readProjectConfig, readProxies } from './run-compose.ts';
+import { type Image, isSameImage } from '../../compose/same-image.ts';
+import { findAddedNetwork, findOtherProxy } from '../../compose/unseen-changes.ts';
+import {
+  findCompose,
+  findOtherVersion,
+  isDeployed,
+  readConfig,
+  readProjectConfig,
+  readProxies,
+} from './run-compose.ts';
 import { findTeamCommand } from './watch-team.ts';
 
 /** One secret in one file of the service. */
@@ -28,9 +43,16 @@ export interface ServiceFile extends KnownSecret {
   readonly holding?: number | undefined;
 }
 
+interface Project {
+  readonly compose: readonly string[];
+  readonly config: ComposeConfig;
+}
+
 export interface Reading {
   /** Absent if the service gets its secrets only from mounted files. */
-  readonly project?: { readonly compose: readonly string[]; readonly config: ComposeConfig };
+  readonly project?: Project;
+  /** Present if the service has hooks. Compose then stops and starts it, also if its containers stay. */
+  readonly withHooks?: Project | undefined;
   /** What its files ask for, and what each container has. */
   readonly wanted: ReadonlyMap<string, string>;
   readonly actual: readonly ReadonlyMap<string, string>[];
@@ -65,8 +87,9 @@ export async function readService(
   const { directory, envFiles } = composeFilesOf(containers[0]);
   const isUnknown =
     compose !== undefined && !config && files.some(({ path }) => [...envFiles, `${directory}/.env`].includes(path));
+  const withHooks = config && hasHooks(config, service) ? { compose, config } : undefined;
   if (!always && !isSet && !isUnknown && unmounted.length === 0)
-    return { wanted: new Map(), actual: [], unmounted, outdated: [] };
+    return { wanted: new Map(), actual: [], ...(withHooks && { withHooks, wanted, actual }), unmounted, outdated: [] };
   if (compose === undefined) return unusable('it needs Compose 2.19 or later, as `docker compose`');
   if (config === undefined) return unusable(`\`docker compose config ${service}\` fails`);
   // An edit may have renamed the setting.
@@ -78,7 +101,7 @@ export async function readService(
       ...files.filter((file) => lacks(one, file)),
     ]),
   );
-  return { project: { compose, config }, wanted, actual, unmounted, outdated: [...outdated] };
+  return { project: { compose, config }, withHooks, wanted, actual, unmounted, outdated: [...outdated] };
 }
 
 /** The settings of each other service of the project, in all profiles. `undefined` if Compose cannot tell. */
@@ -138,7 +161,7 @@ function findLostUser(files: readonly ServiceFile[], { wanted, unmounted }: Read
 }
 
 async function findTie(target: Target): Promise<string | undefined> {
-  const { containers, service } = target;
+  const { containers } = target;
   if (containers.some(({ State }) => State.Status === 'paused')) return 'it is paused';
   if (findTeamCommand(subjectOf(target)) === 'attaches')
     return 'a `docker compose up` without -d runs its project, and could end with its container; start the project with -d';
@@ -147,12 +170,7 @@ async function findTie(target: Target): Promise<string | undefined> {
   const sharer = all.find(({ HostConfig: { NetworkMode, PidMode, IpcMode } }) =>
     [NetworkMode, PidMode, IpcMode].some((mode) => names.includes(mode)),
   );
-  if (sharer !== undefined) return `${sharer.Name.slice(1)} shares its network or processes, and would lose them`;
-  const proxy = findStrandedProxy(target, all);
-  return (
-    proxy &&
-    `it would get another address, which ${proxy} may miss; run \`docker compose restart ${service} ${proxy}\` once`
-  );
+  return sharer && `${sharer.Name.slice(1)} shares its network or processes, and would lose them`;
 }
 
 /** Compose judges the files as they would be with the container's own secrets. */
@@ -162,22 +180,47 @@ async function findEdit(
   reading: Reading,
 ): Promise<Obstacle | undefined> {
   const {
-    project,
     wanted,
     actual: [actual = new Map<string, string>()],
   } = reading;
+  // Hooks come from the files and may run the image, so they would deploy an edit too.
+  const project = reading.project ?? reading.withHooks;
   if (project === undefined) return undefined;
-  const [{ Config, Image }] = target.containers;
-  const image = await askEngine<Pick<Container, 'Id' | 'Config'>>(`/images/${Config.Image}/json`);
-  if (image?.Id !== Image) return differs(`the image ${Config.Image} has changed`);
+  const { compose, config } = project;
+  const image = await readUnchangedImage(target.containers[0]);
+  if (image === undefined) return differs(`the image ${target.containers[0].Config.Image} has changed`);
   const { formerSettings, editedFile } = compareSettings(wanted, actual, files);
   if (editedFile !== undefined) return differs(`${editedFile} has changed`);
-  const proxy = findOtherProxy({ wanted, actual }, image.Config.Env ?? [], await readProxies());
+  const proxy = reading.project && findOtherProxy({ wanted, actual }, image.Config.Env ?? [], await readProxies());
   if (proxy !== undefined)
     return unusable(`root's settings of Docker would change its ${proxy}; set that in the Compose file`);
-  const verdict = await isDeployed(project.compose, target, formatWith(project.config, target.service, formerSettings));
+  const inHooks = [...formerSettings].flatMap(([key, former]) => {
+    const text = wanted.get(key) ?? '';
+    return files.some((file) => versionsIn(new Map([[key, text]]), file).length > 0) ? [[text, former] as const] : [];
+  });
+  const verdict = await isDeployed(
+    compose,
+    target,
+    withSettings(config, target.service, formerSettings, new Map(inHooks)),
+  );
   if (verdict === undefined) return unusable(`\`docker compose --dry-run up ${target.service}\` fails`);
-  return verdict ? undefined : differs('its settings have changed');
+  if (!verdict) {
+    const version = await findOtherVersion(compose, target);
+    return differs(
+      `its settings have changed${version ? `, or Compose ${version} read them differently when it created the container` : ''}`,
+    );
+  }
+  const network = reading.project && findAddedNetwork(target, config);
+  return network === undefined
+    ? undefined
+    : unusable(`it would lose the network ${network}; add that to its Compose file`);
+}
+
+/** Resolves to the image that the container's settings name, unless that differs from what the container runs. */
+async function readUnchangedImage(container: Container): Promise<Image | undefined> {
+  const named = await askEngine<Image>(`/images/${container.Config.Image}/json?manifests=1`);
+  if (named === undefined || named.Id === container.Image) return named;
+  return isSameImage(container, named, await askEngine<Image>(`/images/${container.Image}/json`)) ? named : undefined;
 }
 
 /** The paths with data that a new container would lack, apart from `discards`. It lists at most `most`. */

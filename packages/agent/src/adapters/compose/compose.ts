@@ -1,27 +1,22 @@
 /** The engine's driver for Compose services. */
 import { stat } from 'node:fs/promises';
-import {
-  type Container,
-  composeFilesOf,
-  countReplicas,
-  isRunning,
-  parseComposeUnit,
-} from '@rollcall/core/internal/units';
+import { composeFilesOf, countReplicas, parseComposeUnit } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
-import { listContainersOf, readControlGroup } from '@rollcall/platforms/internal/docker';
+import { listContainersOf } from '@rollcall/platforms/internal/docker';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
-import { type Activity, type Ending, type Request, requestedOf } from '@rollcall/restarts/internal/engine';
+import { isActive, type Request, type RestartState, requestedOf } from '@rollcall/restarts/internal/engine';
 import type { Obstacle, UnitFacts, UnitMemory } from '@rollcall/restarts/internal/units';
-import { logOf, planReplacement, subjectOf, type Target } from '../../compose/compose-commands.ts';
-import { containerEnding, containerFacts } from '../../compose/container-facts.ts';
+import { logOf, subjectOf, type Target } from '../../compose/compose-commands.ts';
+import { containerFacts } from '../../compose/container-facts.ts';
 import { type DetailReader, readDetails } from '../../units/read-details.ts';
 import type { Question, Supervisor, UnitDriver } from '../../units/unit-ports.ts';
-import { systemd } from '../units/systemd.ts';
+import { findLostAddress, forgetAddresses } from './address-record.ts';
 import { findObstacle, type Reading, readService } from './check-service.ts';
-import { EngineEvents, wasAskedToStop } from './engine-events.ts';
+import { EngineEvents } from './engine-events.ts';
 import { listServerCopies } from './list-server-copies.ts';
-import { forgetReplacing, readReplacing, startReplacing } from './replace-containers.ts';
-import { findProgram } from './run-compose.ts';
+import { readActivity, readEnding } from './read-containers.ts';
+import { forgetReplacing, readReplacing, requestReplacement } from './replace-containers.ts';
+import { type Dependent, DependentWatch, groupOf } from './watch-dependents.ts';
 import { LayerWatch } from './watch-layers.ts';
 import { findTeamCommand } from './watch-team.ts';
 
@@ -37,7 +32,8 @@ interface Checked {
 /** One service at one moment. */
 interface Snapshot extends DetailReader {
   readonly facts: UnitFacts;
-  request(verb: Request | 'renew'): Promise<void>;
+  readonly dependents: readonly Dependent[];
+  request(verb: Request | 'renew', state: RestartState<unknown>): Promise<void>;
 }
 
 /** A project can have files that the agent does not watch. So a check grows old, except between rotations. */
@@ -53,6 +49,7 @@ export class Compose implements Supervisor {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly #events = new EngineEvents();
   readonly #layers: LayerWatch;
+  readonly #dependents: DependentWatch;
   /** By unit. */
   readonly #checked = new Map<string, Checked>();
   readonly #projectFiles = new Map<string, readonly string[]>();
@@ -60,6 +57,7 @@ export class Compose implements Supervisor {
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
     this.#clock = clock;
     this.#layers = new LayerWatch(clock);
+    this.#dependents = new DependentWatch(clock);
   }
 
   async glance({ unit, files }: UnitConfig): Promise<string> {
@@ -74,10 +72,12 @@ export class Compose implements Supervisor {
       observe: async (state) => {
         snapshot = await this.#show(question).catch(() => undefined);
         if (snapshot === undefined) return 'Docker does not answer';
-        const { facts } = snapshot;
-        return { facts, ...(await readDetails(snapshot, facts, state, question)), nowMs: this.#clock.monotonic() };
+        const { facts, dependents } = snapshot;
+        const tied = await this.#dependents.observe(dependents, facts, state, question);
+        const details = await readDetails(snapshot, facts, state, question);
+        return { facts, ...details, tied, nowMs: this.#clock.monotonic() };
       },
-      apply: async (_state, request) => (request === undefined ? undefined : snapshot?.request(request)),
+      apply: async (state, request) => (request === undefined ? undefined : snapshot?.request(request, state)),
     };
   }
 
@@ -100,22 +100,38 @@ export class Compose implements Supervisor {
       (isUnrenewed && target && checked?.reading?.outdated.length ? notRenewed(target) : undefined);
     if (
       replacing === 'failed' &&
-      ((facts.state === 'running' && !requestedOf(memory.state)) || (isUnrenewed && !obstacle))
+      ((facts.state === 'running' && !isActive(memory.state)) || (isUnrenewed && !obstacle))
     )
       await forgetReplacing(config.unit);
-    // The old container runs again if Compose could not create another.
-    const hasCrashed = facts.hasCrashed || replacing === 'failed';
+    // The old container runs again if Compose could not create another. A rollback can begin only after the replacement.
+    const hasCrashed = (facts.hasCrashed && replacing !== 'running') || replacing === 'failed';
+    const lostAddress = replacing === 'running' ? undefined : await findLostAddress(config.unit);
+    if (replacing !== 'running' && lostAddress === undefined && memory.state.name === 'idle')
+      await forgetAddresses(config.unit);
+    const dependents = target ? await this.#dependents.list(target, question) : [];
     return {
-      facts: { ...facts, hasCrashed, ...(checked && describe({ ...checked, obstacle }, question)) },
+      facts: {
+        ...facts,
+        hasCrashed,
+        ...(checked && describe({ ...checked, obstacle: obstacle ?? lostAddress }, question)),
+      },
+      dependents,
       readActivity: () => readActivity(containers),
       readEnding: async () => {
         const ending = await readEnding(containers);
-        const exit = target ? `was not started by Compose; see ${logOf(target)}` : 'needs `docker compose up -d`';
+        const exit = target ? `was not restarted by Compose; see ${logOf(target)}` : 'needs `docker compose up -d`';
         return replacing === 'failed' ? { wasStopped: false, exit } : ending;
       },
-      request: async (verb) => {
-        // With an obstacle, a service that is down only gets its present containers back.
-        if (target) await replace(verb, target, obstacle ? undefined : checked?.reading, config, facts);
+      request: async (verb, state) => {
+        if (target === undefined) return;
+        await requestReplacement(verb, target, {
+          config,
+          // With an obstacle, a service that is down only gets its present containers back.
+          reading: obstacle ? undefined : checked?.reading,
+          dependents: dependents.filter(({ unit }) => groupOf(state).includes(unit)),
+          // After a failed replacement, the running containers may be the original ones.
+          isRollback: state.name === 'rollingBack' && replacing !== 'failed',
+        });
       },
     };
   }
@@ -185,44 +201,4 @@ function describe(
     staleVariables,
     settings: reading && { unmounted: namesOf(reading.unmounted), outdated: namesOf(reading.outdated), accepted },
   };
-}
-
-async function replace(
-  verb: Request | 'renew',
-  target: Target,
-  reading: Reading | undefined,
-  { unit, front }: UnitConfig,
-  { stopMs }: UnitFacts,
-): Promise<void> {
-  // Someone may have started, stopped or removed the service while Compose was checking it.
-  const containers = await listContainersOf(unit);
-  const runs = containers.some(isRunning);
-  if (containers.length === 0 || (verb === 'renew' && runs) || (verb === 'try-restart' && !runs)) return;
-  const plan = planReplacement(target, {
-    compose: reading?.outdated.length ? reading.project?.compose : undefined,
-    docker: (await findProgram('docker')) ?? '/usr/bin/docker',
-    starts: verb !== 'renew' || containers.some(({ State }) => State.Status === 'restarting'),
-    front,
-  });
-  const onlyStop = { ...plan, create: undefined, restartFront: undefined, start: undefined };
-  await startReplacing(unit, target, verb === 'stop' ? onlyStop : plan, stopMs);
-}
-
-/** A new container may get another address, so only its ports count. */
-async function readActivity(containers: readonly Container[]): Promise<Activity> {
-  const all: Activity[] = [];
-  for (const one of containers.filter(isRunning))
-    all.push(await systemd.readActivity({ ControlGroup: await readControlGroup(one) }));
-  const ports = all.map(({ addresses }) => addresses.map((address) => address.slice(address.lastIndexOf(':'))));
-  return {
-    addresses: [...new Set(ports[0])].filter((port) => ports.every((some) => some.includes(port))),
-    hasProcesses: all.length > 0,
-    ephemeral: all[0]?.ephemeral,
-  };
-}
-
-async function readEnding(containers: readonly Container[]): Promise<Ending> {
-  const stopped = new Set<string>();
-  for (const one of containers) if (await wasAskedToStop(one).catch(() => false)) stopped.add(one.Id);
-  return containerEnding(containers, stopped);
 }

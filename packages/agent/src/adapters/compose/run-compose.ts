@@ -14,7 +14,8 @@ import {
   type Target,
   upArguments,
 } from '../../compose/compose-commands.ts';
-import { askForVariables, type ComposeConfig } from '../../compose/compose-config.ts';
+import { askForVariables, type ComposeConfig, formatProject, formatWithoutSsh } from '../../compose/compose-config.ts';
+import { listConfigHashes } from '../../compose/config-hash.ts';
 import type { Command } from '../../compose/replacement.ts';
 import { SYSTEM_PATH } from '../../token-files/reload-program.ts';
 import { findUnsafeProgram } from '../system/system-processes.ts';
@@ -40,36 +41,65 @@ export async function findCompose(target: Target): Promise<Command | undefined> 
 
 /** `undefined` if Compose cannot read the project's files, or they lack the service. */
 export async function readConfig(compose: Command, target: Target): Promise<ComposeConfig | undefined> {
-  const read = async (extra?: string): Promise<ComposeConfig | undefined> => {
-    const files = [...composeFilesOf(target.containers[0]).composeFiles, ...(extra ? ['-'] : [])];
-    const command = [...compose, ...projectArguments(target, files), 'config', '--format', 'json', target.service];
-    const output = await run(command, target, extra);
-    return output && (JSON.parse(output.stdout) as ComposeConfig);
-  };
-  const config = await read();
+  const words = ['config', '--format', 'json', target.service];
+  const config = await readJson(compose, target, words);
   const extra = config && askForVariables(config, target.service);
-  return extra === undefined ? config : read(extra);
+  return extra === undefined ? config : readJson(compose, target, words, [extra]);
 }
 
-export async function readProjectConfig(compose: Command, target: Target): Promise<ComposeConfig | undefined> {
-  const output = await run(
-    [...compose, ...projectArguments(target), '--profile', '*', 'config', '--format', 'json'],
-    target,
-  );
-  return output && (JSON.parse(output.stdout) as ComposeConfig);
+export function readProjectConfig(compose: Command, target: Target): Promise<ComposeConfig | undefined> {
+  return readJson(compose, target, ['--profile', '*', 'config', '--format', 'json']);
 }
 
-/** Whether `up` would leave the containers alone if the project had this one file. `undefined` if Compose fails. */
-export async function isDeployed(compose: Command, target: Target, file: string): Promise<boolean | undefined> {
+/** `overrides` are the contents of further Compose files. */
+async function readJson(
+  compose: Command,
+  target: Target,
+  words: readonly string[],
+  overrides: readonly string[] = [],
+): Promise<ComposeConfig | undefined> {
+  const ask = async (args: readonly string[], documents: readonly string[]): Promise<string | undefined> => {
+    const files = [...composeFilesOf(target.containers[0]).composeFiles, ...(documents.length > 0 ? ['-'] : [])];
+    const command = [...compose, ...projectArguments(target, files), ...args];
+    return (await run(command, target, documents.join('\n---\n')))?.stdout;
+  };
+  const askWithoutSsh = async (): Promise<string | undefined> => {
+    const services = await ask(['--profile', '*', 'config', '--services'], []);
+    return services && ask(words, [formatWithoutSsh(services.trim().split('\n')), ...overrides]);
+  };
+  const json = (await ask(words, overrides)) ?? (await askWithoutSsh());
+  return json ? (JSON.parse(json) as ComposeConfig) : undefined;
+}
+
+/** Resolves to whether the containers were created from this project, by any version of Compose. `undefined` if Compose fails. */
+export async function isDeployed(
+  compose: Command,
+  target: Target,
+  config: ComposeConfig,
+): Promise<boolean | undefined> {
+  const file = formatProject(config);
   const ask = (...words: string[]) => run([...compose, ...projectArguments(target, ['-']), ...words], target, file);
   const output = await ask('--dry-run', ...upArguments(target, '--no-start'));
   if (output === undefined) return undefined;
   if (changesNothing(output.stdout + output.stderr, target.containers.some(isRunning))) return true;
+  if (!changesOnlyContainers(output.stdout + output.stderr)) return false;
+  // Compose also recreates a container after its own upgrade or an identical rebuild.
+  if (hasConfigHash(target, listConfigHashes(config.services?.[target.service] ?? {}))) return true;
   // Older versions count `depends_on` as a setting, and `--no-deps` removes that.
-  const hashes = await ask('--profile', '*', 'config', '--hash', '*');
-  return (
-    hashes !== undefined && hasConfigHash(target, hashes.stdout) && changesOnlyContainers(output.stdout + output.stderr)
+  const lines = (await ask('--profile', '*', 'config', '--hash', '*'))?.stdout.split('\n') ?? [];
+  const prefix = `${target.service} `;
+  return hasConfigHash(
+    target,
+    lines.flatMap((line) => (line.startsWith(prefix) ? line.slice(prefix.length) : [])),
   );
+}
+
+/** Resolves to the version that has created the containers, if that is known and is not the installed one. */
+export async function findOtherVersion(compose: Command, target: Target): Promise<string | undefined> {
+  const versionIn = (text = ''): string | undefined => /\d+\.\d+\.\d+/.exec(text)?.[0];
+  const creator = versionIn(target.containers[0].Config.Labels?.['com.docker.compose.version']);
+  const installed = creator && versionIn((await run([...compose, 'version', '--short'], target))?.stdout);
+  return installed === creator ? undefined : creator;
 }
 
 export function readProxies(): Promise<Record<string, string>> {

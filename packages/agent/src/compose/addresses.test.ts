@@ -1,0 +1,81 @@
+import type { Container } from '@rollcall/core/internal/units';
+import { describe, expect, it } from 'vitest';
+import { countPlaceholders, hasMoved, listKnownAddresses, listNeighbors, PLACEHOLDER_LABEL } from './addresses.ts';
+
+const at = (last: number): string => `172.18.0.${last}`;
+
+function container(name: string, last: number, { attachment = {}, state = {}, labels = {} } = {}): Container {
+  const [project, service] = name.split('/');
+  const own = { 'com.docker.compose.project': project, 'com.docker.compose.service': service };
+  return {
+    Id: name,
+    State: { Status: 'running', StartedAt: 'first', ...state },
+    Config: { Labels: { ...own, 'com.docker.compose.oneoff': 'False', ...labels } },
+    NetworkSettings: { Networks: { edge: { IPAddress: at(last), ...attachment } } },
+  } as never;
+}
+
+describe('the number of placeholders', () => {
+  const count = (taken: number[], wanted: number[], pool = {}, Scope = 'local') =>
+    countPlaceholders(
+      {
+        Scope,
+        IPAM: {
+          Driver: 'default',
+          Config: [{ Subnet: '172.18.0.0/16', Gateway: at(1), ...pool }, { Subnet: 'fd00::/64' }],
+        },
+        Containers: Object.fromEntries(taken.map((last) => [last, { IPv4Address: `${at(last)}/16` }])),
+      },
+      [...wanted.map(at), 'fd00::9'],
+    );
+
+  it('is that of the free addresses below the service, whether it runs or not', () => {
+    expect([count([2, 3], [3]), count([2], [3]), count([3, 5, 9], [5]), count([3], [5])]).toEqual([0, 0, 2, 2]);
+  });
+
+  it('includes the address of a stopped replica that lies below a free one', () => {
+    expect([count([2, 4], [2, 4]), count([], [2, 4]), count([], [2, 3])]).toEqual([1, 2, 0]);
+  });
+
+  it('leaves out the addresses that Docker does not assign', () => {
+    expect(count([], [130], { IPRange: '172.18.0.128/25' })).toBe(2);
+    expect(count([], [4], { AuxiliaryAddresses: { router: at(2) } })).toBe(1);
+    expect(count([], [4], {}, 'swarm')).toBe(0);
+  });
+});
+
+describe('the addresses of a service', () => {
+  const [web, proxy] = [container('shop/web', 3), container('edge/proxy', 4)];
+  const list = (...all: Container[]) => listKnownAddresses('compose:shop/web', all);
+  const [known = expect.unreachable()] = list(web, proxy);
+
+  it('matter only if Docker has chosen them, and another container of any project shares the network', () => {
+    expect(known).toMatchObject({ network: 'edge', addresses: [at(3)] });
+    const fixed = container('shop/web', 3, { attachment: { IPAMConfig: { IPv4Address: at(3) } } });
+    const placeholder = container('none', 2, { labels: { [PLACEHOLDER_LABEL]: 'compose:shop/web' } });
+    expect([list(web), list(web, placeholder), list(fixed, proxy)]).toEqual([[], [], []]);
+  });
+
+  it('are lost if it runs at another one, or outside the network', () => {
+    const detached = { ...web, NetworkSettings: { Networks: {}, Ports: {} } };
+    const stopped = container('shop/web', 2, { state: { Status: 'exited' } });
+    const moves = [web, container('shop/web', 2), detached, stopped].map((one) => hasMoved(known, [one]));
+    expect(moves).toEqual([false, true, true, false]);
+  });
+
+  it('are lost if only the IPv6 address changes', () => {
+    const dual = (GlobalIPv6Address: string) => container('shop/web', 3, { attachment: { GlobalIPv6Address } });
+    const [both = expect.unreachable()] = list(dual('fd00::3'), proxy);
+    expect(['fd00::3', 'fd00::2'].map((address) => hasMoved(both, [dual(address)]))).toEqual([false, true]);
+  });
+
+  it('are not lost if a replica is down, or a further one starts', () => {
+    expect(hasMoved({ ...known, addresses: [at(3), at(5)] }, [web])).toBe(false);
+    expect(hasMoved(known, [web, container('shop/web', 5)])).toBe(false);
+  });
+
+  it('are known to a neighbor until that restarts', () => {
+    const restarted = container('edge/proxy', 4, { state: { StartedAt: 'second' } });
+    expect([listNeighbors(known, [web, proxy]), listNeighbors(known, [web, restarted])]).toEqual([[proxy], []]);
+  });
+});
