@@ -1,17 +1,28 @@
 import type { Container } from '@rollcall/core/internal/units';
 import { describe, expect, it } from 'vitest';
-import { countPlaceholders, hasMoved, listKnownAddresses, listNeighbors, PLACEHOLDER_LABEL } from './addresses.ts';
+import {
+  countPlaceholders,
+  hasMoved,
+  listKnownAddresses,
+  listNeighbors,
+  listNetworksWithNames,
+  PLACEHOLDER_LABEL,
+} from './addresses.ts';
 
 const at = (last: number): string => `172.18.0.${last}`;
 
-function container(name: string, last: number, { attachment = {}, state = {}, labels = {} } = {}): Container {
+function container(
+  name: string,
+  last: number,
+  { attachment = {}, state = {}, labels = {}, network = 'edge' } = {},
+): Container {
   const [project, service] = name.split('/');
   const own = { 'com.docker.compose.project': project, 'com.docker.compose.service': service };
   return {
     Id: name,
     State: { Status: 'running', StartedAt: 'first', ...state },
     Config: { Labels: { ...own, 'com.docker.compose.oneoff': 'False', ...labels } },
-    NetworkSettings: { Networks: { edge: { IPAddress: at(last), ...attachment } } },
+    NetworkSettings: { Networks: { [network]: { IPAddress: at(last), ...attachment } } },
   } as never;
 }
 
@@ -54,6 +65,12 @@ describe('the addresses of a service', () => {
     const fixed = container('shop/web', 3, { attachment: { IPAMConfig: { IPv4Address: at(3) } } });
     const placeholder = container('none', 2, { labels: { [PLACEHOLDER_LABEL]: 'compose:shop/web' } });
     expect([list(web), list(web, placeholder), list(fixed, proxy)]).toEqual([[], [], []]);
+  });
+
+  it("do not matter in Docker's default bridge, which resolves no names", () => {
+    const onBridge = container('shop/web', 3, { network: 'bridge' });
+    expect(list(onBridge, container('blog/web', 4, { network: 'bridge' }))).toEqual([]);
+    expect(listNetworksWithNames([onBridge, web, proxy])).toEqual(['edge']);
   });
 
   it('are lost if it runs at another one, or outside the network', () => {

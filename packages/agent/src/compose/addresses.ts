@@ -32,18 +32,28 @@ interface Pool {
 /** Its value is the unit whose address the placeholder protects. */
 export const PLACEHOLDER_LABEL = 'rollcall.placeholder';
 
+/** Docker resolves no names in its own networks, so no container there can have looked an address up. */
+const WITHOUT_NAMES = ['bridge', 'host', 'none'];
+
+/** Returns the networks in which other containers can find these ones by name, in alphabetical order. */
+export function listNetworksWithNames(containers: readonly Container[]): string[] {
+  const attached = containers.flatMap(({ NetworkSettings }) => Object.keys(NetworkSettings.Networks ?? {}));
+  return [...new Set(attached)].filter((network) => !WITHOUT_NAMES.includes(network)).sort();
+}
+
 /** Returns the addresses that Docker has chosen for a running service, in each network that it shares with another container. */
 export function listKnownAddresses(unit: string, all: readonly Container[]): KnownAddresses[] {
   const running = all.filter((one) => isRunning(one) && one.Config.Labels?.[PLACEHOLDER_LABEL] === undefined);
   const own = running.filter((one) => composeUnitOf(one) === unit);
-  const chosen = own
-    .flatMap(({ NetworkSettings }) => Object.entries(NetworkSettings.Networks ?? {}))
-    .flatMap(([network, { IPAMConfig }]) => (IPAMConfig?.IPv4Address ? [] : network));
-  return [...new Set(chosen)].flatMap((network) => {
-    const others = running.filter((one) => !own.includes(one) && addressesIn(one, network).length > 0);
-    const addresses = own.flatMap((one) => addressesIn(one, network));
-    return others.length > 0 ? { unit, network, addresses, neighbors: others.map(invocationOf) } : [];
-  });
+  const isChosenByDocker = (network: string): boolean =>
+    own.some(({ NetworkSettings }) => !NetworkSettings.Networks?.[network]?.IPAMConfig?.IPv4Address);
+  return listNetworksWithNames(own)
+    .filter(isChosenByDocker)
+    .flatMap((network) => {
+      const others = running.filter((one) => !own.includes(one) && addressesIn(one, network).length > 0);
+      const addresses = own.flatMap((one) => addressesIn(one, network));
+      return others.length > 0 ? { unit, network, addresses, neighbors: others.map(invocationOf) } : [];
+    });
 }
 
 /** Returns the containers that have run without a restart since these addresses were recorded. */

@@ -11,6 +11,7 @@ import {
   type KnownAddresses,
   listKnownAddresses,
   listNeighbors,
+  listNetworksWithNames,
   type Network,
   PLACEHOLDER_LABEL,
 } from '../../compose/addresses.ts';
@@ -64,9 +65,8 @@ export class AddressKeeper {
 
   /** Two services that are down together could swap their addresses, also if they belong to different projects. */
   async #lockNetworks(containers: readonly Container[]): Promise<void> {
-    const networks = containers.flatMap(({ NetworkSettings }) => Object.keys(NetworkSettings.Networks ?? {}));
-    for (const network of networks.sort()) {
-      if (this.#locks.has(network) || network === 'host' || network === 'none') continue;
+    for (const network of listNetworksWithNames(containers)) {
+      if (this.#locks.has(network)) continue;
       const path = `/run/rollcall-network-${hash('sha256', network).slice(0, 12)}.lock`;
       const holder = spawn('flock', ['--wait', String(LOCK_SECONDS), path, 'sh', '-c', 'echo; exec cat']);
       holder.stdin.on('error', () => undefined);
