@@ -12,9 +12,11 @@ import {
 import type { Use } from './issuer.ts';
 import { SetupRefusal } from './issuer-setup.ts';
 
-/** The fields of the engine's `GET /containers/json` that an issuer uses. */
+/** The fields of the engine's `GET /containers/json` that Rollcall uses. */
 export interface RunningContainer {
   readonly Id: string;
+  /** Each begins with a slash. */
+  readonly Names?: readonly string[];
   readonly Labels: Container['Config']['Labels'];
   readonly HostConfig: Pick<Container['HostConfig'], 'NetworkMode'>;
   readonly NetworkSettings: Pick<Container['NetworkSettings'], 'Networks'>;

@@ -1,4 +1,5 @@
 import type { Container } from '@rollcall/core/internal/units';
+import type { RunningContainer } from '@rollcall/platforms/internal/docker';
 import { describe, expect, it } from 'vitest';
 import {
   countPlaceholders,
@@ -16,14 +17,24 @@ function container(
   last: number,
   { attachment = {}, state = {}, labels = {}, network = 'edge' } = {},
 ): Container {
-  const [project, service] = name.split('/');
-  const own = { 'com.docker.compose.project': project, 'com.docker.compose.service': service };
   return {
     Id: name,
-    State: { Status: 'running', StartedAt: 'first', ...state },
-    Config: { Labels: { ...own, 'com.docker.compose.oneoff': 'False', ...labels } },
-    NetworkSettings: { Networks: { [network]: { IPAddress: at(last), ...attachment } } },
+    State: { Status: 'running', ...state },
+    Config: { Labels: labels },
+    NetworkSettings: {
+      Networks: { [network]: { EndpointID: `first of ${name}`, IPAddress: at(last), ...attachment } },
+    },
   } as never;
+}
+
+/** The engine's list has fewer fields than an inspection. */
+function asListed(...all: Container[]): RunningContainer[] {
+  return all.map(({ Id, Config, HostConfig, NetworkSettings }) => ({
+    Id,
+    Labels: Config.Labels,
+    HostConfig,
+    NetworkSettings,
+  }));
 }
 
 describe('the number of placeholders', () => {
@@ -57,7 +68,8 @@ describe('the number of placeholders', () => {
 
 describe('the addresses of a service', () => {
   const [web, proxy] = [container('shop/web', 3), container('edge/proxy', 4)];
-  const list = (...all: Container[]) => listKnownAddresses('compose:shop/web', all);
+  const list = (own: Container, ...others: Container[]) =>
+    listKnownAddresses('compose:shop/web', [own], asListed(own, ...others));
   const [known = expect.unreachable()] = list(web, proxy);
 
   it('matter only if Docker has chosen them, and another container of any project shares the network', () => {
@@ -92,7 +104,12 @@ describe('the addresses of a service', () => {
   });
 
   it('are known to a neighbor until that restarts', () => {
-    const restarted = container('edge/proxy', 4, { state: { StartedAt: 'second' } });
-    expect([listNeighbors(known, [web, proxy]), listNeighbors(known, [web, restarted])]).toEqual([[proxy], []]);
+    const restarted = container('edge/proxy', 4, { attachment: { EndpointID: 'second' } });
+    const neighbors = [proxy, restarted].map((one) => listNeighbors(known, asListed(web, one)));
+    expect(neighbors).toEqual([asListed(proxy), []]);
+  });
+
+  it('are not known to a container between a crash and its next start', () => {
+    expect(list(web, container('edge/proxy', 4, { attachment: { EndpointID: '', IPAddress: '' } }))).toEqual([]);
   });
 });

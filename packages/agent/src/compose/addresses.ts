@@ -3,14 +3,15 @@
  * name up only at its own start. Docker gives a starting container the lowest free address, and accepts a fixed one only in
  * a subnet that the user has configured. So placeholder containers occupy each free address below those of the service.
  */
-import { type Container, composeUnitOf, invocationOf, isRunning } from '@rollcall/core/internal/units';
+import { type Container, isRunning } from '@rollcall/core/internal/units';
+import type { RunningContainer } from '@rollcall/platforms/internal/docker';
 
 /** The addresses of a service in one network before a restart, and the containers that may have looked them up. */
 export interface KnownAddresses {
   readonly unit: string;
   readonly network: string;
   readonly addresses: readonly string[];
-  /** The run of each of those containers. */
+  /** The id of the endpoint of each of those containers. A container gets a new endpoint at each start. */
   readonly neighbors: readonly string[];
 }
 
@@ -41,24 +42,36 @@ export function listNetworksWithNames(containers: readonly Container[]): string[
   return [...new Set(attached)].filter((network) => !WITHOUT_NAMES.includes(network)).sort();
 }
 
-/** Returns the addresses that Docker has chosen for a running service, in each network that it shares with another container. */
-export function listKnownAddresses(unit: string, all: readonly Container[]): KnownAddresses[] {
-  const running = all.filter((one) => isRunning(one) && one.Config.Labels?.[PLACEHOLDER_LABEL] === undefined);
-  const own = running.filter((one) => composeUnitOf(one) === unit);
+/**
+ * Returns the addresses that Docker has chosen for the running `containers` of a service, in each network that they share
+ * with another container. `running` is the engine's list, because an inspection would wait for any slow `docker diff`.
+ */
+export function listKnownAddresses(
+  unit: string,
+  containers: readonly Container[],
+  running: readonly RunningContainer[],
+): KnownAddresses[] {
+  const own = containers.filter(isRunning);
+  const others = running.filter(
+    ({ Id, Labels }) => Labels?.[PLACEHOLDER_LABEL] === undefined && !containers.some((one) => one.Id === Id),
+  );
   const isChosenByDocker = (network: string): boolean =>
     own.some(({ NetworkSettings }) => !NetworkSettings.Networks?.[network]?.IPAMConfig?.IPv4Address);
   return listNetworksWithNames(own)
     .filter(isChosenByDocker)
     .flatMap((network) => {
-      const others = running.filter((one) => !own.includes(one) && addressesIn(one, network).length > 0);
+      const neighbors = others.flatMap((one) => endpointIn(one, network) || []);
       const addresses = own.flatMap((one) => addressesIn(one, network));
-      return others.length > 0 ? { unit, network, addresses, neighbors: others.map(invocationOf) } : [];
+      return neighbors.length > 0 ? { unit, network, addresses, neighbors } : [];
     });
 }
 
-/** Returns the containers that have run without a restart since these addresses were recorded. */
-export function listNeighbors({ neighbors }: KnownAddresses, all: readonly Container[]): Container[] {
-  return all.filter((one) => isRunning(one) && neighbors.includes(invocationOf(one)));
+/** Returns the containers that have run in the network without a restart since these addresses were recorded. */
+export function listNeighbors(
+  { network, neighbors }: KnownAddresses,
+  running: readonly RunningContainer[],
+): RunningContainer[] {
+  return running.filter((one) => neighbors.includes(endpointIn(one, network)));
 }
 
 /** Returns whether the service runs at another address in place of a known one. A replica that is down has not moved. */
@@ -98,6 +111,10 @@ export function countPlaceholders({ Scope, IPAM, Containers }: Network, wanted: 
 export function addressesIn({ NetworkSettings }: Container, network: string): string[] {
   const { IPAddress, GlobalIPv6Address } = NetworkSettings.Networks?.[network] ?? {};
   return [IPAddress, GlobalIPv6Address].flatMap((address) => address || []);
+}
+
+function endpointIn({ NetworkSettings }: RunningContainer, network: string): string {
+  return NetworkSettings.Networks?.[network]?.EndpointID ?? '';
 }
 
 function isIpv4(address: string): boolean {

@@ -59,6 +59,8 @@ interface Mount {
 
 interface Attachment {
   readonly Aliases?: readonly string[] | null;
+  /** Differs for each start, and is empty while the container is stopped. */
+  readonly EndpointID?: string;
   readonly IPAddress: string;
   readonly IPPrefixLen?: number;
   readonly Gateway?: string;

@@ -88,6 +88,7 @@ export function withServiceNames(usage: Issuer['usage'], container: string | und
   };
 }
 
+/** Resolves to the running containers with these labels. Unlike an inspection, it never waits for a locked container. */
 export async function listRunning(label: readonly string[] = []): Promise<RunningContainer[]> {
   return (await askEngine<RunningContainer[]>(`/containers/json?${filterQuery({ label })}`)) ?? [];
 }

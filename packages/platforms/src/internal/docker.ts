@@ -1,3 +1,3 @@
-export { findServerAddress, readVariables } from '../adapters/compose-server.ts';
+export { findServerAddress, listRunning, readVariables } from '../adapters/compose-server.ts';
 export * from '../adapters/docker.ts';
-export { isFileOfProject, mysqlVariableOf, namesOf } from '../compose-server.ts';
+export { isFileOfProject, mysqlVariableOf, namesOf, type RunningContainer } from '../compose-server.ts';

@@ -1,11 +1,11 @@
 /** Stores the addresses that services had before a replacement, until the agent has seen that they have them again. */
 import { existsSync } from 'node:fs';
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { listContainers, listContainersOf } from '@rollcall/platforms/internal/docker';
+import { listContainersOf, listRunning } from '@rollcall/platforms/internal/docker';
 import type { Obstacle } from '@rollcall/restarts/internal/units';
 import { hasMoved, type KnownAddresses, listNeighbors } from '../../compose/addresses.ts';
 
-/** A boot restarts every container, and also empties /run. */
+/** Returns the path of a unit's record. It is in /run, because a boot restarts every container. */
 export function addressRecordOf(unit: string): string {
   return `/run/rollcall-${unit.replace(':', '-').replace('/', '.')}.addresses`;
 }
@@ -16,12 +16,14 @@ export async function readAddresses(unit: string): Promise<KnownAddresses[]> {
   return existsSync(path) ? (JSON.parse(await readFile(path, 'utf8')) as KnownAddresses[]) : [];
 }
 
+/** Replaces the record of a connected service. */
 export async function writeAddresses(unit: string, known: readonly KnownAddresses[]): Promise<void> {
   const path = addressRecordOf(unit);
   await writeFile(`${path}.new`, JSON.stringify(known));
   await rename(`${path}.new`, path);
 }
 
+/** Deletes the record of a connected service, if it has one. */
 export async function forgetAddresses(unit: string): Promise<void> {
   await rm(addressRecordOf(unit), { force: true });
 }
@@ -30,10 +32,10 @@ export async function forgetAddresses(unit: string): Promise<void> {
 export async function findLostAddress(unit: string): Promise<Obstacle | undefined> {
   for (const known of await readAddresses(unit)) {
     if (!hasMoved(known, await listContainersOf(known.unit))) continue;
-    const [first, ...others] = listNeighbors(known, await listContainers());
+    const [first, ...others] = listNeighbors(known, await listRunning());
     if (first === undefined) continue;
     const subject = known.unit === unit ? 'its address' : `the address of ${known.unit}`;
-    const names = `${first.Name.slice(1)}${others.length > 0 ? ` and ${others.length} more` : ''}`;
+    const names = `${first.Names?.[0]?.slice(1) ?? first.Id}${others.length > 0 ? ` and ${others.length} more` : ''}`;
     const cause = `${subject} in ${known.network} has changed; restart ${names}, or delete ${addressRecordOf(unit)} if nothing uses the old one`;
     return { problem: 'compose_unusable', cause };
   }

@@ -4,7 +4,7 @@ import { hash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Container } from '@rollcall/core/internal/units';
-import { askEngine, listContainers, listContainersOf } from '@rollcall/platforms/internal/docker';
+import { askEngine, listContainers, listContainersOf, listRunning } from '@rollcall/platforms/internal/docker';
 import {
   addressesIn,
   countPlaceholders,
@@ -29,6 +29,7 @@ const PLACEHOLDER_SECONDS = 900;
 /** A service of another project can take long to stop, and must not delay this one for that long. */
 const LOCK_SECONDS = 120;
 
+/** Keeps the addresses of a service and its dependents during one replacement. */
 export class AddressKeeper {
   readonly #unit: string;
   readonly #docker: RunDocker;
@@ -44,11 +45,11 @@ export class AddressKeeper {
   /** Prepares the next start of that service or of a dependent. Resolves to false if a placeholder does not start. */
   async keep(unit: string): Promise<boolean> {
     await this.#lockNetworks(await listContainersOf(unit));
-    const all = await listContainers();
+    const [containers, running] = [await listContainersOf(unit), await listRunning()];
     // A rollback must return to the addresses from before the first attempt, whose container may have none by now.
-    const earlier = (await readAddresses(this.#unit)).filter((one) => listNeighbors(one, all).length > 0);
-    const known = [...new Map([...earlier, ...listKnownAddresses(unit, all)].map((one) => [JSON.stringify(one), one]))];
-    const records = known.map(([, one]) => one);
+    const earlier = (await readAddresses(this.#unit)).filter((one) => listNeighbors(one, running).length > 0);
+    const known = [...earlier, ...listKnownAddresses(unit, containers, running)];
+    const records = [...new Map(known.map((one) => [JSON.stringify(one), one])).values()];
     await writeAddresses(this.#unit, records);
     const own = records.filter((one) => one.unit === unit);
     for (const [, [oldest]] of Map.groupBy(own, ({ network }) => network))
