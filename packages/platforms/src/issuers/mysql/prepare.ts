@@ -21,7 +21,7 @@ import {
 import { createServer, type Settings, TLS_MODES } from './driver.ts';
 import { hashPassword } from './password-hash.ts';
 import { parseServerUrl, type ServerUrl } from './server-url.ts';
-import { type Facts, grantsOf, readFacts } from './setup-grants.ts';
+import { type Facts, grantsInContainer, grantsOf, losesCounters, readFacts } from './setup-grants.ts';
 import { quoteAccount, quoteText, runAll, type Session, show } from './sql.ts';
 
 type AsAdmin = <T>(act: (session: Session) => Promise<T>) => Promise<T>;
@@ -51,9 +51,7 @@ export async function prepare(request: SetupRequest<Settings>, context: IssuerCo
   const account = quoteAccount({ user: url.user, host: existing?.name ?? '%' });
   const plugin = facts.isMariadb ? 'mysql_native_password' : 'caching_sha2_password';
   const { needed, optional } = grantsOf(facts, account, url.database, logins.length > 1);
-  const losesCounters = facts.isMariadb && !facts.hasPerformanceSchema;
-  // The issuer then turns `userstat` on after each restart. Root on this host has that power over a container anyway.
-  if (losesCounters && inside !== undefined) optional.push(`GRANT SUPER ON *.* TO ${account}`);
+  if (inside !== undefined) optional.push(...grantsInContainer(facts, account));
   const neededWith = (hash: string): string[] => {
     const verb = facts.users.includes(url.user) ? 'ALTER' : 'CREATE';
     return [...(setsPassword ? [`${verb} USER ${account} IDENTIFIED WITH ${plugin} AS '${hash}'`] : []), ...needed];
@@ -65,7 +63,7 @@ export async function prepare(request: SetupRequest<Settings>, context: IssuerCo
     run: (password) =>
       asAdmin(async (session) => {
         await runAll(session, neededWith(hashPassword(plugin, password, encodeHex(context.random(10)))));
-        const warnings = losesCounters && inside === undefined ? [KEEP_COUNTING] : [];
+        const warnings = losesCounters(facts) && inside === undefined ? [KEEP_COUNTING] : [];
         for (const text of optional)
           await session
             .query(text)

@@ -54,3 +54,17 @@ export function grantsOf(
   ];
   return { needed: needed.filter((text) => text !== false), optional: optional.filter((text) => text !== false) };
 }
+
+/** Returns whether the server counts logins only with `userstat`, which each restart turns off. */
+export function losesCounters({ isMariadb, hasPerformanceSchema }: Facts): boolean {
+  return isMariadb && !hasPerformanceSchema;
+}
+
+/**
+ * Returns the further optional statements for a server that is a Compose service. The operator reads them before agreeing,
+ * so each includes its reason. Root on the issuer's host has the same power over a container anyway.
+ */
+export function grantsInContainer(facts: Facts, account: string): string[] {
+  const reason = 'to turn userstat on after each restart, which performance_schema=ON makes unnecessary';
+  return losesCounters(facts) ? [`GRANT SUPER ON *.* TO ${account} /* ${reason} */`] : [];
+}
