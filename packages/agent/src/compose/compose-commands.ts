@@ -103,6 +103,7 @@ export function subjectOf({ project, service, containers }: Target): Subject {
   return { project, service, directory, composeFiles };
 }
 
+/** Returns the commands that replace or restart the containers of a service, and then restart its dependents. */
 export function planReplacement(target: Target, means: Means): Replacement {
   const { compose, composeForHooks, docker, starts, isRollback = false, front, dependents = [] } = means;
   const idsOf = (containers: readonly Container[]): string[] => containers.map(({ Id }) => Id);

@@ -11,7 +11,10 @@ export interface Image {
   readonly Manifests?: readonly { readonly ID: string }[] | null;
 }
 
-/** `own` is the image from which the container was created. The containerd store may have dropped it after a rebuild. */
+/**
+ * Returns whether the `named` image has the content that the container runs. `own` is the image from which the container
+ * was created. The containerd store may have dropped it after a rebuild.
+ */
 export function isSameImage(container: Container, named: Image, own: Image | undefined): boolean {
   const manifest = container.ImageManifestDescriptor?.digest;
   if (named.Id === container.Image || named.Manifests?.some(({ ID }) => ID === manifest)) return true;

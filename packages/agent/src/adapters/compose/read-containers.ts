@@ -6,7 +6,7 @@ import { containerEnding } from '../../compose/container-facts.ts';
 import { systemd } from '../units/systemd.ts';
 import { wasAskedToStop } from './engine-events.ts';
 
-/** A new container may get another address, so only its ports count. */
+/** Resolves to the ports at which all running containers listen. A new container may get another address, so only its ports count. */
 export async function readActivity(containers: readonly Container[]): Promise<Activity> {
   const all: Activity[] = [];
   for (const one of containers.filter(isRunning))
@@ -19,6 +19,7 @@ export async function readActivity(containers: readonly Container[]): Promise<Ac
   };
 }
 
+/** Resolves to how the containers have exited, and whether someone has stopped them. */
 export async function readEnding(containers: readonly Container[]): Promise<Ending> {
   const stopped = new Set<string>();
   for (const one of containers) if (await wasAskedToStop(one).catch(() => false)) stopped.add(one.Id);

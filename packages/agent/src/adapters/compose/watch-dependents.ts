@@ -43,6 +43,7 @@ export function groupOf(state: RestartState<unknown>): string[] {
   return Object.keys(baselineOf(state)?.tied ?? {});
 }
 
+/** Finds the dependents of connected services. It asks Compose again only after an edit, and before a restart. */
 export class DependentWatch {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
   /** By the project's name and files. */
