@@ -128,7 +128,7 @@ describe.skipIf(!canBootMachines)('a recreated Compose service', { timeout: 900_
     expect(await host.run('docker ps -q -f name=hooks-stopped')).toBe('');
   });
 
-  it('keeps running while its `pre_stop` fails', async () => {
+  it('keeps running while its `pre_stop` fails, except at the deadline of a leak', async () => {
     await host.deploy('held', {
       services: { web: app({ environment: { TOKEN }, pre_stop: [{ command: ['/busybox', 'false'] }] }) },
     });
@@ -142,6 +142,12 @@ describe.skipIf(!canBootMachines)('a recreated Compose service', { timeout: 900_
     await host.shows('cat /srv/held/.env', first('held'));
     await host.run('rollcall rotation rollback held --reason hook --yes');
     expect(await host.runOf('held-web-1')).toBe(before);
+
+    await host.shows('rollcall rotation status held', 'rolled back');
+    await host.run('rollcall rotation start held --reason leak --deadline 30s --yes');
+    await host.shows(`docker inspect held-web-1 | grep -c ${first('held')}`, '^0');
+    await host.shows('docker ps -f name=held-web-1', 'Up ');
+    expect(await host.ask('held-web-1')).toBe(await host.valueOf('held'));
   });
 
   it('blocks the rotation while a dependent does not start again', async () => {

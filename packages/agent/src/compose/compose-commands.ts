@@ -24,7 +24,7 @@ export interface Means {
   readonly composeForHooks?: Command | undefined;
   readonly docker: string;
   readonly starts: boolean;
-  readonly isRollback?: boolean;
+  readonly mustStop?: boolean;
   /** The unit of its front. */
   readonly front: string | undefined;
   /** In the order of their restarts. */
@@ -105,7 +105,7 @@ export function subjectOf({ project, service, containers }: Target): Subject {
 
 /** Returns the commands that replace or restart the containers of a service, and then restart its dependents. */
 export function planReplacement(target: Target, means: Means): Replacement {
-  const { compose, composeForHooks, docker, starts, isRollback = false, front, dependents = [] } = means;
+  const { compose, composeForHooks, docker, starts, mustStop = false, front, dependents = [] } = means;
   const idsOf = (containers: readonly Container[]): string[] => containers.map(({ Id }) => Id);
   const ids = idsOf(target.containers);
   const inProject = (program: Command | undefined, ...words: string[]): Command | undefined =>
@@ -115,7 +115,7 @@ export function planReplacement(target: Target, means: Means): Replacement {
     subject: subjectOf(target),
     docker,
     ids,
-    isRollback,
+    mustStop,
     hasUnnamedVolumes: target.containers.some(({ Mounts }) => Mounts.some(({ Source }) => UNNAMED_VOLUME.test(Source))),
     create: inProject(compose, ...upArguments(target, '--no-start', '--force-recreate')),
     ...(starts && {

@@ -5,7 +5,7 @@ import { followIntent, type Intent, intentOf } from './team-commands.ts';
 
 const subject = { project: 'shop', service: 'web', directory: '/srv/shop', composeFiles: ['/srv/shop/compose.yaml'] };
 
-const PLAN = { subject, docker: 'docker', ids: ['old'], isRollback: false, hasUnnamedVolumes: false };
+const PLAN = { subject, docker: 'docker', ids: ['old'], mustStop: false, hasUnnamedVolumes: false };
 
 describe('a command of Compose', () => {
   const judge = (line: string, directory = '/srv/shop', ageMs = 0) =>
@@ -135,12 +135,12 @@ describe('a replacement with hooks and dependents', () => {
     readonly failing?: string;
     /** What the health check of the new container reports after its start. */
     readonly health?: string;
-    readonly isRollback?: boolean;
+    readonly mustStop?: boolean;
     /** What the team does once the service runs again. The worker is down by then. */
     readonly intent?: Intent;
   }
 
-  async function replace({ failing, health = 'healthy', isRollback = false, intent }: Faults = {}) {
+  async function replace({ failing, health = 'healthy', mustStop = false, intent }: Faults = {}) {
     const steps: string[] = [];
     const step = async (name: string) => {
       steps.push(name);
@@ -152,7 +152,7 @@ describe('a replacement with hooks and dependents', () => {
         : { Status: steps.includes('stop') ? 'exited' : 'running' };
     const dependents = [{ service: 'worker', ids: ['old'], restart: ['restart'] }];
     const isDone = await replaceContainers(
-      { ...PLAN, isRollback, stopWithHooks: ['hooks'], stop: ['stop'], start: ['start'], dependents },
+      { ...PLAN, mustStop, stopWithHooks: ['hooks'], stop: ['stop'], start: ['start'], dependents },
       {
         run: ([name = '']) => step(name),
         listContainers: async (service) => [
@@ -175,11 +175,11 @@ describe('a replacement with hooks and dependents', () => {
     expect(await replace({ failing: 'restart' })).toEqual([false, ALL]);
   });
 
-  it('leaves the service running if `pre_stop` or a placeholder fails, except in a rollback', async () => {
+  it('leaves the service running if `pre_stop` or a placeholder fails, unless it must stop', async () => {
     expect(await replace({ failing: 'hooks' })).toEqual([false, 'keep:web hooks release']);
     expect(await replace({ failing: 'keep:web' })).toEqual([false, 'keep:web release']);
     for (const failing of ['hooks', 'keep:web'])
-      expect(await replace({ failing, isRollback: true })).toEqual([true, ALL]);
+      expect(await replace({ failing, mustStop: true })).toEqual([true, ALL]);
   });
 
   it('does not start a dependent that the team may have stopped', async () => {

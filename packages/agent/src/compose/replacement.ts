@@ -7,8 +7,8 @@ export type Command = readonly string[];
 export interface Replacement {
   readonly subject: Subject;
   readonly docker: string;
-  /** The running containers have failed their health test, so nothing may keep them from stopping. */
-  readonly isRollback: boolean;
+  /** The running containers have failed their health test, or use a version past its deadline. Nothing may keep them from stopping. */
+  readonly mustStop: boolean;
   /** The containers that the agent has checked. */
   readonly ids: readonly string[];
   /** A container from scratch would get empty ones. */
@@ -58,7 +58,7 @@ async function replaceOwn(plan: Replacement, ports: ReplacementPorts): Promise<b
   // Stopping takes the longest, and conflicts with nothing. Compose would have two containers during all that time.
   if ((await ports.yieldToTeam()) === 'stops') return true;
   if (stop !== undefined && (await listOld()).length > 0) {
-    const mustStayUp = async (): Promise<boolean> => !plan.isRollback && (await listOld()).some(isRunning);
+    const mustStayUp = async (): Promise<boolean> => !plan.mustStop && (await listOld()).some(isRunning);
     if (!(await ports.keepAddresses(subject.service)) && (await mustStayUp())) return false;
     // As under Compose itself, a container keeps running if its `pre_stop` fails.
     if (stopWithHooks !== undefined && !(await ports.run(stopWithHooks)) && (await mustStayUp())) return false;

@@ -5,7 +5,7 @@ import type { Clock } from '@rollcall/core/ports';
 import { listContainersOf } from '@rollcall/platforms/internal/docker';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import { isActive, type Request, type RestartState, requestedOf } from '@rollcall/restarts/internal/engine';
-import type { Obstacle, UnitFacts, UnitMemory } from '@rollcall/restarts/internal/units';
+import { isOverdue, type Obstacle, type UnitFacts, type UnitMemory } from '@rollcall/restarts/internal/units';
 import { logOf, subjectOf, type Target } from '../../compose/compose-commands.ts';
 import { containerFacts } from '../../compose/container-facts.ts';
 import { type DetailReader, readDetails } from '../../units/read-details.ts';
@@ -109,11 +109,14 @@ export class Compose implements Supervisor {
     if (replacing !== 'running' && lostAddress === undefined && memory.state.name === 'idle')
       await forgetAddresses(config.unit);
     const dependents = target ? await this.#dependents.list(target, question) : [];
+    // A changed address is reported again after the restart, and must not keep a leaked version in use.
+    const isPastDeadline = question.files.some((file) => isOverdue(memory, file));
+    const addressObstacle = isPastDeadline ? undefined : lostAddress;
     return {
       facts: {
         ...facts,
         hasCrashed,
-        ...(checked && describe({ ...checked, obstacle: obstacle ?? lostAddress }, question)),
+        ...(checked && describe({ ...checked, obstacle: obstacle ?? addressObstacle }, question)),
       },
       dependents,
       readActivity: () => readActivity(containers),
@@ -130,7 +133,7 @@ export class Compose implements Supervisor {
           reading: obstacle ? undefined : checked?.reading,
           dependents: dependents.filter(({ unit }) => groupOf(state).includes(unit)),
           // After a failed replacement, the running containers may be the original ones.
-          isRollback: state.name === 'rollingBack' && replacing !== 'failed',
+          mustStop: isPastDeadline || (state.name === 'rollingBack' && replacing !== 'failed'),
         });
       },
     };

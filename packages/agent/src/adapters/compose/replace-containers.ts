@@ -25,7 +25,7 @@ interface Circumstances {
   /** Absent if the service only gets its present containers back. */
   readonly reading: Reading | undefined;
   readonly dependents: readonly DependentTarget[];
-  readonly isRollback: boolean;
+  readonly mustStop: boolean;
 }
 
 const pathOf = (unit: string): string => `/run/systemd/system/${replacingUnitOf(unit)}`;
@@ -36,7 +36,7 @@ export async function requestReplacement(
   target: Target,
   circumstances: Circumstances,
 ): Promise<void> {
-  const { config, reading, isRollback } = circumstances;
+  const { config, reading, mustStop } = circumstances;
   // Someone may have started, stopped or removed the service while Compose was checking it.
   const containers = await listContainersOf(config.unit);
   const runs = containers.some(isRunning);
@@ -49,7 +49,7 @@ export async function requestReplacement(
     composeForHooks: reading?.withHooks?.compose,
     docker: (await findProgram('docker')) ?? '/usr/bin/docker',
     starts: verb !== 'renew' || containers.some(({ State }) => State.Status === 'restarting'),
-    isRollback,
+    mustStop,
     front: config.front,
     dependents,
   });
