@@ -25,7 +25,7 @@ export type Nothing = undefined | null | false | 0 | '';
 /** A process that is starting or restarting has no files and sockets yet. */
 const ABSENT: ReadonlySet<unknown> = new Set(['ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
 /** The same as a command says it, and a record that the hub does not have yet. */
-const ABSENT_TEXT = /\b(?:hub_unreachable|agent_not_running): |^GET \S+: 404 .*_unknown"/;
+const ABSENT_TEXT = /\b(?:hub_unreachable|agent_not_running|agent_no_answer): |^GET \S+: 404 .*_unknown"/;
 
 const MAX_PAUSE_MS = 500;
 

@@ -22,6 +22,8 @@ export const canBootMachines =
   process.getuid?.() === 0 && ['mmdebstrap', 'systemd-nspawn'].every((name) => findTool(name) !== undefined);
 
 const PATH = '/usr/sbin:/usr/bin:/sbin:/bin';
+/** Other tests may be copying their disks at the same time. */
+const BOOT_MS = 120_000;
 
 /** Returns the path of a cached root. */
 export async function bootstrapDebian(suite: string): Promise<string> {
@@ -88,7 +90,12 @@ export async function bootRoot(directory: string, peer?: Pick<Machine, 'pid'>): 
     });
   }
   const story = () => output;
-  const pid = await waitUntil('systemd starts', () => findSystemd(child.pid ?? 0), { story });
+  // A command of the script can exit while its files in /proc are being read.
+  const pid = await waitUntil('systemd starts', () => findSystemd(child.pid ?? 0), {
+    refusals: ['ESRCH'],
+    withinMs: BOOT_MS,
+    story,
+  });
   const machine: Machine = {
     pid,
     run: (script) => check('nsenter', ['--all', `--target=${pid}`, 'sh', '-ec', `cd; ${script}`]),
@@ -106,6 +113,7 @@ export async function bootRoot(directory: string, peer?: Pick<Machine, 'pid'>): 
   try {
     await waitUntil('the boot ends', () => machine.run('systemctl is-active multi-user.target'), {
       refusals: ['exited with'],
+      withinMs: BOOT_MS,
       everyMs: 300,
       story,
     });
