@@ -32,8 +32,10 @@ describe.skipIf(!canBootMachines)('a host with Compose', { timeout: 600_000 }, (
     const services = {
       web: app({ env_file: '.env', volumes: ['./orders.csv:/orders.csv:ro', './data:/data'] }),
       worker: app({ volumes: ['./state:/state'], environment: { TOKEN: 'none' } }),
+      mailer: app({ volumes: ['./conf:/conf'], environment: { TOKEN: 'none' } }),
     };
-    await host.deploy('shop', { services }, { ...data, 'state/app.conf': `TOKEN=${first('shop')}\n` });
+    const settings = { 'state/app.conf': `hub,${first('shop')}\n`, 'conf/app.conf': `TOKEN=${first('shop')}\n` };
+    await host.deploy('shop', { services }, { ...data, ...settings });
     const paths = Object.keys(data).map((name) => `/srv/shop/${name}`);
     const { files, leftOut } = JSON.parse(await host.run(`${CONNECT} compose:shop/web --json`));
     expect(files).toMatchObject([{ path: '/srv/shop/.env' }]);
@@ -41,6 +43,8 @@ describe.skipIf(!canBootMachines)('a host with Compose', { timeout: 600_000 }, (
     const refusal = await host.refuse(`${CONNECT} compose:shop/worker`);
     expect(refusal).toContain('unit_file_may_be_data');
     await host.run(`${/`(rollcall service connect .*?)`/.exec(refusal)?.[1]} --start-timeout 3s --yes`);
+    // A file of settings needs no name if the service has the secret nowhere else.
+    await host.run(`${CONNECT} compose:shop/mailer`);
 
     await host.start('shop');
     await host.shows('rollcall rotation status shop', 'which may be data');
@@ -49,7 +53,7 @@ describe.skipIf(!canBootMachines)('a host with Compose', { timeout: 600_000 }, (
     await host.finish('shop');
     const value = await host.valueOf('shop');
     expect([value === first('shop'), await host.ask('shop-web-1')]).toEqual([false, value]);
-    expect(await host.run('cat /srv/shop/state/app.conf')).toBe(`TOKEN=${value}`);
+    expect(await host.run('cat /srv/shop/state/app.conf /srv/shop/conf/app.conf')).toBe(`hub,${value}\nTOKEN=${value}`);
     expect(await host.run(`cat ${paths.join(' ')}`)).toBe(Object.values(data).join('').trim());
   });
 

@@ -32,5 +32,13 @@ it.each([
   ['orders-of-another-service', RECORD, true],
 ])('%s with %j may be data: %s', (name, text, expected) => {
   const copies = findCopies(Buffer.from(text), { values: [{ secret: SECRET, user: '' }] });
-  expect(mayBeServiceData(`/srv/shop/${name}`, copies, layout)).toBe(expected);
+  expect(mayBeServiceData(`/srv/shop/${name}`, copies, layout, false)).toBe(expected);
+});
+
+it.each([
+  [SETTING, false],
+  [RECORD, true],
+])('the only file with the secret, in a writable folder and with %j, may be data: %s', (text, expected) => {
+  const copies = findCopies(Buffer.from(text), { values: [{ secret: SECRET, user: '' }] });
+  expect(mayBeServiceData('/srv/shop/data/config', copies, layout, true)).toBe(expected);
 });

@@ -16,9 +16,15 @@ export interface ServiceLayout {
 
 /**
  * Returns whether Rollcall must leave the file alone unless an operator names it. A program keeps its data in the folders
- * that it may write, and a record there can look exactly like a setting. So such a file counts only if the service names it.
+ * that it may write, and a record there can look exactly like a setting. So such a file counts only if the service names it,
+ * or if `isOnlySource`: the service has one of its secrets in no other file or variable.
  */
-export function mayBeServiceData(path: string, copies: readonly Copy[], layout: ServiceLayout): boolean {
+export function mayBeServiceData(
+  path: string,
+  copies: readonly Copy[],
+  layout: ServiceLayout,
+  isOnlySource: boolean,
+): boolean {
   const { loaded, settings } = layout;
   if (loaded.includes(path)) return false;
   const mounts = layout.mounts.filter(({ Source }) => isWithin(path, Source));
@@ -31,7 +37,8 @@ export function mayBeServiceData(path: string, copies: readonly Copy[], layout: 
     );
   });
   const isWritable = mounts.some(({ RW }) => RW !== false);
-  return (isWritable && !isNamed && !path.startsWith('/etc/')) || mayBeData(path, copies);
+  const isLikelyRead = isNamed || isOnlySource || path.startsWith('/etc/');
+  return (isWritable && !isLikelyRead) || mayBeData(path, copies);
 }
 
 /** Returns the variable that the copy's line would set in an `env_file`. */

@@ -50,9 +50,11 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
         files.set(real, { path, content, secrets, isUnitFile: false, isLoaded: true, isCurrent });
     }
     const layout = await readLayout(context, target, own, new Map(settings));
-    const data = [...files].filter(([real, { path, content }]) => {
+    const everywhere = [...set, ...[...files.values()].flatMap(({ secrets }) => secrets)];
+    const hasOneSource = (secret: string): boolean => everywhere.indexOf(secret) === everywhere.lastIndexOf(secret);
+    const data = [...files].filter(([real, { path, content, secrets }]) => {
       const isChosen = given.includes(path) || entriesOf(setup, real).length > 0;
-      return !isChosen && mayBeServiceData(real, copiesIn(content, held), layout);
+      return !isChosen && mayBeServiceData(real, copiesIn(content, held), layout, secrets.some(hasOneSource));
     });
     for (const [real] of data) files.delete(real);
     const leftOut = data.map(([, file]): FoundFile => ({ ...file, isLeftOut: true }));
