@@ -15,13 +15,14 @@ interface Traits {
   readonly command?: readonly string[];
   readonly address?: string;
   readonly aliases?: readonly string[];
+  readonly mounts?: readonly string[];
   readonly isOneOff?: boolean;
   readonly isStopped?: boolean;
 }
 
 function containerOf(
   name: string,
-  { variables, command = ['sh'], address = '', aliases, isOneOff, isStopped }: Traits = {},
+  { variables, command = ['sh'], address = '', aliases, mounts = [], isOneOff, isStopped }: Traits = {},
 ) {
   const [project, service] = name.split('/');
   const labels = { project, service, oneoff: isOneOff ? 'True' : 'False', 'project.working_dir': `/srv/${project}` };
@@ -31,6 +32,7 @@ function containerOf(
     Labels,
     State: { Status: isStopped ? 'exited' : 'running' },
     Config: { Labels, Env: variables, Cmd: command, Image: 'postgres:17', Entrypoint: ['docker-entrypoint.sh'] },
+    Mounts: mounts.map((Source) => ({ Source })),
     HostConfig: { NetworkMode: `${project}_default`, LogConfig: {} },
     NetworkSettings: { Networks: { default: { IPAddress: address, Aliases: aliases } } },
   } as unknown as Container & { Labels: Record<string, string> };
@@ -60,6 +62,14 @@ describe('the container of a server', () => {
     [{ password: 'a' }, undefined],
     [{ host: 'db.example.com', file: '/srv/shop/.env' }, undefined],
   ])('for %o is %s', (wanted, unit) => expect(choose(wanted)).toBe(unit));
+
+  it('belongs to the project that mounts the file from its own folder', () => {
+    const among = [...all, containerOf('blog/exporter', { mounts: ['/srv/blog/exporter', '/srv'] })];
+    const chooseFor = (file: string) => choose({ password: 'in no variable', file }, among);
+    expect(chooseFor('/srv/blog/exporter/my.cnf')).toBe('compose:blog/db');
+    expect(chooseFor('/srv/blog/exporter-old/my.cnf')).toBeUndefined();
+    expect(chooseFor('/srv/other/my.cnf')).toBeUndefined();
+  });
 
   it('is not guessed if two projects have the password', () => {
     const twins = [...all, containerOf('staging/db', { variables: ['POSTGRES_PASSWORD=other'] })];

@@ -47,7 +47,7 @@ const REMEMBERED_CLIENTS = 200;
 
 /**
  * The container that the application reaches under that host. Many projects have a service `db`, so the project must
- * have the login: in a file of its folder, or else in the settings of a container.
+ * have the login: in a file of its folder, in the settings of a container, or else in a mounted file below its folder.
  */
 export function chooseServer(all: readonly Container[], wanted: WantedServer): Container | undefined {
   const { host, password, file, kind } = wanted;
@@ -58,8 +58,9 @@ export function chooseServer(all: readonly Container[], wanted: WantedServer): C
     [...settingsOf(one).values()].some((text) =>
       [password, encodeURIComponent(password)].some((form) => text === form || text.includes(`:${form}@`)),
     );
+  const mountsFile = (one: Container): boolean => file !== undefined && isMountedFromProject(one, file);
   const found =
-    [hasFile, hasPassword]
+    [hasFile, hasPassword, mountsFile]
       .map((test) => new Set(services.filter(test).map(projectOf)))
       .map((projects) => servers.filter((one) => projects.has(projectOf(one))))
       .find((some) => some.length > 0) ?? [];
@@ -75,6 +76,13 @@ export function chooseServer(all: readonly Container[], wanted: WantedServer): C
 export function isFileOfProject(container: Container, file: string): boolean {
   const { directory, envFiles } = composeFilesOf(container);
   return dirname(file) === directory || envFiles.includes(file);
+}
+
+/** Returns whether the container mounts `file` from its project's folder. A monitor that mounts the whole host does not count. */
+function isMountedFromProject(container: Container, file: string): boolean {
+  const isBelow = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
+  const { directory } = composeFilesOf(container);
+  return container.Mounts.some(({ Source }) => isBelow(file, Source) && isBelow(Source, directory));
 }
 
 /** Returns the value that the official image of MySQL or MariaDB takes for a variable such as `USER` or `ROOT_PASSWORD`. */

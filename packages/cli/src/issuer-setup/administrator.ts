@@ -12,7 +12,7 @@ export interface AdminOptions {
 }
 
 const HINT =
-  'Check that the server runs. Name its administrator with --admin USER, and give the password with --admin-password-file FILE. Nothing was changed.';
+  'Check that the server runs. Name its administrator with --admin USER, and give the password with --admin-password-file FILE. If the server is a Compose service, add --env-file with the project’s file that contains the login. Nothing was changed.';
 
 export async function readAdministrator(
   context: Context,
