@@ -143,7 +143,7 @@ describe.skipIf(!canBootMachines)('a recreated Compose service', { timeout: 900_
     await host.run('rollcall rotation rollback held --reason hook --yes');
     expect(await host.runOf('held-web-1')).toBe(before);
 
-    await host.shows('rollcall rotation status held', 'rolled back');
+    await host.shows('rollcall rotation status held', 'rolled_back');
     await host.run('rollcall rotation start held --reason leak --deadline 30s --yes');
     await host.shows(`docker inspect held-web-1 | grep -c ${first('held')}`, '^0');
     await host.shows('docker ps -f name=held-web-1', 'Up ');
