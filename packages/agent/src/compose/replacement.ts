@@ -47,8 +47,12 @@ export interface ReplacementPorts {
 
 /** Resolves to false if the service does not have what the agent has asked for, and nobody has decided otherwise. */
 export async function replaceContainers(plan: Replacement, ports: ReplacementPorts): Promise<boolean> {
-  const isReplaced = await replaceOwn(plan, ports).finally(() => ports.releaseAddresses());
-  return isReplaced && restartDependents(plan, ports);
+  try {
+    if (!(await replaceOwn(plan, ports))) return false;
+  } finally {
+    await ports.releaseAddresses();
+  }
+  return restartDependents(plan, ports);
 }
 
 async function replaceOwn(plan: Replacement, ports: ReplacementPorts): Promise<boolean> {
