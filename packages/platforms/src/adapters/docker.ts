@@ -104,7 +104,9 @@ export async function listEvents(
   untilMs: number,
 ): Promise<ContainerEvent[]> {
   const query = filterQuery({ type: ['container'], event: actions });
-  const lines = await readEngine(`/events?since=${sinceMs / 1_000}&until=${untilMs / 1_000}&${query}`);
+  // The engine refuses a start after the end, which a clock that was set back would cause.
+  const since = Math.min(sinceMs, untilMs) / 1_000;
+  const lines = await readEngine(`/events?since=${since}&until=${untilMs / 1_000}&${query}`);
   return String(lines ?? '')
     .split('\n')
     .filter(Boolean)
