@@ -214,6 +214,40 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('WordPress in Compo
     expect(await compose(old, 'queue')).toContain('WRONGPASS');
   });
 
+  it('imports a bare password from a script, and finds the server of a login in a mounted file', async () => {
+    const common = { image: 'mariadb', pull_policy: 'never' };
+    const login = { MARIADB_USER: 'app', MARIADB_PASSWORD: '$DB_PASSWORD', MARIADB_DATABASE: 'app' };
+    const db = {
+      ...common,
+      volumes: ['/usr:/usr:ro'],
+      environment: { ...login, MARIADB_ROOT_PASSWORD: first('root') },
+      healthcheck: { test: 'mariadb-admin ping --protocol=tcp --user=healthcheck', interval: '2s', start_period: '3m' },
+    };
+    const exporter = { ...common, entrypoint: ['sleep', '900'], volumes: ['/usr:/usr:ro', './exporter:/exporter'] };
+    await machine.run('mkdir -p /srv/mail/exporter');
+    machine.write('/srv/mail/.env', `DB_PASSWORD=${first('mail')}\n`);
+    machine.write(
+      '/srv/mail/exporter/my.cnf',
+      `[client]\nhost = db\ndatabase = app\nuser = stats\npassword = ${first('stats')}\n`,
+    );
+    machine.write('/srv/mail/compose.yaml', JSON.stringify({ services: { db, exporter } }));
+    await compose('up --detach --wait', 'mail');
+    const addUser = `CREATE USER stats IDENTIFIED BY '${first('stats')}'; GRANT SELECT ON app.* TO stats`;
+    await compose(`exec -T db mariadb -p${first('root')} -e "${addUser}"`, 'mail');
+
+    for (const [name, source] of [
+      ['mail', '--env-file /srv/mail/.env --variable DB_PASSWORD --database mysql'],
+      [
+        'stats',
+        '--env-file /srv/mail/exporter/my.cnf --variable CLIENT_USER,CLIENT_PASSWORD,CLIENT_HOST,CLIENT_DATABASE --database mysql',
+      ],
+    ]) {
+      const output = await machine.run(`rollcall secret import ${name} ${source} --issuer web
+        rollcall agent issuer-setup ${name} ${source} --yes 2>&1`);
+      expect(flat(output)).toMatch(new RegExp(`container: "compose:mail/db".*The issuer of ${name} works`));
+    }
+  });
+
   it('does not propose a database for a password that only a script of its first start reads', async () => {
     const variables = { MARIADB_ROOT_PASSWORD: 'unused', MARIADB_PASSWORD: 'unused', JOB_PASSWORD: '$JOB_PASSWORD' };
     const serverWith = (...volumes: string[]): object => ({
