@@ -30,10 +30,12 @@ export function findFinishedJob(
   const exits = events.filter(({ Action, Actor }) => Action === 'die' && !has('kill', Actor.ID));
   const { ID, Attributes: job = {} } = exits.at(-1)?.Actor ?? {};
   const isOnly = exits.every(({ Actor }) => Actor.ID === ID) && !running.some(({ Id }) => Id === ID);
-  const [project, service] = [job[PROJECT], job['com.docker.compose.service']];
+  const project = job[PROJECT];
+  const service = job['com.docker.compose.service'];
   if (!isOnly || job['exitCode'] !== '0' || !project || !service) return () => undefined;
 
-  const [networks, taken] = [new BlockList(), new Set<string>()];
+  const networks = new BlockList();
+  const taken = new Set<string>();
   for (const { Id, Labels, NetworkSettings } of running)
     for (const { IPAddress, IPPrefixLen = 32, Gateway } of Object.values(NetworkSettings.Networks ?? {})) {
       if (!isIPv4(IPAddress)) continue;

@@ -19,6 +19,7 @@ export const storeOptions = [
 
 export type Place = Omit<ImportSource, 'literal'>;
 
+/** Throws `usage` unless the flags select exactly one source. */
 export function assertOneSource({ file, envFile, store, key, variable }: Place): void {
   if (store !== undefined && (file ?? envFile) !== undefined)
     throw usageError('--store cannot be combined with --file or --env-file');

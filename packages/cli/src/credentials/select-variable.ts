@@ -21,6 +21,7 @@ export interface Input {
 
 export const SECRET_WORD = /token|secret|key|pass|auth/i;
 
+/** Returns the value that `name` selects in the file. Throws `usage` if that is missing or ambiguous. */
 export function readVariable(
   input: Omit<Input, 'orLiteral'>,
   name: string | undefined,

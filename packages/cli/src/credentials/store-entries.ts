@@ -9,6 +9,7 @@ import type { ImportSource, Place } from './import-source.ts';
 
 const LISTED_KEYS = 30;
 
+/** Resolves to the entries of the secret at `--store`. Throws `usage` for an invalid address, or the store's error. */
 export async function readEntries(context: Context, secret: string, source: Place): Promise<Entries> {
   const address = parseStoreAddress(source.store);
   if (address === undefined) throw usageError(`--store must be ${STORE_FORMS}`);
@@ -18,7 +19,7 @@ export async function readEntries(context: Context, secret: string, source: Plac
   });
 }
 
-/** `key` is optional if the secret has at most one. */
+/** Returns the entry with this key, which is optional if the secret has at most one. Throws `store_value_missing`. */
 export function chooseEntry(entries: Entries, key: string | undefined): Uint8Array {
   const keys = [...entries.keys()].filter((one) => one !== WHOLE_VALUE);
   const value = key === undefined && keys.length > 1 ? undefined : entries.get(key ?? keys[0] ?? WHOLE_VALUE);

@@ -51,11 +51,13 @@ const ENDINGS = { user: 'USER', host: 'HOST', port: 'PORT', dbname: 'DATABASE', 
  */
 export function completeLogins(file: Readings, project: readonly ProjectContainer[]): CompletedFile {
   const servers = project.flatMap((one): Server[] => {
-    const [kind, unit] = [serverKindOf(one.container), composeUnitOf(one.container)];
+    const kind = serverKindOf(one.container);
+    const unit = composeUnitOf(one.container);
     return kind && unit ? [{ ...one, kind, unit }] : [];
   });
   const clients = project.filter(({ container }) => serverKindOf(container) === undefined);
-  const [variables, roles] = [new Map(file), new Map<string, PasswordRole>()];
+  const variables = new Map(file);
+  const roles = new Map<string, PasswordRole>();
   for (const [name, { line, value }] of file) {
     if (value === null || rankOf(name, value) !== 0) continue;
     const password = urlWithPassword(value)?.login.password ?? value;
@@ -118,7 +120,8 @@ function listLogins(
       const server = servers.find(({ container }) => namesOf(container).includes(login.host));
       if (server === undefined || login.password !== password) return [];
       const first = created.find((one) => one.server === server && !isRoot(one));
-      const [user, dbname] = [login.user || (first?.user ?? ''), login.dbname || (first?.dbname ?? '')];
+      const user = login.user || (first?.user ?? '');
+      const dbname = login.dbname || (first?.dbname ?? '');
       return user === '' && server.kind !== 'redis'
         ? []
         : [{ server, user, dbname, host: login.host, port: login.port }];

@@ -45,7 +45,8 @@ export class AddressKeeper {
   /** Prepares the next start of that service or of a dependent. Resolves to false if a placeholder does not start. */
   async keep(unit: string): Promise<boolean> {
     await this.#lockNetworks(await listContainersOf(unit));
-    const [containers, running] = [await listContainersOf(unit), await listRunning()];
+    const containers = await listContainersOf(unit);
+    const running = await listRunning();
     // A rollback must return to the addresses from before the first attempt, whose container may have none by now.
     const earlier = (await readAddresses(this.#unit)).filter((one) => listNeighbors(one, running).length > 0);
     const known = [...earlier, ...listKnownAddresses(unit, containers, running)];

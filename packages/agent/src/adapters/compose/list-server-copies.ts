@@ -12,7 +12,8 @@ export async function listServerCopies(
 ): Promise<ServerCopy[]> {
   const containers = await listContainers([`com.docker.compose.project=${project}`]);
   const servers = containers.flatMap((container): ServerVariables[] => {
-    const [unit, kind] = [composeUnitOf(container), serverKindOf(container)];
+    const unit = composeUnitOf(container);
+    const kind = serverKindOf(container);
     if (unit === undefined || kind === undefined || kind === 'redis') return [];
     const scripts = readFirstScripts(isRunning(container) ? container.State.Pid : undefined);
     const names = listFirstStartVariables(settingsOf(container), scripts);

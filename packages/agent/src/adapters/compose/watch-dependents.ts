@@ -93,9 +93,9 @@ export class DependentWatch {
   ): Promise<Record<string, ProgramObservation>> {
     const tied: Record<string, ProgramObservation> = {};
     for (const { unit, containers, isBeingReplaced } of dependents) {
-      const occasion = { nowMs: this.#clock.now(), isQueued: main.isQueued || isBeingReplaced, invocation: undefined };
+      const context = { nowMs: this.#clock.now(), isQueued: main.isQueued || isBeingReplaced, invocation: undefined };
       const mayFinish = containers.every(({ HostConfig }) => ['', 'no'].includes(HostConfig.RestartPolicy.Name));
-      const facts = { ...containerFacts(containers, occasion), mayFinish };
+      const facts = { ...containerFacts(containers, context), mayFinish };
       const reader = { readActivity: () => readActivity(containers), readEnding: () => readEnding(containers) };
       tied[unit] = { facts, ...(await readDetails(reader, facts, state, { mayRestart, isTied: true })) };
     }

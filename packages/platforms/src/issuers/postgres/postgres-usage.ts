@@ -85,7 +85,8 @@ export function createPostgresUsage(
       // After the look, so that the list has each container that has logged in before it, and still runs.
       if (settings.container !== undefined) {
         cursor.containers ??= { passes: [], clients: [] };
-        const [running, nowMs] = [await listRunning(), ports.clock.now()];
+        const running = await listRunning();
+        const nowMs = ports.clock.now();
         const serviceOf = nameCallers(cursor.containers, running);
         const jobOf = findFinishedJob(await listEvents(JOB_ACTIONS, passesAtMs[0] ?? nowMs, nowMs), running);
         passesAtMs = [...passesAtMs.slice(-1), nowMs];
