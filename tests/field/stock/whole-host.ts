@@ -17,7 +17,7 @@ export function rotateWholeHost(
       : `${variable}_TOKEN=${value}\n`;
   });
   control.write('/root/stock.env', lines.join(''));
-  // PgBouncer shows a client's name to the database only during its session, and the issuer must see it with each version.
+  // PgBouncer shows a client's name to the database only during its session. A slow query lets the issuer see that name.
   const callers = [...values.keys()].flatMap(({ caller }) => caller?.replace('select 1', 'select pg_sleep(2)') ?? []);
   return rotateUnaided(site, {
     source: '--env-file stock.env --ask',

@@ -10,6 +10,7 @@ import type { Issuer, Use } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import { chooseLog } from './choose-log.ts';
 import type { LoggedLogin } from './connection-log.ts';
+import { createConnectionNamer } from './connection-names.ts';
 import type { LogCoverage, PostgresCursor } from './log-source.ts';
 import type { Pools } from './pgbouncer.ts';
 import { createServerUsage, type Session } from './server-usage.ts';
@@ -143,7 +144,7 @@ export function createPostgresUsage(
 
 interface Sorted {
   readonly open: readonly LoggedLogin[];
-  /** Server connections of a pooler that have worked for a client, which may have left again. */
+  /** Uses by the clients of a pooler, which may have left again. */
   readonly brief: readonly LoggedLogin[];
   readonly hasMissed: boolean;
 }
@@ -151,6 +152,7 @@ interface Sorted {
 /** Replaces the server connections of poolers with their clients. */
 function createSessionSorter(): (sessions: readonly Session[], pools: readonly Pools[], nowMs: number) => Sorted {
   let before: readonly (Session & { readonly expiresMs: number })[] = [];
+  const nameConnections = createConnectionNamer();
   return (sessions, pools, nowMs) => {
     const keyOf = ({ pid, user }: Pick<Session, 'pid' | 'user'>): string => `${pid} ${user}`;
     const timeouts = new Map(
@@ -162,7 +164,8 @@ function createSessionSorter(): (sessions: readonly Session[], pools: readonly P
     const clients = pools
       .flatMap((pool) => pool.clients)
       .map(({ user, addr, application_name: name }) => ({ user, address: addr, application: name ?? '' }));
-    const open = [...sessions.filter((one) => !timeouts.has(keyOf(one))), ...clients];
+    const direct = nameConnections(sessions.filter((one) => !timeouts.has(keyOf(one))));
+    const open = [...direct.open, ...clients];
     const brief = pooled.filter(({ hasWorked }) => hasWorked);
     // A connection that was closed before its idle timeout may have served one last client.
     const [present, inUse] = [new Set(sessions.map(keyOf)), new Set([...open, ...brief].map(({ user }) => user))];
@@ -170,7 +173,8 @@ function createSessionSorter(): (sessions: readonly Session[], pools: readonly P
     before = pooled.map((one) => ({ ...one, expiresMs: nowMs - (one.idleMs ?? 0) + (timeouts.get(keyOf(one)) ?? 0) }));
     // A client that is still there is known by its own address.
     const named = new Set(clients.map(({ user, application }) => `${user}\n${application}`));
-    return { open, brief: brief.filter(({ user, application }) => !named.has(`${user}\n${application}`)), hasMissed };
+    const ofLeftClients = brief.filter(({ user, application }) => !named.has(`${user}\n${application}`));
+    return { open, brief: [...ofLeftClients, ...direct.switched], hasMissed };
   };
 }
 
