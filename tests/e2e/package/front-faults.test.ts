@@ -141,7 +141,8 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
     const answers = async (): Promise<string[]> => [await host.ask('open', 'wrong'), await host.ask('nginx')];
     expect(await answers()).toEqual(['000', '200']);
     await host.reboot();
-    await host.eventually('systemctl is-active open nginx held shared && ss -Hlnt | grep :8004');
+    await host.eventually(`systemctl is-active open nginx held shared &&
+      nsenter -n -t $(systemctl show -P MainPID open) ss -Hlnt | grep :8004`);
     expect(await host.run('curl -sm 2 127.0.0.1:8004 || echo closed')).toBe('closed');
     expect(await answers()).toEqual(['000', '200']);
     await host.run('dpkg -i rollcall_*.deb');

@@ -152,4 +152,17 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     const said = await host.run('rollcall service connect exclusive --hold :8005 < /dev/null 2>&1 || true');
     expect(said).toMatch(/wrapper, because it binds\s+port 8005\s+without\s+SO_REUSEADDR/);
   });
+
+  it('keeps checking tokens when the package is removed and installed again', { concurrent: false }, async () => {
+    await host.run('dpkg -r rollcall');
+    expect(await host.ask('open', 'wrong')).toBe('000');
+    // A reboot has this effect too: the diversion is gone, and the server starts again. Its IPAddressAllow lists the caller.
+    await host.run('systemctl stop open; rm -r /sys/fs/bpf/rollcall-front-open; systemctl start open');
+    await host.eventually('nsenter -n -t $(systemctl show -P MainPID open) ss -Hlnt | grep :8004');
+    expect(await host.ask('open', 'wrong')).toBe('000');
+    await host.run('dpkg -i rollcall_*.deb');
+    expect(await host.ask('open', 'wrong')).not.toBe('200');
+    await expect.poll(() => host.ask('open', 'wrong'), { timeout: 60_000, interval: 500 }).toBe('401');
+    expect(await host.ask('open')).toBe('200');
+  });
 });
