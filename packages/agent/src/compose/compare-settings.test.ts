@@ -18,6 +18,7 @@ describe('the settings of a container', () => {
     ['plain', NEW, OLD, token],
     ['in a URL', `http://a/?t=${encodeURIComponent(NEW)}`, `http://a/?t=${encodeURIComponent(OLD)}`, token],
     ['in base64', `Basic ${btoa(`a:${NEW}`)}`, `Basic ${btoa(`a:${OLD}`)}`, token],
+    ['in JSON', `"${NEW.replace('/', '\\/')}"`, `"${OLD.replace('/', '\\/')}"`, token],
     ['in a list that grows', `["${NEW}", "${OLD}"]`, '[]', token],
     ['with another user', 'pg://shop_b:second-password@db/shop', 'pg://shop:first-password@db/shop', login],
   ])('differ only in a secret that is %s', (_how, wanted, actual, secret) => {

@@ -1,5 +1,6 @@
 /** Tells what a rotation has changed in a service's settings from what a person has. */
 import { hash } from 'node:crypto';
+import { listBase64Values, listUnescaped } from '@rollcall/core/internal/decoders';
 import { APR1, BCRYPT, type Earlier, findEarlier, type Value } from '@rollcall/core/internal/managed-files';
 import { COPIED, MOUNTED } from './compose-config.ts';
 
@@ -23,7 +24,6 @@ export interface Comparison<Secret> {
   readonly editedFile: string | undefined;
 }
 
-const BASE64 = /[A-Za-z\d+/]{16,}={0,2}/g;
 /** What remains of a list of keys, however long it is. */
 const LIST = /^[\s,"'[\]]*$/;
 
@@ -84,10 +84,12 @@ function listParts(text: string, secrets: readonly KnownSecret[]): string[] {
 /** Undoes the encodings in which a managed file can have a secret, but only where that reveals one. */
 function decode(text: string, secrets: readonly KnownSecret[]): string {
   const words = secrets.flatMap(({ values }) => [...values.values()].map(({ secret }) => secret));
-  const reveal = (encoded: string, plain: string): string =>
-    words.some((word) => plain.includes(word) && !encoded.includes(word)) ? plain : encoded;
-  const unescaped = text.replaceAll(/%([\da-f]{2})/gi, (_all, hex: string) => String.fromCodePoint(Number(`0x${hex}`)));
-  return reveal(text, unescaped).replaceAll(BASE64, (run) => reveal(run, Buffer.from(run, 'base64').toString()));
+  const reveals = (encoded: string, plain: string): boolean =>
+    words.some((word) => plain.includes(word) && !encoded.includes(word));
+  const unescaped = listUnescaped(text).find((form) => reveals(text, form.text))?.text ?? text;
+  return listBase64Values(unescaped)
+    .filter(({ from, to, bytes }) => reveals(unescaped.slice(from, to), bytes.toString()))
+    .reduceRight((whole, { from, to, bytes }) => whole.slice(0, from) + bytes.toString() + whole.slice(to), unescaped);
 }
 
 function patternOf(secrets: readonly KnownSecret[]): RegExp {

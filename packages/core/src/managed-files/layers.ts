@@ -1,4 +1,5 @@
 /** The encodings around a text that Rollcall can undo and redo without changing another byte: UTF-16 and base64. */
+import { findUtf16Order, listBase64Values } from '../search/decoders.ts';
 import { toBytes } from './spelling.ts';
 
 /** The text itself, or the content of one base64 value in it. */
@@ -18,18 +19,17 @@ export interface Edit extends Span {
   readonly text: string;
 }
 
-const BASE64 = /[A-Za-z\d+/]{16,}={0,2}/g;
-
 /** The result has one character for each byte. */
 export function decodeOuter(content: Uint8Array): string {
   const bytes = Buffer.from(content);
-  const order = utf16OrderOf(bytes);
+  const order = findUtf16Order(bytes);
   return order === undefined ? bytes.toString('latin1') : toBytes(order(bytes).toString('utf16le'));
 }
 
+/** Lists the base64 values that can be encoded again with another content. */
 export function listInner(text: string): Required<Layer>[] {
-  return [...text.matchAll(BASE64)].flatMap(({ 0: encoded, index: from }) => {
-    const [inner, to] = [Buffer.from(encoded, 'base64'), from + encoded.length];
+  return listBase64Values(text).flatMap(({ from, to, bytes: inner }) => {
+    const encoded = text.slice(from, to);
     // A line of a wrapped value cannot change its length.
     const isWrapped =
       (encoded.length >= 60 && /^\s+[A-Za-z\d+/]+={0,2}(?:\s|$)/.test(text.slice(to))) ||
@@ -46,7 +46,7 @@ export function applyEdits(content: Uint8Array, edits: readonly Edit[]): Buffer 
       within ? [{ ...within, text: Buffer.from(splice(text, own), 'latin1').toString('base64') }] : own,
   );
   const bytes = Buffer.from(splice(decodeOuter(content), outer), 'latin1');
-  return utf16OrderOf(Buffer.from(content))?.(Buffer.from(bytes.toString(), 'utf16le')) ?? bytes;
+  return findUtf16Order(Buffer.from(content))?.(Buffer.from(bytes.toString(), 'utf16le')) ?? bytes;
 }
 
 /** Two passwords can share a user, which then has two equal edits. */
@@ -54,15 +54,6 @@ function splice(text: string, edits: readonly Omit<Edit, 'layer'>[]): string {
   return [...new Map(edits.map((edit) => [edit.from, edit])).values()]
     .sort((a, b) => b.from - a.from)
     .reduce((whole, edit) => whole.slice(0, edit.from) + edit.text + whole.slice(edit.to), text);
-}
-
-/** Returns the conversion between the file's byte order and little endian. */
-function utf16OrderOf(bytes: Buffer): ((bytes: Buffer) => Buffer) | undefined {
-  const start = bytes.toString('hex', 0, 4);
-  const isBig = /^(?:feff|00..00)/.test(start);
-  if (bytes.length % 2 === 1 || !(isBig || /^(?:fffe|..00..00)/.test(start))) return undefined;
-  const order = (some: Buffer): Buffer => (isBig ? Buffer.from(some).swap16() : some);
-  return order(bytes).toString('utf16le').isWellFormed() ? order : undefined;
 }
 
 export function lineAt(text: string, at: number): number {

@@ -1,4 +1,7 @@
-/** Each function removes one layer of encoding, in linear time. None of them sees a token, so their timing reveals none. */
+/**
+ * Decodes a text in which a secret is sought, for the search for copies, managed files, stores and Compose settings.
+ * Each function removes one layer of encoding, in linear time. None of them sees a token, so their timing reveals none.
+ */
 
 type Range = readonly [from: number, to: number];
 
@@ -12,6 +15,87 @@ const MIN_UTF16_CHARACTERS = 8;
 const UNAMBIGUOUS_TEXT_BYTES = 22;
 /** Encoders wrap their lines at 60 to 80 characters. The first line may also hold a key. */
 const MIN_WRAPPED_LINE = 32;
+
+/** One way to read a text, or a part of it. */
+export interface Decoding {
+  readonly encoding: 'plain' | Escaping | 'base64';
+  /** One character for each byte, if the encoded text has that form. */
+  readonly text: string;
+}
+
+export interface Base64Value {
+  readonly from: number;
+  readonly to: number;
+  readonly bytes: Buffer;
+}
+
+const BASE64_VALUE = new RegExp(`[A-Za-z\\d+/]{${MIN_BASE64_CHARACTERS},}={0,2}`, 'g');
+const CONTROLS: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '\n': '', '\r': '' };
+const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+
+export type Escaping = 'percent' | 'quoted' | 'backslash' | 'web';
+
+/** `percent` and `quoted` interpret less than `web` and `backslash`, and so preserve a secret that itself looks like an escape. */
+const ESCAPES: Readonly<Record<Escaping, RegExp>> = {
+  percent: /%[\da-fA-F]{2}/g,
+  // Any character after a backslash stands for itself.
+  quoted: /\\./g,
+  // The escapes and continued lines of JSON, YAML, Java properties, shells and regular expressions.
+  backslash: /\\(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|\r?\n[ \t]*|[nrt]|[ -/:-@[-`{-~])/g,
+  // URLs and XML. systemd units write a percent sign twice.
+  web: /%%?[\da-fA-F]{2}|&#(?:x[\da-fA-F]{1,4}|\d{1,4});|&(?:amp|lt|gt|quot|apos);/g,
+};
+
+/** Returns the text without one level of these escapes. */
+export function decodeEscapes(text: string, escaping: Escaping): string {
+  return text.replace(ESCAPES[escaping], escaping === 'quoted' ? (escaped) => escaped.charAt(1) : meaningOf);
+}
+
+function meaningOf(escaped: string): string {
+  const second = escaped.charAt(1);
+  if (escaped.startsWith('%')) return characterOf(`0x${escaped.slice(-2)}`);
+  if (escaped.startsWith('&'))
+    return second === '#' ? characterOf(`0${escaped.slice(2, -1)}`) : (ENTITIES[escaped.slice(1, -1)] as string);
+  return second === 'u' || second === 'x' ? characterOf(`0x${escaped.slice(2)}`) : (CONTROLS[second] ?? second);
+}
+
+/** Tokens are ASCII, so any other character only has to remain a delimiter. */
+function characterOf(code: string): string {
+  return String.fromCharCode(Math.min(Number(code), 0xff));
+}
+
+/** Lists the text as each kind of escaping reads it, beginning with the most literal. */
+export function listUnescaped(text: string): Decoding[] {
+  return (Object.keys(ESCAPES) as Escaping[]).map((encoding) => ({ encoding, text: decodeEscapes(text, encoding) }));
+}
+
+/** Lists the values in standard base64, each within one line, with their positions. */
+export function listBase64Values(text: string): Base64Value[] {
+  return [...text.matchAll(BASE64_VALUE)].map(({ 0: encoded, index: from }) => ({
+    from,
+    to: from + encoded.length,
+    bytes: Buffer.from(encoded, 'base64'),
+  }));
+}
+
+/** Lists the text itself, its unescaped forms, and the content of each base64 value in it. */
+export function listDecodings(text: string): Decoding[] {
+  const values = listBase64Values(text).map(({ bytes }) => bytes.toString('latin1'));
+  return [
+    { encoding: 'plain', text },
+    ...listUnescaped(text),
+    ...values.map((value): Decoding => ({ encoding: 'base64', text: value })),
+  ];
+}
+
+/** If all of `bytes` is UTF-16, returns the conversion between its byte order and little endian. */
+export function findUtf16Order(bytes: Buffer): ((bytes: Buffer) => Buffer) | undefined {
+  const start = bytes.toString('hex', 0, 4);
+  const isBig = /^(?:feff|00..00)/.test(start);
+  if (bytes.length % 2 === 1 || !(isBig || /^(?:fffe|..00..00)/.test(start))) return undefined;
+  const order = (some: Buffer): Buffer => (isBig ? Buffer.from(some).swap16() : some);
+  return order(bytes).toString('utf16le').isWellFormed() ? order : undefined;
+}
 
 /** The ASCII text in `bytes`, as `strings` finds it, separated by zero bytes. */
 export function extractText(bytes: Buffer): Buffer {
@@ -40,32 +124,6 @@ export function extractUtf16(bytes: Buffer): Buffer {
     probe = Math.max(probe, at - 1);
   }
   return text.subarray(0, length);
-}
-
-const BACKSLASH_ESCAPE = /\\(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|\r?\n[ \t]*|[nrt]|[ -/:-@[-`{-~])/g;
-const CONTROLS: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '\n': '', '\r': '' };
-
-/** The escapes and continued lines of JSON, YAML, Java properties, shells and regular expressions. */
-export function decodeBackslashes(text: string): string {
-  return text.replace(BACKSLASH_ESCAPE, (escaped) => {
-    const kind = escaped.charAt(1);
-    return kind === 'u' || kind === 'x' ? characterOf(`0x${escaped.slice(2)}`) : (CONTROLS[kind] ?? kind);
-  });
-}
-
-/** systemd units write a percent sign twice. */
-const WEB_ESCAPE = /%%?([\da-fA-F]{2})|&#(x[\da-fA-F]{1,4}|\d{1,4});|&(amp|lt|gt|quot|apos);/g;
-const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
-
-export function decodeUrlAndXml(text: string): string {
-  return text.replace(WEB_ESCAPE, (_escaped, hex?: string, number?: string, name?: string) =>
-    name === undefined ? characterOf(hex === undefined ? `0${number}` : `0x${hex}`) : (ENTITIES[name] as string),
-  );
-}
-
-/** Tokens are ASCII, so any other character only has to remain a delimiter. */
-function characterOf(code: string): string {
-  return String.fromCharCode(Math.min(Number(code), 0xff));
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { constants, gunzipSync } from 'node:zlib';
 import { limits } from '../limits.ts';
-import { decodeBackslashes, decodeBase64, decodeUrlAndXml, extractText, extractUtf16, findBase64 } from './decoders.ts';
+import { decodeBase64, decodeEscapes, extractText, extractUtf16, findBase64 } from './decoders.ts';
 import { extractSqliteValues } from './sqlite-values.ts';
 
 /** What `visitLayers` decodes, as a scan reports it. */
@@ -68,8 +68,8 @@ function visitLayer(state: Unwrapping, content: Buffer, depth: number): boolean 
 function visitDecoded(state: Unwrapping, piece: Buffer, depth: number, isLast: boolean): boolean {
   let text = extractText(piece).toString('latin1');
   // Twice, for JSON in JSON and a URL in a URL. Each step is searched, because a token may itself look like an escape.
-  for (const decode of [decodeBackslashes, decodeUrlAndXml, decodeBackslashes, decodeUrlAndXml]) {
-    const decoded = decode(text);
+  for (const escaping of ['backslash', 'web', 'backslash', 'web'] as const) {
+    const decoded = decodeEscapes(text, escaping);
     if (decoded.length < text.length && state.visit(Buffer.from(`\n${decoded}\n`, 'latin1'))) return true;
     text = decoded;
   }

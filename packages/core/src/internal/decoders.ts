@@ -1,0 +1,2 @@
+/** Decodes a text in which a secret is sought. */
+export { listBase64Values, listDecodings, listUnescaped } from '../search/decoders.ts';
