@@ -77,7 +77,10 @@ it.runIf(findPostgres(15))(
     await login.until('the issuer reports', async () => (await login.show()).issuer?.kind);
     await type(
       ['rotation', 'start', 'shop-database-passwd', 'shop-metrics-token', '--auto', 'all', '--ask'],
-      [[/shop-database-passwd would stop for logins_unlogged.*Accept this risk/, 'y']],
+      [
+        [/Trust the reports of agents/, 'n'],
+        [/shop-database-passwd would stop for logins_unlogged.*Accept this risk/, 'y'],
+      ],
     );
     await login.reach('done');
     const url = `postgresql://app:${PASSWORD}@127.0.0.1:${port}/postgres`;

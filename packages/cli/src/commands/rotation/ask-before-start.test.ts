@@ -22,7 +22,7 @@ function start(
   const answers = {
     planRotation: plan,
     acceptUnverified: plan,
-    changePolicy: { secret: 'api', policy: {} },
+    changePolicy: { secret: 'api', policy: { unattended: plan.isSelfReported !== true } },
     listVerifiers: { verifiers: [] },
     startRotation: unblocked,
     ...more,
@@ -80,6 +80,20 @@ it.each([
   const run = await start(open, typed);
   expect([run.exit, changesOf(run), run.asked.at(-1)?.route]).toMatchObject([0, changes, 'startRotation']);
 });
+
+it.each([
+  [false, 'y', [trust]],
+  [false, '', []],
+  [true, 'y', []],
+])(
+  'asks about scheduled rotations although no agent tests a service (unattended: %s, answer: %j)',
+  async (unattended, typed, changes) => {
+    const run = await start(planOf([]), [typed], undefined, {
+      changePolicy: { secret: 'api', policy: { unattended } },
+    });
+    expect([run.stderr.includes('Trust the reports of agents?'), changesOf(run)]).toEqual([!unattended, changes]);
+  },
+);
 
 it('warns of a vendor’s key, and offers no caller that would be cut off', async () => {
   const { stderr } = await start(planOf([item('no_service'), item('caller_unseen', 'caller:ci')]), ['n']);

@@ -1,4 +1,4 @@
-/** `rotation start --auto all --ask`: asks now what would otherwise stop the rotations later. */
+/** `rotation start --auto all --ask`: asks now what would otherwise stop these rotations, or scheduled ones later. */
 import { isRollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
@@ -21,6 +21,10 @@ const CAUTIONS: Readonly<Record<string, string>> = {
     'With one key, each rotation ends the sessions and tokens that it has signed. While hosts switch, they also refuse each other’s.',
 };
 
+interface Plan extends PlanAnswer {
+  readonly isUnattended: boolean;
+}
+
 export async function askBeforeStart(
   context: Context,
   secrets: readonly string[],
@@ -37,10 +41,9 @@ export async function askBeforeStart(
     );
     plans = await readPlans(context, secrets);
   }
-  const selfReported = plans.filter(({ isSelfReported }) => isSelfReported).map(({ secret }) => secret);
+  const attended = plans.filter(({ isUnattended }) => !isUnattended);
   // Warnings become stops for an unattended secret.
-  if (selfReported.length > 0 && (await askToTrustAgents(context, selfReported)))
-    plans = await readPlans(context, secrets);
+  if (attended.length > 0 && (await askToTrustAgents(context, attended))) plans = await readPlans(context, secrets);
   const { offers, toFix } = foreseeStops(plans, excluded);
   for (const offer of offers) {
     if (offer.code === 'one_version') await askToSwitchTogether(context, offer);
@@ -51,20 +54,19 @@ export async function askBeforeStart(
     const causes = groupBlockers(items).map((cause) => ({ ...cause, label: cause.code }));
     tell(context, ['', `${secret} will stop until you fix this:`, ...formatProblems(causes, secret, view)]);
   }
-  if (selfReported.length + offers.length + toFix.length > 0) tell(context, ['']);
+  if (attended.length + offers.length + toFix.length > 0) tell(context, ['']);
 }
 
 /** Only those that can start, and that this operator may change. The start itself reports every refusal. */
-async function readPlans(context: Context, secrets: readonly string[]): Promise<PlanAnswer[]> {
-  const plans: PlanAnswer[] = [];
+async function readPlans(context: Context, secrets: readonly string[]): Promise<Plan[]> {
+  const plans: Plan[] = [];
   for (const name of secrets) {
     try {
       const plan = await context.hub().call(routes.planRotation, { params: { name } });
-      if (plan.refusal !== undefined || (!plan.isSelfReported && plan.unverified.every(({ accepted }) => accepted)))
-        continue;
+      if (plan.refusal !== undefined) continue;
       // No route tells an operator's role. This changes nothing, and needs the same role as both answers.
-      await context.hub().call(routes.changePolicy, { params: { name }, body: { set: {} } });
-      plans.push(plan);
+      const { policy } = await context.hub().call(routes.changePolicy, { params: { name }, body: { set: {} } });
+      plans.push({ ...plan, isUnattended: policy.unattended === true });
     } catch (error) {
       if (!isRollcallError(error)) throw error;
     }
@@ -72,9 +74,16 @@ async function readPlans(context: Context, secrets: readonly string[]): Promise<
   return plans;
 }
 
-async function askToTrustAgents(context: Context, secrets: readonly string[]): Promise<boolean> {
+/** Sets `unattended` if the operator agrees. Every scheduled rotation needs that to finish, even if no agent tests a service. */
+async function askToTrustAgents(context: Context, plans: readonly Plan[]): Promise<boolean> {
+  const secrets = plans.map(({ secret }) => secret);
+  const selfReported = plans.filter(({ isSelfReported }) => isSelfReported).map(({ secret }) => secret);
+  const waiting =
+    selfReported.length === 0
+      ? 'scheduled rotations'
+      : `scheduled rotations and each rotation of ${selfReported.join(', ')}`;
   const undo = formatFix({ command: 'secret policy', args: [secrets[0] ?? '', '--no-unattended'] });
-  const text = `For ${secrets.join(', ')}, agents test the services on their own hosts, and the hub cannot check their reports. If you trust them, the hub disables the old version without you, and a compromised host could make that happen too early. This lasts for later rotations, until you withdraw it, as with \`${undo}\`.`;
+  const text = `For ${secrets.join(', ')}, agents report who still uses the old version, and the hub cannot check their reports. So ${waiting} wait for you before the last step. If you trust the agents, the hub disables the old version without you, and a compromised host could make that happen too early. This lasts for later rotations, until you withdraw it, as with \`${undo}\`.`;
   tell(context, ['', ...wrap(text, context.view.width)]);
   if (!(await askYesOrNo(context, 'Trust the reports of agents?'))) return false;
   for (const name of secrets)
