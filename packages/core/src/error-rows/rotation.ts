@@ -19,7 +19,7 @@ export const rotationRows = {
   rotation_paused: [409, 3, 'The rotation is paused.', 'See why with `rollcall rotation status`, then run `rollcall rotation resume`.'],
   dependent_unknown: [404, 2, 'The secret has no such dependent.', 'See its dependents: `rollcall secret show SECRET`. Give HOST/NAME, the URI of a store, pool:POOL or issuer.'],
   dependent_attended: [409, 3, 'Only a dependent that has lost its agent can be retired.', 'Remove it from the configuration of its agent first. If the machine is gone: `rollcall host remove HOST`. For a verifier URL, see `rollcall secret verifier --help`.'],
-  item_unknown: [404, 2, 'The secret has no such unverified or accepted item.', 'See the codes and names: `rollcall rotation plan SECRET`. A token file or service is named HOST/NAME, and a program by its address.'],
+  item_unknown: [404, 2, 'The secret has no such unverified or accepted item.', 'See the codes and names: `rollcall rotation plan SECRET`. A token file or service is named HOST/NAME, and a program by its address. If you named a call, that caller may have called again.'],
   risk_invalid: [400, 2, 'This risk cannot be accepted in advance.', 'Leave out --for to accept an item that exists now. For the fix of each item: `rollcall rotation plan SECRET`.'],
   phase_blocked: [409, 3, 'The phase cannot end yet.', '`rollcall rotation status` lists each cause and its fix.'],
   no_rollback: [409, 3, 'This rotation cannot be rolled back.', 'A rotation with a deadline has no rollback, and neither has one of the master key: finish it, then start a new one. In the disable phase, finish the rotation first, and repeat this command.'],

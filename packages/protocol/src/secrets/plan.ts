@@ -10,6 +10,8 @@ import { acceptance, blocker, unverifiedRow } from './rotations.ts';
 import { unconnectedCallers } from './unconnected-callers.ts';
 
 const names = () => Type.Array(sentence(200));
+/** The name of a caller's last call contains its address, its user agent and a time. */
+const acceptedNames = () => Type.Array(sentence(500));
 
 /** `batch`: how many hosts would switch at a time. Without it, batches grow. */
 export const planQuery = Type.Object({ batch: Type.Optional(digits()) });
@@ -104,7 +106,7 @@ export const planAnswer = Type.Object({
   acceptances: Type.Array(
     Type.Object({
       code: word(),
-      who: names(),
+      who: acceptedNames(),
       /** `who` is a scope, which also covers later hosts. */
       inAdvance: Type.Optional(Type.Boolean()),
       ...acceptance.properties,
@@ -127,7 +129,7 @@ export type PlanAnswer = Static<typeof planAnswer>;
 export const acceptBody = Type.Object({
   code: word(),
   /** By default, everyone who has such an item now. */
-  who: Type.Optional(names()),
+  who: Type.Optional(acceptedNames()),
   /** `who` has scopes such as `service:NAME` or `pool:NAME`, which also cover later hosts and items. */
   inAdvance: Type.Optional(Type.Boolean()),
   reason: sentence(200),

@@ -53,7 +53,7 @@ export const accept: Verb = defineVerb<{
   usage: 'accept <secret> <code> [who...]',
   summary: 'Accept unverified items for all rotations',
   details:
-    'They no longer stop automatic advancing. With --for, this also covers later hosts and items. Otherwise it covers the items that have the code now, or the named ones. A token file or service is named HOST/NAME, and a program by its address. `rollcall rotation plan SECRET` lists what is accepted.',
+    'They no longer stop automatic advancing. With --for, this also covers later hosts and items. Otherwise it covers the items that have the code now, or the named ones. A token file or service is named HOST/NAME, and a program by its address. To accept only the last call of one caller, name it as "ADDRESS USER-AGENT at TIME", as `rollcall rotation status` prints it. `rollcall rotation plan SECRET` lists what is accepted.',
   examples: [
     'rollcall rotation accept api log_truncated --for pool:web --reason logrotate',
     'rollcall rotation accept fleet-token caller_unseen caller:ci --reason hook',

@@ -2,10 +2,10 @@
 import { RollcallError } from '../../errors.ts';
 import { limits } from '../../limits.ts';
 import { type AcceptedRisk, findRiskProblem, MAX_RISKS } from './risks.ts';
-import { type Acceptance, type AcceptedItem, toAcceptedItem, type Unverified } from './unverified.ts';
+import { type Acceptance, type AcceptedItem, toAcceptedCall, toAcceptedItem, type Unverified } from './unverified.ts';
 
 export interface AcceptRequest extends Omit<Acceptance, 'items'> {
-  /** Empty: everyone who has such an item now. Items that appear later are never included. */
+  /** Names of participants, addresses or last calls. Empty: everyone who has such an item now. Later items are never included. */
   readonly who: readonly string[];
   readonly undo: boolean;
 }
@@ -17,10 +17,10 @@ export function decideAccept(
   { who, undo, ...decision }: AcceptRequest,
 ): { readonly acceptances: readonly Acceptance[]; readonly items: readonly AcceptedItem[] } {
   const hasCode = ({ code }: { readonly code: string }) => code === decision.code;
-  const known = undo
-    ? before.filter(hasCode).flatMap(({ items }) => items)
-    : current.filter(hasCode).map(toAcceptedItem);
   const named = new Set(who);
+  const open = current.filter(hasCode);
+  const calls = named.size === 0 ? [] : open.flatMap((item) => toAcceptedCall(item) ?? []);
+  const known = undo ? before.filter(hasCode).flatMap(({ items }) => items) : [...open.map(toAcceptedItem), ...calls];
   const items = known.filter((item) => named.size === 0 || named.has(item.who));
   if (new Set(items.map((item) => item.who)).size < Math.max(1, named.size)) {
     const choices =
@@ -37,6 +37,13 @@ export function decideAccept(
     )
     .filter((one) => one.items.length > 0);
   return { acceptances: undo ? kept : [...kept, { ...decision, items }], items };
+}
+
+/** Returns the acceptances that outlast a rotation, which are all but those of single calls. */
+export function withoutCalls(acceptances: readonly Acceptance[]): Acceptance[] {
+  return acceptances
+    .map((one) => ({ ...one, items: one.items.filter(({ isCall }) => !isCall) }))
+    .filter(({ items }) => items.length > 0);
 }
 
 /** Sorted by code and scope. */

@@ -17,6 +17,8 @@ export interface AcceptedItem {
   readonly who: string;
   /** Another path or caller on the same host is a new item. */
   readonly detail: string;
+  /** `who` is the name of one call (see `nameLastCall`), which matters only to the running rotation. */
+  readonly isCall?: true;
 }
 
 export interface AcceptedRisk {

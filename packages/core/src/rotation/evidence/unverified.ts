@@ -6,6 +6,7 @@ import { isExcluded, type Participant, retiringVersion } from '../model/particip
 import { isRunning, type Phase, type Rotation } from '../model/phases.ts';
 import { findDrops } from './dropped-callers.ts';
 import { findEditItems } from './edit-items.ts';
+import { CALLER_CODES, nameLastCall } from './last-call.ts';
 import { forOldIssuer } from './login-items.ts';
 import { findOrphanItems, inPool, type PoolRule } from './orphan-items.ts';
 import { findReaderItems, predictReaderItems } from './reader-items.ts';
@@ -132,6 +133,13 @@ export function toAcceptedItem({ who, code, place = '', address, userAgent }: It
   return address === undefined ? { who, detail: path } : { who: address, detail: userAgent ?? '' };
 }
 
+/** Returns what an operator accepts to settle only the last call of this caller, or `undefined` for any other item. */
+export function toAcceptedCall(item: Item): AcceptedItem | undefined {
+  if (item.atMs === undefined || !CALLER_CODES.includes(item.code)) return undefined;
+  const who = nameLastCall({ ...item, at: new Date(item.atMs).toISOString() });
+  return who === undefined ? undefined : { who, detail: '', isCall: true };
+}
+
 /** Names the pool instead of an ephemeral host, so that an acceptance also covers the hosts that replace it. */
 function byPool(items: readonly Item[], { ephemeralHosts, acceptances }: TokenEvidence): readonly Item[] {
   if (!ephemeralHosts?.size) return items;
@@ -184,12 +192,19 @@ export function markAccepted(
       ? (decisions.get(keyOf('hosts_vanished', { who: hostOfParticipant(who), detail: '' })) ??
         findRisk('hosts_vanished', who))
       : undefined;
+  const forCall = (item: Item) => {
+    const call = toAcceptedCall(item);
+    return call && CALLER_CODES.map((code) => decisions.get(keyOf(code, call))).find(Boolean);
+  };
   const judged = hasOldIssuer ? items.map(forOldIssuer) : items;
   return judged.map(({ warning, ...item }) => {
     const mayWarn = warnsBecause !== undefined && !FAILING_CALLERS.has(item.code);
     const reason = warning ?? (mayWarn ? warningReasons[warnsBecause] : undefined);
     const accepted =
-      decisions.get(keyOf(item.code, toAcceptedItem(item))) ?? findRisk(item.code, item.who) ?? forPool(item);
+      decisions.get(keyOf(item.code, toAcceptedItem(item))) ??
+      findRisk(item.code, item.who) ??
+      forPool(item) ??
+      forCall(item);
     if (accepted !== undefined) return { ...item, sinceMs, accepted };
     // A caller that was last seen with the old version is evidence of harm, and stops the rotations of 0.2.0 too.
     if (reason === undefined || item.code === 'caller_not_switched') return { ...item, sinceMs };

@@ -1,7 +1,7 @@
 /** Unverified items that operators have accepted for all rotations of a secret. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { decideRisks, risksOf } from '@rollcall/core/internal/risks';
+import { decideRisks, risksOf, withoutCalls } from '@rollcall/core/internal/risks';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import type { Acceptance } from '@rollcall/core/rotation';
 import type { AcceptedRisk } from '@rollcall/protocol/internal/risks';
@@ -22,6 +22,13 @@ export async function listAcceptances(db: Db, vault: Vault, secret: string): Pro
 
 export function writeAcceptances(tx: Tx, vault: Vault, secret: string, all: readonly Acceptance[]): Promise<void> {
   return acceptanceRecords.write(tx, vault, secret, all);
+}
+
+/** Deletes the acceptances of single calls. Call it when a rotation ends. */
+export async function forgetAcceptedCalls(tx: Tx, vault: Vault, secret: string): Promise<void> {
+  const all = await listAcceptances(tx, vault, secret);
+  const hasCalls = all.some(({ items }) => items.some(({ isCall }) => isCall));
+  if (hasCalls) await writeAcceptances(tx, vault, secret, withoutCalls(all));
 }
 
 /** What is accepted in advance, sorted by code and scope. */

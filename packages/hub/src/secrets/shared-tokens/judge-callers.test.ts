@@ -1,11 +1,14 @@
 /** What the hub remembers of callers, from the reports of a service to the status of a rotation. */
+import { nameLastCall } from '@rollcall/core/internal/risks';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { keyedRecord } from '../../database/records.ts';
 import { addWebPool, joinWith, leave } from '../../fleet/pools/pool.fixture.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
-import { createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
+import { auditOf, codeOf, createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
 import { scanHosts } from '../../operations/manage-secrets/scan-hosts.ts';
+import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
+import { planRotation } from '../../operations/rotate/plan.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
@@ -178,6 +181,59 @@ it.each([
   expect((await showRotation(hub, 'fleet')).outlook).toBe('awaiting');
   await rounds(3 * WINDOW, () => [['curl/8', '192.0.2.1', 2]]);
   expect(await status()).toBe(expected);
+});
+
+describe('an operator who accepts a single request', () => {
+  const curl = (version: number, address = '10.0.7.7'): Call => ['curl/8', address, version];
+  const listOpen = async () => (await showRotation(hub, 'fleet')).unverified?.filter(({ accepted }) => !accepted) ?? [];
+
+  /** Returns a function that accepts the call that the status lists now. */
+  async function prepareAccept(): Promise<() => Promise<void>> {
+    const item = (await listOpen()).find(({ userAgent }) => userAgent === 'curl/8');
+    const body = { code: item?.code ?? '', who: [(item && nameLastCall(item)) ?? ''], reason: 'my own test' };
+    return () => acceptUnverified(hub, 'fleet', body, operator);
+  }
+
+  it('ends the wait for a weekly job, with an audit record and nothing left for later rotations', async () => {
+    await start();
+    await rounds(1, () => [curl(1)]);
+    await rounds(WINDOW);
+    await rounds(1, () => [curl(2, '10.0.8.8')]);
+    await rounds(WINDOW);
+    expect((await showRotation(hub, 'fleet')).callersBehind).toMatchObject([{ rule: 'maybe_weekly_job' }]);
+    await (await prepareAccept())();
+    expect((await planRotation(hub, 'fleet')).acceptances).toHaveLength(1);
+    await rounds(WINDOW);
+    expect(await status()).toBe('done');
+    expect((await auditOf(hub)).filter((line) => line.startsWith('secret.unverified_accepted'))).toHaveLength(1);
+    expect((await planRotation(hub, 'fleet')).acceptances).toEqual([]);
+  });
+
+  it('settles neither another program at that address nor a later call', async () => {
+    await forgetJob();
+    await rounds(1, () => [curl(1), ['backup/1', '10.0.7.7', 1]]);
+    const accept = await prepareAccept();
+    await accept();
+    const openNames = async () => (await listOpen()).map(({ userAgent = '' }) => userAgent).sort();
+    expect(await openNames()).toEqual(['backup/1', 'report/1']);
+    await rounds(1, () => [curl(1)]);
+    expect(await openNames()).toEqual(['backup/1', 'curl/8', 'report/1']);
+    expect(await codeOf(accept())).toBe('item_unknown');
+  });
+
+  it('is not asked again after a request with the new version, but still waits for the quiet window', async () => {
+    await forgetJob();
+    await runJob(2);
+    await rounds(1, () => [curl(1)]);
+    await (await prepareAccept())();
+    await rounds(1, () => [curl(2)]);
+    expect(await showRotation(hub, 'fleet')).toMatchObject({
+      blockers: expect.arrayContaining([expect.objectContaining({ code: 'quiet_window' })]),
+      unverified: [{ code: 'caller_ambiguous', accepted: { reason: 'my own test' } }],
+    });
+    await rounds(2 * WINDOW);
+    expect(await status()).toBe('done');
+  });
 });
 
 describe('a forgotten curl job beside a correct one', () => {

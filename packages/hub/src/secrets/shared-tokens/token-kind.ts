@@ -43,6 +43,7 @@ import { showIssuer } from '../issued-login/issuer-record.ts';
 import { chooseNextValue } from '../kinds/next-value.ts';
 import { hasPassedOwnProbe, probeVerifiers } from '../probes/probe-verifiers.ts';
 import { notePhaseEnd, supersede } from '../rehearsals/step-rehearsal.ts';
+import { forgetAcceptedCalls } from '../rotation/acceptances.ts';
 import { type RotationKind, type RotationProgress, withoutExcluded } from '../rotation/kind.ts';
 import { insertRotation } from '../rotation/rotations.ts';
 import { storeRotation } from '../rotation/write.ts';
@@ -252,6 +253,7 @@ export async function endVersions(hub: Using<'evidence'>, tx: Tx, rotation: Rota
   if (kept === to) await writeSecret(tx, hub.vault, { ...(await readSecret(hub, tx, secret)), weak: false });
   if (kept === to && (await wasSupplied(hub, tx, rotation)))
     await writeOldValue(hub, tx, secret, { version: ended, state: 'unrevoked' });
+  await forgetAcceptedCalls(tx, hub.vault, secret);
   await hub.evidence.forget(tx, secret);
   hub.probes.forget(secret);
   await hub.scans.forget(tx, secret);
