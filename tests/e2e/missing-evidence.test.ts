@@ -167,7 +167,7 @@ it('names a declared caller, and remembers what an operator has accepted', async
   expect((await rotation('accept', 'no_service', '--reason', 'only calls the hub')).code).toBe(0);
   await rotation('start', '--auto', 'all');
   await stopsAt('observe', ['declared no_service', 'caller:ci caller_unseen']);
-  expect((await rotation('status')).stdout).toMatch(/Unverified:\n {2}caller:ci.*but accepted:.*only calls the hub/s);
+  expect((await rotation('status')).stdout).toMatch(/To decide:\n {2}caller:ci.*but accepted:.*only calls the hub/s);
   await rotation('accept', 'caller_unseen', 'caller:ci', '--reason', 'a hook updates it');
   await reaches('done');
 

@@ -1,7 +1,8 @@
 /** Formats errors: `code: message`, details and a hint. */
 
 import { type ErrorCode, type ErrorDetails, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { type FixOfFinding, listFixesOfError } from '@rollcall/core/internal/next-steps';
+import { remedyOfError } from '@rollcall/core/internal/error-hints';
+import { type FixOfFinding, listFixesOfError } from '@rollcall/core/internal/remedies';
 import { limits } from '@rollcall/core/limits';
 import { pathProblems } from '@rollcall/core/text';
 import { encodeTime } from '@rollcall/core/time';
@@ -57,7 +58,7 @@ const chainReasons: ReadonlyMap<unknown, string> = new Map([
 export function failureJson(failure: Failure): Omit<Failure, 'exit'> & { fixes?: FixOfFinding[] } {
   const { code, message, hint, details } = failure;
   // A hint for this occurrence may name another step.
-  const fixes = hint === errorTable[code as ErrorCode]?.hint ? listFixesOfError(code) : [];
+  const fixes = hint === errorTable[code as ErrorCode]?.hint ? listFixesOfError(code, remedyOfError(code)) : [];
   return { code, message, hint, details, ...(fixes.length > 0 && { fixes }) };
 }
 

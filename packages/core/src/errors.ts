@@ -1,5 +1,6 @@
 /** The class of all errors. Their codes and texts are in `error-rows/`. */
 import { rows } from './error-rows/index.ts';
+import { formatText } from './remedies/fill.ts';
 
 export interface ErrorRow {
   /** HTTP status. */
@@ -18,7 +19,7 @@ export type ErrorCode = keyof typeof rows;
 export const errorTable: Readonly<Record<ErrorCode, ErrorRow>> = Object.fromEntries(
   Object.entries(rows).map(([code, [status, exit, text, hint, retry]]) => [
     code,
-    { status, exit, text, hint, retryable: retry === 'retry' },
+    { status, exit, text, hint: typeof hint === 'string' ? hint : formatText(hint.text), retryable: retry === 'retry' },
   ]),
 ) as Record<ErrorCode, ErrorRow>;
 

@@ -40,6 +40,7 @@ import type { HostReports } from './secrets/evidence/host-reports.ts';
 import type { RefusedCallers } from './secrets/evidence/refused-callers.ts';
 import type { AskVerifier, Probes } from './secrets/probes/probes.ts';
 import type { Samples } from './secrets/rotation/samples.ts';
+import type { WaitTimes } from './secrets/rotation/wait-times.ts';
 import type { HostScans } from './secrets/scans/host-scans.ts';
 import type { LiveSecrets } from './secrets/versions/live-secrets.ts';
 
@@ -128,6 +129,7 @@ interface Subjects {
     readonly scans: HostScans;
     readonly probes: Probes;
     readonly samples: Samples;
+    readonly waitTimes: WaitTimes;
     readonly ask: AskVerifier;
   };
   keys: {

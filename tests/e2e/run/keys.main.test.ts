@@ -86,7 +86,7 @@ it('adds a signing key, signs with it, and drops the old one after the lifetime'
   await type(rotateSession);
   await reaches('session', 'observe signatures_valid');
   const { stdout } = await fleet().rollcall('rotation', 'status', 'session');
-  expect(stdout).toContain('Waiting for signatures to expire, until');
+  expect(stdout).toContain('Waiting for:\n  signatures to expire, until');
   await type('rollcall secret declare session --lifetime 1s');
   await reaches('session', 'done');
   const printed = daemon?.stdout().replaceAll(SESSION, 'old') ?? '';

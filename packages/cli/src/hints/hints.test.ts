@@ -1,9 +1,9 @@
 /** Checks that every command mentioned in a hint or message exists, and that hints and fixes print it completely. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ErrorCode, errorTable, RollcallError } from '@rollcall/core/errors';
-import { formatFix, readFix } from '@rollcall/core/internal/fixes';
-import { errorSteps, listFixes, unverifiedAdvice } from '@rollcall/core/internal/next-steps';
+import { errorTable, RollcallError } from '@rollcall/core/errors';
+import { formatFix } from '@rollcall/core/internal/fixes';
+import { listFixes, unverifiedAdvice } from '@rollcall/core/internal/remedies';
 import { describeReverted, explanations, fillIn, type Problem, templatesOf } from '@rollcall/core/wording';
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
@@ -96,8 +96,7 @@ it.each(['web-1', 'web-1/api'])('every command in the explanation of a blocker o
 });
 
 async function parses(line: string): Promise<boolean> {
-  const { command, args } = readFix(line);
-  return (await findRefusal([...command.split(' '), ...args])) === undefined;
+  return (await findRefusal(line.split(' ').slice(1))) === undefined;
 }
 
 async function listRefused(lines: readonly string[]): Promise<string[]> {
@@ -164,10 +163,6 @@ it('the parser takes every command of a scan', async () => {
   expect(await listRefused(lines)).toEqual([]);
 });
 
-it.each([...errorSteps])('the hint of %s names its step', (code, step) => {
-  expect(commandsIn(errorTable[code as ErrorCode].hint)).toContain(formatFix(step));
-});
-
 it('an error has its step in JSON, unless it has a hint of its own', () => {
   const fixesOf = (details = {}) => failureJson(describeFailure(new RollcallError('hub_unreachable', details))).fixes;
   expect([fixesOf(), fixesOf({ hint: 'Wait.' })]).toEqual([
@@ -219,20 +214,22 @@ it('lists each next step once, with its host, and none that needs a decision', (
     { code: 'copy_found', who: 'web-1' },
     { code: 'no_program', who: 'api' },
     { code: 'restart_waiting', who: 'web-1', waitsFor: 'web-2' },
+    { code: 'report_missing', who: 'web-1' },
+    { code: 'report_missing', who: 'web-5', stuckSince: '2027-01-03T10:00:00Z' },
     { code: 'host_data_damaged', who: 'web-3' },
     { code: 'host_not_joined', who: 'web-4' },
     { code: 'instance_down', who: 'web-1', waitsFor: 'web-2' },
   ];
   expect(listFixes(findings, 'api')).toEqual([
     { command: 'secret scan', args: ['api'], codes: ['copy_found', 'no_program'] },
-    { host: 'web-2', command: 'agent status', args: [], codes: ['restart_waiting'] },
+    { host: 'web-5', command: 'agent status', args: [], codes: ['report_missing'] },
     { command: 'host show', args: ['web-3'], codes: ['host_data_damaged'] },
   ]);
 });
 
 it.each([
   [['web-1'], '/srv/a', 'web-1:/srv/a'],
-  [['web-1'], '/srv/a`; rm', 'web-1:PLACE'],
+  [['web-1'], '/srv/a`; rm', 'HOST:PLACE'],
   [['web-1', 'web-2'], '/srv/a', 'HOST:PLACE'],
 ])('puts only a plain path of one host into a command: %j, %s', (names, place, word) => {
   const problem = { code: 'path_unreadable', names, place };

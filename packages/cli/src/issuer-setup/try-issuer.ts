@@ -1,5 +1,5 @@
 /** Tests the settings of an issuer, with the operations that change nothing. */
-import { fillIn, templatesOf } from '@rollcall/core/wording';
+import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
 import { describeError } from '@rollcall/platforms/internal/error-text';
 import type { Issuer, Remarks } from '@rollcall/platforms/internal/issuers';
 
@@ -16,7 +16,10 @@ export async function tryIssuer(
     // The first matters only after a leak, and the second needs more than one reading.
     .filter(({ code }) => code !== 'sessions_unseen' && code !== 'logins_unseen')
     .map((gap) => ({ ...gap, names: [] }))
-    .map((gap) => fillIn(templatesOf(gap).join(' '), gap, secret, 0));
+    .map((gap) => {
+      const { cause, advice } = describeProblem(gap, secret);
+      return fillFacts(`${cause} ${advice}`, gap, secret, 0);
+    });
   const untested = {
     steps: [],
     warnings: [...warnings, `The steps of a rotation were not tested. Run \`rollcall rotation plan ${secret}\`.`],

@@ -1,7 +1,7 @@
 import type { BlockerRow } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
+import { formatRemedies } from './remedies.ts';
 import { plainStyle } from './style.ts';
-import { formatToFix } from './verdict.ts';
 
 const since = '2026-11-29T12:00:00Z';
 
@@ -13,7 +13,7 @@ function copies(who: string, pid: number, ...places: string[]): BlockerRow {
 it('prints the forgotten file before what many hosts have', () => {
   const suspended = ['a', 'b'].map((who) => ({ who, code: 'host_suspended', since }));
   const blocked = [...suspended, copies('c', 7, '/app.env'), copies('d', 8, '/app.env', '/etc/cron.d/report')];
-  const lines = formatToFix(blocked, [], 'api', { width: 80, style: plainStyle, nowMs: 0 });
+  const lines = formatRemedies({ blockers: blocked }, 'api', { width: 80, style: plainStyle, nowMs: 0 });
   expect(lines.slice(0, 5)).toEqual([
     'To fix:',
     '  Copies of version 1',

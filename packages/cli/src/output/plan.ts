@@ -1,5 +1,5 @@
 /** Formats what a rotation would depend on. */
-import { citeCommand } from '@rollcall/core/internal/fixes';
+import { citeCommand, type Fix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import {
   describeOutcome,
@@ -7,22 +7,21 @@ import {
   isFleetToken,
   isOfAgents,
   isOnlyHeld,
-  startOf,
+  startFixOf,
 } from '@rollcall/core/internal/plan-wording';
 import { serviceId } from '@rollcall/core/rotation';
-import { describeWaiting, judgePhase } from '@rollcall/core/wording';
+import { judgePhase } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { formatCopies } from './copies.ts';
 import { formatLikelyKey } from './declaration.ts';
 import { formatIssuerNotes } from './issuer.ts';
 import { firstOf, formatFields, formatNames, indented, type View, wrap } from './page.ts';
-import { formatAcceptances, formatCauses, formatUnverified, formatWarnings } from './verdict.ts';
+import { formatRemedies } from './remedies.ts';
+import { formatAcceptances, formatWarnings } from './verdict.ts';
 
 export function formatPlan(plan: PlanAnswer, view: View): string[] {
-  const { secret, refusal } = plan;
-  const { blocked, waiting, unverified } = judgePhase(plan);
-  const toFix =
-    refusal?.code === 'rotation_running' ? blocked : blocked.map((row) => ({ ...row, start: startOf(plan) }));
+  const { secret, blockers } = plan;
+  const { unverified } = judgePhase(plan);
   // `--hold` reads no token.
   const seesCallers =
     !isFleetToken(plan) || plan.services.length > 0 || !plan.restarts?.some(({ front }) => front === 'hold');
@@ -31,12 +30,10 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
     ...formatFields([...describePlan(plan, formatNames), ...formatIssuerNotes(plan, view)], view),
     ...formatLikelyKey(secret, plan, view),
     ...formatRefusal(plan, view),
-    ...formatCauses('To fix:', toFix, secret, view),
     ...formatKnownCopies(plan, view),
-    ...formatUnverified(unverified, secret, view),
+    ...formatRemedies({ blockers, unverified, start: findStart(plan) }, secret, view),
     ...formatWarnings(plan.unverified, secret, view),
     ...formatAcceptances(plan.acceptances, view),
-    ...(waiting.length === 0 ? [] : wrap(describeWaiting(waiting, view.nowMs), view.width)),
     ...(isOfAgents(plan) || isOnlyHeld(plan)
       ? []
       : [
@@ -44,6 +41,11 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
           `The rotation itself finds ${seesCallers ? 'forgotten callers and ' : ''}copies of the old token.`,
         ]),
   ];
+}
+
+/** Returns the command that starts the planned rotation, or `undefined` if one is running. */
+export function findStart(plan: PlanAnswer): Fix | undefined {
+  return plan.refusal?.code === 'rotation_running' ? undefined : startFixOf(plan);
 }
 
 function formatKnownCopies({ secret, copies = [] }: PlanAnswer, view: View): string[] {

@@ -8,7 +8,8 @@ import type { PlanAnswer, RotationStatus } from '@rollcall/protocol';
 import type { PolicyAnswer } from '@rollcall/protocol/internal/policy';
 import { outlookOf } from '../legacy/old-hubs.ts';
 import { formatFields, type View, wrap } from './page.ts';
-import { formatNextStep, formatUnverified, formatWarnings } from './verdict.ts';
+import { formatRemedies } from './remedies.ts';
+import { formatNextStep, formatWarnings } from './verdict.ts';
 
 export function formatPolicy(answer: PolicyAnswer, view: View): string[] {
   return [
@@ -55,5 +56,8 @@ export function formatStops(plan: PlanAnswer | undefined, view: View): string[] 
   // An item about a caller belongs to the running rotation only.
   const open = plan.unverified.filter(({ accepted, address }) => accepted === undefined && address === undefined);
   if (open.length === 0) return formatWarnings(plan.unverified, plan.secret, view);
-  return ['Each rotation will stop until you fix or accept these items.', ...formatUnverified(open, plan.secret, view)];
+  return [
+    'Each rotation will stop until you fix or accept these items.',
+    ...formatRemedies({ unverified: open }, plan.secret, view),
+  ];
 }

@@ -1,7 +1,9 @@
 /** Decides from the agent's status and a probe whether a service is ready for a rotation. */
 
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
-import { citeCommand, fillProgram } from '@rollcall/core/internal/fixes';
+import { hintOf } from '@rollcall/core/internal/error-hints';
+import { citeCommand } from '@rollcall/core/internal/fixes';
+import { subjectOfCause } from '@rollcall/core/internal/remedies';
 import type { AgentProbeAnswer, AgentStatusAnswer, ServiceStatus, TokenFileStatus } from '@rollcall/protocol';
 
 /** `null` means unknown, or that the question does not apply to a program that is not probed. */
@@ -96,11 +98,14 @@ function problemOfFile(file: TokenFileStatus, { host, held, hubReachable }: Agen
 export function problemOf(code: string, detail?: string): Problem {
   // A newer agent may have more codes.
   const { text, hint } = Object.hasOwn(errorTable, code)
-    ? errorTable[code as ErrorCode]
+    ? {
+        text: errorTable[code as ErrorCode].text,
+        hint: hintOf(code as ErrorCode, subjectOfCause({ code, place: detail })),
+      }
     : { text: code, hint: 'See `rollcall agent status`.' };
   return {
     code,
     text: detail === undefined ? text : `${text.replace(/\.$/, '')}: ${detail}.`,
-    hint: fillProgram(hint, detail),
+    hint,
   };
 }

@@ -1,6 +1,11 @@
 /** What the team of an adopted Secret may learn about a rotation. Everyone who reads the namespace's Events sees it. */
+
+import { formatText } from '../remedies/fill.ts';
+import { type Text, text } from '../remedies/remedy.ts';
+import { onHub, SECRET, WITH_REASON } from '../remedies/steps.ts';
 import { isRunning, type Phase, type Rotation } from '../rotation/model/phases.ts';
-import { fillIn, type Problem, templatesOf } from '../wording/problems.ts';
+import type { Problem } from '../wording/problem.ts';
+import { describeProblem, fillFacts } from '../wording/problems.ts';
 import { splitUri, tokenFileNameOf } from './places.ts';
 
 /** Becomes an Event. */
@@ -43,14 +48,12 @@ const ADD_PROBE =
 const ONE_TOKEN = 'A program that accepts only one token needs a wrapper: see docs/guides/run-in-a-pod.md.';
 
 /** Where the usual fix is an edit of the agent's configuration. */
-const fixes: Readonly<Record<string, string>> = {
-  no_service: `${ADD_PROBE} ${ONE_TOKEN}`,
-  probe_missing: `${ADD_PROBE} Each such Service needs its own Secret. If the unprobed pods only send the token, say so with rollcall/send=KEY. ${ONE_TOKEN}`,
-  version_rejected: `Its pods must accept each token in the key that rollcall/accept names. If they read another header than X-Node-Token, set rollcall/header. ${ONE_TOKEN}`,
-  list_missing:
-    'Annotate the Secret with rollcall/accept=KEY:FORMAT, for the variable in which the program takes further keys. Each container that reads the key or that list must read both, and at least one pod or CronJob must do so.',
-  usage_unreported:
-    'To report them, wrap the program: see docs/guides/run-in-a-pod.md. To rely on the search for copies, an operator runs `rollcall rotation accept SECRET usage_unreported --for all --reason TEXT`.',
+const fixes: Readonly<Record<string, Text>> = {
+  no_service: text`${ADD_PROBE} ${ONE_TOKEN}`,
+  probe_missing: text`${ADD_PROBE} Each such Service needs its own Secret. If the unprobed pods only send the token, say so with rollcall/send=KEY. ${ONE_TOKEN}`,
+  version_rejected: text`Its pods must accept each token in the key that rollcall/accept names. If they read another header than X-Node-Token, set rollcall/header. ${ONE_TOKEN}`,
+  list_missing: text`Annotate the Secret with rollcall/accept=KEY:FORMAT, for the variable in which the program takes further keys. Each container that reads the key or that list must read both, and at least one pod or CronJob must do so.`,
+  usage_unreported: text`To report them, wrap the program: see docs/guides/run-in-a-pod.md. To rely on the search for copies, an operator runs ${onHub('rotation accept', SECRET, 'usage_unreported', '--for', 'all', ...WITH_REASON)}.`,
 };
 
 /** `writers` has the id of the agent's host, and its `pool:NAME`. */
@@ -81,13 +84,16 @@ export function describeProgress(
   const own = holding.filter(isOwn);
   for (const { more: _elsewhere, ...item } of own.slice(0, NOTES_PER_STORE - 2)) {
     const problem = { ...item, names: [item.who] };
-    const [sentence = '', fix = ''] = templatesOf(problem);
-    const text = fillIn(`${sentence} ${fixes[item.code] ?? fix}`, problem, secret, nowMs);
-    notes.push(blocked([item.code, item.problem, item.place, item.address].join(), text));
+    const { cause, advice } = describeProblem(problem, secret);
+    const inCluster = fixes[item.code];
+    const template = `${cause} ${inCluster === undefined ? advice : formatText(inCluster, { secret })}`;
+    notes.push(
+      blocked([item.code, item.problem, item.place, item.address].join(), fillFacts(template, problem, secret, nowMs)),
+    );
   }
   if (own.length === holding.length) return notes;
-  const text = `Something other than this Secret holds it up. An operator sees what with \`rollcall rotation status ${secret}\`.`;
-  return [...notes, blocked('elsewhere', text)];
+  const elsewhere = `Something other than this Secret holds it up. An operator sees what with \`rollcall rotation status ${secret}\`.`;
+  return [...notes, blocked('elsewhere', elsewhere)];
 }
 
 function concerns(uri: string, writers: readonly string[]): (item: HoldingItem) => boolean {

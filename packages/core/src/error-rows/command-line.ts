@@ -1,4 +1,7 @@
 /** Errors that only the command line has. No host reports them, so the dashboard does not include them. */
+import { decide, type Remedy } from '../remedies/remedy.ts';
+import { ROTATION_STATUS } from '../remedies/steps.ts';
+
 // biome-ignore format: one row, one line
 export const commandLineRows = {
   // --- Command line. A detail named `hint` replaces the hint of the row.
@@ -12,5 +15,5 @@ export const commandLineRows = {
   host_file_invalid: [400, 2, 'Invalid list of hosts.', 'Fix these errors. Nothing was sent to the hub.'],
   import_refused: [409, 1, 'No host was added, because some rows were refused.', 'Fix the marked rows, then import the file again.'],
   operator_refused: [401, 1, 'The hub does not know this operator token.', 'It was replaced or removed, or belongs to another hub. An admin can see who did that with `rollcall audit list --action operator`, and issue a new one: `rollcall operator rotate-token NAME`, or `rollcall operator add NAME --role ROLE` after a removal.'],
-  watch_ended: [409, 3, 'The rotation stopped before the requested phase.', 'See `rollcall rotation status`.'],
+  watch_ended: [409, 3, 'The rotation stopped before the requested phase.', decide`See ${ROTATION_STATUS}.` as Remedy],
 } as const;

@@ -1,4 +1,7 @@
-/** Errors: `[HTTP status, exit code, text, hint, 'retry'?]`. With `'retry'`, the same request may succeed later. */
+/**
+ * Errors: `[HTTP status, exit code, text, hint, 'retry'?]`. With `'retry'`, the same request may succeed later. The hint is a
+ * `Remedy` if its commands must be filled in or listed, as for an error that can block a rotation.
+ */
 
 import { admissionRows } from './admission.ts';
 import { adoptionRows } from './adoption.ts';

@@ -1,4 +1,7 @@
 /** Errors of credentials that another system checks. */
+import { decide, type Remedy, repair } from '../remedies/remedy.ts';
+import { HUB_STATUS, input, onHub, option, ROTATION_STATUS, SECRET } from '../remedies/steps.ts';
+
 // biome-ignore format: one row, one line
 export const issuerRows = {
   // --- Issuers
@@ -8,9 +11,9 @@ export const issuerRows = {
   credential_malformed: [400, 2, 'The credential cannot be used.', 'Give one word, a URL with a password, variables or a JSON object: see docs/reference/credential-shapes.md.'],
   credential_ambiguous: [400, 2, 'The credential can be read in more than one way.', 'Choose with --secret-field, --database or --literal: see docs/reference/credential-shapes.md.'],
   agents_too_old: [409, 3, 'These agents are too old for this credential or its issuer.', 'Upgrade them first: see docs/operations/upgrade.md.'],
-  replicas_too_old: [503, 3, 'This is not possible while the hub is partly upgraded.', 'Upgrade or stop the old replicas, and repeat the command. `rollcall hub status` shows their versions.', 'retry'],
+  replicas_too_old: [503, 3, 'This is not possible while the hub is partly upgraded.', repair('hub')`Upgrade or stop the old replicas, and repeat the command. ${HUB_STATUS} shows their versions.` as Remedy, 'retry'],
   issuer_unavailable: [409, 3, 'The issuer of this secret does not report.', 'For a database, run `rollcall agent issuer-setup SECRET --env-file FILE` on that host. Otherwise add the secret to `issuers` in the configuration of that agent, and restart it. Or choose another host: `rollcall secret issuer SECRET HOST`.', 'retry'],
-  issuer_pending: [409, 3, 'The issuer has not created the new version yet.', 'The rotation waits in the phase planned, and the issuer keeps trying. `rollcall rotation status` shows the cause. To cancel, choose the issuer again: `rollcall secret issuer SECRET HOST`.', 'retry'],
+  issuer_pending: [409, 3, 'The issuer has not created the new version yet.', decide`The rotation waits in the phase planned, and the issuer keeps trying. ${ROTATION_STATUS} shows the cause. To cancel, choose the issuer again: ${option(onHub('secret issuer', SECRET, input('NEW_HOST')))}.` as Remedy, 'retry'],
   issuer_value_missing: [409, 2, 'The hub cannot generate this credential.', 'Create it in the system that checks it, then run `rollcall rotation start SECRET --value-file FILE`.'],
   issuer_value_refused: [409, 2, 'This secret does not take a value from an operator.', 'Remove --value-file.'],
   issuer_not_possible: [409, 2, 'This secret cannot have an issuer.', 'Import the credential under another name: `rollcall secret import NAME --issuer HOST --file FILE`.'],

@@ -1,8 +1,11 @@
 /** Errors of `rollcall service pause`. */
+import { decide, type Remedy } from '../remedies/remedy.ts';
+import { onHost, option, place } from '../remedies/steps.ts';
+
 // biome-ignore format: one row, one line
 export const pauseRows = {
   // --- Paused programs
-  service_paused: [409, 3, 'A program is paused, so the agent does not update it.', 'When you have finished your repair, run `rollcall service resume PROGRAM` on its host.'],
+  service_paused: [409, 3, 'A program is paused, so the agent does not update it.', decide`When you have finished your repair, run ${option(onHost('service resume', place('PROGRAM')))} on its host.` as Remedy],
   pause_unknown: [404, 2, 'No unit, file or service with that name is connected to this agent.', '`rollcall service list` shows the names.'],
   pause_unsupported: [409, 3, 'Rollcall cannot pause this program. Nothing has changed.', 'To take over by hand, disconnect it with `rollcall service remove NAME`.'],
   pause_agent_too_old: [409, 3, 'The running agent is too old to pause a program. Nothing has changed.', 'Restart the agent with this release, as with `systemctl restart rollcall-agent`, and repeat the command.'],

@@ -1,4 +1,7 @@
 /** Errors of requests, and those that the command line shares with the agent. */
+import { type Remedy, repair } from '../remedies/remedy.ts';
+import { HUB_STATUS, onHub, option } from '../remedies/steps.ts';
+
 // biome-ignore format: one row, one line
 export const requestRows = {
   // --- Requests
@@ -10,12 +13,12 @@ export const requestRows = {
   too_large: [413, 2, 'The request is too large.', 'See the limits in docs/reference/protocol.md.'],
   report_required: [412, 1, 'The hub does not have the report with this digest.', 'Send the heartbeat again with its body.'],
   too_many_requests: [429, 1, 'Too many requests.', 'Retry after the delay in the Retry-After header.', 'retry'],
-  unavailable: [503, 1, 'The hub cannot answer this safely right now.', 'See `rollcall hub status`. A change may still have taken effect: check `rollcall audit list` before you try again.', 'retry'],
+  unavailable: [503, 1, 'The hub cannot answer this safely right now.', repair('hub')`See ${HUB_STATUS}. A change may still have taken effect: check ${option(onHub('audit list'))} before you try again.` as Remedy, 'retry'],
   internal: [500, 1, 'Internal error.', 'Search the process log for the request id.', 'retry'],
 
   // --- Command line and agent. A detail named `hint` replaces the hint of the row.
   usage: [400, 2, 'Invalid command.', 'See --help.'],
-  hub_unreachable: [503, 1, 'The hub cannot be reached.', 'Check the address and the network. Run `rollcall hub status` on the hub\'s machine to see if the hub is running.', 'retry'],
+  hub_unreachable: [503, 1, 'The hub cannot be reached.', repair('hub')`Check the address and the network. Run ${HUB_STATUS} on the hub's machine to see if the hub is running.` as Remedy, 'retry'],
   hub_answer_unusable: [502, 1, 'The hub sent an unexpected response.', 'Compare `rollcall --version` with the version of the hub, and check that the socket belongs to a hub.'],
   file_unreadable: [400, 2, 'The file cannot be read.', 'Check its path, owner and mode.'],
 } as const;

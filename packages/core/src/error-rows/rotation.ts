@@ -1,4 +1,7 @@
 /** Errors of secrets and their rotation. */
+import { decide, type Remedy } from '../remedies/remedy.ts';
+import { onHub, option, ROLL_BACK, ROTATION, ROTATION_STATUS, SET_DEADLINE } from '../remedies/steps.ts';
+
 // biome-ignore format: one row, one line
 export const rotationRows = {
   // --- Rotation
@@ -9,19 +12,19 @@ export const rotationRows = {
   no_verifiers_of_master: [400, 2, 'The master key has no verifiers.', 'Name a shared token: see `rollcall secret list`.'],
   no_participant: [409, 3, 'No host or caller has this token.', 'Assign it first: `rollcall secret assign NAME HOST…`, or caller:NAME for a caller that is not a host.'],
   deadline_missing: [400, 2, 'After a leak, the old version needs a deadline.', 'Set one with --deadline TIME.'],
-  rotation_running: [409, 3, 'A rotation of this secret is already running.', 'See what it waits for: `rollcall rotation status`. Finish it with `rollcall rotation advance`, or undo it with `rollcall rotation rollback NAME --reason TEXT`. For the master key, you can repeat the start with --exclude, which locks the listed hosts out until they recover.'],
-  rotation_not_paused: [409, 3, 'The rotation is not paused.', 'See `rollcall rotation status`.'],
+  rotation_running: [409, 3, 'A rotation of this secret is already running.', decide`See what it waits for: ${ROTATION_STATUS}. Finish it with ${option(onHub('rotation advance', ROTATION))}, or undo it with ${ROLL_BACK}. For the master key, you can repeat the start with --exclude, which locks the listed hosts out until they recover.` as Remedy],
+  rotation_not_paused: [409, 3, 'The rotation is not paused.', decide`See ${ROTATION_STATUS}.` as Remedy],
   rotation_not_running: [409, 3, 'No rotation is running.', 'See `rollcall rotation list`.'],
   rotation_ambiguous: [409, 2, 'Several rotations are running.', 'Name one of them. See `rollcall rotation list`.'],
   rotation_unknown: [404, 1, 'No such rotation.', 'See `rollcall rotation list`.'],
-  rotation_moved_on: [409, 3, 'The rotation is no longer in the expected phase, or has not reached it.', 'It may have advanced automatically, or another operator may have advanced it. See `rollcall rotation status`.'],
-  phase_not_reached: [409, 3, 'The rotation has not reached that phase yet.', 'See its current phase with `rollcall rotation status`.'],
-  rotation_paused: [409, 3, 'The rotation is paused.', 'See why with `rollcall rotation status`, then run `rollcall rotation resume`.'],
+  rotation_moved_on: [409, 3, 'The rotation is no longer in the expected phase, or has not reached it.', decide`It may have advanced automatically, or another operator may have advanced it. See ${ROTATION_STATUS}.` as Remedy],
+  phase_not_reached: [409, 3, 'The rotation has not reached that phase yet.', decide`See its current phase with ${ROTATION_STATUS}.` as Remedy],
+  rotation_paused: [409, 3, 'The rotation is paused.', decide`See why with ${ROTATION_STATUS}, then run ${option(onHub('rotation resume', ROTATION))}.` as Remedy],
   dependent_unknown: [404, 2, 'The secret has no such dependent.', 'See its dependents: `rollcall secret show SECRET`. Give HOST/NAME, the URI of a store, pool:POOL or issuer.'],
   dependent_attended: [409, 3, 'Only a dependent that has lost its agent can be retired.', 'Remove it from the configuration of its agent first. If the machine is gone: `rollcall host remove HOST`. For a verifier URL, see `rollcall secret verifier --help`.'],
   item_unknown: [404, 2, 'The secret has no such unverified or accepted item.', 'See the codes and names: `rollcall rotation plan SECRET`. A token file or service is named HOST/NAME, and a program by its address. If you named a call, that caller may have called again.'],
   risk_invalid: [400, 2, 'This risk cannot be accepted in advance.', 'Leave out --for to accept an item that exists now. For the fix of each item: `rollcall rotation plan SECRET`.'],
-  phase_blocked: [409, 3, 'The phase cannot end yet.', '`rollcall rotation status` lists each cause and its fix.'],
+  phase_blocked: [409, 3, 'The phase cannot end yet.', decide`${ROTATION_STATUS} lists each cause and its fix.` as Remedy],
   no_rollback: [409, 3, 'This rotation cannot be rolled back.', 'A rotation with a deadline has no rollback, and neither has one of the master key: finish it, then start a new one. In the disable phase, finish the rotation first, and repeat this command.'],
   no_rehearsal: [409, 1, 'Only shared tokens can be rehearsed. Other rotations cannot be undone completely.', 'For the master key, `rollcall host list` shows the hosts that are offline or have no pinned key.'],
   only_a_rehearsal: [409, 3, 'This is a rehearsal, which only the hub advances.', 'End it early with `rollcall rotation rollback NAME --reason TEXT`, or replace it with a real rotation: `rollcall rotation start NAME`.'],
@@ -42,7 +45,7 @@ export const rotationRows = {
   tokens_mismatch: [409, 3, 'The tokens to adopt do not match those that the fleet uses.', 'With --file, copy tokens.json again, from a host that is online. If only a few hosts differ, examine them, and suspend them to continue.'],
   would_strand: [409, 3, 'This would cut off hosts.', 'Wait for them, or continue without them: --exclude NAME….'],
   exclude_unknown: [400, 2, '--exclude names a host or caller that this operation does not affect.', 'See `rollcall host list` and `rollcall secret show NAME`.'],
-  window_open: [409, 3, 'The old version is still accepted.', 'Wait for its deadline, set an earlier one with `rollcall rotation set-deadline --until TIME`, or use `rollcall rotation retire --now`.'],
+  window_open: [409, 3, 'The old version is still accepted.', decide`Wait for its deadline, set an earlier one with ${SET_DEADLINE}, or use ${option(onHub('rotation retire', '--now'))}.` as Remedy],
   deadline_passed: [400, 2, 'The deadline is in the past, by the hub\'s clock. Nothing was changed.', 'Check the time zone, or pass a duration: `--until 10m`. `--until 0s` means now.'],
   window_not_shortened: [409, 3, 'A deadline can only be moved to an earlier time.', 'Choose a time before the current deadline.'],
   no_current_version: [409, 3, 'The secret has no version yet.', 'Create one with `rollcall secret create NAME`, or import one.'],

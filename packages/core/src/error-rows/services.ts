@@ -1,21 +1,24 @@
 /** Errors of the agent's listener and of services. */
+import { decide, type Remedy, repair } from '../remedies/remedy.ts';
+import { AGENT_RELOAD, AGENT_STATUS, input, onHost, onHub, option, SECRET, WITH_REASON } from '../remedies/steps.ts';
+
 // biome-ignore format: one row, one line
 export const serviceRows = {
   // --- Agent: listener and services
-  listener_no_credential: [409, 3, 'The listener stays closed, because this host has no key to check callers with.', 'It opens automatically after the first delivery from the hub. See `rollcall agent status`.'],
-  listener_no_certificate: [409, 3, 'The listener stays closed, because it has no certificate.', 'It opens automatically once the hub issues one. See `rollcall agent status`.'],
+  listener_no_credential: [409, 3, 'The listener stays closed, because this host has no key to check callers with.', repair('host')`It opens automatically after the first delivery from the hub. See ${AGENT_STATUS}.` as Remedy],
+  listener_no_certificate: [409, 3, 'The listener stays closed, because it has no certificate.', repair('host')`It opens automatically once the hub issues one. See ${AGENT_STATUS}.` as Remedy],
   listener_certificate_expired: [409, 3, 'The listener stays closed, because its certificate has expired or is not valid yet.', 'The agent requests a new one automatically. Check that it can connect to the hub, and compare the clocks of host and hub.'],
   listener_unconfirmed: [409, 3, 'The listener stays closed, because the hub has not confirmed this host\'s keys recently.', 'It opens after the next successful heartbeat. Check that the agent can connect to the hub.'],
   listener_not_configured: [409, 3, 'This agent has no listener.', 'Start it with --listen HOST:PORT.'],
-  probe_failed: [409, 3, 'This host\'s listener accepted an invalid token or rejected a valid one.', 'Check that this agent listens at that address. Compare with `rollcall agent status`.'],
+  probe_failed: [409, 3, 'This host\'s listener accepted an invalid token or rejected a valid one.', repair('host')`Check that this agent listens at that address. Compare with ${AGENT_STATUS}.` as Remedy],
   service_unreachable: [503, 1, 'The agent cannot connect to a service that verifies the token.', 'Check that the service is running and that probe_url is correct in the agent configuration.', 'retry'],
   service_timeout: [504, 1, 'A service that verifies the token timed out.', 'Check the load of the service, and probe_url in the agent configuration.', 'retry'],
-  service_user_untrusted: [409, 3, 'The agent sent no token, because no trusted user listens at probe_url.', 'See who listens with `ss -ltnpe`. If it is your service, set probe_user to its user in the agent configuration, and run `rollcall agent reload`. If not, stop that program.'],
+  service_user_untrusted: [409, 3, 'The agent sent no token, because no trusted user listens at probe_url.', repair('settings')`See who listens with \`ss -ltnpe\`. If it is your service, set probe_user to its user in the agent configuration, and run ${AGENT_RELOAD}. If not, stop that program.` as Remedy],
   service_probe_failed: [409, 3, 'A service accepted an invalid token or rejected a valid one.', 'Check that every instance rereads the token file after a change, and that the probed URL or command requires the token.'],
   service_probe_unanswered: [409, 3, 'A service gave no usable response, so the agent does not know which tokens it accepts.', 'Check that the service is running and that probe_url or probe_command is correct in the agent configuration.'],
-  service_not_reporting: [409, 3, 'A service accepts the token but does not report who uses it.', 'Check that the proxy has loaded the generated lines, or see docs/guides/connect-a-service.md. If the service cannot report: `rollcall rotation accept SECRET usage_unreported --for service:NAME --reason TEXT`.'],
+  service_not_reporting: [409, 3, 'A service accepts the token but does not report who uses it.', decide`Check that the proxy has loaded the generated lines, or see docs/guides/connect-a-service.md. If the service cannot report: ${option(onHub('rotation accept', SECRET, 'usage_unreported', '--for', 'service:NAME', ...WITH_REASON))}.` as Remedy],
   service_socket_failed: [500, 1, 'The agent cannot open the socket of a service.', 'See the agent\'s log for the cause. Check that no other program uses the path or address.', 'retry'],
-  socket_directory_unsafe: [500, 2, 'Other users can change a directory in the path of a socket, so the agent does not open the socket.', 'Let only root or the agent\'s user change that directory, or choose another one. `rollcall doctor --config FILE` names the directory and the fix. The agent retries by itself.', 'retry'],
+  socket_directory_unsafe: [500, 2, 'Other users can change a directory in the path of a socket, so the agent does not open the socket.', repair('host')`Let only root or the agent's user change that directory, or choose another one. ${onHost('doctor', '--config', input('FILE'))} names the directory and the fix. The agent retries by itself.` as Remedy, 'retry'],
   check_port_not_held: [500, 1, 'The agent does not hold the check port of a token file. Another program there could collect tokens and accept any caller.', 'See who listens with `ss -ltnpe`, and the cause in the agent\'s log. If an unknown program has the port, stop it and follow docs/guides/respond-to-a-leak.md for every token that callers sent there.', 'retry'],
   check_port_unprivileged: [409, 3, 'Any local user can take the check port of a token file while the agent is stopped, collect tokens and accept any caller.', 'Use the Unix socket and remove `listen` from the token file, or choose a privileged port (usually below 1024).'],
   service_log_unreadable: [500, 1, 'The agent cannot read the access log of a service.', 'Check access_log in the agent configuration, and that the agent may read the file.', 'retry'],

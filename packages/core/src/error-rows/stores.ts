@@ -1,4 +1,7 @@
 /** Errors of secret stores. */
+import { type Remedy, repair } from '../remedies/remedy.ts';
+import { onHub } from '../remedies/steps.ts';
+
 // biome-ignore format: one row, one line
 export const storeRows = {
   // --- Secret stores
@@ -7,7 +10,7 @@ export const storeRows = {
   store_denied: [403, 1, 'A store denied access.', 'Check the credentials and their permissions: docs/reference/platform-credentials.md. An agent retries automatically.'],
   store_refused: [502, 1, 'A store or its command refused a request.', 'Correct what the cause names. An agent logs it, and retries automatically.', 'retry'],
   store_modified: [409, 3, 'A store has a value that the agent did not write. The agent did not overwrite it.', 'Stop the other writer. Then restore the previous value, or set the value to `rollcall-$(openssl rand -hex 16)`, which the agent replaces.'],
-  store_reverted: [409, 3, 'A store does not keep the current value.', 'Stop the tool that deletes or resets the secret. After a restore, follow `rollcall status` first. Then wait up to an hour, or set the value to `rollcall-$(openssl rand -hex 16)`, which the agent replaces.'],
+  store_reverted: [409, 3, 'A store does not keep the current value.', repair('external')`Stop the tool that deletes or resets the secret. After a restore, follow ${onHub('status')} first. Then wait up to an hour, or set the value to \`rollcall-$(openssl rand -hex 16)\`, which the agent replaces.` as Remedy],
   store_record_unusable: [500, 1, 'The agent cannot read or write its record of a store.', 'Check the disk of the state directory. If the file is damaged, remove it, and disable the store\'s earlier versions yourself.', 'retry'],
   store_value_missing: [404, 2, 'The store has no such value.', 'Check the URI and --key, and that the latest version is enabled. Write a Vault path as for `vault kv get`, without data/.'],
 } as const;

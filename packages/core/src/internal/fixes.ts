@@ -1,3 +1,2 @@
-export * from '../wording/fix.ts';
-export { fillProgram } from '../wording/paused-program.ts';
-export { fillUnit, hostOf } from '../wording/problems.ts';
+export * from '../remedies/fix.ts';
+export { hostOf } from '../wording/problem.ts';

@@ -1,6 +1,6 @@
 /** What the records of a rotation do not prove. A fact that is missing always counts as such a gap. */
 import { countOf } from '../wording/phrases.ts';
-import { nameOf } from '../wording/problems.ts';
+import { nameOf } from '../wording/problem.ts';
 import { type Group, groupOf, type RefusalRow } from './phase-evidence.ts';
 import { type LogRecord, readEvidence, textOf, textsOf } from './read-record.ts';
 import type { Gap, Leg } from './report.ts';

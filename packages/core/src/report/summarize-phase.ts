@@ -15,7 +15,7 @@ import type { Rotation } from '../rotation/model/phases.ts';
 import { isEvicted } from '../rotation/model/registry.ts';
 import { listIssuerTests, type TestingIssuer } from '../secret-kinds/issued-login/last-test.ts';
 import { nameCopy } from '../units/container-places.ts';
-import { fillIn, templatesOf } from '../wording/problems.ts';
+import { describeProblem, fillFacts } from '../wording/problems.ts';
 import {
   bounded,
   type CallerRow,
@@ -109,11 +109,10 @@ function withoutOutput(blocker: Blocker): Blocker {
 
 function describe(item: Unverified, secret: string): string {
   const problem = { ...item, names: [item.who] };
-  const [template = ''] = templatesOf(problem);
-  const dated = template
-    .replaceAll('{at}', toTime(item.atMs) ?? 'time unknown')
+  const dated = describeProblem(problem, secret)
+    .cause.replaceAll('{at}', toTime(item.atMs) ?? 'time unknown')
     .replaceAll('{until}', toTime(item.untilMs) ?? 'an unknown time');
-  return fillIn(dated, problem, secret, item.sinceMs).toWellFormed();
+  return fillFacts(dated, problem, secret, item.sinceMs).toWellFormed();
 }
 
 /** Returns the services whose check also succeeds with a wrong value, so that no version was tested there. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { formatRestart, subjectOf } from '../wording/subjects.ts';
+import { formatRestart, subjectOfCause } from '../wording/subjects.ts';
 import { expandWord } from './syntax.ts';
 import { restrictUserProperties } from './user-properties.ts';
 import { formatUserUnit, parseUserUnit } from './user-unit.ts';
@@ -24,7 +24,7 @@ it("expands the specifiers of a user unit with its user's directories", () => {
 
 it("advises the restart of a user unit through its user's systemd", () => {
   const finding = { code: 'edit_pending', place: 'user:sam:api.service (its unit file, since 10:00)' };
-  expect(subjectOf(finding).unit).toBe('user:sam:api.service');
+  expect(subjectOfCause(finding).unit).toBe('user:sam:api.service');
   expect(formatRestart(finding)).toBe(
     'systemctl --user -M sam@ daemon-reload && systemctl --user -M sam@ restart api.service',
   );

@@ -1,9 +1,9 @@
 /** Words for what is declared about a secret. */
 
+import { citeCommand } from '../remedies/fix.ts';
 import { chooseProfile } from '../secret-kinds/profiles.ts';
 import type { Declaration } from '../uses/declaration.ts';
 import type { LikelyUse } from '../uses/likely-key.ts';
-import { citeCommand } from './fix.ts';
 
 export function describeDeclaration(declared: Declaration): [label: string, text: string][] {
   const { takes, words } = chooseProfile(declared);

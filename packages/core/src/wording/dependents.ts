@@ -11,7 +11,9 @@ import { requestRows } from '../error-rows/requests.ts';
 import { runRows } from '../error-rows/run.ts';
 import { serviceRows } from '../error-rows/services.ts';
 import { storeRows } from '../error-rows/stores.ts';
-import { fillProgram } from './paused-program.ts';
+import { formatText } from '../remedies/fill.ts';
+import type { Remedy } from '../remedies/remedy.ts';
+import { subjectOfCause } from './subjects.ts';
 
 type Row = Omit<Dependent, 'sinceMs'>;
 
@@ -82,7 +84,7 @@ const texts: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new
 ]);
 
 /** The errors that a dependent can have. The whole table would be a fifth of the dashboard's size. */
-const reported: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new Map(
+const reported: ReadonlyMap<string, readonly [sentence: string, fix: string | Remedy]> = new Map(
   Object.entries({
     ...agentRows,
     ...checkRows,
@@ -107,9 +109,13 @@ export function describeDependent(row: Row): { readonly sentence: string; readon
   const facts: Record<string, string | null> = { SECRET: row.secret, HOST: row.host, DEPENDENT: dependentId(row) };
   return {
     sentence: cause === undefined ? sentence : `${sentence.slice(0, -1)} (${cause.replaceAll('`', "'")}).`,
-    fix: fillProgram(
-      fix.replaceAll(/\b(?:SECRET|HOST|DEPENDENT)\b/g, (word) => facts[word] ?? word),
-      cause,
-    ),
+    fix:
+      typeof fix === 'string'
+        ? fix.replaceAll(/\b(?:SECRET|HOST|DEPENDENT)\b/g, (word) => facts[word] ?? word)
+        : formatText(fix.text, {
+            ...subjectOfCause({ code: problem, place: cause }),
+            secret: row.secret,
+            host: row.host ?? undefined,
+          }),
   };
 }

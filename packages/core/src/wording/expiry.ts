@@ -1,10 +1,10 @@
 /** When the owner of a vendor's key must act, and what to tell them. */
 
+import { citeCommand } from '../remedies/fix.ts';
 import { expiryMsOf } from '../secret-kinds/change-declaration.ts';
 import { encodeTime } from '../time.ts';
 import type { Use } from '../uses/declaration.ts';
 import { formatAge } from './age.ts';
-import { citeCommand } from './fix.ts';
 
 const NOTICE_MS = 30 * 86_400_000;
 

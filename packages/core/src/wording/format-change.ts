@@ -1,7 +1,7 @@
 /** Warns before a value that programs may need in its present form becomes `rcf_…`. */
 
+import { citeCommand } from '../remedies/fix.ts';
 import type { FormatRisk } from '../secret-kinds/next-value.ts';
-import { citeCommand } from './fix.ts';
 
 export function adviseFormat(secret: string, risk: FormatRisk): string {
   const next = 'but generated versions are `rcf_` and 48 characters.';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { fillIn } from '../legacy/wording.ts';
 import { createGrouping, type Groupable, groupBlockers } from './group-blockers.ts';
-import { fillIn } from './problems.ts';
 
 const [early, late] = ['2026-11-29T11:59:20.000Z', '2026-11-29T11:59:50.000Z'];
 const nowMs = Date.UTC(2026, 10, 29, 12);

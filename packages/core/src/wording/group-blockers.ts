@@ -1,6 +1,6 @@
 /** Groups blockers by cause and place. The rarest group comes first, because operators are most likely to overlook it. */
 import { needsFix } from '../rotation/model/verdict.ts';
-import { isServiceName, type Problem } from './problems.ts';
+import { isServiceName, type Problem } from './problem.ts';
 
 /** A blocker or an unverified item, as the hub sends it. */
 export interface Groupable extends Omit<Problem, 'names'> {
@@ -49,7 +49,7 @@ export function createGrouping<Row extends Groupable>(): Grouping<Row> {
     const pattern = patternOf(row);
     const alike = patterns.get(pattern) ?? { count: 0 };
     patterns.set(pattern, alike);
-    const urgency = row.accepted === undefined && needsFix(row) ? 1 : 0;
+    const urgency = row.accepted === undefined && (needsFix(row) || row.stuckSince !== undefined) ? 1 : 0;
     const tally: Tally = {
       latest: row,
       earliestAt: row.at,
@@ -98,8 +98,8 @@ function splitByPlace(row: Groupable): Groupable[] {
 
 /** Everything that changes the sentence or its fix, except for times and process ids. */
 function keyOf(row: Groupable): string {
-  const { who, code, version, address, userAgent, accepted, until } = row;
-  const cause = [code, version, accepted?.at, until === undefined];
+  const { who, code, version, address, userAgent, accepted, until, stuckSince } = row;
+  const cause = [code, version, accepted?.at, until === undefined, stuckSince === undefined];
   if (address !== undefined) return JSON.stringify([cause, address, userAgent]);
   const { problem, tokenFile, place, waitsFor, count, more = 0, pid, at } = row;
   const form = [pid === undefined, at === undefined, isServiceName(who)];

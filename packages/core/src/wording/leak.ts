@@ -1,6 +1,6 @@
 /** Advice during a leak, when any caller or holder of the old version may be the intruder. */
-import { citeCommand } from './fix.ts';
-import type { Remedy } from './steps.ts';
+import { citeCommand } from '../remedies/fix.ts';
+import { decide, type Remedy } from '../remedies/remedy.ts';
 
 export const MAY_BE_INTRUDER: string = 'This may be the intruder. Give the new version only to programs that you know.';
 
@@ -33,11 +33,11 @@ export function markLeaked<Item extends { readonly code: string; readonly versio
   );
 }
 
+/** Returns the remedy for a caller or a copy of a leaked version, which must not give the new version to the intruder. */
 export function remedyAfterLeak(code: string, usual: Remedy): Remedy {
-  const [text, ...next] = usual;
   // The usual fix of a copy only says where to look.
-  if (code === 'copy_found') return [`${MAY_BE_INTRUDER} ${text}`, ...next];
-  return [`${MAY_BE_INTRUDER} If it is yours, make it use the current version. Otherwise the deadline locks it out.`];
+  if (code === 'copy_found') return decide`${MAY_BE_INTRUDER} ${usual.text}`;
+  return decide`${MAY_BE_INTRUDER} If it is yours, make it use the current version. Otherwise the deadline locks it out.`;
 }
 
 /** Before the observe phase, the hub refuses a deadline that would lock out hosts. */

@@ -1,5 +1,5 @@
 /** The two legs of a rotation in words. */
-import { citeCommand } from './fix.ts';
+import { citeCommand } from '../remedies/fix.ts';
 
 interface LegStatus {
   readonly rotation: { readonly secret: string; readonly from: number; readonly phase: string };

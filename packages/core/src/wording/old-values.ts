@@ -1,6 +1,7 @@
 /** The reminder to revoke an old value. */
+
+import { citeCommand } from '../remedies/fix.ts';
 import { listUnrevoked, type OldValue } from '../rotation/versions/old-values.ts';
-import { citeCommand } from './fix.ts';
 
 /** Returns one reminder for each value that the operator must still revoke. */
 export function describeUnrevoked(

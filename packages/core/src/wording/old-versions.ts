@@ -1,5 +1,5 @@
 /** Describes versions that should no longer be in use, for the command line, the dashboard and the hub. */
-import { citeCommand, formatCommand } from './fix.ts';
+import { citeCommand, formatCommand } from '../remedies/fix.ts';
 
 interface Reverted {
   readonly host: string;

@@ -1,19 +1,20 @@
 /** The plan of a rotation in words, for the command line and the dashboard. */
 
 import { runRows } from '../error-rows/run.ts';
+import { formatText } from '../remedies/fill.ts';
+import { type Fix, formatFix } from '../remedies/fix.ts';
 import type { WrapperNotes } from '../run/port-claims.ts';
 import type { FormatRisk } from '../secret-kinds/next-value.ts';
 import { chooseProfile, findProfileNamed } from '../secret-kinds/profiles.ts';
 import { judgePlan } from '../summary/summary.ts';
 import { formatSpan } from './age.ts';
 import { describePlannedCutover, type PlannedCutover } from './cutover.ts';
-import { formatCommand, formatFix } from './fix.ts';
 import { adviseFormat } from './format-change.ts';
 import { REVOKED_JWTS } from './jwt.ts';
 import { countOf } from './phrases.ts';
 import { describeRefusals, describeRestart, type PlannedRestart } from './plan-restarts.ts';
 import { printable } from './printable.ts';
-import { nameOf, type Problem } from './problems.ts';
+import { nameOf, type Problem } from './problem.ts';
 import { readinessWords } from './summary.ts';
 import { describeUnconnectedCallers, type ShownCaller } from './unconnected-callers.ts';
 
@@ -152,7 +153,10 @@ function describeWrappers({ wrapped = [] }: Plan, list: (names: readonly string[
   };
   return [
     ['other logins', say('hasOtherLogins', OTHER_LOGINS)],
-    ['warning', say('refusesOthers', runRows.run_others_refused.slice(2).join(' '))],
+    [
+      'warning',
+      say('refusesOthers', `${runRows.run_others_refused[2]} ${formatText(runRows.run_others_refused[3].text)}`),
+    ],
     ['warning', say('signsJwts', REVOKED_JWTS)],
   ];
 }
@@ -177,12 +181,18 @@ function needsValue(kind: Plan['kind']): boolean {
   return findProfileNamed(kind)?.source === 'operator';
 }
 
-export function startOf({ kind, secret, hasExpiry }: Plan): string {
-  if (kind === 'authority') return 'rollcall authority rotate FILE';
-  if (kind === 'auth_method') return `rollcall disable ${secret.replace('auth-method:', '')}`;
-  if (needsValue(kind))
-    return `rollcall rotation start ${secret} --value-file FILE${hasExpiry ? ' --expires DATE' : ''}`;
-  return formatCommand('rotation start', secret);
+/** Returns the command that starts the rotation of a plan. */
+export function startFixOf({ kind, secret, hasExpiry }: Plan): Fix {
+  if (kind === 'authority') return { command: 'authority rotate', args: ['FILE'], needsPerson: true };
+  if (kind === 'auth_method') return { command: 'disable', args: [secret.replace('auth-method:', '')] };
+  if (!needsValue(kind)) return { command: 'rotation start', args: [secret] };
+  const expiry = hasExpiry ? ['--expires', 'DATE'] : [];
+  return { command: 'rotation start', args: [secret, '--value-file', 'FILE', ...expiry], needsPerson: true };
+}
+
+/** Like `startFixOf`, as a command line. */
+export function startOf(plan: Plan): string {
+  return formatFix(startFixOf(plan));
 }
 
 /** Only for the kinds that `rotation start SECRET` alone does not start. */

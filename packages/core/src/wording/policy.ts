@@ -3,8 +3,8 @@
 import { durationMsOf } from '../duration.ts';
 import { isEveryDay, isWholeDays } from '../policy/allowed-hours.ts';
 import type { Policy } from '../policy/policy.ts';
+import { formatCommand } from '../remedies/fix.ts';
 import { formatInstant, spellCode, spellOut } from './age.ts';
-import { formatCommand } from './fix.ts';
 
 interface NextRun {
   readonly secret: string;

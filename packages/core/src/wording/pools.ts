@@ -1,7 +1,7 @@
 /** A pool in words. Commands are in backticks. */
 
+import { citeCommand } from '../remedies/fix.ts';
 import { formatSpan } from './age.ts';
-import { citeCommand } from './fix.ts';
 
 interface Pool {
   readonly expireAfterMs: number | null;

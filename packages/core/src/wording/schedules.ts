@@ -1,7 +1,7 @@
 /** A row of the calendar in words. */
 
+import { citeCommand } from '../remedies/fix.ts';
 import type { Auto } from '../rotation/model/phases.ts';
-import { citeCommand } from './fix.ts';
 
 interface Row {
   readonly secret: string;

@@ -1,6 +1,10 @@
-/** Reads the unit and the file of a finding. Hosts choose both, so only plain names count: none is a flag or ends a quote. */
+/** Reads the names that a finding supplies for its commands, such as its host, unit and file. */
+import type { Subject } from '../remedies/fill.ts';
+import { type Advice, type Placeholder, type Remedy, repair } from '../remedies/remedy.ts';
+import { connect, FILE as FILE_NAME, UNIT as UNIT_NAME } from '../remedies/steps.ts';
+import { nameLastCall } from '../rotation/evidence/last-call.ts';
 import { systemctlWords } from '../units/user-unit.ts';
-import { type Advice, connectStep, type Remedy } from './steps.ts';
+import { agentOf, type Problem } from './problem.ts';
 
 interface Finding {
   readonly code: string;
@@ -8,11 +12,12 @@ interface Finding {
   readonly path?: string | undefined;
 }
 
-interface Subject {
+interface Program {
   readonly unit?: string | undefined;
   readonly file?: string | undefined;
 }
 
+// Hosts choose these names, so only plain ones count: none is a flag or closes a quote.
 const UNIT = String.raw`compose:\w[\w-]*/\w[\w.-]*|(?:user:\w[\w@.-]*:)?\w[\w@.-]*\.service`;
 const FILE = String.raw`/[\w./@+-]+`;
 
@@ -30,23 +35,57 @@ const SOME_UNIT = new RegExp(`(?:^|, )(?:${UNIT})(?:,| and |$)`);
 /** The command must not name a unit's own files, or a map and its source. */
 const NOT_AN_ARGUMENT = /^\/run\/|\/systemd\/|\/postfix/;
 
-export function subjectOf({ code, place = '', path = '' }: Finding): Subject {
+/** Returns the names for the commands of a problem. A name is missing if the problem has none, or several. */
+export function subjectOf(problem: Problem, secret: string): Subject {
+  const { code, names, place, waitsFor, tokenFile } = problem;
+  const host = onlyHostOf(problem, secret);
+  const participant = names.length === 1 ? names[0] : undefined;
+  return {
+    ...subjectOfCause(problem),
+    secret,
+    code,
+    host,
+    awaitedHost: waitsFor,
+    participant,
+    hostAndPlace: host === undefined || place === undefined ? undefined : `${host}:${place}`,
+    lastCall: nameLastCall(problem),
+    serviceName: participant?.split('/')[1] ?? tokenFile,
+  };
+}
+
+/** Returns the names in the details of an error that an agent has reported. */
+export function subjectOfCause(finding: Finding): Subject {
+  const { unit, file } = programOf(finding);
+  const composeService = unit?.startsWith('compose:') ? unit.split('/')[1] : undefined;
+  return { place: finding.place, unit, file, unitOrFile: unit ?? file, composeService };
+}
+
+/** Returns the host of a problem, or `undefined` if it affects none or several. */
+export function onlyHostOf({ names }: Problem, secret: string): string | undefined {
+  const [host, ...others] = new Set(names.map((who) => agentOf(who, secret)));
+  return others.length === 0 ? host : undefined;
+}
+
+function programOf({ code, place = '', path = '' }: Finding): Program {
   return { ...(ONLY_FILE.test(path) && { file: path }), ...(PLACES.get(code) ?? OF_CAUSE).exec(place)?.groups };
 }
 
-/** `undefined` if no reader is a unit or a Compose service. */
+/** Returns the remedy for unconnected readers, or `undefined` if none is a unit or a Compose service. */
 export function remedyOfReaders(finding: Finding): Remedy | undefined {
-  const { unit, file } = subjectOf(finding);
-  const text = 'Run {next} on a terminal of {host}. If a program does not use the secret, dismiss its copy.';
+  const { unit, file } = programOf(finding);
+  const connectWith = (...args: readonly Placeholder[]): Remedy =>
+    repair(
+      'input',
+    )`Run ${connect(...args)} on a terminal of {host}. If a program does not use the secret, dismiss its copy.`;
   if (unit === undefined || NOT_AN_ARGUMENT.test(file ?? ''))
-    return SOME_UNIT.test(finding.place ?? '') ? [text, connectStep()] : undefined;
+    return SOME_UNIT.test(finding.place ?? '') ? connectWith() : undefined;
   // The command finds the files of a Compose project itself.
-  return [text, file === undefined || unit.startsWith('compose:') ? connectStep('UNIT') : connectStep('UNIT', 'FILE')];
+  return file === undefined || unit.startsWith('compose:') ? connectWith(UNIT_NAME) : connectWith(UNIT_NAME, FILE_NAME);
 }
 
-/** The command that makes a unit load its pending edit. */
+/** Returns the command that makes a unit load its pending edit. */
 export function formatRestart(finding: Finding): string {
-  const { unit = 'UNIT' } = subjectOf(finding);
+  const { unit = 'UNIT' } = programOf(finding);
   const [, project, service] = /^compose:(.+)\/(.+)/.exec(unit) ?? [];
   if (project !== undefined) return `docker compose -p ${project} restart ${service}`;
   const actions = finding.place?.includes('(its unit file,') ? ['daemon-reload', 'restart'] : ['restart'];
@@ -62,14 +101,21 @@ const FLAGS: ReadonlyMap<string, string> = new Map([
   ['a header', '--header NAME'],
 ]);
 
-/** `undefined` if the host does not say where the token was. The hub lacks the front's other flags, so there is no whole command. */
-export function adviceOfMisplaced({ place = '' }: Finding): Advice | undefined {
-  const [, port, where] = MISPLACED.exec(place) ?? [];
+/**
+ * Returns the advice for a token in the wrong part of a request, or `undefined` if the host does not say where it was.
+ * The hub does not know the front's other flags, so it cannot print a complete command.
+ */
+export function adviceOfMisplaced(place: string = ''): Advice | undefined {
+  const [, port = '', where] = MISPLACED.exec(place) ?? [];
   if (where === undefined) return undefined;
   const sentence = `A caller of ${port} sends a valid token in ${where}, where Rollcall does not check or replace it.`;
   const header = /^the header ([A-Za-z][A-Za-z-]*)$/.exec(where)?.[1];
   const flag = FLAGS.get(where.toLowerCase()) ?? (header && `--header ${header}`);
-  if (flag === undefined) return [sentence, 'No flag covers that place. Make the caller send the token in a header.'];
+  if (flag === undefined)
+    return [sentence, repair('program')`No flag covers that place. Make the caller send the token in a header.`];
   const note = 'Any such flag replaces the default, `--header X-Node-Token`.';
-  return [sentence, `On {host}, repeat the command that connected ${port}, and add \`${flag}\`. ${note}`];
+  return [
+    sentence,
+    repair('input')`On {host}, repeat the command that connected ${port}, and add \`${flag}\`. ${note}`,
+  ];
 }

@@ -1,12 +1,13 @@
 /** The verdict of a phase in words. */
 
+import { formatText } from '../remedies/fill.ts';
+import { EXPIRE_POOL } from '../remedies/steps.ts';
 import { judgePhase } from '../rotation/model/verdict.ts';
 import { formatInstant } from './age.ts';
 import { periods } from './explanations.ts';
-import { citeCommand } from './fix.ts';
 import { countOf } from './phrases.ts';
 import { printable } from './printable.ts';
-import { nameOf } from './problems.ts';
+import { nameOf } from './problem.ts';
 
 interface Row {
   readonly who: string;
@@ -16,6 +17,7 @@ interface Row {
   readonly place?: string;
   readonly accepted?: unknown;
   readonly isWarning?: boolean;
+  readonly stuckSince?: string;
 }
 
 /** Completes a sentence whose subject is the phase. */
@@ -25,6 +27,7 @@ export function describeVerdict(status: {
 }): string {
   const { verdict, unverified, accepted } = judgePhase(status);
   if (verdict === 'blocked') return 'is blocked';
+  if (status.blockers.some(({ stuckSince }) => stuckSince !== undefined)) return 'is stuck';
   if (verdict === 'waiting' || status.unverified?.some(({ code }) => code === 'jwt_key_recent')) return 'is waiting';
   if (verdict === 'proven') return 'has no blockers';
   const kind = accepted.some(({ isWarning }) => isWarning) ? 'unverified item' : 'accepted item';
@@ -38,8 +41,8 @@ const steps: Readonly<Record<string, string>> = {
   reencryption_running: 're-encrypt',
   reencryption_pending: 'get the turn to re-encrypt',
   restart_waiting: 'restart',
-  token_file_not_reloaded: 'reload',
-  token_file_outdated: 'reload',
+  token_file_not_reloaded: 'reload or restart',
+  token_file_outdated: 'reload or restart',
   certificate_files_outdated: 'reload',
   hub_not_probed: 'be tested',
   listener_not_probed: 'be tested',
@@ -58,19 +61,37 @@ function stepOfPods(problem: string | undefined, place = ''): string | undefined
     : undefined;
 }
 
-/** One sentence for everything that needs only time, and one for a wait that only an operator knows to be needless. */
+/** Returns one sentence for everything that needs only time, and one for each wait that an operator can shorten. */
 export function describeWaiting(waiting: readonly Row[], nowMs: number): string {
-  const job = waiting.find(({ problem }) => problem === 'run_process_running');
-  const cutover = waiting.find(({ code }) => code === 'cutover_pending');
+  const cutover = waiting.find(isCutover);
   const rest = waiting.filter((one) => one !== cutover);
-  if (cutover !== undefined)
-    return `The cutover ${printable(cutover.place ?? '')}.${rest.length === 0 ? '' : ` ${describeWaiting(rest, nowMs)}`}`;
+  const sentences = [
+    ...(cutover === undefined ? [] : [`The cutover ${printable(cutover.place ?? '')}.`]),
+    ...(rest.length === 0 && cutover !== undefined ? [] : [`Waiting for ${listAwaited(rest, nowMs).join('; ')}.`]),
+    ...listShortcuts(rest),
+  ];
+  return sentences.join(' ');
+}
+
+/** Like `describeWaiting`, as the entries of a list under the heading "Waiting for". */
+export function listWaits(waiting: readonly Row[], nowMs: number): string[] {
+  const rest = waiting.filter((one) => !isCutover(one));
+  const cutover = waiting.filter(isCutover).map(({ place = '' }) => `the cutover, which ${printable(place)}`);
+  return [...cutover, ...listAwaited(rest, nowMs), ...listShortcuts(rest)];
+}
+
+function isCutover({ code }: Row): boolean {
+  return code === 'cutover_pending';
+}
+
+function listAwaited(waiting: readonly Row[], nowMs: number): string[] {
+  const job = waiting.find(({ problem }) => problem === 'run_process_running');
   const groups = Map.groupBy(waiting, ({ code, problem, place }) =>
     job !== undefined && problem === job.problem
       ? `end a program (${printable(job.place ?? '')}; a daemon needs \`rollcall run --restart\`)`
       : (stepOfPods(problem, place) ?? periodOf(code) ?? steps[code] ?? 'report'),
   );
-  const parts = [...groups].map(([what, rows]) => {
+  return [...groups].map(([what, rows]) => {
     if (rows.some(({ code }) => periodOf(code) === what)) {
       const end = rows.reduce((latest, { until = '' }) => (until > latest ? until : latest), '');
       return end === '' ? what : `${what}, until ${formatInstant(end, nowMs)}`;
@@ -78,9 +99,11 @@ export function describeWaiting(waiting: readonly Row[], nowMs: number): string 
     const [first = '', ...others] = new Set(rows.map(({ who }) => who));
     return `${nameOf(first)}${others.length === 0 ? '' : ` and ${others.length} more`} to ${what}`;
   });
+}
+
+function listShortcuts(waiting: readonly Row[]): string[] {
   const commands = waiting
     .filter(({ code }) => code === 'pool_hosts_returning')
-    .map(({ place = 'POOL' }) => citeCommand('pool expire', printable(place)));
-  const hint = commands.length === 0 ? '' : ` If all running hosts are back, run ${commands.join(' and ')}.`;
-  return `Waiting for ${parts.join('; ')}.${hint}`;
+    .map(({ place }) => formatText([EXPIRE_POOL], { place }));
+  return commands.length === 0 ? [] : [`If all running hosts are back, run ${commands.join(' and ')}.`];
 }

@@ -1,8 +1,9 @@
 /** The sentences that say why a finished rotation is not verified. */
+
+import { citeCommand } from '../remedies/fix.ts';
 import type { Group } from '../report/phase-evidence.ts';
 import type { VerificationGap } from '../report/verification.ts';
-import { citeCommand } from './fix.ts';
-import { nameOf } from './problems.ts';
+import { nameOf } from './problem.ts';
 
 export interface Verification {
   readonly verified: boolean;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { templatesOf } from './problems.ts';
+import { templatesOf } from '../legacy/wording.ts';
 
 const until = '2026-01-01T00:00:00Z';
 
@@ -15,7 +15,7 @@ it.each([
   ['old_version_used', { address: '10.0.0.1' }, /rollcall run/],
   ['caller_not_switched', { address: 'shop/cronjob/report' }, /secretKeyRef/],
   ['caller_not_switched', { address: 'shop/cronjob/report', until }, /^If a copy or an old pod/],
-  ['caller_not_switched', { address: '10.0.0.1', until }, /^Nothing to do yet/],
+  ['caller_not_switched', { address: '10.0.0.1', until }, /do nothing: the hub waits/],
 ])('fits the fix for %s to %j', (code, facts, fix) => {
   expect(templatesOf({ code, names: ['k8s/shop-api'], ...facts })[1]).toMatch(fix);
 });

@@ -1,5 +1,6 @@
 import { hostOf } from '@rollcall/core/internal/fixes';
-import { fillIn, nameOf, needsFix, type Problem, templatesOf } from '@rollcall/core/wording';
+import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
+import { nameOf, type Problem } from '@rollcall/core/wording';
 import type { RotationStatus } from '@rollcall/protocol';
 import { type ComponentChildren, Fragment } from 'preact';
 import { ActionButton } from '../actions/action-button.tsx';
@@ -9,6 +10,7 @@ import { resumeHost } from '../host/host-actions.tsx';
 import { counted, formatNumber } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
+import { Advice } from './advice.tsx';
 import { type BlockerGroup, groupsOf } from './group-blockers.ts';
 import { dismiss, exclude, scan } from './rotation-actions.tsx';
 
@@ -43,7 +45,7 @@ export function Blockers({ status, list = 'blockers', prefix = '', most, rest }:
             <Copy
               problem={problem}
               status={status}
-              isExplained={shown.find((other) => hasSameFix(other, problem)) !== problem}
+              isExplained={shown.find((other) => hasSameFix(other, problem, status.rotation.secret)) !== problem}
             />
           ) : (
             <Blocker problem={problem} status={status} prefix={prefix} />
@@ -59,15 +61,15 @@ export function Blockers({ status, list = 'blockers', prefix = '', most, rest }:
   );
 }
 
-function hasSameFix(a: Problem, b: Problem): boolean {
-  return templatesOf(a)[1] === templatesOf(b)[1];
+function hasSameFix(a: Problem, b: Problem, secret: string): boolean {
+  return describeProblem(a, secret).advice === describeProblem(b, secret).advice;
 }
 
 /** Copies differ only in their place, so the place is the title, and only the first copy has the fix. */
 function Copy({ problem, status, isExplained }: Props & { readonly isExplained: boolean }) {
   const { rotation } = status;
   const nowMs = useNowMs();
-  const fill = (part: string): string => fillIn(part, problem, rotation.secret, nowMs);
+  const fill = (part: string): string => fillFacts(part, problem, rotation.secret, nowMs);
   const hasTarget = problem.isProcess !== true || problem.pid !== undefined;
   return (
     <Notice
@@ -87,7 +89,7 @@ function Copy({ problem, status, isExplained }: Props & { readonly isExplained: 
     >
       {!isExplained && (
         <p class="muted">
-          <Prose text={templatesOf(problem)[1] ?? ''} fill={fill} />
+          <Prose text={describeProblem(problem, rotation.secret).advice} fill={fill} />
         </p>
       )}
     </Notice>
@@ -97,11 +99,11 @@ function Copy({ problem, status, isExplained }: Props & { readonly isExplained: 
 function Blocker({ problem, status, prefix }: Props & { readonly prefix: string }) {
   const { rotation } = status;
   const nowMs = useNowMs();
-  const [sentence = '', fix = ''] = templatesOf(problem);
-  const fill = (part: string) => fillIn(part, problem, rotation.secret, nowMs);
+  const { cause, advice, remedy } = describeProblem(problem, rotation.secret);
+  const fill = (part: string) => fillFacts(part, problem, rotation.secret, nowMs);
   return (
     <Notice
-      tone={problem.accepted ? 'neutral' : needsFix(problem) ? 'warn' : 'busy'}
+      tone={problem.accepted ? 'neutral' : remedy.kind === 'wait' ? 'busy' : 'warn'}
       title={
         <>
           {prefix}
@@ -111,13 +113,13 @@ function Blocker({ problem, status, prefix }: Props & { readonly prefix: string 
       action={<Remedy problem={problem} status={status} />}
     >
       <p>
-        <Prose text={sentence} fill={fill} />
+        <Prose text={cause} fill={fill} />
       </p>
       <p class="muted">
         {problem.accepted ? (
           <Untrusted text={`Accepted by ${problem.accepted.by}: ${problem.accepted.reason}`} />
         ) : (
-          <Prose text={fix} fill={fill} />
+          <Advice kind={remedy.kind} text={advice} fill={fill} />
         )}
       </p>
     </Notice>

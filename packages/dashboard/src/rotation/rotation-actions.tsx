@@ -1,4 +1,5 @@
-import { fillIn, nameOf, type Problem, templatesOf } from '@rollcall/core/wording';
+import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
+import { nameOf, type Problem } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { type Action, reasonField } from '../actions/action.ts';
 import { Choice } from '../actions/choice.tsx';
@@ -65,7 +66,7 @@ function Risk({ risk, secret }: { readonly risk: Problem; readonly secret: strin
   const nowMs = useNowMs();
   return (
     <Notice tone="warn" title={`Unverified: ${listed(risk.names.map(nameOf))}`}>
-      <Prose text={templatesOf(risk)[0] ?? ''} fill={(part) => fillIn(part, risk, secret, nowMs)} />
+      <Prose text={describeProblem(risk, secret).cause} fill={(part) => fillFacts(part, risk, secret, nowMs)} />
     </Notice>
   );
 }

@@ -1,9 +1,11 @@
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { describeFinding } from '@rollcall/core/internal/plan-wording';
-import { fillIn, nameOf, needsFix, templatesOf } from '@rollcall/core/wording';
+import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
+import { nameOf } from '@rollcall/core/wording';
 import type { BlockerRow, UnverifiedRow } from '@rollcall/protocol';
 import { useMemo } from 'preact/hooks';
 import { useNowMs } from '../app/live.tsx';
+import { Advice } from '../rotation/advice.tsx';
 import { counted, listed } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
@@ -27,20 +29,20 @@ export function Findings({ rows, secret, label }: Props) {
       {groups.slice(0, LISTED).map((group) => {
         const { accepted, names } = group;
         const text = describeFinding(group);
-        const [sentence = '', fix = ''] = templatesOf(group);
-        const fill = (part: string): string => fillIn(part, group, secret, nowMs);
+        const { cause, advice, remedy } = describeProblem(group, secret);
+        const fill = (part: string): string => fillFacts(part, group, secret, nowMs);
         return (
           <li key={[group.code, names[0], group.address, group.userAgent, group.place].join()}>
             <Notice
-              tone={accepted ? 'neutral' : needsFix(group) ? 'warn' : 'busy'}
+              tone={accepted ? 'neutral' : remedy.kind === 'wait' ? 'busy' : 'warn'}
               title={<Untrusted text={`${label}: ${listed(names.map(nameOf), LISTED)}`} />}
             >
-              <p>{text === undefined ? <Prose text={sentence} fill={fill} /> : <Untrusted text={text} />}</p>
+              <p>{text === undefined ? <Prose text={cause} fill={fill} /> : <Untrusted text={text} />}</p>
               <p class="muted">
                 {accepted ? (
                   <Untrusted text={`Accepted by ${accepted.by}: ${accepted.reason}`} />
                 ) : (
-                  text === undefined && <Prose text={fix} fill={fill} />
+                  text === undefined && <Advice kind={remedy.kind} text={advice} fill={fill} />
                 )}
               </p>
             </Notice>

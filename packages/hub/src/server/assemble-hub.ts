@@ -51,6 +51,7 @@ import { createRefusedCallers } from '../secrets/evidence/refused-callers.ts';
 import { timingOf } from '../secrets/evidence/timing.ts';
 import { type AskVerifier, createProbes } from '../secrets/probes/probes.ts';
 import { Samples } from '../secrets/rotation/samples.ts';
+import { WaitTimes } from '../secrets/rotation/wait-times.ts';
 import { createHostScans } from '../secrets/scans/host-scans.ts';
 import { createLiveSecrets } from '../secrets/versions/live-secrets.ts';
 import { type LiveOptions, settingsOf } from './reload.ts';
@@ -201,6 +202,7 @@ export async function assembleHub(
     releases: await createReleases({ db, vault, log }),
     probes: createProbes(random),
     samples,
+    waitTimes: new WaitTimes(),
     scans: await createHostScans(shared),
     ask,
     settings,

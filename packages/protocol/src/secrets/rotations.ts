@@ -103,6 +103,8 @@ export const blocker = Type.Object({
   count: Type.Optional(count(1)),
   /** Whether it needs only time, or a fix. */
   verdict: Type.Optional(Type.Union([Type.Literal('waiting'), Type.Literal('blocked')])),
+  /** Since when it has lasted, if it normally clears within minutes and has taken far longer. The verdict stays `waiting`. */
+  stuckSince: Type.Optional(time()),
   /** How many further blockers of this kind the query has left out. */
   unlisted: Type.Optional(count(1)),
 });

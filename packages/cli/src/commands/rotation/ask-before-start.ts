@@ -2,7 +2,7 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
-import { fillIn, templatesOf } from '@rollcall/core/wording';
+import { describeCause } from '@rollcall/core/internal/remedies';
 import { type PlanAnswer, routes } from '@rollcall/protocol';
 import { searchHosts } from '../../hub/search-hosts.ts';
 import { firstOf, indented, wrap } from '../../output/page.ts';
@@ -122,7 +122,7 @@ async function askToSkipTest(context: Context, untested: Offer['secrets'][number
 function explain(context: Context, { code, secrets }: Offer): void {
   const { view } = context;
   const sentences = secrets.flatMap(({ secret, items }) =>
-    groupBlockers(items).map((cause) => fillIn(templatesOf(cause)[0] ?? code, cause, secret, view.nowMs)),
+    groupBlockers(items).map((cause) => describeCause(cause, secret, view.nowMs)),
   );
   tell(context, [
     '',

@@ -2,12 +2,14 @@
 
 import { isDisabling } from '@rollcall/core/auth-methods';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { listFixes } from '@rollcall/core/internal/next-steps';
+import { hintOf } from '@rollcall/core/internal/error-hints';
+import type { Fix } from '@rollcall/core/internal/fixes';
+import { type Finding, listFixes, type RemedyRow, toRemedyRow } from '@rollcall/core/internal/remedies';
 import { limits } from '@rollcall/core/limits';
 import { isRehearsal } from '@rollcall/core/rotation';
 import { judgePhase } from '@rollcall/core/wording';
 import { type PlanAnswer, type RotationStatus, routes } from '@rollcall/protocol';
-import { describeFailure, formatAffectedHosts } from '../../failure.ts';
+import { formatAffectedHosts } from '../../failure.ts';
 import { attackerFacts, formatAttacker } from '../../output/attacker.ts';
 import { formatRotation, formatSummary, isEnded } from '../../output/rotation.ts';
 import type { Context, Result, VerbOptions } from '../../verb.ts';
@@ -72,11 +74,10 @@ export async function withRotationHints<T>(id: string, act: () => Promise<T>): P
 
 /** Adds the rotation's name to the commands in a hint. Without it, a pasted command could act on another rotation. */
 export function nameRotationInHint(error: RollcallError, id: string): RollcallError {
-  const { hint } = describeFailure(error);
-  const named = hint
-    .replace('rotation status SECRET`', 'rotation status`')
-    .replaceAll(/`rollcall rotation (?:status|resume|set-deadline|advance|rollback)(?=`| --)/g, `$& ${id}`);
-  if (named === hint) return error;
+  // A hint that was written for this occurrence already has its names.
+  if (error.details['hint'] !== undefined) return error;
+  const named = hintOf(error.code, { secret: id });
+  if (named === error.row.hint) return error;
   return new RollcallError(error.code, { ...error.details, hint: named }, { cause: error.cause });
 }
 
@@ -90,11 +91,28 @@ export async function withBlockers(context: Context, id: string, act: () => Prom
   }
 }
 
-/** Adds the commands that come next, if there are any. */
-export function withFixes<Answer extends PlanAnswer | RotationStatus>(answer: Answer, secret: string): Answer {
-  const { blocked: toFix, unverified } = judgePhase(answer);
-  const fixes = listFixes([...toFix, ...('copies' in answer ? (answer.copies ?? []) : []), ...unverified], secret);
-  return fixes.length === 0 ? answer : { ...answer, fixes };
+/**
+ * Adds its `remedy` to each blocker and unverified item, and lists the commands that come next in `fixes`, if there are any.
+ * `start` is the command that starts the rotation, if none is running.
+ */
+export function withFixes<Answer extends PlanAnswer | RotationStatus>(
+  answer: Answer,
+  secret: string,
+  start?: Fix,
+): Answer {
+  const withRemedy = <Row extends Finding>(row: Row): Row & { readonly remedy: RemedyRow } => ({
+    ...row,
+    remedy: toRemedyRow(row, secret, start),
+  });
+  const copies = 'copies' in answer ? answer.copies : undefined;
+  const fixes = listFixes([...answer.blockers, ...(copies ?? []), ...judgePhase(answer).unverified], secret);
+  return {
+    ...answer,
+    blockers: answer.blockers.map(withRemedy),
+    ...(answer.unverified && { unverified: answer.unverified.map(withRemedy) }),
+    ...(copies && { copies: copies.map(withRemedy) }),
+    ...(fixes.length > 0 && { fixes }),
+  };
 }
 
 /** Adds what an attacker with the leaked secret can still do. */

@@ -122,7 +122,7 @@ describe('rollcall rotation status', () => {
     expect(stdout).toContain('master 3 → 4: switch is blocked; 8 of 12 hosts switched.\n');
     expect(stdout).toContain('planned → accept → [switch] → observe → disable → done');
     expect(stdout).toContain('8 of 12 hosts switched (9 told to); 12 verifiers accept both');
-    expect(stdout).toMatch(/To fix:\n.*Waiting since \S+ \(2 min ago\):\n/s);
+    expect(stdout).toMatch(/To decide:\n.*rotation exclude.*Waiting for:\n.*Wait a few heartbeats/s);
     expect(stdout).toContain(
       `  ${LONG_ID}\n    The hub is waiting for a heartbeat from this host. Last seen: 3 d ago.\n`,
     );
@@ -375,7 +375,7 @@ describe('rollcall rotation advance', () => {
     const refusal = {
       status: 409,
       code: 'rotation_paused',
-      hint: 'See why with `rollcall rotation status`, then `rollcall rotation resume` or `rollcall rotation set-deadline`.',
+      hint: 'See why with `rollcall rotation status`, then run `rollcall rotation resume`.',
     };
     const listRotations = { rotations: [switching.rotation] };
     const answers = {
@@ -386,7 +386,7 @@ describe('rollcall rotation advance', () => {
     };
     const command = (verb: string) => `\`rollcall rotation ${verb} ${named}\``;
     const run = await transcript(['rotation', ...words, '--json'], { answers });
-    const hint = `See why with ${command('status')}, then ${command('resume')} or ${command('set-deadline')}.`;
+    const hint = `See why with ${command('status')}, then run ${command('resume')}.`;
     expect(run).toMatchObject({ exit: 3, json: { error: { code: 'rotation_paused', hint } } });
   });
 

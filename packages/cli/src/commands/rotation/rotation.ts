@@ -8,7 +8,7 @@ import { routes } from '@rollcall/protocol';
 import { durationOption } from '../../input/time-option.ts';
 import { createCopyList } from '../../legacy/old-copies.ts';
 import { unverifiedOf } from '../../legacy/old-hubs.ts';
-import { formatPlan } from '../../output/plan.ts';
+import { findStart, formatPlan } from '../../output/plan.ts';
 import { formatRotation, formatRotations, formatSummary, isEnded, phaseOrder } from '../../output/rotation.ts';
 import { formatUnassigned } from '../../output/scan.ts';
 import { formatAcceptances, formatUnverifiedCodes, formatWarnings } from '../../output/verdict.ts';
@@ -41,7 +41,7 @@ export const plan: Verb = defineVerb<{ readonly batch?: string }>({
     const query = batch === undefined ? {} : { batch: String(wholeNumber('--batch', batch, 1)) };
     const params = { name: isDisabling(name) ? name : parseSecretName(name) };
     const answer = await context.hub().call(routes.planRotation, { params, query });
-    return { json: withFixes(answer, answer.secret), text: formatPlan(answer, context.view) };
+    return { json: withFixes(answer, answer.secret, findStart(answer)), text: formatPlan(answer, context.view) };
   },
 });
 

@@ -12,6 +12,7 @@ import { createCopyList } from '../../legacy/old-copies.ts';
 import { outlookOf } from '../../legacy/old-hubs.ts';
 import { createLiveBlock } from '../../output/live-block.ts';
 import { formatOutlook } from '../../output/policy.ts';
+import { formatRemedies } from '../../output/remedies.ts';
 import {
   formatBrief,
   formatEarlierDeadline,
@@ -22,7 +23,7 @@ import {
   phaseOrder,
 } from '../../output/rotation.ts';
 import { createStyle } from '../../output/style.ts';
-import { formatToFix, formatUnverified, formatWarnings } from '../../output/verdict.ts';
+import { formatWarnings } from '../../output/verdict.ts';
 import type { Context, Result } from '../../verb.ts';
 import { nameRotationInHint } from './rotation-results.ts';
 
@@ -136,11 +137,12 @@ function createPlainDisplay(context: Context): Display {
         shown.add(key);
         return !wasShown;
       };
-      const { blocked, unverified, accepted, verdict } = judgePhase(status);
+      const { blocked, waiting, unverified, accepted, verdict } = judgePhase(status);
       const view = { ...viewNow(context), style };
-      await advise(formatToFix(blocked.filter(isNew), copies, secret, view));
-      if (verdict === 'unverified' || unverified.some(isOpenDrop))
-        await advise(formatUnverified(unverified.filter(isNew), secret, view));
+      const stuck = waiting.filter(({ stuckSince }) => stuckSince !== undefined);
+      const toDecide = verdict === 'unverified' || unverified.some(isOpenDrop) ? unverified : [];
+      const findings = { blockers: [...blocked, ...stuck].filter(isNew), unverified: toDecide.filter(isNew), copies };
+      await advise(formatRemedies(findings, secret, view));
       // The end of the rotation retires these services, so its last status does not name them.
       const vanished = accepted.filter(({ code, who }) => code === 'service_vanished' && !shown.has(who));
       for (const { who } of vanished) shown.add(who);

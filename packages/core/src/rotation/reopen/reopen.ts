@@ -1,9 +1,9 @@
 /** Decides whether a finished rotation may be rolled back, and reopens it for that. */
 import { disabledBy } from '../../auth-methods/disabling.ts';
 import { RollcallError } from '../../errors.ts';
+import { citeCommand } from '../../remedies/fix.ts';
 import type { CredentialKind } from '../../secret-kinds/capabilities.ts';
 import { expiryMsOf } from '../../secret-kinds/change-declaration.ts';
-import { citeCommand } from '../../wording/fix.ts';
 import type { Participant } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
 import { isEnabled, type TokenVersion } from '../versions/disabled-versions.ts';

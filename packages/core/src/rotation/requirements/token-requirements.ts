@@ -296,12 +296,25 @@ export function everyHostSearchedFor(
       findMissing: (host) => {
         const { scan } = host;
         if (scan === null || scan.askedAtMs < dueMs || scan.predatesRestart)
-          return reasonOf(host, { code: 'scan_pending' });
+          return reasonOf(host, findFailureBeforeScan(rotation, host) ?? { code: 'scan_pending' });
         return findCopy(rotation, select(scan, rotation, host)) ?? findScanGap(scan);
       },
       ifNoneApplies: null,
     };
   };
+}
+
+/** Returns whether the phase restarts the programs of this file, so that a search counts only after that restart. */
+export function restartsBeforeScan({ phase }: Rotation, { hasList }: Pick<TokenFileState, 'hasList'>): boolean {
+  return phase === 'reverting' || (phase === 'accept' && hasList === true);
+}
+
+/** Returns the error of a file that the search waits for. Without a repair, that search would never start. */
+function findFailureBeforeScan(rotation: Rotation, { tokenFiles }: Participant): Reason | undefined {
+  const failed = tokenFiles?.find((file) => restartsBeforeScan(rotation, file) && !file.isReloaded && hasError(file));
+  if (!failed?.problem) return undefined;
+  const { problem, cause } = failed;
+  return { code: 'token_file_not_reloaded', ...nameFile(failed), problem, ...(cause && { place: cause }) };
 }
 
 /** Every host with systemd was searched recently, so its unconnected daemons are known before a caller switches. */

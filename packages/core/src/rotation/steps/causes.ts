@@ -8,7 +8,7 @@ import { isOpenDrop, judgePhase, needsFix } from '../model/verdict.ts';
 
 export type Symptom = Pick<
   Unverified,
-  'who' | 'code' | 'tokenFile' | 'path' | 'address' | 'userAgent' | 'atMs' | 'place'
+  'who' | 'code' | 'tokenFile' | 'path' | 'address' | 'userAgent' | 'atMs' | 'untilMs' | 'place'
 >;
 
 export interface Cause {
@@ -43,6 +43,16 @@ const WRONG_ANSWERS: ReadonlySet<string> = new Set(['version_rejected', 'any_tok
 /** These wait for another host, which has its own symptom. */
 const QUEUED: ReadonlySet<string> = new Set(['switch_pending', 'restart_waiting']);
 
+/** Returns whether the blocker waits for work that is in progress, and not for a period of time or for another host. */
+function isUnfinishedWork(blocker: Blocker): boolean {
+  return !needsFix(blocker) && isActionable(blocker) && !QUEUED.has(blocker.code);
+}
+
+/** Returns whether the blocker normally clears within minutes. Re-encrypting a large database can take hours. */
+export function shouldClearSoon(blocker: Blocker): boolean {
+  return isUnfinishedWork(blocker) && blocker.code !== 'reencryption_running';
+}
+
 /** What may hold an unattended rotation until a person acts, the most urgent first. */
 export function findHoldups(
   view: { readonly blockers: readonly Blocker[]; readonly unverified?: readonly Unverified[] | undefined },
@@ -66,7 +76,7 @@ export function findHoldups(
   const toFix = blocked.filter((item) => !mayReturn(item));
   const toDecide = unverified.filter((item) => item.untilMs === undefined && !isOpenDrop(item));
   // These should need only time. If they last, something hangs without an error.
-  const slow = view.blockers.filter((item) => !needsFix(item) && isActionable(item) && !QUEUED.has(item.code));
+  const slow = view.blockers.filter(isUnfinishedWork);
   const broken = holdup('blocked', toFix, healingMs);
   // A pool may replace each broken host before that host's time is over.
   const onAnyHost = [...new Set(broken.causes.map(({ key }) => key))].map((key) => ({ key, afterMs: 4 * healingMs }));

@@ -1,7 +1,8 @@
 /** The token files of a host that need an operator. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import { judgeTokenFile } from '@rollcall/core/internal/dependents';
-import { fillUnit } from '@rollcall/core/internal/fixes';
+import { hintOf } from '@rollcall/core/internal/error-hints';
+import { subjectOfCause } from '@rollcall/core/internal/remedies';
 import type { TokenFileProblem } from '@rollcall/protocol';
 import type { Using } from '../../hub.ts';
 import type { TokenFileReport } from '../../secrets/evidence/host-reports.ts';
@@ -24,15 +25,18 @@ export function listTokenFileProblems(hub: Using<'evidence'>, entry: HostEntry):
     if (obstacle !== undefined) return describeWait(file, obstacle.host);
     if (!needsOperator(file)) return [];
     const { name, path, secret, problem: code } = file;
-    const { text, hint } = Object.hasOwn(errorTable, code) ? errorTable[code as ErrorCode] : unknownProblem;
     const cause = file.cause ?? file.store?.cause;
+    const subject = { ...subjectOfCause({ code, place: cause, path }), secret, host: entry.id, serviceName: name };
+    const { text, hint } = Object.hasOwn(errorTable, code)
+      ? { text: errorTable[code as ErrorCode].text, hint: hintOf(code as ErrorCode, subject) }
+      : unknownProblem;
     return {
       name,
       ...(path && { path }),
       secret,
       code,
       message: cause === undefined ? text : `${text} (${cause.replaceAll('`', "'")})`,
-      hint: fillUnit(hint, cause),
+      hint,
     };
   });
 }

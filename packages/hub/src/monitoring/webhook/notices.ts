@@ -9,8 +9,8 @@ import { judgeExpiry } from '@rollcall/core/internal/declaring';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
-import { listFixes } from '@rollcall/core/internal/next-steps';
 import { describeUnrevoked } from '@rollcall/core/internal/old-values';
+import { type Finding, listFixes, toRemedyRow } from '@rollcall/core/internal/remedies';
 import { describeVerification, type VerificationGap } from '@rollcall/core/internal/verification';
 import { type Attention, findAttention, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import { countOf } from '@rollcall/core/wording';
@@ -224,15 +224,27 @@ function describeNeed(rotation: Rotation, need: Need, issuerHost: string | undef
   // Receivers expect `issuer_pending` as the first item while the issuer has not created the new version.
   const lacksValue = issuerHost !== undefined && awaitsValue(rotation);
   const all: readonly Symptom[] = lacksValue ? [{ who: issuerHost, code: 'issuer_pending' }, ...items] : items;
-  const listed = all
-    .slice(0, LISTED_ITEMS)
-    .map(({ who, code, tokenFile, address, userAgent }) => ({ who, code, tokenFile, address, userAgent }));
-  const fixes = listFixes(all.slice(0, LISTED_ITEMS), rotation.secret);
+  const findings = all.slice(0, LISTED_ITEMS).map((item) => toFinding(item, rotation));
+  const listed = findings.map((finding) => {
+    const { who, code, tokenFile, address, userAgent } = finding;
+    return { who, code, tokenFile, address, userAgent, remedy: toRemedyRow(finding, rotation.secret) };
+  });
+  const fixes = listFixes(findings, rotation.secret);
   return {
     ...identity,
     type: 'rotation.needs_operator',
     text: `${titleOf(rotation)}, in phase ${rotation.phase}, ${situation}${names}. ${advice}`,
     data: { ...dataOf(rotation), reason, count: all.length, items: listed, ...(fixes.length > 0 && { fixes }) },
+  };
+}
+
+/** A notice lists a blocker that needs only time after it has lasted far too long, so its remedy is that of a stuck one. */
+function toFinding({ atMs, untilMs, ...item }: Symptom, { phaseStartedAtMs }: Rotation): Finding {
+  return {
+    ...item,
+    ...(atMs !== undefined && { at: toTime(atMs) }),
+    ...(untilMs !== undefined && { until: toTime(untilMs) }),
+    stuckSince: toTime(phaseStartedAtMs),
   };
 }
 

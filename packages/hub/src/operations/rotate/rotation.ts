@@ -109,6 +109,7 @@ export function assertRecordWritable({ trust }: Basics, reason: Rotation['reason
 export async function stepRotations(hub: Deps, fence?: Fence, { skipsResting = false } = {}): Promise<boolean> {
   const { secrets, running } = await pollRunning(hub);
   hub.samples.forget((secret) => !running.has(secret));
+  hub.waitTimes.forget((secret) => !running.has(secret));
   return forEachSecret([...secrets, ...NAMED_ROTATIONS], async (secret) => {
     if (await changeDueVersions(hub, secret, fence)) return true;
     const rotation = running.get(secret);

@@ -51,7 +51,13 @@ export async function showRotation(
   const kind = kindOf(rotation.secret);
   const view = await kind.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = kind.describeProgress(view, hub);
-  const toRow = (one: Blocker): BlockerRow => toJudgedRow(withStores(hub, rotation.secret, one));
+  // Only one replica runs the rotation job, so the others learn the waiting times from these requests.
+  if (isRunning(view.rotation)) hub.waitTimes.record(view.rotation, view.blockers, hub.clock.now());
+  const toRow = (one: Blocker): BlockerRow => {
+    const stuckSinceMs = hub.waitTimes.findStuckSinceMs(rotation.secret, one, hub.settings.heartbeatMs);
+    const row = toJudgedRow(withStores(hub, rotation.secret, one));
+    return stuckSinceMs === undefined ? row : { ...row, stuckSince: toTime(stuckSinceMs) };
+  };
   const { use, likelyUse, formatRisk, expires } = await showDeclaration(hub, hub.db, rotation.secret);
   const status: RotationStatus = {
     rotation: toRotationRow(view.rotation),

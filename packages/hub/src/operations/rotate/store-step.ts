@@ -38,6 +38,7 @@ export function storeStep(
     }
     const kind = kindOf(secret);
     const view = await kind.view(hub, tx, rotation);
+    hub.waitTimes.record(view.rotation, view.blockers, hub.clock.now());
     const step = await findStep(hub, tx, kind, view);
     const mayReissue = step === undefined ? !waitsAfterRestore(view) : step.followsReissue;
     if (mayReissue && (await kind.reissue(hub, tx, view))) return true;

@@ -3,6 +3,7 @@
  * only the retiring version, and a scan would list it as a copy. So in these phases, a scan counts for the secret only if the
  * hub requested it after the host's programs had loaded that secret's assignment.
  */
+import { restartsBeforeScan } from '@rollcall/core/internal/blockers';
 import type { Rotation } from '@rollcall/core/rotation';
 import { filterBySecret } from '../../database/by-secret.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
@@ -47,8 +48,4 @@ export function withReloadTime(
   const atMs = last?.reloadedRevision === file.reloadedRevision ? last.reloadedAtMs : nowMs;
   // If the clock was set back, no scan could answer a request from the future.
   return atMs === undefined ? file : { ...file, reloadedAtMs: Math.floor(Math.min(atMs, nowMs)) };
-}
-
-function restartsBeforeScan({ phase }: Rotation, { hasList }: TokenFileReport): boolean {
-  return phase === 'reverting' || (phase === 'accept' && hasList === true);
 }

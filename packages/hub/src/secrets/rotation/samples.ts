@@ -6,7 +6,7 @@ import { findNamedHosts, HostGroups } from '@rollcall/core/internal/samples';
 import type { Rotation } from '@rollcall/core/rotation';
 
 /** Bounds the delay if a change has escaped every notice. */
-const WHOLE_VIEW_EVERY_MS = 600_000;
+export const WHOLE_VIEW_EVERY_MS = 600_000;
 
 export interface Sample {
   /** `undefined`: all hosts. */

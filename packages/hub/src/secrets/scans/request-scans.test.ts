@@ -21,6 +21,8 @@ let hub: TestHub;
 let host: TestHost;
 /** Whether the program of `fleet` keeps the version that the rollback withdraws. */
 let isStuck: boolean;
+/** The error that the agent reports for the file of that program. */
+let problem: string | undefined;
 /** The ids of the scans that the hub has requested. */
 let requested: Set<number>;
 
@@ -30,6 +32,7 @@ beforeEach(async () => {
     ask: { replica: (token) => probeHub(hub, token) },
   });
   host = await joinNew(hub, 'a');
+  problem = undefined;
   [host.scan, isStuck, requested] = [undefined, false, new Set()];
   for (const name of ['fleet', 'other']) {
     await createSecret(hub, { name, usedBy: ['all'] }, operator);
@@ -49,7 +52,18 @@ function reportFile(secret: string): NonNullable<HeartbeatBody['tokenFiles']>[nu
   const key = deriveProofKey((purpose) => master.keys[purpose]?.reveal()) as Uint8Array;
   const digest = encodeHex(tokenFileDigest(key, secret, utf8(host.tokenText(secret))));
   const state = secret === 'fleet' && isStuck ? 'unreloaded' : 'reloaded';
-  return { name: secret, secret, version, revision, digest, state, restartsAtSwitch: true, checksTokens: false };
+  const failure = secret === 'fleet' && problem !== undefined && { problem };
+  return {
+    name: secret,
+    secret,
+    version,
+    revision,
+    digest,
+    state,
+    restartsAtSwitch: true,
+    checksTokens: false,
+    ...failure,
+  };
 }
 
 /** Runs heartbeats and the hub's jobs. A scan finds what the host has when the request arrives. */
@@ -124,6 +138,29 @@ it('requests no scan for a rollback until its program has returned, and then one
   isStuck = false;
   await rounds(6);
   expect([requested.size, await status('fleet')]).toEqual([1, 'reverting']);
+});
+
+it('reports the error of a file that the search waits for, instead of the search', async () => {
+  await rollBack({ returns: false });
+  problem = 'managed_file_unusable';
+  await rounds(6);
+  expect(await status('fleet')).toBe('reverting');
+  expect((await showRotation(hub, 'fleet')).blockers).toContainEqual(
+    expect.objectContaining({ who: 'a', tokenFile: 'fleet', problem, verdict: 'blocked' }),
+  );
+});
+
+it('reports a search as stuck after 90 heartbeats, but not the quiet window', async () => {
+  const listStuck = async () =>
+    (await showRotation(hub, 'fleet')).blockers.filter(({ stuckSince }) => stuckSince).map(({ code }) => code);
+  await rollBack({ returns: false });
+  await rounds(85);
+  expect(await listStuck()).toEqual([]);
+  await rounds(10);
+  expect(await listStuck()).toEqual(['scan_pending', 'token_file_outdated']);
+  isStuck = false;
+  await rounds(6);
+  expect(await listStuck()).toEqual([]);
 });
 
 it.each(['fleet', 'other'])('repeats a scan of %s that arrives together with the restart', async (secret) => {

@@ -1,4 +1,4 @@
-/** A next step as data, so that it is quoted in one place and a test can parse it. */
+/** Represents a `rollcall` command as data, and formats it for a shell. */
 
 export interface Fix {
   /** Where to run it. Absent for the machine that shows it. */
@@ -17,21 +17,17 @@ export function shellWord(path: string): string {
   return PLAIN_WORD.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }
 
+/** Returns the command line, with each argument quoted if it needs that. */
 export function formatFix({ command, args }: Fix): string {
   return ['rollcall', command, ...args.map(shellWord)].join(' ');
 }
 
+/** Like `formatFix`, for a command and its arguments. */
 export function formatCommand(command: string, ...args: readonly (string | number)[]): string {
   return formatFix({ command, args: args.map(String) });
 }
 
-/** In backticks, for a sentence. */
+/** Returns the command line in backticks, for use in a sentence. */
 export function citeCommand(command: string, ...args: readonly (string | number)[]): string {
   return `\`${formatCommand(command, ...args)}\``;
-}
-
-/** Reads a command as the tables of advice write it: plain words, of which some are placeholders. */
-export function readFix(line: string): Fix {
-  const [, command = '', rest = ''] = /^rollcall ([a-z][a-z-]*(?: [a-z][a-z-]*)?)(.*)$/.exec(line) ?? [];
-  return { command, args: rest.split(' ').filter(Boolean) };
 }

@@ -1,0 +1,139 @@
+/** Chooses the cause and the one remedy of a blocker or an unverified item. */
+
+import { agentRows } from '../error-rows/agent.ts';
+import { checkRows } from '../error-rows/checks.ts';
+import { kubernetesRows } from '../error-rows/kubernetes.ts';
+import { managedFileRows } from '../error-rows/managed-files.ts';
+import { pauseRows } from '../error-rows/pauses.ts';
+import { runRows } from '../error-rows/run.ts';
+import { serviceRows } from '../error-rows/services.ts';
+import { storeRows } from '../error-rows/stores.ts';
+import { unitRows } from '../error-rows/units.ts';
+import { type Advice, decide, type Remedy, type Repair, repair, text, wait } from '../remedies/remedy.ts';
+import { AGENT_STATUS, SERVICE_CHECK } from '../remedies/steps.ts';
+import type { HostProblemCode } from '../rotation/index.ts';
+import { needsFix } from '../rotation/model/verdict.ts';
+import { portGaps } from '../run/port-claims.ts';
+import { blockerAdvice, serviceAdvice } from './explanations.ts';
+import { remedyAfterLeak } from './leak.ts';
+import { isServiceName, type Problem } from './problem.ts';
+import { adviceOfMisplaced, remedyOfReaders } from './subjects.ts';
+import { SETTLE_CALL, TAKE_OVER_STORE, unverifiedAdvice } from './unverified.ts';
+import { fixOfClusterCopy, isWorkload, WORKLOAD_FIX } from './workloads.ts';
+
+type ErrorRow = readonly [status: number, exit: number, text: string, hint: string | Remedy, retry?: 'retry'];
+type ErrorRows = Readonly<Record<string, ErrorRow>>;
+
+/** The errors that an agent reports as the cause of a blocker, and the repair that a hint without commands needs. */
+const causeRows: readonly (readonly [ErrorRows, Repair])[] = [
+  [agentRows, 'host'],
+  [checkRows, 'program'],
+  [kubernetesRows, 'program'],
+  [managedFileRows, 'program'],
+  [pauseRows, 'program'],
+  [runRows, 'program'],
+  [serviceRows, 'program'],
+  [storeRows, 'external'],
+  [unitRows, 'host'],
+];
+
+/** These blockers are only the symptom of an error in a token file or a service, if the agent reports one. */
+const SYMPTOMS: ReadonlySet<string> = new Set(['token_file_outdated', 'token_file_not_reloaded', 'service_not_probed']);
+
+const awaitedCaller: Advice = [
+  '{program} sent {version} {at}, and may still have it.',
+  decide`If that was a single request, such as a test with curl, run ${SETTLE_CALL}. Otherwise, do nothing: the hub waits for its next run until {until}.`,
+];
+
+const awaitedJob: Advice = [
+  'Both versions came from {program}, {version} last {at}.',
+  decide`If {version} came from a single request, such as a test with curl, run ${SETTLE_CALL}. If you have fixed that job, do nothing. Two jobs can share an address and a name, so the hub waits until {until}.`,
+];
+
+/** Returns the cause of a problem, with facts in braces, and its remedy. A code of a newer hub gets general advice. */
+export function adviceOf(problem: Problem): Advice {
+  const [cause, usual] = adviceOfError(problem) ?? adviceOfCode(problem);
+  if (usual.kind === 'wait' && problem.stuckSince !== undefined)
+    return [`Stuck for {stuckFor}, which is far longer than expected. ${cause}`, usual.ifStuck ?? usual];
+  const remedy = (problem.code === 'reader_unconnected' ? remedyOfReaders(problem) : remedyInCluster(problem)) ?? usual;
+  return [cause, problem.isLeaked === true ? remedyAfterLeak(problem.code, remedy) : remedy];
+}
+
+/** Returns the advice for the error that the agent has reported, which is the root cause of the blocker. */
+function adviceOfError({ code, problem = '', place, tokenFile }: Problem): Advice | undefined {
+  const error = findError(problem);
+  if (error === undefined) return undefined;
+  if (Object.hasOwn(checkRows, problem)) return adviceOfCheck(code, problem, error);
+  if (!SYMPTOMS.has(code)) return undefined;
+  const [cause, remedy] = error;
+  const details = [problem, tokenFile !== undefined && '{tokenFile}', place !== undefined && '{place}'].filter(Boolean);
+  return [`${cause.slice(0, -1)} (${details.join(': ')}).`, remedy];
+}
+
+/** Returns the text and the remedy of an error code, or `undefined` if no agent reports that code. */
+function findError(code: string): Advice | undefined {
+  for (const [rows, reason] of causeRows) {
+    const row = Object.hasOwn(rows, code) ? rows[code] : undefined;
+    if (row === undefined) continue;
+    const [, , cause, hint] = row;
+    if (typeof hint !== 'string') return [cause, hint.kind === 'wait' ? { ...hint, ifStuck: toRepair(hint) } : hint];
+    return [cause, repair(reason)`${hint} Then check with ${AGENT_STATUS} on {host}.`];
+  }
+  return undefined;
+}
+
+function toRepair(hint: Remedy): Remedy {
+  return repair('program')`${hint.text} For details, run ${AGENT_STATUS} on {host}.`;
+}
+
+const REVOKE_OR_RELOAD = repair(
+  'external',
+)`If you supplied the new version, revoke {version} in the system that issued it. Otherwise, make the server load its files. Then run ${SERVICE_CHECK} on the host of the check.`;
+
+/** Returns the advice for a failed check. The cause of a wrong answer also names the version. */
+function adviceOfCheck(code: string, problem: string, [cause, remedy]: Advice): Advice {
+  const answer = code === 'version_rejected' || code === 'version_accepted' ? serviceAdvice[code]?.[0] : undefined;
+  return [answer ?? cause, code === 'version_accepted' && problem === 'check_failed' ? REVOKE_OR_RELOAD : remedy];
+}
+
+function adviceOfCode(problem: Problem): Advice {
+  const { code, until, place } = problem;
+  if (code === 'caller_not_switched' && until !== undefined) return awaitedCaller;
+  if (code === 'caller_ambiguous' && until !== undefined) return awaitedJob;
+  const misplaced = code === 'token_misplaced' ? adviceOfMisplaced(place) : undefined;
+  const [, portGap] = portGaps.find(([, gap]) => gap === code) ?? [];
+  const ofPort = portGap === undefined ? undefined : findError(`run_${portGap}`);
+  const ofItem = Object.hasOwn(unverifiedAdvice, code) ? unverifiedAdvice[code] : undefined;
+  return misplaced ?? ofPort ?? ofItem ?? adviceOfBlocker(problem);
+}
+
+function adviceOfBlocker(problem: Problem): Advice {
+  const { names, place } = problem;
+  if (!Object.hasOwn(blockerAdvice, problem.code)) {
+    const remedy = needsFix(problem) ? decide`` : wait``;
+    return [`${problem.code.replaceAll('_', ' ')}: see the documentation of the hub.`, remedy];
+  }
+  const code = problem.code as HostProblemCode;
+  const [cause, remedy] = (names.some(isServiceName) ? serviceAdvice[code] : undefined) ?? blockerAdvice[code];
+  if ((code === 'host_offline' || code === 'host_suspended') && place !== undefined)
+    return [`${cause} It writes the store {place}.`, { ...remedy, text: text`${remedy.text} ${TAKE_OVER_STORE}` }];
+  // Time does not clear an error, even one that this release does not know.
+  return [cause, remedy.kind === 'wait' && needsFix(problem) ? (remedy.ifStuck ?? remedy) : remedy];
+}
+
+/** Returns the remedy for a copy or a caller in Kubernetes, where the commands for a host do not apply. */
+function remedyInCluster({ code, place = '', until, address = '' }: Problem): Remedy | undefined {
+  const inManifest = repair('program');
+  if (code === 'copy_found') {
+    const fix = fixOfClusterCopy(place);
+    return fix === undefined ? undefined : inManifest`${fix} ${blockerAdvice[code][1].text}`;
+  }
+  if (!isWorkload(address)) return undefined;
+  if (code === 'old_version_used')
+    return inManifest`${WORKLOAD_FIX} If {version} stays unused, the phase can end at {until}.`;
+  if (code !== 'caller_not_switched') return undefined;
+  // The search or the store may already know why the workload is behind.
+  return until === undefined
+    ? inManifest`${WORKLOAD_FIX} Its next call clears this.`
+    : wait`If a copy or an old pod of this workload is listed, fix that. The hub waits for its next call until {until}.`;
+}
