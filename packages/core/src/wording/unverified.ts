@@ -58,7 +58,9 @@ export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   ],
   reader_unconnected: [
     'At the last search, these running programs were not connected, and would probably keep the old version: {place}.',
-    run`Run ${SCAN}, and the commands that it prints. If a program does not use the secret, dismiss its copy. Then scan again.`,
+    repair(
+      'input',
+    )`Run ${SCAN}, and the commands that it prints. If a program does not use the secret, dismiss its copy. Then scan again.`,
   ],
   edit_pending: [
     'The only running instance of a service would restart with an edit that it has not started with: {place}. If the edit is broken, the service goes down.',
@@ -310,7 +312,7 @@ export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   ],
   token_not_held: [
     'The agent did not have the token when it searched.',
-    run`Search again: ${SCAN}. If the agent still lacks the token, check its deliveries with ${option(SHOW_HOST)}.`,
+    repair('host')`Check its deliveries with ${SHOW_HOST}, then run ${SCAN}.`,
   ],
   more_gaps: ['The search has {count} more gaps.', repair('settings')`Fix the listed gaps, then run ${SCAN}.`],
 };
