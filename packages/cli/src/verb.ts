@@ -56,6 +56,8 @@ export interface VerbOptions {
   readonly required?: boolean;
   /** Gives a list. Unlike `<value...>`, each flag takes one word, so an argument may follow it. */
   readonly repeats?: boolean;
+  /** The flag works, but the help, the reference and completion leave it out. */
+  readonly hidden?: boolean;
 }
 
 export interface Verb {
@@ -67,6 +69,8 @@ export interface Verb {
   readonly details?: string;
   readonly examples: readonly string[];
   readonly options: readonly VerbOptions[];
+  /** For a command with many flags: the headings of its help and reference, each with its flags, in the order to show. */
+  readonly groups?: Readonly<Record<string, readonly string[]>> | undefined;
   readonly run: (context: Context, args: readonly string[], options: unknown) => Promise<Result>;
 }
 
@@ -97,6 +101,15 @@ export function optionKeyOf({ flags }: Pick<VerbOptions, 'flags'>): string {
 /** For verbs that cannot be undone. */
 export const yesOption: VerbOptions = { flags: '--yes', description: 'skip the confirmation prompt' };
 
+/** Returns the options in the order of their groups, each with its heading. Those without a group come last. */
+function sortIntoGroups({ options, groups = {} }: Verb): (VerbOptions & { readonly heading?: string })[] {
+  const nameOf = ({ flags }: VerbOptions): string => flags.split(' ')[0] ?? '';
+  const grouped = Object.entries(groups).flatMap(([heading, names]) =>
+    names.flatMap((name) => options.filter((one) => nameOf(one) === name).map((one) => ({ ...one, heading }))),
+  );
+  return [...grouped, ...options.filter((one) => !grouped.some(({ flags }) => flags === one.flags))];
+}
+
 /** Registers the verb under `parent`, with `perform` as its action. */
 export function addVerb(
   parent: Command,
@@ -105,10 +118,12 @@ export function addVerb(
 ): Command {
   const description = [`${verb.summary}.`, verb.details ?? []].flat().join(' ');
   const command = parent.command(verb.usage).summary(verb.summary).description(description);
-  for (const { flags, description, choices, required, repeats } of verb.options) {
+  for (const { flags, description, choices, required, repeats, hidden = false, heading } of sortIntoGroups(verb)) {
     const option = new Option(flags, required === true ? `${description} (required)` : description).makeOptionMandatory(
       required === true,
     );
+    option.hideHelp(hidden);
+    if (heading !== undefined) option.helpGroup(`${heading}:`);
     if (flags.endsWith(HOSTS))
       option.argParser((text, earlier: string[] | undefined) => [...(earlier ?? []), ...splitHosts(text)]);
     if (repeats) option.argParser((text, earlier: string[] | undefined) => [...(earlier ?? []), text]);
@@ -117,6 +132,10 @@ export function addVerb(
   // So a script can pass it to every command. `run` leaves unknown flags to its program.
   const ignoresYes = !verb.usage.startsWith('run ') && !verb.options.some(({ flags }) => flags.includes('--yes'));
   if (ignoresYes) command.addOption(new Option('--yes').hideHelp());
+  // Otherwise --help would be alone under a heading of its own.
+  const lastHeading = Object.keys(verb.groups ?? {}).at(-1);
+  if (lastHeading !== undefined)
+    command.addHelpOption(new Option('-h, --help', 'show help').helpGroup(`${lastHeading}:`));
   command.addHelpText(
     'after',
     `\nExample${verb.examples.length === 1 ? '' : 's'}:\n${verb.examples.map((line) => `  ${line}`).join('\n')}`,

@@ -61,7 +61,7 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     const write = (path: string) => host.run(`docker exec drift-web-1 /busybox cp /app.py ${path}`);
     await write('/upload');
     expect(await host.refuse(`${CONNECT} compose:drift/web`)).toContain('compose_data_at_risk');
-    await host.run(`${CONNECT} compose:drift/web --force`);
+    await host.run(`${CONNECT} compose:drift/web --discard-container-data`);
     const before = await host.runOf('drift-web-1');
     await host.start('drift').then(() => host.finish('drift'));
     const [run, value] = [await host.runOf('drift-web-1'), await host.ask('drift-web-1')];

@@ -223,13 +223,13 @@ while True: tcp.accept()[0].close()`;
     expect((await notesOf('moved')).at(-1)).toBe(await valueIn('/etc/moved.env'));
     expect(await valueIn('/etc/moved.env')).not.toBe(first('moved'));
 
-    // A wrapper that checks tokens goes only with --force, and never while callers may send two versions.
+    // A wrapper that checks tokens goes only with --drop-token-check, and never while callers may send two versions.
     const unwrap = 'rollcall service connect moved.service --unwrap --yes';
     await machine.run(`${CONNECT} moved --listen 127.0.0.1:8002 --to 127.0.0.1:8005`);
     expect(await machine.run(`${unwrap} 2>&1 || true`)).toContain('unit_needs_wrapper');
     await machine.run('rollcall rotation start moved --auto');
     await eventually(`rollcall rotation status moved | grep ': observe'`);
-    expect(await machine.run(`${unwrap} --force 2>&1 || true`)).toContain('unit_rotating');
+    expect(await machine.run(`${unwrap} --drop-token-check 2>&1 || true`)).toContain('unit_rotating');
     expect(await isWrapped()).toBe(true);
     await eventually('rollcall rotation advance moved --from observe');
     await finished('moved');

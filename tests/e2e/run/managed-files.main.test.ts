@@ -93,10 +93,11 @@ afterAll(async () => {
 });
 
 describe('managed files', { timeout: 240_000 }, () => {
-  it('are refused while git tracks them, unless forced', async () => {
+  it('are refused while git tracks them, unless that is allowed', async () => {
     execFileSync('sh', ['-c', 'git init -q && git add -f cron'], { cwd: pathOf('') });
     expect((await service('connect', pathOf('cron'), '--yes')).stderr).toContain('managed_file_tracked');
-    expect(await service('connect', pathOf('cron'), '--yes', '--force')).toMatchObject({ code: 0 });
+    expect(await service('connect', pathOf('cron'), '--dry-run', '--force')).toMatchObject({ code: 0 });
+    expect(await service('connect', pathOf('cron'), '--yes', '--allow-tracked-file')).toMatchObject({ code: 0 });
     expect(await service('connect', pathOf('env'), '--yes')).toMatchObject({ code: 0 });
     await rollcall('secret', 'scan', 'fleet');
   });

@@ -171,7 +171,7 @@ async function changeUnit(context: Context, plan: Plan<UnitPlan>, undoLines?: ()
   if (!changesProgram(plan)) return unchanged;
   using _held = context.io.machine.holdInterrupts();
   if (plan.kind !== 'wrapper') {
-    // Here, --force only says that the program checks the token itself.
+    // --drop-token-check only says that the program checks the token itself.
     if (from?.isWrapped && plan.restart !== undefined) await assertNotRotating(context, setup, from);
     await guardPlainKeys(context, setup, plan);
   }

@@ -1,5 +1,5 @@
 /** Generates docs/reference/commands.md from the same definitions as `--help`. */
-import type { Command } from 'commander';
+import type { Command, Option } from 'commander';
 import type { Io } from '../ports.ts';
 import { createProgram } from '../program.ts';
 import { describeRole } from './command-roles.ts';
@@ -36,15 +36,22 @@ function renderCommand(command: Command, path: readonly string[]): readonly stri
   return [...head, role, ['```text', usage, '', extraHelp(command), '```'].join('\n'), ...renderOptions(command)];
 }
 
+/** Renders one table for each group of options, after its heading if it has one. */
 function renderOptions(command: Command): readonly string[] {
-  const options = command.options.filter(({ hidden }) => !hidden);
-  if (options.length === 0) return [];
+  const visible = command.options.filter(({ hidden }) => !hidden);
+  return [...Map.groupBy(visible, ({ helpGroupHeading }) => helpGroupHeading)].flatMap(([heading, options]) => [
+    ...(heading === undefined ? [] : [`**${escapeText(heading)}**`]),
+    renderTable(options),
+  ]);
+}
+
+function renderTable(options: readonly Option[]): string {
   const rows = options.map(({ flags, description, argChoices }) => {
     const choices = argChoices === undefined ? '' : ` (${argChoices.map((word) => `\`${word}\``).join(', ')})`;
     const cells = [`\`${flags}\``, `${escapeText(description)}${choices}`];
     return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
   });
-  return [['| option | meaning |', '|---|---|', ...rows].join('\n')];
+  return ['| option | meaning |', '|---|---|', ...rows].join('\n');
 }
 
 /** The text from `addHelpText`, which Commander only offers as output. */

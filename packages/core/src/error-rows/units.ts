@@ -16,6 +16,6 @@ export const unitRows = {
   // --- Compose services
   compose_unknown: [404, 2, 'Docker has no container of this Compose service.', 'Start it with `docker compose up -d`. Write its name as compose:PROJECT/SERVICE; `docker compose ls` lists the projects.'],
   compose_differs: [409, 3, 'The files or the image of a Compose service differ from its container, and a rotation must not deploy that.', decide`Deploy the change with \`docker compose up -d --force-recreate ${{ label: 'SERVICE', fact: 'composeService' }}\`, or undo it. A variable of your shell must be in the file .env.` as Remedy],
-  compose_data_at_risk: [409, 3, 'A container has data outside its volumes, which a new container would lack.', decide`Move the data to a volume. If it may be lost, run ${option(onHost('service connect', UNIT, '--force'))} on its host.` as Remedy],
+  compose_data_at_risk: [409, 3, 'A container has data outside its volumes, which a new container would lack.', decide`Move the data to a volume. If it may be lost, run ${option(onHost('service connect', UNIT, '--discard-container-data'))} on its host.` as Remedy],
   compose_unusable: [409, 3, 'Rollcall cannot give this Compose service a new version.', repair('program')`Remove the cause. If the project has moved, or gets the secret from another file, repeat ${connect(UNIT)}.` as Remedy],
 } as const;

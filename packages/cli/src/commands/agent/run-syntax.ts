@@ -43,7 +43,8 @@ function parse(flags: readonly string[]): Command {
     throw usageError(message.replace(/^error: /, ''), HINT);
   });
   const options = runVerb.options.filter((option) => !NOT_IN_ANNOTATION.test(option.flags));
-  const command = addVerb(parent, { ...runVerb, options }, () => Promise.resolve());
+  // Groups would change the order in which `normalize` writes the flags into a pod.
+  const command = addVerb(parent, { ...runVerb, options, groups: undefined }, () => Promise.resolve());
   const { operands, unknown } = command.parseOptions([...flags]);
   const [stray] = [...operands, ...unknown];
   if (stray !== undefined) throw usageError(`${stray.replace(/=.*/s, '')} is not a flag for a pod`, HINT);

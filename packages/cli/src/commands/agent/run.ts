@@ -23,6 +23,7 @@ import { register, TLS_SUFFIX, tokenFileNameOf } from '../../run/register.ts';
 import { choiceFlags, readSetup } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb } from '../../verb.ts';
+import { runGroups } from './flag-groups.ts';
 
 export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly string[] }>({
   usage: 'run [program...]',
@@ -124,6 +125,7 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     stateOption,
     { flags: '--config <file>', description: 'configuration file of the agent (default: the one from `agent join`)' },
   ],
+  groups: runGroups,
   run: async (context, [program, ...args], options) => {
     if (options.install !== undefined && (program ?? options.secret) !== undefined)
       throw usageError('--install takes no secret and no program', 'Run it alone, in an init container.');

@@ -9,6 +9,9 @@ const connect = (words: readonly string[], uid = 0) =>
 
 it.each([
   ['--check needs a command', ['hostd', '--check', ' ']],
+  ['--drop-token-check requires --unwrap', ['hostd', '--drop-token-check']],
+  ['--discard-container-data requires a unit', ['/etc/token', '--discard-container-data']],
+  ['--force requires the name of one program', ['hostd', 'web', '--force']],
   ['--secondary requires --check', ['hostd', '--secondary', 'OLD']],
   ['--usage-metric requires --check', ['hostd', '--usage-metric', 'hits']],
   ['--set-command requires --check', ['hostd', '--set-command', 'set']],
@@ -29,6 +32,8 @@ it.each([
   [['hostd', ...CHECK, '--secondary', 'OLD', '--usage-metric', 'hits']],
   [['hostd', ...CHECK, '--reload-command', '/bin/true']],
   [['/etc/token', ...CHECK]],
+  [['/etc/token', '--force']],
+  [['hostd', '--unwrap', '--drop-token-check']],
   [['hostd', ...CHECK, '--set-command', 'set']],
 ])('accepts the flags %j, and goes on to read the settings of the agent', async (words) => {
   expect((await connect(words)).stderr).toContain('rollcall agent join');

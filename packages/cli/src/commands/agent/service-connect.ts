@@ -7,6 +7,7 @@ import type { Target } from '../../connect/find/target.ts';
 import type { Plan } from '../../connect/plan/plan.ts';
 import { withFrontIfChecking } from '../../connect/propose.ts';
 import { isFileArgument } from '../../connect/records/unit-names.ts';
+import { expandForce, forceOption } from '../../legacy/connect-force.ts';
 import { withReader } from '../../questions/file-reader.ts';
 import { askForSecondary } from '../../questions/secondary.ts';
 import { withSetCommand } from '../../questions/set-command.ts';
@@ -17,6 +18,7 @@ import { defineVerb, optionKeyOf, type Verb, type VerbOptions, yesOption } from 
 import { connectFound } from './connect-found.ts';
 import { type ConnectOptions, connectOne, mayAsk } from './connect-one.ts';
 import { connectSeveral, refuse } from './connect-several.ts';
+import { connectGroups } from './flag-groups.ts';
 import { runVerb } from './run.ts';
 
 /** The other flags are about one program. */
@@ -24,8 +26,10 @@ const OF_SEVERAL = ['dryRun', 'yes', 'maxUnavailable', 'startTimeout', 'state', 
 
 const descriptions: Readonly<Record<string, string>> = {
   secret: 'NAME or VARIABLE=NAME (default: each secret of this host that the unit or the files have)',
+  listen:
+    'for an HTTP server that accepts one token: divert this port to a front, which accepts both versions of the first secret',
   to: 'use a wrapper, and move the program to this loopback address, or to {port} if it can run twice',
-  hold: 'or hold any TCP connection here during a restart, and check no token; slower than a load balancer that tries another instance',
+  hold: 'hold any TCP connection to this port during a restart, and check no token; slower than a load balancer that tries another instance',
   drainTimeout:
     'time for --drain to finish, an hour unless you set it; without --drain, time for requests to finish and for a wrapped program to stop (default: 30s)',
   tlsCert: 'use a wrapper, which serves TLS with this certificate for a server without TLS',
@@ -48,7 +52,17 @@ const drainOption: VerbOptions = {
   flags: '--drain <command>',
   description: 'shell command that runs as root before each restart, and exits when the running jobs have finished',
 };
-const unitFlags = [...runFlags, drainOption, onDemandOption, unwrapOption].filter(
+const unitOverrides: readonly VerbOptions[] = [
+  {
+    flags: '--drop-token-check',
+    description: 'with --unwrap, remove a wrapper that checks the token; the program must check it itself',
+  },
+  {
+    flags: '--discard-container-data',
+    description: 'let rotations discard the data that a Compose container has outside its volumes',
+  },
+];
+const unitFlags = [...runFlags, drainOption, onDemandOption, unwrapOption, ...unitOverrides].filter(
   (option) => !['secret', 'state', 'config'].includes(optionKeyOf(option)),
 );
 const dropOldKeyOption: VerbOptions = {
@@ -63,17 +77,18 @@ const restartUnitFlags = fileFlags.filter((option) => optionKeyOf(option) === 'r
 const checkFlags: readonly VerbOptions[] = [
   {
     flags: '--check <command>',
-    description: 'shell command that exits with 0 if the server accepts the value in the file $SECRET_FILE',
+    description:
+      'test each rotation with this shell command, which exits with 0 if the server accepts the value in the file $SECRET_FILE',
   },
   {
     flags: '--set-command <command>',
     description:
-      'with --check, shell command that runs as root, and makes the server accept the value in $SECRET_FILE instead of that in $OLD_SECRET_FILE',
+      'shell command that runs as root, and makes the server accept the value in $SECRET_FILE instead of that in $OLD_SECRET_FILE',
   },
   {
     flags: '--secondary <file-or-variable>',
     description:
-      'with --check, where the server reads a second accepted token; for one setting with a list, write list:comma, list:space, list:json or list:lines',
+      'where the server reads a second accepted token; for one setting with a list, write list:comma, list:space, list:json or list:lines',
   },
   {
     flags: '--usage-metric <counter>',
@@ -86,7 +101,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
-    'Without a name, on a terminal or with --dry-run, it proposes each program on this host that has a secret. There, and on a terminal for a program without flags, it finds out which servers check a token. With several programs, each file follows its own. Write a Compose service as compose:PROJECT/SERVICE, and a unit of a user’s own systemd as user:USER:NAME. Any other argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd or Compose to restart it in its turn. With --check, each rotation tests the real server. If that server also has a --secondary, it accepts both versions itself, and is only reloaded. A server that stores the secret itself needs --set-command, on its own unit or on one client. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'The agent replaces the secret in the files of the program, and restarts or reloads the program in each rotation. The command shows its plan first, and undoes the change if the program does not stay up. `rollcall service remove` undoes it later.\n\nOn a terminal, start without arguments: the command proposes each program on this host that has a secret, and finds out which flags it needs. Otherwise, name a systemd unit, compose:PROJECT/SERVICE, user:USER:UNIT, or the path of a file. With several programs, put each file after its program.',
   examples: [
     'rollcall service connect',
     'rollcall service connect web worker',
@@ -95,12 +110,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     'rollcall service connect hostd /etc/fleet/token \\',
     `    --check 'hostctl --token-file "$SECRET_FILE" ping' \\`,
     '    --secondary /etc/fleet/token.secondary',
-    'rollcall service connect broker --secret queue-password \\',
-    `    --check 'brokerctl login --password-file "$SECRET_FILE"' \\`,
-    `    --set-command 'brokerctl passwd --from-file "$SECRET_FILE"'`,
-    'rollcall service connect web --hold :8000',
     'rollcall service connect compose:shop/web',
-    'rollcall service connect user:sam:sync /home/sam/.config/sync/config.xml',
     'rollcall service connect /etc/cron.d/report',
     'rollcall service connect /etc/app/app.conf --reload-unit app.service',
   ],
@@ -113,19 +123,20 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     ...fileFlags,
     { flags: '--place <name>', description: 'also keep this copy in a file up to date', repeats: true },
     { flags: '--skip <name>', description: 'never change this copy in a file', repeats: true },
-    {
-      flags: '--force',
-      description:
-        'also manage a file that git tracks, replace how it is reloaded, unwrap a unit with --listen, or discard the data in a container',
-    },
+    { flags: '--allow-tracked-file', description: 'manage a file that git tracks; a commit would publish the secret' },
+    { flags: '--replace-reload', description: 'replace the reload or restart that a connected file already has' },
+    ...unitOverrides,
+    forceOption,
     dropOldKeyOption,
     { flags: '--dry-run', description: 'only show what would change' },
     yesOption,
   ],
-  run: async (context, args, options) => {
+  groups: connectGroups,
+  run: async (context, args, given) => {
     const targets = readTargets(args);
     const [only] = targets.length === 1 ? targets : [];
-    assertFlags(only, options);
+    assertFlags(only, given);
+    const options = expandForce(given);
     // An empty variable in a script must not connect the whole host.
     if (targets.length === 0 && !options.dryRun && !mayAsk(context, options))
       throw usageError(
@@ -195,6 +206,7 @@ function assertFlags(only: Target | undefined, options: ConnectOptions): void {
       `with ${options.listen ? '--listen' : '--secondary'}, the server accepts both versions, and needs no set command`,
       'Leave out one of the two flags.',
     );
+  if (options.dropTokenCheck && !options.unwrap) throw usageError('--drop-token-check requires --unwrap');
   if (options.drain?.trim() === '') throw usageError('--drain needs a command');
   if (options.check === undefined && (options.secondary ?? options.usageMetric) !== undefined)
     throw usageError(

@@ -65,9 +65,9 @@ interface AddOptions extends AgentChoice {
 
 const add = defineVerb<AddOptions>({
   usage: 'add <name>',
-  summary: 'Connect a program that checks or sends a token',
+  summary: 'Write a token file for a proxy, a library or a template',
   details:
-    'Configures the running agent, and probes the service. A key that signs or encrypts needs no probe. To change a service, repeat the command with all of its flags. Exits 3 if the agent does not write the token file.',
+    'Most programs need `rollcall service connect` instead. This command configures the running agent, and probes the service. A key that signs or encrypts needs no probe. To change a service, repeat the command with all of its flags. Exits 3 if the agent does not write the token file.',
   examples: [
     'rollcall service add api --secret fleet-token --proxy nginx \\',
     '    --url http://127.0.0.1:8080/nodes',
@@ -91,6 +91,26 @@ const add = defineVerb<AddOptions>({
     timeoutOption,
     ...agentOptions,
   ],
+  groups: {
+    'Common options': ['--secret', '--url', '--probe-command', '--send-only', '--owner', '--group'],
+    'A proxy that checks the token': [
+      '--proxy',
+      '--proxy-config',
+      '--exempt-path',
+      '--inner-token-file',
+      '--inner-token-variable',
+      '--keep-authorization',
+    ],
+    'Where a request has the token': ['--header', '--basic-user', '--query-parameter'],
+    'Reload the program': [
+      '--reload-unit',
+      '--reload-pid-file',
+      '--reload-command',
+      '--reload-haproxy-socket',
+      '--restart-unit',
+    ],
+    'Other options': ['--template', '--set', '--timeout', '--state', '--config'],
+  },
   run: async (context, [name = ''], options) => {
     const { proxy, proxyConfig, keepAuthorization, exemptPath: exemptPaths } = options;
     const timeoutMs = durationOption('--timeout', options.timeout ?? DEFAULT_TIMEOUT);

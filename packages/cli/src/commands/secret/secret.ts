@@ -127,6 +127,14 @@ const importSecret = defineVerb<ImportOptions>({
     { flags: '--replace', description: 'correct an earlier import of this name, if nothing depends on it' },
     yesOption,
   ],
+  groups: {
+    'Common options': ['--env-file', '--ask', '--variable', '--file', '--used-by'],
+    'What the secret is for': ['--use', '--format', '--lifetime', '--list'],
+    'A database login or an API key': ['--issuer', '--secret-field', '--database', '--expires'],
+    'Read from a secret manager': ['--store', '--key'],
+    'The master key': ['--scheme', '--info'],
+    'Other options': ['--replace', '--literal', '--weak', '--yes'],
+  },
   run: async (context, [name], options) => {
     if (options.ask && !isDialog(context)) throw usageError('--ask requires a terminal', 'Leave out --ask.');
     if (options.ask && name !== undefined && options.issuer !== undefined)

@@ -19,7 +19,10 @@ import { type FoundFile, findFiles } from './unit-files.ts';
 
 /** The flags of `service connect` for one program. */
 export type Options = RunOptions & {
-  readonly force?: boolean | undefined;
+  readonly allowTrackedFile?: boolean | undefined;
+  readonly replaceReload?: boolean | undefined;
+  readonly dropTokenCheck?: boolean | undefined;
+  readonly discardContainerData?: boolean | undefined;
   readonly place?: readonly string[] | undefined;
   readonly skip?: readonly string[] | undefined;
   readonly dropOldKey?: boolean | undefined;

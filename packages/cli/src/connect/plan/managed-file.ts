@@ -23,7 +23,7 @@ export interface WantedFile extends Omit<Choices, 'former'> {
   readonly path: string;
   /** By default, each secret of this host that the file has. */
   readonly secrets?: readonly string[] | undefined;
-  readonly force?: boolean | undefined;
+  readonly allowTrackedFile?: boolean | undefined;
   /** How to reload its program. Without any, a file that is already managed keeps its own. */
   readonly settings?: Settings | undefined;
   /** Without it, a file that is already managed keeps its own. */
@@ -68,7 +68,7 @@ export async function planForSecrets(
   wanted: WantedFile,
   all: readonly HeldSecret[],
 ): Promise<ManagedFilePlan> {
-  const { secrets: named, force = false, settings = {} } = wanted;
+  const { secrets: named, allowTrackedFile = false, settings = {} } = wanted;
   const path = await realPathOf(context, resolve(wanted.path));
   const held = all.filter(({ secret }) => named?.includes(secret) ?? true);
   const { askGit, inspectFile } = await import('@rollcall/agent/internal/managed-files');
@@ -105,7 +105,7 @@ export async function planForSecrets(
   // A user is no secret, and the agent repairs one that a checkout brings back.
   const hasSecret = placed.some(([, { approval }]) => !hasOnlyUsers(approval.places));
   const git =
-    force || !hasSecret || entriesOf(setup, path).some((one) => !hasOnlyUsers(one.approval?.places))
+    allowTrackedFile || !hasSecret || entriesOf(setup, path).some((one) => !hasOnlyUsers(one.approval?.places))
       ? 'untracked'
       : askGit(path);
   const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };

@@ -1,7 +1,7 @@
 /** Works out what connecting a Compose service changes, and refuses one that a rotation could not recreate as it is. */
 
 import type { Target as ComposeTarget, ServerCopy, ServiceFile } from '@rollcall/agent/internal/compose';
-import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { RollcallError } from '@rollcall/core/errors';
 import { namesHash } from '@rollcall/core/internal/managed-files';
 import { type Container, countReplicas } from '@rollcall/core/internal/units';
 import type { AgentSetup } from '../../services/local-agent.ts';
@@ -30,16 +30,6 @@ const MAX_DISCARDS = 64;
 
 /** Throws a `compose_` error if a rotation could not recreate the service as it is. */
 export async function planCompose(context: Context, setup: AgentSetup, found: FoundService): Promise<ComposePlan> {
-  return planService(context, setup, found).catch(async (error: unknown) => {
-    if (!isRollcallError(error, 'managed_file_tracked')) throw error;
-    // Its hint leads to --force, which also consents to the loss of data.
-    const { losses } = await planService(context, setup, { ...found, options: { ...found.options, force: true } });
-    const hint = `Take the file out of git, or repeat the command with --force. That also lets rotations discard the container's data in ${losses.join(', ')}.`;
-    throw losses.length > 0 ? new RollcallError(error.code, { ...error.details, hint }) : error;
-  });
-}
-
-async function planService(context: Context, setup: AgentSetup, found: FoundService): Promise<ComposePlan> {
   const { findObstacle, listLayerData, readService } = await import('@rollcall/agent/internal/compose');
   const target = found.service;
   const survey = await planPlaces(context, setup, found);
@@ -123,9 +113,9 @@ async function listServiceFiles({ files, held }: UnitSurvey): Promise<ServiceFil
 
 /** The refusal for a command that nobody watches, if rotations would discard data without consent. */
 export function findDataRisk({ losses, options }: ComposePlan): RollcallError | undefined {
-  if (losses.length === 0 || options.force) return undefined;
+  if (losses.length === 0 || options.discardContainerData) return undefined;
   return new RollcallError('compose_data_at_risk', {
     cause: `it has ${losses.join(', ')}`,
-    hint: 'Move the data to a volume. If it may be lost, repeat the command with --force.',
+    hint: 'Move the data to a volume. If it may be lost, repeat the command with --discard-container-data.',
   });
 }

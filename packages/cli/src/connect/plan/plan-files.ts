@@ -39,7 +39,16 @@ export async function planFiles(
   options: Options,
   reloadedUnit?: string,
 ): Promise<FilesPlan> {
-  const { secret: secrets, force, dropOldKey, place, skip, plannedSecondary, ...rest } = options;
+  const {
+    secret: secrets,
+    allowTrackedFile,
+    replaceReload,
+    dropOldKey,
+    place,
+    skip,
+    plannedSecondary,
+    ...rest
+  } = options;
   const given = readSettingFlags(rest, []);
   if (paths.some(isUnitFile) && given['reload_command'] === undefined)
     throw usageError(
@@ -52,7 +61,15 @@ export async function planFiles(
   const plans: ManagedFilePlan[] = [];
   for (const path of paths)
     plans.push(
-      await planManagedFile(context, setup, { path, secrets, force, settings, place, skip, plannedSecondary }),
+      await planManagedFile(context, setup, {
+        path,
+        secrets,
+        allowTrackedFile,
+        settings,
+        place,
+        skip,
+        plannedSecondary,
+      }),
     );
   assertChoicesUsed(options, plans);
   if (plans.some((plan) => plan.secrets.length === 0))
@@ -67,10 +84,10 @@ export async function planFiles(
       readAgentConfig(formerOf(path), {}).tokenFiles?.[0]?.reload !== undefined &&
       withoutSecondary(withoutApproval(formerOf(path)?.text ?? '')) !== withoutSecondary(withoutApproval(text)),
   );
-  if (!force && replacesReload)
+  if (!replaceReload && replacesReload)
     throw usageError(
       'the file already reloads or restarts a program, and can have only one such setting',
-      'To replace it, add --force. For several programs, use one --reload-command.',
+      'To replace it, add --replace-reload. For several programs, use one --reload-command.',
     );
   const from = connections.find(({ unit }) => unit === daemon);
   const to = daemon === undefined ? undefined : withMoreFiles(setup, daemon, from, plans);
@@ -78,7 +95,7 @@ export async function planFiles(
   const replaced = connections.filter(
     ({ unit, isByFile }) =>
       Object.keys(settings).length > 0 &&
-      (unit === (reloadedUnit ?? unitIdOf(String(settings['reload_unit']))) || (force && isByFile)),
+      (unit === (reloadedUnit ?? unitIdOf(String(settings['reload_unit']))) || (replaceReload && isByFile)),
   );
   assertFrontsStay(
     replaced,

@@ -18,13 +18,13 @@ export interface UnitSurvey extends FoundUnit {
 export async function planPlaces(context: Context, setup: AgentSetup, found: FoundUnit): Promise<UnitSurvey> {
   const { unit, options, chosen, sources } = found;
   const ofUnitFile = { settings: { reload_command: unit.owner ? userDaemonReloadOf(unit.owner) : DAEMON_RELOAD } };
-  const { force, place, skip, plannedSecondary } = options;
+  const { allowTrackedFile, place, skip, plannedSecondary } = options;
   const plans: UnitFile[] = [];
   for (const { path, secrets, pairings, isUnitFile, isLoaded, isCurrent } of sources) {
     const file = await planManagedFile(context, setup, {
       path,
       secrets: secrets.length > 0 ? secrets : chosen,
-      ...{ force, place, skip, pairings, plannedSecondary },
+      ...{ allowTrackedFile, place, skip, pairings, plannedSecondary },
       beside: sources.flatMap((other) => (other.path === path ? [] : [other.content])),
       ...(isUnitFile && ofUnitFile),
     });

@@ -25,8 +25,12 @@ it.each<[string, object, string]>([
   expect([changesAnything(plan), restartOf(plan), restartOf(planOf(kind, {}))]).toEqual([true, restart, 'no']);
 });
 
-it('has a risk only for data that --force has not given up', () => {
+it('has a risk only for data that --discard-container-data has not given up', () => {
   const codeOf = (differences: object) => riskOf(planOf('compose', { from: undefined, ...differences }))?.code;
   expect(codeOf({ losses: ['/data'] })).toBe('compose_data_at_risk');
-  expect([codeOf({}), codeOf({ losses: ['/data'], options: { force: true } })]).toEqual([undefined, undefined]);
+  expect(codeOf({ losses: ['/data'], options: { allowTrackedFile: true } })).toBe('compose_data_at_risk');
+  expect([codeOf({}), codeOf({ losses: ['/data'], options: { discardContainerData: true } })]).toEqual([
+    undefined,
+    undefined,
+  ]);
 });

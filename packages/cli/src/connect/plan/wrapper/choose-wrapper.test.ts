@@ -38,7 +38,7 @@ it.each<Case>([
   { list: 'missing', Type: 'forking' },
   { list: 'missing', from: { isWrapped: false } },
   ...['app', 'KEY=app', 'SECRET_APP=app'].map((secret) => ({ from: wrappedFor(secret), options: { unwrap: true } })),
-  { from: listening, options: { unwrap: true, force: true } },
+  { from: listening, options: { unwrap: true, dropTokenCheck: true } },
   { list: 'present', options: { verify: 'true', unwrap: true }, variables: [] },
 ])('leaves the unit as it is: %j', (given) => {
   expect(choose(given)).toBeUndefined();

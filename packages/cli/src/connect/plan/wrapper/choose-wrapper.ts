@@ -75,10 +75,10 @@ function findMissingVariable({ unit, options, files }: Choice): Need | undefined
 }
 
 function findLostCheck({ unit, options }: Choice, from: Connection): Need | undefined {
-  if (options.force || readWrapperFlag(from, '--listen').length === 0) return undefined;
+  if (options.dropTokenCheck || readWrapperFlag(from, '--listen').length === 0) return undefined;
   return {
     reason: `its wrapper checks the token of each request to ${unit.id}, and may be all that does`,
-    remedy: 'If the program checks the token itself, add --force. It then accepts one version at a time.',
+    remedy: 'If the program checks the token itself, add --drop-token-check. It then accepts one version at a time.',
   };
 }
 
