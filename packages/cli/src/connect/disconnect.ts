@@ -120,7 +120,16 @@ async function disconnectUnit(
   if (isRunning && !force) await assertNotRotating(context, setup, from);
   using _held = context.io.machine.holdInterrupts();
   await (isWrapped
-    ? switchUnit(context, { setup, unit, from, to: undefined, ports, restarts, startTimeoutMs: PLAIN_START_MS })
+    ? switchUnit(context, {
+        setup,
+        unit,
+        from,
+        to: undefined,
+        ports,
+        movedTo: from.to,
+        restarts,
+        startTimeoutMs: PLAIN_START_MS,
+      })
     : replacePlain(context, setup, from, undefined));
   const released = await releaseUnneeded(context, setup, from);
   return { kind: 'unit', connection: from, front, restarted: restarts, released };

@@ -1,5 +1,6 @@
 /** Restarts a unit whose wrapper has changed, through the engine. The wrapper's own report is part of the health test. */
 
+import { RollcallError } from '@rollcall/core/errors';
 import { STAY_UP_MS } from '@rollcall/core/internal/units';
 import {
   type CommandResult,
@@ -25,6 +26,8 @@ export interface Proof {
   readonly unit: string;
   /** Where the unit listens without Rollcall. */
   readonly ports: readonly number[];
+  /** For an undo: where the program has listened behind its wrapper, for each of those ports. */
+  readonly movedTo?: readonly string[];
   readonly startTimeoutMs: number;
   readonly guard?: MoveGuard | undefined;
 }
@@ -90,6 +93,7 @@ async function withWrapper(
   const readyForMs = step.name === 'verifying' && step.readyAtMs !== undefined ? nowMs - step.readyAtMs : undefined;
   // Strangers may be getting in already, so this must not wait for the end of the health test.
   if (readyForMs !== undefined) await proof.guard?.checkStrangers();
+  if (record === undefined && step.name === 'verifying') await assertMovedBack(context, proof);
   const addresses = (record ?? proof).ports.map((port) => `:${port}`);
   const listeners = await Promise.all(addresses.map((address) => context.io.machine.listenersAt(portOf(address))));
   const isOverdue = (readyForMs ?? 0) > findWrapperLimitMs(proof.startTimeoutMs, addresses.length > 0);
@@ -101,6 +105,22 @@ async function withWrapper(
     front: { serving: facts.invocation, isWorse: await isRefusing(context, proof, record) },
     check: record && (await readWrapper(proof, record, isOverdue)),
   };
+}
+
+/** Throws `unit_port_moved` if the program stays at its inner port without the wrapper. Its callers fail meanwhile, so this does not wait. */
+export async function assertMovedBack(
+  { io: { machine } }: Context,
+  { ports, movedTo = [] }: Pick<Proof, 'ports' | 'movedTo'>,
+): Promise<void> {
+  const isOpen = async (port: number): Promise<boolean> => (await machine.listenersAt(port)).length > 0;
+  for (const [at, port] of ports.entries()) {
+    const inner = movedTo[at] ?? '';
+    const innerPort = Number(/(?:^|:)(\d+)$/.exec(inner)?.[1]);
+    if (innerPort > 0 && (await isOpen(innerPort)) && !(await isOpen(port)))
+      throw new RollcallError('unit_port_moved', {
+        hint: `Change the program's configuration from ${inner} back to port ${port}. Do not restart it. Then repeat the command.`,
+      });
+  }
 }
 
 async function readWrapper({ setup }: Proof, { name }: UnitRecord, isOverdue: boolean): Promise<CommandResult> {

@@ -14,7 +14,10 @@ export interface Switch extends Proof {
   readonly restarts: boolean;
 }
 
-/** Throws `unit_change_undone`, an error of the guard, or `unit_down`. */
+/** These errors say more than `unit_change_undone`. */
+const HARMS: readonly string[] = ['unit_strangers_admitted', 'unit_socket_lost', 'unit_port_moved'];
+
+/** Throws `unit_change_undone`, one of `HARMS`, or `unit_down`. */
 export async function switchUnit(context: Context, change: Switch): Promise<void> {
   const { unit, from, to, restarts } = change;
   const restartAndProve = restarts ? await prepareWrappedRestart(context, change) : undefined;
@@ -24,7 +27,7 @@ export async function switchUnit(context: Context, change: Switch): Promise<void
       await context.io.machine.systemctl(['daemon-reload']);
       return await restartAndProve?.(proof, connection);
     } catch (error) {
-      if (isRollcallError(error, 'unit_strangers_admitted') || isRollcallError(error, 'unit_socket_lost')) harm = error;
+      if (isRollcallError(error) && HARMS.includes(error.code)) harm = error;
       return describeFailure(error).message;
     }
   };

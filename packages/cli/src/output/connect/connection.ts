@@ -17,7 +17,7 @@ import { describeComposeOutcome, describeComposePlan } from './compose.ts';
 import { describeManagedFile } from './managed-file.ts';
 import { type Description, wrapAll } from './parts.ts';
 import { describePlainOutcome, describePlainPlan } from './plain.ts';
-import { describeLimits, describeWrapperOutcome, describeWrapperPlan } from './wrapper.ts';
+import { describeLimits, describeMovesBack, describeWrapperOutcome, describeWrapperPlan } from './wrapper.ts';
 
 export function describePlan(plan: Plan, view: View): Description {
   const { lines, question } = describeProgram(plan, view);
@@ -96,10 +96,11 @@ export function describeConnected(connected: Connected, view: View): Result {
       : plan.kind === 'compose'
         ? describeComposeOutcome(plan, connected)
         : describePlainOutcome(plan, connected);
+  const beforeUndo = plan.kind === 'wrapper' ? wrapAll(describeMovesBack(plan), view) : [];
   return {
     json,
     notes: notesWith(warnings),
-    text: [`Connected ${id}. ${state}`, ...details, formatUndo(id, plan.options)],
+    text: [`Connected ${id}. ${state}`, ...details, ...beforeUndo, formatUndo(id, plan.options)],
   };
 }
 

@@ -47,6 +47,14 @@ export function describeWrapperOutcome({ options }: WrapperPlan, { hasRestarted,
   };
 }
 
+/** Returns what the operator must do before an undo, for each port that they have moved themselves. */
+export function describeMovesBack({ movedByHand, to }: WrapperPlan): string[] {
+  return movedByHand.map(
+    (port) =>
+      `Before an undo, change the program's configuration from ${printable(to.to[to.ports.indexOf(port)] ?? '')} back to port ${port}. Do not restart it, because the undo does that.`,
+  );
+}
+
 function formatWrappedPlan({ to, grant, files }: WrapperPlan): string[] {
   const settings = to.text.split('\n').filter((line) => /^[^#]/.test(line));
   return [

@@ -20,7 +20,7 @@ import { assertWrappable } from './judge-unit.ts';
 import { planPorts } from './plan-ports.ts';
 import { assertNameFree, withDefaults } from './run-options.ts';
 import { findValues, variableFor } from './secret-values.ts';
-import { placeholderOf, rewriteCommand, wrapCommand } from './wrap-command.ts';
+import { movesPort, placeholderOf, rewriteCommand, wrapCommand } from './wrap-command.ts';
 
 export interface WrapperPlan extends UnitSurvey {
   readonly kind: 'wrapper';
@@ -32,6 +32,8 @@ export interface WrapperPlan extends UnitSurvey {
   readonly wanted: readonly WantedSecret[];
   readonly grant: Grant;
   readonly startTimeoutMs: number;
+  /** The ports that the operator has moved to `--to` in the program's own configuration. An undo cannot move them back. */
+  readonly movedByHand: readonly number[];
 }
 
 /** `flags` are those that go to `rollcall run`. */
@@ -54,7 +56,9 @@ export async function planWrapper(
   const options = withDefaults(survey);
   const wanted = readSecrets(options);
   const { moves, ports, to } = await planPorts(context, options, from, others);
-  const programs = unit.commands.map((one) => rewriteCommand(unit, one, { moves, ...findValues(unit, wanted, held) }));
+  const rewrite = { moves, ...findValues(unit, wanted, held) };
+  const programs = unit.commands.map((one) => rewriteCommand(unit, one, rewrite));
+  const movedByHand = ports.filter((port) => !movesPort(unit, rewrite, port));
   for (const program of programs) checkRewrite(unit, program, all);
   const isInArguments = (one: WantedSecret): boolean =>
     programs.some(({ words }) => words.join().includes(placeholderOf(variableFor(one))));
@@ -82,7 +86,7 @@ export async function planWrapper(
   const bare = wrappedConnection(unit.id, record, commands, []);
   const kept = bare.text === from?.text ? bare : wrappedConnection(unit.id, record, commands, listKeptSettings(unit));
   const isApplied = await isInEffect(context, setup, survey, kept);
-  return { ...survey, kind: 'wrapper', reason, isApplied, to: kept, wanted, grant, startTimeoutMs };
+  return { ...survey, kind: 'wrapper', reason, isApplied, to: kept, wanted, grant, startTimeoutMs, movedByHand };
 }
 
 /** A wrapper renews the values in its variables, but no hash. */

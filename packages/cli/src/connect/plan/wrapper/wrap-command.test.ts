@@ -2,7 +2,7 @@
 
 import { type Command, formatCommand, parseCommands } from '@rollcall/core/internal/units';
 import { expect, it } from 'vitest';
-import { type Rewrite, rewriteCommand } from './wrap-command.ts';
+import { movesPort, type Rewrite, rewriteCommand } from './wrap-command.ts';
 
 const move = { from: { port: 8080 }, to: { host: '127.0.0.1', port: '18080' }, isOptional: false };
 
@@ -55,4 +55,14 @@ it.each([
   expect(
     rewrite(line, variables, { secretValues: Object.entries(variables), changing: new Set(Object.keys(variables)) }),
   ).toBe(rewritten);
+});
+
+it.each([
+  [['/bin/app', '--port', '8080'], true],
+  [['/bin/app', '--port', '18080'], false],
+  [['/bin/app', '--config', '/etc/app.conf'], false],
+])('tells whether the wrapper moves the port of %j, or the operator has', (words, expected) => {
+  const unit = { id: 'app.service', variables: new Map<string, string>(), commands: [{ prefix: '', words }] };
+  const moves = [{ from: { port: 8080 }, to: { host: '127.0.0.1', port: '18080' }, isOptional: true }];
+  expect(movesPort(unit, { moves, secretValues: [], changing: new Set() }, 8080)).toBe(expected);
 });

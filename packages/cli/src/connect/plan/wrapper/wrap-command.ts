@@ -43,6 +43,14 @@ export function rewriteCommand({ id, variables }: Scope, { prefix, words }: Comm
   return { prefix, words: moved.length === 0 ? rewritten : ['/usr/bin/env', ...moved, ...rewritten] };
 }
 
+/** Returns whether the rewritten commands move this port. If they do not, the program's own configuration has to. */
+export function movesPort(unit: Scope & Pick<Unit, 'commands'>, rewrite: Rewrite, port: number): boolean {
+  const without = { ...rewrite, moves: rewrite.moves.filter(({ from }) => from.port !== port) };
+  const wordsOf = (one: Rewrite): string =>
+    unit.commands.flatMap((command) => rewriteCommand(unit, command, one).words).join();
+  return wordsOf(rewrite) !== wordsOf(without);
+}
+
 export function wrapCommand(wrapper: readonly string[], { prefix, words }: Command): Command {
   return { prefix, words: [...wrapper.map((text) => toWord(text, prefix)), '--', ...words] };
 }
