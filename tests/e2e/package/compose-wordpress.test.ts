@@ -127,7 +127,7 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('WordPress in Compo
   it('connects WordPress and Redis, and explains why it leaves the database out', async () => {
     const scan = await shows('rollcall secret scan', 'compose:blog/wordpress.*rollcall service connect');
     expect(scan).not.toContain('compose:blog/db');
-    const output = await type('rollcall service connect', [[/Request: $/, ''], ...YES]);
+    const output = await type('rollcall service connect', [[/(?:Request|Command): $/, ''], ...YES]);
     expect(flat(output)).toContain('compose:blog/db reads MARIADB_PASSWORD only at its first start');
     expect(printedIn(output, 'rollcall service connect')).toBe('rollcall service connect compose:blog/db');
     await machine.run(printedIn(output, 'rollcall secret policy'));

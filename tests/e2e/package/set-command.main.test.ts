@@ -170,7 +170,7 @@ describe.skipIf(!canBootMachines)('a server with a set command', { timeout: 600_
     const account = await importAccount('crash');
     const hold = 'echo run >> /srv/crash.runs; timeout 25 sh -c "until test -e /srv/crash.go; do sleep 0.2; done"';
     const answers = [
-      ['Request:', checkOf('crash')],
+      ['Command:', checkOf('crash')],
       ['Which secret', 'crash'],
       ['Set command:', `${hold}; ${setCommandOf('crash')}`],
     ].map(

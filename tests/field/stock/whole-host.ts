@@ -26,7 +26,7 @@ export function rotateWholeHost(
       [/What is \w+ for\?/, 'sent'],
       [/Does dovecot.*Request: $/, 'curl -u doveadm:TOKEN localhost:8082/doveadm/v1'],
       [/Does pdns.*Request: $/, "curl -H 'X-API-Key: TOKEN' http://127.0.0.1:8081/api/v1/servers"],
-      [/Request: $/, ''],
+      [/(?:Request|Command): $/, ''],
       SKIPPING_TEST,
     ],
     async during(rotate) {

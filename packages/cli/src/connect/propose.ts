@@ -8,9 +8,10 @@ import { type AskForSecondary, type Proposal, proposeFront } from './find/checks
 import { proposeRedisCheck } from './find/checks/redis-check.ts';
 import { type Flags, fixOf } from './find/target.ts';
 import { offerHttpsFront } from './offer-https-front.ts';
-import type { Plan, Request } from './plan/plan.ts';
+import type { Plan, Request, UnitPlan } from './plan/plan.ts';
 import { readCheckEntries } from './records/check-entries.ts';
 import { hasFront } from './records/connection.ts';
+import { readFront } from './records/front-files.ts';
 
 /** Never proposes a wrapper, because that changes how the program runs. */
 export async function proposeConnection(
@@ -28,21 +29,33 @@ export async function withFrontIfChecking(
   plan: Plan,
   ask: AskForSecondary | undefined,
 ): Promise<Plan> {
-  if (plan.kind === 'files' || plan.kind === 'wrapper' || hasFront(plan.to)) return plan;
+  if (plan.kind === 'files' || plan.kind === 'wrapper') return plan;
   const { setup, request, to, files } = plan;
-  if (readCheckEntries(setup).some(({ config }) => config.unit === to.unit)) return plan;
+  const tested = await listTestedSecrets(context, plan);
+  if (tested !== undefined && ask === undefined) return plan;
   const held = plan.all.filter(({ secret }) => to.secrets.includes(secret));
   const copies = files.flatMap((file) => file.copies);
   const paths = files.map(({ path }) => path);
   const proposal: Proposal | undefined =
-    (plan.kind === 'compose' && (await proposeRedisCheck(context, request.target, plan.containers, { held, paths }))) ||
-    (await proposeFront(context, request.target, { held, copies }, request.options, ask));
+    (plan.kind === 'compose' &&
+      tested === undefined &&
+      (await proposeRedisCheck(context, request.target, plan.containers, { held, paths }))) ||
+    (await proposeFront(context, request.target, { held, copies, tested }, request.options, ask));
   if (proposal === undefined) return plan;
   const { httpsFront, triedCheck } = proposal;
   const planWith = (flags: Flags | undefined): Promise<Plan> =>
     planConnection(context, setup, refusingWrapper({ ...request, target: { ...request.target, flags, triedCheck } }));
   const withFront = httpsFront && plan.kind === 'plain' && (await offerHttpsFront(context, plan, httpsFront, planWith));
   return withFront || planWith(proposal.flags);
+}
+
+/** Resolves to the secrets that the unit's front and checks test, or to `undefined` if it has neither. */
+async function listTestedSecrets(context: Context, { setup, to }: Plan<UnitPlan>): Promise<string[] | undefined> {
+  const checked = readCheckEntries(setup).flatMap(({ config }) => (config.unit === to.unit ? config.secret : []));
+  if (!hasFront(to)) return checked.length > 0 ? checked : undefined;
+  const atFront = (await readFront(context, setup, to.unit))?.check?.secret;
+  // An operator who has chosen --hold has said that the program only sends its secrets.
+  return atFront === undefined ? [...to.secrets] : [...checked, atFront];
 }
 
 function refusingWrapper(request: Request): Request {

@@ -133,3 +133,11 @@ it('asks which secret a command tests if the program has several', async () => {
   const { check } = await converse(server, 'a "$SECRET"', 'unknown', 'b "$SECRET"', 'signing');
   expect([tried, check?.secret]).toEqual([['b "$SECRET"'], 'signing']);
 });
+
+it('mentions curl and JWTs only for a server that may speak HTTP', async () => {
+  const other = { ...serverOf(orders, [API], []), otherPorts: [{ port: 389 }] };
+  const { questions } = await converse({ ...other, lacksHttp: true }, 'yes', '');
+  expect(questions).toEqual([expect.stringContaining('port 389'), expect.stringContaining('$SECRET_FILE')]);
+  expect(questions.join()).not.toMatch(/curl|JWT/);
+  expect((await converse(other, '')).questions.join()).toMatch(/curl.*JWT/s);
+});

@@ -17,6 +17,8 @@ export interface Server {
   readonly ports: readonly Port[];
   /** Its ports with TLS or another protocol. */
   readonly otherPorts?: readonly Pick<Port, 'port'>[];
+  /** None of its ports speaks HTTP or TLS, so no question mentions a request. */
+  readonly lacksHttp?: boolean;
   /** Those that it may check. */
   readonly secrets: readonly Secret[];
   /** Returns the start of a URL for one of its ports, or by default for the first. Absent if its address can change. */
@@ -54,6 +56,9 @@ TOKEN for the secret, JWT for one that it signs, or HMAC for a signed body:
 For another protocol, type a command that exits with 0 only if the server
 accepts the value in the file "$SECRET_FILE". Rollcall sends the request now and
 in each rotation, so choose one that changes nothing.`;
+const HOW_WITHOUT_HTTP = `If not, press Enter. If so, type a command that exits with 0 only if the server
+accepts the value in the file "$SECRET_FILE". Rollcall runs the command now and
+in each rotation, so choose one that changes nothing.`;
 const USES_VARIABLE = /\$\{?SECRET(?:_FILE)?\b/;
 
 export function searchChecks(server: Server, paths: readonly string[] = USUAL_PATHS, named?: Places): Promise<Checks> {
@@ -71,9 +76,12 @@ export function searchChecks(server: Server, paths: readonly string[] = USUAL_PA
 export async function askForChecks(server: Server, ask: Ask): Promise<Answered> {
   const names = server.secrets.map(({ secret }) => secret).join(' or ');
   const ports = [...server.ports, ...(server.otherPorts ?? [])].map(({ port }) => port).join(' or ');
-  let lead = `Does ${server.name} check ${names} in requests to port ${ports}?\n${HOW}`;
+  const [where, how, prompt] = server.lacksHttp
+    ? ['at', HOW_WITHOUT_HTTP, 'Command']
+    : ['in requests to', HOW, 'Request'];
+  let lead = `Does ${server.name} check ${names} ${where} port ${ports}?\n${how}`;
   for (let attempt = 1; ; attempt += 1) {
-    const answer = (await ask(`${lead}\nRequest: `)).trim();
+    const answer = (await ask(`${lead}\n${prompt}: `)).trim();
     if (/^(?:|no?)$/i.test(answer)) return { fronts: [] };
     const result = await followAnswer(server, answer, ask);
     if (typeof result !== 'string') return { ...result, answer };
@@ -85,6 +93,7 @@ export async function askForChecks(server: Server, ask: Ask): Promise<Answered> 
 /** Resolves to the problem if the answer does not fit. Any request other than plain HTTP becomes a check. */
 async function followAnswer(server: Server, answer: string, ask: Ask): Promise<Answered | string> {
   if (USES_VARIABLE.test(answer)) return tryAsCheck(server, answer, ask);
+  if (server.lacksHttp && !answer.startsWith('curl ')) return 'The command must read the value from "$SECRET_FILE".';
   const example = readExample(answer);
   const isOtherPort = typeof example !== 'string' && server.otherPorts?.some(({ port }) => port === example.port);
   if (server.ports.length === 0 || isOtherPort || /\bhttps:\/\//i.test(answer)) return tryExample(server, answer, ask);

@@ -28,18 +28,29 @@ export type Proposal = Pick<Target, 'flags' | 'triedCheck'> & {
   readonly httpsFront?: HttpsFront | undefined;
 };
 
+interface Subject {
+  /** The secrets of the program. */
+  readonly held: readonly HeldSecret[];
+  /** Their places in its files. */
+  readonly copies: Copies;
+  /** For a program that already has a front or a check: the secrets that those test. Any other one can only get a check. */
+  readonly tested?: readonly string[] | undefined;
+}
+
 /**
- * `held` are the program's secrets, and `copies` their places in its files.
  * Resolves to `undefined` if it checks nothing, and throws `unit_check_unclear` if only an operator can tell.
  */
 export async function proposeFront(
   context: Context,
   program: Target,
-  { held, copies }: { readonly held: readonly HeldSecret[]; readonly copies: Copies },
+  { held, copies, tested }: Subject,
   options: AgentChoice,
   askForSecondary: AskForSecondary | undefined,
 ): Promise<Proposal | undefined> {
-  const secrets = held.flatMap((one) => toCheckable(one, copies));
+  const isOnlyCheck = tested !== undefined;
+  const secrets = held
+    .flatMap((one) => toCheckable(one, copies))
+    .filter(({ secret, isKey }) => !isOnlyCheck || !(isKey || tested.includes(secret)));
   const found = secrets.length > 0 ? await listServerPorts(context, program) : [];
   // Without HTTP, no request contains a key. A script gets no question about a protocol that Rollcall does not know.
   const isAskedAbout = ({ protocol }: ServerPort): boolean =>
@@ -49,10 +60,13 @@ export async function proposeFront(
   const mayAskAboutUdp = askForSecondary !== undefined && secrets.some(({ isKey }) => !isKey);
   const udpPorts = mayAskAboutUdp ? await listUdpPorts(context, program) : [];
   if (ports.length + udpPorts.length === 0) return undefined;
-  const server = describeServer(context, program, { held, secrets, ports, udpPorts });
+  const server = describeServer(context, program, { held, secrets, ports, udpPorts, isOnlyCheck });
   const all = held.map(({ secret }) => secret);
   const mayOfferHttps =
-    askForSecondary !== undefined && !isUserUnit(unitIdOf(program.unit ?? '')) && !isComposeUnit(program.unit ?? '');
+    askForSecondary !== undefined &&
+    !isOnlyCheck &&
+    !isUserUnit(unitIdOf(program.unit ?? '')) &&
+    !isComposeUnit(program.unit ?? '');
   const withHttps = async (proposal: Proposal, known: KnownChecks): Promise<Proposal> =>
     mayOfferHttps ? { ...proposal, httpsFront: await findHttpsFront(server, ports, known, all) } : proposal;
   const usual = await searchChecks(server);
@@ -85,23 +99,26 @@ interface Findings {
   readonly secrets: readonly Secret[];
   readonly ports: readonly ServerPort[];
   readonly udpPorts: readonly number[];
+  /** The program gets no new front. */
+  readonly isOnlyCheck?: boolean;
 }
 
 /** Returns the program as the questions about its check need it. */
 export function describeServer(
   context: Context,
   program: Target,
-  { held, secrets, ports, udpPorts }: Findings,
+  { held, secrets, ports, udpPorts, isOnlyCheck = false }: Findings,
 ): Server {
   const web = ports.filter(({ protocol }) => protocol !== 'other');
   // A user unit can have no front, so each request to it becomes a check.
   const mayHaveFront = ({ protocol }: ServerPort): boolean =>
-    protocol === 'http' && !isUserUnit(unitIdOf(program.unit ?? ''));
+    protocol === 'http' && !isOnlyCheck && !isUserUnit(unitIdOf(program.unit ?? ''));
   const originAt = (wanted?: number): string =>
     originOf(ports.find(({ port }) => port === wanted) ?? web[0] ?? (ports[0] as ServerPort));
   return {
     name: printable(nameOfTarget(program)),
     secrets,
+    lacksHttp: web.length === 0,
     ports: ports.filter(mayHaveFront),
     otherPorts: [
       ...ports.filter((port) => !mayHaveFront(port)),
