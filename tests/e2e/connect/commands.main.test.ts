@@ -25,7 +25,8 @@ it('adds, changes and removes a service, and says when nothing has changed', asy
   expect((await host.service('list', '--json')).json()).toMatchObject({ services: [{ name: 'job', ok: true }] });
   for (const changed of [true, false])
     expect((await host.service('remove', 'job', '--json')).json()).toEqual({ name: 'job', changed });
-  expectRefusal(await host.service('check'), 'service_unknown');
+  expectRefusal(await host.service('check', 'job'), 'service_unknown');
+  expect(await host.service('check')).toMatchObject({ code: 3, stdout: expect.stringContaining('no services') });
 });
 
 it('says which question a service fails', async () => {

@@ -131,7 +131,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
 
     await setTls(host, true);
     expect(await askTlsServer(host, 'https')).toBe('000');
-    await host.eventually(`rollcall service list | grep '^secure .*run_backend_tls'`);
+    await host.eventually(`rollcall service list | grep '^secure .*front of secure.service .*run_backend_tls'`);
     expect(await host.run(`! ${listen} 2>&1`)).toContain('run_backend_tls');
     // A front that starts before a TLS server needs no caller to find that out.
     await host.run('systemctl restart rollcall-front-secure; rollcall rotation start secure --auto all');

@@ -102,6 +102,24 @@ describe('managed files', { timeout: 240_000 }, () => {
     await rollcall('secret', 'scan', 'fleet');
   });
 
+  it('are shown by their paths, and keep their names in JSON', async () => {
+    const shown = async (): Promise<string[]> => {
+      const results = await Promise.all([
+        service('check', pathOf('env')),
+        fleet().rollcall('agent', 'status', '--state', fleet().stateOf('a')),
+        fleet().rollcall('secret', 'show', 'fleet'),
+        fleet().rollcall('rotation', 'plan', 'fleet'),
+      ]);
+      return results.map(({ stdout }) => stdout.replaceAll(/\s/g, ''));
+    };
+    const named = { name: expect.stringMatching(/^file-env-/), path: pathOf('env') };
+    await expect
+      .poll(() => fleet().ask('GET', '/v1/secrets/fleet/plan'), WAIT)
+      .toMatchObject({ managedFiles: expect.arrayContaining([named]) });
+    for (const text of await shown())
+      expect([text.includes(pathOf('env')), text.includes('file-env-')]).toEqual([true, false]);
+  });
+
   it('show each copy by name, and leave a key with the same value to root', async () => {
     const path = fleet().write('searched/two', twoWith(FIRST));
     const { stdout } = await service('connect', path, '--yes');

@@ -1,6 +1,7 @@
 /** Turns observations of an agent into findings, each with the command that fixes it. */
 
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
+import { hintOf, subjectOfFile } from '@rollcall/core/internal/error-hints';
 import { limits } from '@rollcall/core/limits';
 import { type Finding, judgePrivacy, judgeSpace, type ServiceStatus, shellWord } from '@rollcall/protocol';
 import { judgePlatforms } from '@rollcall/protocol/internal/platform-checks';
@@ -17,12 +18,15 @@ export function judgeServices({ directory, running, unsafeSockets = [] }: Observ
     remedy: fix,
   }));
   const reported = (running?.services ?? []).flatMap((service) => {
-    const { name, url, problem, detail } = service;
+    const { name, url, problem, detail, frontOf } = service;
     if (problem === null || (problem === code && unsafe.length > 0)) return [];
-    const { text = problem, hint = '' } = Object.hasOwn(errorTable, problem) ? errorTable[problem as ErrorCode] : {};
+    const isKnown = Object.hasOwn(errorTable, problem);
+    const text = isKnown ? errorTable[problem as ErrorCode].text : problem;
+    const hint = isKnown ? hintOf(problem as ErrorCode, { ...subjectOfFile(service), unit: frontOf }) : '';
     const remedy = remedies[problem]?.(service) ?? `rollcall agent status --state ${shellWord(directory)}`;
     const which = detail === undefined ? name : `${name}: ${detail}`;
-    return [{ code: problem, about: url, text: `${text} ${hint} (service ${which})`, remedy }];
+    const finding = { code: problem, about: frontOf ?? url, text: `${text} ${hint} (service ${which})`, remedy };
+    return [{ ...finding, ...(frontOf && { unit: frontOf }) }];
   });
   return [...unsafe, ...reported];
 }

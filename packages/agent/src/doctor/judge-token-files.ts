@@ -10,7 +10,10 @@ export function judgeTokenFiles({ directory, running, tokenFiles = [], platforms
     const problem = status?.problem ?? problemOf(tokenFile, status !== undefined);
     // The check of the store reports the same problem with its cause.
     if (platforms.some(({ platform, code }) => platform === tokenFile.path && code === problem)) return [];
-    return problem === null ? [] : [findingOf(problem, tokenFile, directory)];
+    const frontOf = running?.services?.find(({ name }) => name === tokenFile.name)?.frontOf;
+    const isOfUnit = problem !== null && !/^(?:managed|token)_file_/.test(problem);
+    const unit = isOfUnit ? (frontOf ?? status?.units?.join(', ')) : undefined;
+    return problem === null ? [] : [{ ...findingOf(problem, tokenFile, directory), ...(unit && { unit }) }];
   });
 }
 
@@ -23,14 +26,14 @@ function problemOf({ path, kind, hasParent, unsafe }: GivenTokenFile, isRunning:
   return kind === 'foreign' ? 'token_file_in_the_way' : null;
 }
 
-function findingOf(problem: string, { name, path, unsafe }: GivenTokenFile, directory: string): Finding {
+function findingOf(problem: string, { name, path, unsafe, inPlace }: GivenTokenFile, directory: string): Finding {
   const text = Object.hasOwn(errorTable, problem) ? errorTable[problem as ErrorCode].text : problem;
   const isUnsafe = problem === 'token_file_parent_unsafe' && unsafe !== null;
   const remedy = isUnsafe ? unsafe.fix : remedies[problem]?.(path);
   return {
     code: problem,
     about: path,
-    text: `${text} (token file ${name}${isUnsafe ? `, because of ${unsafe.directory}` : ''})`,
+    text: inPlace ? text : `${text} (token file ${name}${isUnsafe ? `, because of ${unsafe.directory}` : ''})`,
     remedy: remedy ?? `rollcall agent status --state ${shellWord(directory)}`,
   };
 }

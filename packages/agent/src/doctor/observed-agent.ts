@@ -69,6 +69,8 @@ export interface GivenFile {
 }
 
 export interface GivenTokenFile {
+  /** It is a managed file. */
+  readonly inPlace?: boolean;
   readonly name: string;
   readonly path: string;
   /** `foreign`: the path exists but is not a symlink. */

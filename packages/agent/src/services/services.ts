@@ -17,6 +17,7 @@ import type {
   TokenReport,
 } from '@rollcall/protocol';
 import type { CheckConfig } from '@rollcall/protocol/internal/checks';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import type { CheckPorts, HealthCheck } from '../checks/check-ports.ts';
 import { describeServer } from '../checks/checked-server.ts';
 import { memoize } from '../reports/memoize.ts';
@@ -286,6 +287,14 @@ export function withServices(status: AgentStatusAnswer, services: readonly Servi
   const codes = new Set(services.flatMap(({ problem }) => problem ?? []).filter((code) => !known.has(code)));
   const problems = [...codes].map((code) => ({ code, hint: errorTable[code as ErrorCode].hint }));
   return { ...status, problems: [...status.problems, ...problems], services: [...services] };
+}
+
+/** Marks each service that is the front of one of these units. */
+export function markFronts(services: readonly ServiceStatus[], units: readonly UnitConfig[] = []): ServiceStatus[] {
+  return services.map((service) => {
+    const unit = units.find(({ name, front }) => front !== undefined && name === service.name)?.unit;
+    return unit === undefined || service.check !== undefined ? service : { ...service, frontOf: unit };
+  });
 }
 
 /** Throws if there is nothing to probe. */

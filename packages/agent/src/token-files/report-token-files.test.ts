@@ -1,10 +1,12 @@
 import { utf8 } from '@rollcall/core/bytes';
+import { programIdOfUnit } from '@rollcall/core/internal/units';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { AgentStatusAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { durableState } from '../fleet.fixture.ts';
 import type { AgentState } from '../state/agent-state.ts';
 import type { HeldCertificate } from '../state/certificates.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import { reportTokenFiles, withTokenFiles } from './report-token-files.ts';
 import { tokenAssignment, tokenText } from './token-file.fixture.ts';
 
@@ -54,4 +56,13 @@ it.each([
     durable,
   } as AgentState);
   expect(shown).toMatchObject({ tokenFiles: [{ problem }], problems: problem === null ? [] : [{ code: problem }] });
+});
+
+it('lists the units of a managed file that have crashed, but not one that was stopped', () => {
+  const states = { 'a.service': 'up', 'b.service': 'crashed', 'c.service': 'stopped' };
+  const programs = Object.entries(states).map(([unit, state]) => ({ id: programIdOfUnit(unit), state }));
+  const file = { name: 'env', secret: 'fleet', units: Object.keys(states), programs } as unknown as TokenFileState;
+  const status: Pick<AgentStatusAnswer, 'problems'> = { problems: [] };
+  const shown = withTokenFiles(status as AgentStatusAnswer, [file], { durable: durableState({}) } as AgentState);
+  expect(shown.tokenFiles?.[0]?.crashedUnits).toEqual(['b.service']);
 });

@@ -1,5 +1,6 @@
 /** Reports token files in heartbeats and in the agent's status. */
 import { errorTable } from '@rollcall/core/errors';
+import { programIdOfUnit } from '@rollcall/core/internal/units';
 import { SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
@@ -93,6 +94,8 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
   const { problem = null, cause } = showsGap ? { problem: gapErrors[gap.code], cause: gap.place } : tokenFile;
   // While a write hangs, the state still describes the previous assignment.
   const isBehind = (agent.durable.assignments.get(secret)?.revision ?? null) !== tokenFile.revision;
+  const crashed = tokenFile.programs?.flatMap(({ id, state }) => (state === 'crashed' ? id : [])) ?? [];
+  const crashedUnits = tokenFile.units?.filter((unit) => crashed.includes(programIdOfUnit(unit))) ?? [];
   const hasCause = cause !== undefined && cause !== problem && (cause !== path || problem === 'service_paused');
   return {
     name,
@@ -105,6 +108,7 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
     ...(tokenFile.storeVersion === undefined ? {} : { storeVersion: tokenFile.storeVersion }),
     ...(tokenFile.inPlace && { inPlace: true }),
     ...(tokenFile.units && { units: tokenFile.units }),
+    ...(crashedUnits.length > 0 && { crashedUnits }),
     ...(hasCause ? { cause } : {}),
   };
 }

@@ -26,7 +26,8 @@ export async function checkFronts(io: Io): Promise<Finding[]> {
   const findings = diagnoseKernel(kernel);
   for (const name of names) {
     const observed = await observeFront(io, `${PLANS}/${name}`, tryOnce).catch(() => undefined);
-    findings.push(...(observed === undefined ? [describeUnreadable(name)] : diagnoseFront(observed, kernel)));
+    if (observed === undefined) findings.push(describeUnreadable(name));
+    else findings.push(...diagnoseFront(observed, kernel).map((finding) => ({ ...finding, unit: observed.plan.unit })));
   }
   return findings;
 }

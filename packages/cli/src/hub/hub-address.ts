@@ -32,7 +32,7 @@ export function resolveHubAddress(
     : { kind: 'socket', path: checkedLength(parseUnixAddress(address)) };
 }
 
-/** Only the package creates the default socket, as a link. Without it, this looks where `hub init` puts a hub. */
+/** Only the package creates the default socket, as a link. Without it, this looks where `hub init` puts a hub. Throws `hub_unreachable` on a host with only an agent. */
 export async function findLocalHub(io: Io, address: GivenAddress): Promise<GivenAddress> {
   if (address.kind !== 'socket' || address.path !== DEFAULT_OPERATOR_SOCKET) return address;
   const isMissing = (path: string): Promise<boolean> =>
@@ -43,7 +43,16 @@ export async function findLocalHub(io: Io, address: GivenAddress): Promise<Given
   if (!(await isMissing(address.path))) return address;
   const { DEFAULT_HUB_DIR, namedHubDir } = await import('../setup/hub-config.ts');
   const dir = namedHubDir(io, {}) ?? DEFAULT_HUB_DIR;
-  return (await isMissing(dir)) ? address : resolveHubAddress({ dir }, {});
+  if (!(await isMissing(dir))) return resolveHubAddress({ dir }, {});
+  const parts = await (await import('../doctor/installed-parts.ts')).findInstalledParts(io);
+  const hasOnlyAgent = parts.length > 0 && parts.every((part) => 'state' in part);
+  if (!hasOnlyAgent) return address;
+  throw new RollcallError('hub_unreachable', {
+    socket: address.path,
+    reason: 'this host has an agent, but no hub',
+    system: 'ENOENT',
+    hint: 'Run this command on the hub’s host. To run it from here, add --hub https://HOST:PORT, --operator-token-file and --hub-root-file.',
+  });
 }
 
 /** Accepts only `https://HOST:PORT`. A path or user name would otherwise be silently ignored. */

@@ -6,7 +6,8 @@ import { decodeLossyText, isStandardInput, tooLarge, unreadableFile, whyNotText 
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 
-const READABLE_BY_OTHERS = 0o077;
+/** A group is a deliberate choice, such as that of the daemon which reads the file. */
+const READABLE_BY_OTHERS = 0o004;
 
 /** Reads a file that contains a secret, and warns if other users can read it. */
 export async function readSecretFile(

@@ -1,6 +1,7 @@
 /** Formats a rotation's progress, blockers and next step. */
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
+import { withPathOf } from '@rollcall/core/internal/dependents';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
@@ -67,7 +68,7 @@ export function formatRotation(
   { isVerbose = false, copies = [] }: Detail = {},
 ): string[] {
   const { rotation, asleep = [], assumedSenders = [] } = status;
-  const assumed = `${formatNames(assumedSenders.map(nameOf))} (assumed to only send)`;
+  const assumed = `${formatNames(assumedSenders.map((id) => nameOf(withPathOf(id, status.managedFiles))))} (assumed to only send)`;
   const fields: Field[] = [
     ['phase', formatPhase(rotation)],
     ['started', `${formatInstant(rotation.startedAt, view.nowMs)}, reason: ${rotation.reason}`],

@@ -84,7 +84,7 @@ function formatOutdatedFiles({ outdatedFiles = [] }: SecretRow, view: View): str
   if (outdatedFiles.length === 0) return [];
   const rows = outdatedFiles
     .slice(0, limits.outputListRows)
-    .map(({ host, name, problem }) => ({ cells: [host, name, problem] }));
+    .map(({ host, name, path = name, problem }) => ({ cells: [host, path, problem] }));
   const more = outdatedFiles.length - rows.length;
   return [
     '',

@@ -16,8 +16,11 @@ export function formatCheck(check: ServiceCheck, view: View): string[] {
     ['rejects a wrong token', answer(check.rejectsWrongToken)],
     ['reports its callers', answer(check.reportsCallers)],
   ];
+  const place = check.frontOf ? `front of ${check.frontOf}` : (check.url ?? check.path);
   return [
-    `${style.bold(printable(check.name))} (${printable(check.url ?? check.path)})`,
+    check.inPlace
+      ? `${style.bold(printable(check.path))} (${printable(check.secret)})`
+      : `${style.bold(printable(check.name))} (${printable(place)})`,
     ...formatFields(
       [['has the current token file', answer(check.hasToken)], ...(check.url === null ? [] : probed)],
       view,

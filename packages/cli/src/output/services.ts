@@ -22,7 +22,7 @@ export function serviceFields(
 const RECHECK = 'This status changes after the agent’s next probe. To test a fix now, run `rollcall agent probe`.';
 
 function serviceCell(
-  { name, secret, url, passed, reports, problem, check }: ServiceStatus,
+  { name, secret, url, passed, reports, problem, check, frontOf }: ServiceStatus,
   hasHeardFromHub: boolean,
   { style }: View,
 ): Cell {
@@ -34,7 +34,7 @@ function serviceCell(
   }
   const usage = reports === null ? 'no usage yet' : reports ? 'reports its callers' : 'does NOT report its callers';
   const suffix = problem === null ? '' : ` (${problem})`;
-  const text = `${printable(name)}: ${secret}, ${tokens}, ${usage}, at ${printable(url)}${suffix}`;
+  const text = `${printable(name)}: ${secret}, ${tokens}, ${usage}, at ${printable(frontOf ? `the front of ${frontOf}` : url)}${suffix}`;
   if (problem !== null) return { text, paint: style.bad };
   return hasHeardFromHub && passed === true && reports === true
     ? { text, paint: style.good }

@@ -8,11 +8,14 @@ export function tokenFileFields(
   { tokenFiles = [], lastAnswerAt }: Pick<AgentStatusAnswer, 'tokenFiles' | 'lastAnswerAt'>,
   view: View,
 ): readonly [string, Cell][] {
-  return tokenFiles.map((tokenFile) => ['token file', tokenFileCell(tokenFile, lastAnswerAt !== null, view)]);
+  return tokenFiles.map((tokenFile) => [
+    tokenFile.inPlace ? 'file' : 'token file',
+    tokenFileCell(tokenFile, lastAnswerAt !== null, view),
+  ]);
 }
 
 function tokenFileCell(
-  { name, path, secret, version, state, problem, cause, storeVersion }: TokenFileStatus,
+  { name, path, secret, version, state, problem, cause, storeVersion, inPlace, crashedUnits }: TokenFileStatus,
   hasHeardFromHub: boolean,
   { style }: View,
 ): Cell {
@@ -20,8 +23,10 @@ function tokenFileCell(
   const what = version === null || isIdentity(secret) ? printable(secret) : `${secret} version ${version}`;
   const because = cause === undefined ? '' : ` (${printable(cause)})`;
   const place = storeVersion === undefined ? path : `${path}, store version ${storeVersion}`;
-  const text = `${printable(name)}: ${what}, ${problem ?? states[shown]}${because}, at ${printable(place)}`;
-  if (problem !== null) return { text, paint: style.bad };
+  const crashed = crashedUnits === undefined ? '' : `, but ${printable(crashedUnits.join(', '))} has failed`;
+  const facts = `${what}, ${problem ?? states[shown]}${because}${crashed}`;
+  const text = inPlace ? `${printable(path)}: ${facts}` : `${printable(name)}: ${facts}, at ${printable(place)}`;
+  if (problem !== null || crashedUnits !== undefined) return { text, paint: style.bad };
   return shown === 'reloaded' ? { text, paint: style.good } : { text, paint: style.warn };
 }
 

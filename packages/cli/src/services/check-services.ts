@@ -20,12 +20,28 @@ export function sharedTokenFiles({ tokenFiles = [] }: AgentStatusAnswer): TokenF
   return tokenFiles.filter(({ secret }) => !isIdentity(secret));
 }
 
+function selectByName(status: AgentStatusAnswer, name: string | undefined): TokenFileStatus[] {
+  return sharedTokenFiles(status).filter((file) => file.name === (name ?? file.name));
+}
+
+/** Returns the token file with this name. Failing that, it returns the managed files with this path or unit. Without a name, it returns all. */
+export function selectTokenFiles(status: AgentStatusAnswer, name: string | undefined): TokenFileStatus[] {
+  const named = selectByName(status, name);
+  if (named.length > 0) return named;
+  return sharedTokenFiles(status).filter(
+    ({ path, inPlace, units = [] }) =>
+      inPlace && [path, ...units].some((one) => one === name || one === `${name}.service`),
+  );
+}
+
 /** Without a name, checks every service. Resolves to the last result when the time is up. */
 export async function checkServices(
   { io }: Context,
   stateDir: string,
   wanted: {
     readonly name: string | undefined;
+    /** Finds the files for `name`. By default, only a token file of that name counts. */
+    readonly select?: typeof selectTokenFiles;
     readonly timeoutMs: number;
     readonly until: (checked: Checked) => boolean;
   },
@@ -36,9 +52,11 @@ export async function checkServices(
   const answers = new Map<string, AgentProbeAnswer>();
   for (;;) {
     const status = await readStatus({ io }, stateDir);
-    const all = sharedTokenFiles(status);
-    const files = all.filter(({ name }) => name === (wanted.name ?? name));
-    if (files.length === 0) throw new RollcallError('service_unknown', { services: all.map(({ name }) => name) });
+    const files = (wanted.select ?? selectByName)(status, wanted.name);
+    if (files.length === 0) {
+      const services = new Set(sharedTokenFiles(status).map(({ name, path, inPlace }) => (inPlace ? path : name)));
+      throw new RollcallError('service_unknown', { services: [...services] });
+    }
     const checked = files.map((file) => ({
       check: judgeService(file, status, answers.get(file.name)),
       isWritten: file.version !== null && (file.state === 'reloaded' || file.state === 'unreloaded'),

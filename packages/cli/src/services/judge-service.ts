@@ -1,7 +1,7 @@
 /** Decides from the agent's status and a probe whether a service is ready for a rotation. */
 
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
-import { hintOf } from '@rollcall/core/internal/error-hints';
+import { hintOf, type ReportedFile, subjectOfFile } from '@rollcall/core/internal/error-hints';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { subjectOfCause } from '@rollcall/core/internal/remedies';
 import type { AgentProbeAnswer, AgentStatusAnswer, ServiceStatus, TokenFileStatus } from '@rollcall/protocol';
@@ -12,8 +12,12 @@ export interface ServiceCheck {
   readonly secret: string;
   readonly path: string;
   readonly url: string | null;
+  /** `path` is a managed file, and `name` is generated. */
+  readonly inPlace?: true;
+  /** The unit for which a front checks the token. */
+  readonly frontOf?: string;
   readonly ok: boolean;
-  /** The token file is current, and its program was reloaded. */
+  /** The token file is current, and no reload or restart of its program is due. */
   readonly hasToken: boolean;
   readonly acceptsToken: boolean | null;
   readonly rejectsWrongToken: boolean | null;
@@ -30,14 +34,6 @@ export interface Problem {
   readonly hint: string;
 }
 
-/** A token file can have these problems although it contains the current token. */
-const WITH_CURRENT_FILE = [
-  'managed_file_reverted',
-  'managed_file_copy_undecided',
-  'run_backend_tls',
-  'run_backend_not_http',
-];
-
 export function judgeService(
   file: TokenFileStatus,
   status: AgentStatusAnswer,
@@ -53,11 +49,11 @@ export function judgeService(
   const fileProblem = problemOfFile(file, status);
   const problemOfService = (): Problem | null => {
     if (service === undefined) return null;
-    if (probe === undefined) return problemOf(probed?.problem ?? 'service_probe_unanswered', probed?.detail);
+    if (probe === undefined) return problemOf(probed?.problem ?? 'service_probe_unanswered', probed?.detail, service);
     if (!probe.passed) return problemOf('service_probe_failed', probed?.detail);
     // The status is what the hub sees, and follows the agent's own probes.
-    if (service.problem !== null) return problemOf(service.problem, service.detail);
-    return reports ? null : problemOf('service_not_reporting');
+    if (service.problem !== null) return problemOf(service.problem, service.detail, service);
+    return reports ? null : problemOf('service_not_reporting', undefined, service);
   };
   const problem = fileProblem ?? problemOfService();
   return {
@@ -65,9 +61,11 @@ export function judgeService(
     secret,
     path,
     url: service?.url ?? null,
+    ...(file.inPlace && { inPlace: true }),
+    ...(service?.frontOf && { frontOf: service.frontOf }),
     ok: problem === null,
     retiredInnerVersion: service?.retiredInnerVersion,
-    hasToken: fileProblem === null || (WITH_CURRENT_FILE.includes(fileProblem.code) && file.state === 'reloaded'),
+    hasToken: fileProblem?.code !== 'token_file_missing' && hasCurrentToken(file),
     acceptsToken:
       probe === undefined ? null : valid.length > 0 && valid.every((version) => probe.accepts.includes(version)),
     rejectsWrongToken:
@@ -77,6 +75,12 @@ export function judgeService(
     problem,
     warnings: warningsOf(service),
   };
+}
+
+function hasCurrentToken({ state, current, problem }: TokenFileStatus): boolean {
+  // The agent reports a unit's files as unloaded while its front has a fault, so that rotations wait.
+  const isOfFront = state === 'unreloaded' && problem?.startsWith('front_') === true;
+  return current !== false && (state === 'reloaded' || isOfFront);
 }
 
 /** Any port scanner can cause these, so they change no exit status. */
@@ -90,17 +94,22 @@ function problemOfFile(file: TokenFileStatus, { host, held, hubReachable }: Agen
     const hint = `Check the name, or run this on the hub: ${citeCommand('secret assign', file.secret, host)}.`;
     return { code: 'token_file_missing', text: `This host has no token named ${file.secret}.`, hint };
   }
-  if (file.problem !== null) return problemOf(file.problem, file.cause);
+  if (file.problem !== null) return problemOf(file.problem, file.cause, file);
+  const [crashed] = file.crashedUnits ?? [];
+  if (crashed !== undefined) return problemOf('run_not_running', crashed, { ...file, units: [crashed] });
   return file.state === 'reloaded' && file.current !== false ? null : problemOf('token_file_missing');
 }
 
 /** Returns the text and the hint of an error code that the agent has reported. */
-export function problemOf(code: string, detail?: string): Problem {
+export function problemOf(code: string, detail?: string, about?: ReportedFile): Problem {
   // A newer agent may have more codes.
   const { text, hint } = Object.hasOwn(errorTable, code)
     ? {
         text: errorTable[code as ErrorCode].text,
-        hint: hintOf(code as ErrorCode, subjectOfCause({ code, place: detail })),
+        hint: hintOf(code as ErrorCode, {
+          ...subjectOfCause({ code, place: detail }),
+          ...(about && subjectOfFile(about)),
+        }),
       }
     : { text: code, hint: 'See `rollcall agent status`.' };
   return {

@@ -25,6 +25,8 @@ export interface Dependent extends Condition {
   /** `null` for a verifier URL, for `UNLISTED`, and if the record is damaged. */
   readonly host: string | null;
   readonly pool: string | null;
+  /** Of a managed file. */
+  readonly path?: string;
   /** Where a store is. */
   readonly uri?: string;
   /** Tells stores with the same URI apart. Absent if the agent cannot say. */

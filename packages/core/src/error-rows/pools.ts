@@ -3,12 +3,12 @@
 export const poolRows = {
   // --- Pools
   pool_unknown: [404, 2, 'There is no such pool.', 'List the pools with `rollcall pool list`.'],
-  pool_exists: [409, 3, 'A pool with this name already exists.', 'Change it with `rollcall pool set NAME`, or choose another name.'],
+  pool_exists: [409, 3, 'A pool with this name already exists.', 'Change it with `rollcall pool set POOL`, or choose another name.'],
   pool_invalid: [400, 2, 'A setting of the pool is invalid.', 'Correct the setting: see `rollcall pool add --help`.'],
-  pool_full: [409, 3, 'The pool would have more hosts than its maximum.', 'Raise the maximum: `rollcall pool set NAME --max-hosts N`.'],
-  pool_not_empty: [409, 3, 'The pool still has hosts.', 'Remove the hosts, or take them out of the pool: `rollcall pool set NAME --remove-hosts HOST`.'],
-  pool_not_ephemeral: [409, 3, 'Only the hosts of an ephemeral pool can leave or expire.', 'Run `rollcall pool set NAME --expire-after 10m`, or remove the host with `rollcall host remove HOST`.'],
-  host_not_in_pool: [409, 3, 'The host is not in this pool.', 'List the members with `rollcall host list --pool NAME`.'],
+  pool_full: [409, 3, 'The pool would have more hosts than its maximum.', 'Raise the maximum: `rollcall pool set POOL --max-hosts N`.'],
+  pool_not_empty: [409, 3, 'The pool still has hosts.', 'Remove the hosts, or take them out of the pool: `rollcall pool set POOL --remove-hosts HOST`.'],
+  pool_not_ephemeral: [409, 3, 'Only the hosts of an ephemeral pool can leave or expire.', 'Run `rollcall pool set POOL --expire-after 10m`, or remove the host with `rollcall host remove HOST`.'],
+  host_not_in_pool: [409, 3, 'The host is not in this pool.', 'List the members with `rollcall host list --pool POOL`.'],
   host_forgotten: [409, 3, 'The host can no longer return to its pool with its key, and must join again.', 'An agent with a pool token or JWT in its settings does that by itself. Otherwise, run `rollcall agent join FILE` with a current pool token.'],
   return_refused: [401, 1, 'The hub does not let this host return to its pool.', 'See the cause and the fix on the hub: `rollcall pool show POOL`. The agent keeps trying.'],
   out_of_scope: [403, 3, 'This operator token is limited to some pools and secrets, and the request goes beyond them.', 'Ask an operator without limits. An admin sees the limits in `rollcall operator list`.'],

@@ -49,13 +49,13 @@ const notes: ReadonlyMap<string | null, string> = new Map([
 
 /** A token file or a store. */
 export function holderItem(dependent: Dependent, host: MappedHost | undefined): MapItem {
-  const { kind, uri, name, version } = dependent;
+  const { kind, uri, path, name, version } = dependent;
   const remark = judgeHealth(dependent, host) ?? judgeVersion(version, host);
   return itemAt(
     dependent.host,
     dependent.pool,
     kind === 'store' ? 'store' : 'file',
-    uri ?? name,
+    uri ?? path ?? name,
     listOf(version),
     remark,
   );

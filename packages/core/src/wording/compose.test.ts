@@ -10,5 +10,7 @@ it('names the service and its command for an obstacle of a Compose service', () 
     expect.stringMatching(/^The files or the image .* \(compose_differs: compose:shop\/web: it has \/upload\)\.$/),
     expect.stringContaining('`docker compose up -d --force-recreate web`'),
   ]);
-  expect(explain('compose_data_at_risk')[1]).toContain('`rollcall service connect compose:shop/web --discard-container-data`');
+  expect(explain('compose_data_at_risk')[1]).toContain(
+    '`rollcall service connect compose:shop/web --discard-container-data`',
+  );
 });

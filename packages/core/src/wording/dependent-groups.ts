@@ -17,7 +17,13 @@ export function groupDependents<Row extends Dependent>(
   stateOf: (row: Row) => unknown = ({ problem, isAccepted }) => [problem, isAccepted],
 ): DependentGroup<Row>[] {
   const keyOf = (row: Row): string =>
-    JSON.stringify([row.secret, row.kind, row.uri ?? row.name, row.host === null && row.pool, stateOf(row)]);
+    JSON.stringify([
+      row.secret,
+      row.kind,
+      row.uri ?? row.path ?? row.name,
+      row.host === null && row.pool,
+      stateOf(row),
+    ]);
   return [...Map.groupBy(rows, keyOf).values()].flatMap((same) => {
     const hosts = same.slice(0, NAMED_HOSTS).flatMap(({ host }) => host ?? []);
     return same.slice(0, 1).map((first) => ({ first, hosts, count: same.length }));

@@ -18,10 +18,10 @@ import { subjectOfCause } from './subjects.ts';
 type Row = Omit<Dependent, 'sinceMs'>;
 
 /** Such as `service api on web-1`. Contains text from hosts. */
-export function nameDependent({ kind, name, host, pool, uri, count }: Row): string {
+export function nameDependent({ kind, name, path, host, pool, uri, count }: Row): string {
   if (host === null && name === UNLISTED)
     return `${count === undefined ? 'unlisted dependents' : `${count} more ${kind}s`}${pool === null ? '' : ` of pool ${pool}`}`;
-  const what = kind === 'issuer' ? kind : `${kind} ${uri ?? name}`;
+  const what = kind === 'issuer' ? kind : path === undefined ? `${kind} ${uri ?? name}` : `file ${path}`;
   return host === null ? what : `${what} on ${host}`;
 }
 
@@ -113,8 +113,9 @@ export function describeDependent(row: Row): { readonly sentence: string; readon
       typeof fix === 'string'
         ? fix.replaceAll(/\b(?:SECRET|HOST|DEPENDENT)\b/g, (word) => facts[word] ?? word)
         : formatText(fix.text, {
-            ...subjectOfCause({ code: problem, place: cause }),
+            ...subjectOfCause({ code: problem, place: cause, path: row.path }),
             secret: row.secret,
+            serviceName: row.path === undefined ? row.name : undefined,
             host: row.host ?? undefined,
           }),
   };

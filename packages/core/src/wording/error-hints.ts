@@ -15,3 +15,25 @@ export function hintOf(code: ErrorCode, subject: Subject): string {
   const [, , , hint] = rows[code];
   return typeof hint === 'string' ? hint : formatText(hint.text, subject);
 }
+
+/** A token file or a service on a host. */
+export interface ReportedFile {
+  readonly name: string;
+  readonly secret: string;
+  /** It counts only with `inPlace`, which marks a managed file. */
+  readonly path?: string | undefined;
+  readonly inPlace?: boolean | undefined;
+  /** The connected units that read it. */
+  readonly units?: readonly string[] | undefined;
+}
+
+/** Returns the names that a token file or a service supplies for a hint. No command gets the generated name of a managed file. */
+export function subjectOfFile({ name, secret, path, inPlace = false, units = [] }: ReportedFile): Subject {
+  const unit = units.length === 1 ? units[0] : undefined;
+  return {
+    secret,
+    serviceName: inPlace ? unit : name,
+    ...(inPlace && { file: path, unitOrFile: path }),
+    ...(unit !== undefined && { unit, unitOrFile: unit }),
+  };
+}

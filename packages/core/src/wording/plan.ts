@@ -11,6 +11,7 @@ import { formatSpan } from './age.ts';
 import { describePlannedCutover, type PlannedCutover } from './cutover.ts';
 import { adviseFormat } from './format-change.ts';
 import { REVOKED_JWTS } from './jwt.ts';
+import { type NamedPath, withPathOf } from './managed-file.ts';
 import { countOf } from './phrases.ts';
 import { describeRefusals, describeRestart, type PlannedRestart } from './plan-restarts.ts';
 import { printable } from './printable.ts';
@@ -35,6 +36,7 @@ export interface Plan {
   readonly listeners: readonly string[];
   readonly senders: readonly string[];
   readonly assumedSenders: readonly string[];
+  readonly managedFiles?: readonly NamedPath[];
   readonly callers: readonly { readonly userAgent: string; readonly address: string }[];
   readonly unconnectedCallers?: readonly ShownCaller[];
   readonly reencrypts?: readonly string[];
@@ -85,7 +87,6 @@ export function describePlan(
 ): (readonly [label: string, text: string])[] {
   const {
     destroys = [],
-    restarts = [],
     wrapped = [],
     assumedSigners = [],
     services,
@@ -93,8 +94,11 @@ export function describePlan(
     senders,
     assumedSenders,
     callers,
+    managedFiles,
   } = plan;
-  const list = (names: readonly string[]): string => formatNames(names.map(nameOf));
+  const list = (names: readonly string[]): string =>
+    formatNames(names.map((id) => nameOf(withPathOf(id, managedFiles))));
+  const restarts = (plan.restarts ?? []).map((one) => ({ ...one, service: withPathOf(one.service, managedFiles) }));
   const roles = [
     ['checked by', list(isOfAgents(plan) ? listeners : services) || 'no service that Rollcall knows'],
     ['', isOfAgents(plan) ? '' : `Rollcall’s own listeners: ${list(listeners)}`],

@@ -9,7 +9,7 @@ import { type Problem, unauthenticatedBody } from '@rollcall/protocol';
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify';
 import { findDatabaseFailure } from '../database/failures.ts';
 import { lingerOnClose } from './connections.ts';
-import { namedHint } from './named-hint.ts';
+import { type Names, namedHint, readRequestedNames } from './named-hint.ts';
 
 /** Maps Fastify error codes to Rollcall's. */
 const fastifyCodes: Readonly<Record<string, ErrorCode>> = {
@@ -34,6 +34,7 @@ export function toErrorAnswer(
   log: Log,
   error: unknown,
   at: { readonly requestId: string; readonly route: string },
+  requested?: Names,
 ): ErrorAnswer {
   const known = toRollcallError(error);
   if (known.code === 'unauthenticated') return unauthenticatedAnswer;
@@ -52,13 +53,13 @@ export function toErrorAnswer(
       // The hub does not read the rest of the request.
       ...(known.code === 'too_large' ? { connection: 'close' } : {}),
     },
-    body: JSON.stringify(toProblem(known, at.requestId)),
+    body: JSON.stringify(toProblem(known, at.requestId, requested)),
   };
 }
 
 export function answerError(log: Log, error: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const at = { requestId: request.id, route: request.routeOptions.url ?? '' };
-  const { status, headers, body } = toErrorAnswer(log, error, at);
+  const { status, headers, body } = toErrorAnswer(log, error, at, readRequestedNames(request));
   if (headers['connection'] === 'close') lingerOnClose(request.raw.socket);
   return reply.code(status).headers(headers).send(body);
 }
@@ -70,14 +71,14 @@ const unauthenticatedAnswer: ErrorAnswer = {
   body: unauthenticatedBody,
 };
 
-export function toProblem(error: RollcallError, requestId: string): Problem {
+export function toProblem(error: RollcallError, requestId: string, requested?: Names): Problem {
   const { status, text } = error.row;
   return {
     type: 'about:blank',
     title: text,
     status,
     code: error.code,
-    hint: namedHint(error),
+    hint: namedHint(error, requested),
     details: { ...error.details },
     requestId,
   };

@@ -21,6 +21,8 @@ const tokenFileStatus = Type.Object({
   inPlace: Type.Optional(Type.Boolean()),
   /** The connected units that read it. */
   units: Type.Optional(Type.Array(sentence(255))),
+  /** Those of them that have ended by themselves, and do not run. */
+  crashedUnits: Type.Optional(Type.Array(sentence(255))),
   state: tokenFileReport.properties.state,
   /** The agent has reached the hub since it started, and the file holds what the hub has assigned. */
   current: Type.Optional(Type.Boolean()),
@@ -36,6 +38,8 @@ const serviceStatus = Type.Object({
   name: name(),
   secret: name(),
   url: sentence(limits.probeUrlCharacters),
+  /** The unit for which a front checks the token. `url` is then `rollcall run`, as for a wrapper. */
+  frontOf: Type.Optional(sentence(255)),
   /** The address of its check port, if it has one. */
   listen: Type.Optional(networkAddress()),
   /** Present if its inner token equals this version, which the host no longer accepts. */

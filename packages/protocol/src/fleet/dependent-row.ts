@@ -12,6 +12,8 @@ export const dependentRow = Type.Object({
   /** The host may no longer be registered. `null` for a verifier URL, and for what a full or damaged list lacks. */
   host: nullable(hostId()),
   pool: nullable(name()),
+  /** Of a managed file, whose name is generated. */
+  path: Type.Optional(sentence(limits.placeCharacters)),
   /** Where a store is. */
   uri: Type.Optional(sentence(limits.placeCharacters)),
   /** `pending` passes by itself. `unknown`: no recent evidence. `orphaned`: no agent is responsible for it any more. */

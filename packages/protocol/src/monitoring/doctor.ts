@@ -11,6 +11,8 @@ export interface Finding {
   readonly text: string;
   /** A command to run. */
   readonly remedy: string;
+  /** Set for a fault of a connected unit or its front, which several parts of the host can report. */
+  readonly unit?: string;
 }
 
 /** An operator's auth method rule, shown as a reminder rather than as a problem. */

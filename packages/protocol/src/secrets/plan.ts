@@ -6,7 +6,7 @@ import { unhonoredSettings, wrapperNotes } from '../heartbeat/host-reports.ts';
 import { issuerRow } from '../heartbeat/issuer-messages.ts';
 import { digits, name, programName, rotated, sentence, word } from '../schema/text-kinds.ts';
 import { formatRisk, likelyUse } from './declaration.ts';
-import { acceptance, blocker, unverifiedRow } from './rotations.ts';
+import { acceptance, blocker, managedFiles, unverifiedRow } from './rotations.ts';
 import { unconnectedCallers } from './unconnected-callers.ts';
 
 const names = () => Type.Array(sentence(200));
@@ -45,6 +45,7 @@ export const planAnswer = Type.Object({
   senders: names(),
   /** Token files without a probe, which are assumed to only send. */
   assumedSenders: names(),
+  managedFiles,
   /** Programs that services have reported, newest first. */
   callers: Type.Array(Type.Required(Type.Pick(blocker, ['address', 'userAgent', 'at']))),
   unconnectedCallers,

@@ -110,6 +110,11 @@ export const blocker = Type.Object({
 });
 export type BlockerRow = Static<typeof blocker>;
 
+/** The paths of the managed files, which other fields give by their generated names. Absent if there are none. */
+export const managedFiles = Type.Optional(
+  Type.Array(Type.Object({ name: name(), path: sentence(limits.placeCharacters) })),
+);
+
 export const acceptance = Type.Object({ reason: sentence(200), by: sentence(200), at: time() });
 
 /** Something that a phase depends on, and that Rollcall cannot verify. */
@@ -202,6 +207,7 @@ export const rotationStatus = Type.Object({
   actions: Type.Optional(Type.Object({ advance: Type.Boolean(), pause: Type.Boolean(), rollBack: Type.Boolean() })),
   /** Shared tokens only: token files without a probe, which are assumed to only send. */
   assumedSenders: Type.Optional(Type.Array(sentence(200))),
+  managedFiles,
   /** Nothing blocks the phase, and the hub is about to start the next one without an operator. */
   advancesAutomatically: Type.Optional(Type.Boolean()),
   /** How the policy of the secret applies to a running rotation. Absent if no field is set. */

@@ -143,7 +143,16 @@ export const secretRow = Type.Object({
   /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */
   unconfirmed: Type.Optional(Type.Array(unconfirmedRow)),
   /** While a version is enabled: token files whose programs may not have the current one. Absent if there are none. */
-  outdatedFiles: Type.Optional(Type.Array(Type.Object({ host: hostId(), name: name(), problem: word() }))),
+  outdatedFiles: Type.Optional(
+    Type.Array(
+      Type.Object({
+        host: hostId(),
+        name: name(),
+        path: Type.Optional(sentence(limits.placeCharacters)),
+        problem: word(),
+      }),
+    ),
+  ),
   /** Shared tokens only: the last accepted use by each caller that a service has reported, newest first. */
   recentCallers: Type.Optional(Type.Array(Type.Omit(refusedCaller, ['count', 'since', 'isLeaked']))),
   /** Shared tokens only, newest first. */

@@ -173,7 +173,7 @@ async function tokenFileOf(
   uid: number,
 ): Promise<GivenTokenFile> {
   // A managed file belongs to the user, and so may its folder.
-  if (inPlace) return { name, path, kind: 'unknown', hasParent: true, unsafe: null };
+  if (inPlace) return { name, path, inPlace, kind: 'unknown', hasParent: true, unsafe: null };
   const parent = dirname(path);
   // An inaccessible path is not a finding, because the agent may run as another user.
   const unsafe = (await findUnsafePath(parent, uid).catch(() => undefined)) ?? null;

@@ -1,4 +1,5 @@
 /** Runs the loop with its three parts and the agent's local sockets, until the agent is stopped. */
+
 import { addAbortListener } from 'node:events';
 import { defaultAudience } from '@rollcall/core/jwt';
 import type { ListenAddress } from '@rollcall/protocol';
@@ -6,6 +7,7 @@ import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
 import { describeAgent, withAttributedProblems } from '../../doctor/agent-status.ts';
+import { withNamedHints } from '../../doctor/name-problem.ts';
 import { isJoiningByJwt, withJwt } from '../../hub/join-by-jwt.ts';
 import { leaseHolderOf } from '../../hub/lease.ts';
 import { withOldFields } from '../../legacy/answers.ts';
@@ -13,7 +15,7 @@ import { createHubWakeups } from '../../loop/hub-wakeups.ts';
 import type { AgentControl } from '../../loop/loop.ts';
 import { joinReports, plainReport } from '../../reports/reports.ts';
 import { watchShutdown } from '../../run/shutdown.ts';
-import { probeAll, withServices } from '../../services/services.ts';
+import { markFronts, probeAll, withServices } from '../../services/services.ts';
 import { Departure } from '../../startup/leave.ts';
 import { listRunning } from '../../startup/still-running.ts';
 import type { AgentState } from '../../state/agent-state.ts';
@@ -144,7 +146,7 @@ export async function serve({ initial, persist, listen, ...given }: Start, contr
 /** For the command line and for daemons on this host. */
 function answerLocally(
   { clock, state }: Context,
-  { tokenFiles, services, reload }: Dependents,
+  { tokenFiles, services, reload, live }: Dependents,
   { host: { listener, lease, inventory }, tokens, identities }: Parts,
   departure: Departure,
   socketProblems: IdentityPart['problems'],
@@ -154,8 +156,11 @@ function answerLocally(
       const around = { tokenFiles: tokenFiles.states(), problems: [...identities.problems(), ...socketProblems()] };
       const now = new Date(clock.now()).toISOString();
       const status = { ...describeAgent(state(), listener.status(), around), lease: lease.read(), now, canPause: true };
-      const whole = withServices(withTokenFiles(status, around.tokenFiles, state()), tokens.serviceStatus());
-      return withOldFields.agentStatus(withAttributedProblems(whole));
+      const whole = withServices(
+        withTokenFiles(status, around.tokenFiles, state()),
+        markFronts(tokens.serviceStatus(), live().units),
+      );
+      return withOldFields.agentStatus(withNamedHints(withAttributedProblems(whole)));
     },
     probe: async (service) => {
       // The operator has probably just repaired a program, and should not wait for the backoff.

@@ -66,14 +66,16 @@ function judgeTokenFiles(
 }
 
 function choose(tokenFiles: readonly TokenFileStatus[], names: readonly string[]): readonly TokenFileStatus[] {
-  const unknown = names.find((wanted) => !tokenFiles.some(({ name }) => name === wanted));
+  const unknown = names.find((wanted) => !tokenFiles.some(({ name, path }) => [name, path].includes(wanted)));
   if (unknown !== undefined || tokenFiles.length === 0) {
     throw usageError(
       unknown === undefined ? 'the agent has no token files' : 'the agent has no token file with that name',
       'Check `token_files` in the agent configuration.',
     );
   }
-  return names.length === 0 ? tokenFiles : tokenFiles.filter(({ name }) => names.includes(name));
+  return names.length === 0
+    ? tokenFiles
+    : tokenFiles.filter(({ name, path }) => names.includes(name) || names.includes(path));
 }
 
 function timedOut(tokenFiles: readonly TokenFileStatus[], lastAnswerAt: string | null, view: View): Result {
@@ -85,7 +87,9 @@ function timedOut(tokenFiles: readonly TokenFileStatus[], lastAnswerAt: string |
     const text = formatFields(tokenFileFields({ tokenFiles: missing, lastAnswerAt }, view), view);
     return { json, text, exit: 3, failure: new RollcallError('token_file_missing') };
   }
-  const names = tokenFiles.flatMap(({ name, current }) => (current ? [] : [name])).join(', ');
+  const names = tokenFiles
+    .flatMap(({ name, path, inPlace, current }) => (current ? [] : [inPlace ? path : name]))
+    .join(', ');
   const warning = `Timed out. These token files exist, but may be out of date: ${names}. See \`rollcall agent status\`.`;
   return { json, text: wrap(warning, view.width).map(view.style.warn) };
 }

@@ -19,7 +19,7 @@ import { formatResumeStep } from '../../output/service-pause.ts';
 import { formatTable } from '../../output/table.ts';
 import { assertNotPaused, dropUnusedPauses } from '../../pause/read-pauses.ts';
 import { addService, removeService } from '../../services/change-service.ts';
-import { type Checked, checkServices, sharedTokenFiles } from '../../services/check-services.ts';
+import { type Checked, checkServices, selectTokenFiles, sharedTokenFiles } from '../../services/check-services.ts';
 import { checkSites } from '../../services/check-sites.ts';
 import { type FittedPlan, fitService } from '../../services/fit-service.ts';
 import {
@@ -47,6 +47,8 @@ const timeoutOption: VerbOptions = {
   flags: '--timeout <duration>',
   description: `how long to wait (default: ${DEFAULT_TIMEOUT})`,
 };
+
+const NO_SERVICES = 'This agent has no services. To connect one, run `rollcall service connect`.';
 
 const UNPROBED =
   'Unless the secret is a key that signs or encrypts, rotations stop at probe_missing. Add --url, --probe-command or --send-only.';
@@ -183,39 +185,57 @@ const list = defineVerb<AgentChoice>({
   options: agentOptions,
   run: async (context, _args, options) => {
     const status = await readStatus(context, await findStateDir(context, options));
-    const files = sharedTokenFiles(status).map(({ name, secret, path, state, problem, cause, units }) => {
+    const files = sharedTokenFiles(status).map((file) => {
+      const { name, secret, path, state, cause, units, inPlace, crashedUnits } = file;
       const service = status.services?.find((one) => one.name === name);
+      const problem = file.problem ?? service?.problem ?? (crashedUnits ? 'run_not_running' : null);
       const isProven = service === undefined || (service.passed === true && service.reports === true);
-      const ok = isProven && state === 'reloaded' && (problem ?? service?.problem ?? null) === null;
+      const ok = isProven && state === 'reloaded' && problem === null;
       return {
         name,
         secret,
         path,
         units,
+        inPlace,
+        frontOf: service?.frontOf,
         url: service?.url ?? null,
         ok,
-        problem: problem ?? service?.problem ?? null,
+        problem,
         pausedAs: problem === 'service_paused' ? cause : undefined,
         retiredInnerVersion: service?.retiredInnerVersion,
       };
     });
     const checks = selectChecks(status.services).map(({ name, secret, url, passed, problem }) => ({
-      ...{ name, secret, path: url, units: undefined, url, problem, retiredInnerVersion: undefined },
+      ...{
+        name,
+        secret,
+        path: url,
+        units: undefined,
+        inPlace: undefined,
+        frontOf: undefined,
+        url,
+        problem,
+        retiredInnerVersion: undefined,
+      },
       ok: passed === true && problem === null,
     }));
     const services = [...files, ...checks];
-    const columns = ['NAME', 'SECRET', 'URL OR TOKEN FILE', 'STATUS'].map((title) => ({ title }));
-    const rows = services.map(({ name, secret, path, units, url, ok, problem }) => ({
-      cells: [units?.join(', ') ?? name, secret, url ?? path, problem ?? (ok ? 'ok' : 'unverified')],
+    const columns = ['NAME', 'SECRET', 'URL OR FILE', 'STATUS'].map((title) => ({ title }));
+    const rows = services.map(({ name, secret, path, units, inPlace, frontOf, url, ok, problem }) => ({
+      cells: [
+        units?.join(', ') ?? (inPlace ? '-' : name),
+        secret,
+        frontOf ? `front of ${frontOf}` : (url ?? path),
+        problem ?? (ok ? 'ok' : 'unverified'),
+      ],
     }));
     const paused = new Set(files.flatMap(({ pausedAs }) => pausedAs ?? []));
     const resumeSteps = [...paused].map((name) => formatResumeStep(name, choiceFlags(options)));
-    const none = ['This agent has no services. See `rollcall service --help`.'];
     return {
       json: { services },
       text:
         rows.length === 0
-          ? none
+          ? [NO_SERVICES]
           : [
               ...formatTable(columns, rows, context.view.width),
               ...formatLocalInnerTokens(services, context.view),
@@ -229,7 +249,7 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
   usage: 'check [name]',
   summary: 'Test whether services are ready for a rotation',
   details:
-    'Exits 3 unless each service accepts the token, rejects a wrong one, and reports its callers. Also compares the lines for a proxy with its site, and runs each command of `service connect --check` again.',
+    'Name a service, a unit or a managed file, or nothing for all. Exits 3 unless each service accepts the token, rejects a wrong one, and reports its callers. Also compares the lines for a proxy with its site, and runs each command of `service connect --check` again.',
   examples: ['rollcall service check', 'rollcall service check api'],
   options: [timeoutOption, ...agentOptions],
   run: async (context, [name], options) => {
@@ -240,9 +260,12 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
       one.check.ok || one.check.problem?.code === 'service_paused' || siteOf(one.check.name).problem !== null;
     const status = await readStatus(context, stateDir);
     const commands = selectChecks(status.services, name);
-    const isOnlyCommand =
-      commands.length > 0 && sharedTokenFiles(status).every((file) => file.name !== (name ?? file.name));
-    const checked = isOnlyCommand ? [] : await checkServices(context, stateDir, { name, timeoutMs, until });
+    const hasFiles = selectTokenFiles(status, name).length > 0;
+    if (name === undefined && !hasFiles && commands.length === 0)
+      return { json: { ok: false, services: [] }, text: [NO_SERVICES], exit: 3 };
+    const isOnlyCommand = commands.length > 0 && !hasFiles;
+    const wanted = { name, select: selectTokenFiles, timeoutMs, until };
+    const checked = isOnlyCommand ? [] : await checkServices(context, stateDir, wanted);
     const ofFiles = checked.map(({ check: probed }) => {
       if (probed.url === null) return probed;
       const { problem, warnings } = siteOf(probed.name);

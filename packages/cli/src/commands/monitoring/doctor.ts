@@ -20,6 +20,7 @@ import type { PlatformCheck } from '@rollcall/protocol/internal/platform-checks'
 import { readDropIns } from '../../config/agent-config.ts';
 import { DEFAULT_AGENT_CONFIG, DEFAULT_STATE_DIR } from '../../config/agent-state.ts';
 import { readConfigSource } from '../../config/config-source.ts';
+import { withoutRepeats } from '../../doctor/distinct-faults.ts';
 import { examineHost } from '../../doctor/host-conditions.ts';
 import { findInstalledParts } from '../../doctor/installed-parts.ts';
 import { loadAgent, loadHub } from '../../optional-package.ts';
@@ -75,9 +76,13 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
     { flags: '--config <file>', description: 'configuration file of a hub or agent' },
   ],
   run: async (context, _args, flags) => {
-    const diagnoses: Diagnosis[] = [];
-    for (const options of await chooseParts(context, flags)) diagnoses.push(await diagnose(context, options));
-    const ofHost = diagnoses.some(isSystemWide) ? await examineHost(context.io) : [];
+    const found: Diagnosis[] = [];
+    for (const options of await chooseParts(context, flags)) found.push(await diagnose(context, options));
+    const ofHost = found.some(isSystemWide) ? await examineHost(context.io) : [];
+    const diagnoses = found.map((each) => ({
+      ...each,
+      examined: each.examined.map((part) => ({ ...part, findings: withoutRepeats(part.findings, ofHost) })),
+    }));
     const examined = diagnoses.flatMap((each) => each.examined);
     const findings = [
       ...ofHost,

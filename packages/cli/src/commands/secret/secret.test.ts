@@ -124,7 +124,8 @@ describe('rollcall secret import', () => {
     const run = await transcript([...words, '/m'], { answers, files: { '/m': { text: value, mode: 0o644 } } });
     expect(run.exit).toBe(0);
     expect(run.stderr).toContain('other users can read /m');
-    expect((await transcript([...words, '/m'], { answers, files: { '/m': { text: value } } })).stderr).toBe('');
+    for (const mode of [0o600, 0o640])
+      expect((await transcript([...words, '/m'], { answers, files: { '/m': { text: value, mode } } })).stderr).toBe('');
   });
 
   it('rejects a value passed as an argument without echoing it', async () => {

@@ -40,7 +40,12 @@ export function chooseRemoval(
   const connection = connections.find(({ unit }) => unit === unitIdOf(name));
   if (connection !== undefined) return { kind: 'unit', connection };
   if (user !== undefined && !options.force) {
-    const hint = `Remove the unit instead: \`rollcall service remove ${shellWord(user.unit)}${choiceFlags(options)}\`. To remove only this, add --force.`;
+    const unit = `${shellWord(user.unit)}${choiceFlags(options)}`;
+    const instead =
+      path === undefined
+        ? 'Remove the unit instead'
+        : `If the file has moved, repeat \`rollcall service connect ${unit}\` with its flags and the new path, which releases this file. Otherwise remove the unit`;
+    const hint = `${instead}: \`rollcall service remove ${unit}\`. To remove only this, add --force.`;
     throw new RollcallError('unit_depends', { hint });
   }
   if (path === undefined && !/\.service$|@|^(?:compose|user):/.test(name)) return undefined;

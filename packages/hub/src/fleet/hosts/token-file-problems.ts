@@ -1,7 +1,7 @@
 /** The token files of a host that need an operator. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import { judgeTokenFile } from '@rollcall/core/internal/dependents';
-import { hintOf } from '@rollcall/core/internal/error-hints';
+import { hintOf, subjectOfFile } from '@rollcall/core/internal/error-hints';
 import { subjectOfCause } from '@rollcall/core/internal/remedies';
 import type { TokenFileProblem } from '@rollcall/protocol';
 import type { Using } from '../../hub.ts';
@@ -26,7 +26,7 @@ export function listTokenFileProblems(hub: Using<'evidence'>, entry: HostEntry):
     if (!needsOperator(file)) return [];
     const { name, path, secret, problem: code } = file;
     const cause = file.cause ?? file.store?.cause;
-    const subject = { ...subjectOfCause({ code, place: cause, path }), secret, host: entry.id, serviceName: name };
+    const subject = { ...subjectOfCause({ code, place: cause }), ...subjectOfFile(file), host: entry.id };
     const { text, hint } = Object.hasOwn(errorTable, code)
       ? { text: errorTable[code as ErrorCode].text, hint: hintOf(code as ErrorCode, subject) }
       : unknownProblem;

@@ -160,9 +160,9 @@ async function showOutdatedFiles(
   const outdatedFiles: NonNullable<SecretRow['outdatedFiles']> = [];
   await inSlices(clock, registry.cached(), ({ id: host, status, incarnation }) => {
     if (status !== 'active') return;
-    for (const { secret: of, name, problem, holds } of reports.of(host, incarnation).tokenFiles) {
+    for (const { secret: of, name, path, problem, holds } of reports.of(host, incarnation).tokenFiles) {
       if (of !== secret || holds === current || problem === 'token_file_dropped') continue;
-      outdatedFiles.push({ host, name, problem: problem ?? 'outdated' });
+      outdatedFiles.push({ host, name, ...(path && { path }), problem: problem ?? 'outdated' });
     }
   });
   return outdatedFiles.length === 0 ? {} : { outdatedFiles: outdatedFiles.sort((a, b) => (a.host < b.host ? -1 : 1)) };

@@ -28,6 +28,7 @@ import { namedHint } from '../../http/named-hint.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
+import { showManagedFiles } from '../../secrets/evidence/managed-files.ts';
 import { readCredentialKind } from '../../secrets/kinds/read-kind.ts';
 import { viewRegistry } from '../../secrets/master-key/view.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
@@ -96,7 +97,7 @@ async function findRefusal(hub: Deps, secret: string): Promise<Pick<PlanAnswer, 
   } catch (error) {
     if (!isRollcallError(error)) throw error;
     const { code, row } = error;
-    const { hint = namedHint(error), host = [], hosts = host } = error.details;
+    const { hint = namedHint(error, { secret }), host = [], hosts = host } = error.details;
     return { refusal: { code, message: row.text, hint: String(hint), hosts: [hosts].flat().map(String) } };
   }
 }
@@ -162,6 +163,7 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     ...roles,
     ...(wrapped.length > 0 && { wrapped }),
     ...kindFields,
+    ...(await showManagedFiles(hub, secret)),
     callers: newest.map(({ address, userAgent, atMs }) => ({ address, userAgent, at: toTime(atMs) })),
     ...(await showUnconnectedCallers(hub, secret, evidence.participants)),
     ...(await findListeningProcesses(hub, secret, evidence.participants)),

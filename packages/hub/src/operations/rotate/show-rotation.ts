@@ -20,6 +20,7 @@ import { showReverted } from '../../fleet/liveness/show-reverted.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
 import { reportedStores } from '../../secrets/dependents/reported.ts';
+import { showManagedFiles } from '../../secrets/evidence/managed-files.ts';
 import { showStaleVariables } from '../../secrets/evidence/stale-variables.ts';
 import { showUnreadFiles } from '../../secrets/evidence/unread-files.ts';
 import { readRotation, viewRegistry } from '../../secrets/master-key/view.ts';
@@ -80,6 +81,7 @@ export async function showRotation(
     ...(await showLeg(hub, view)),
     ...progress,
     ...(refusedCallers && { refusedCallers: await judgeRefused(hub, hub.db, rotation.secret, refusedCallers) }),
+    ...(await showManagedFiles(hub, rotation.secret)),
     ...(await showInnerTokens(hub, rotation.secret)),
     ...(await showUnconfirmed(hub, rotation.secret)),
     ...(await showReverted(hub, hub.db, rotation.secret)),

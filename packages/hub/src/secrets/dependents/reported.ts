@@ -79,7 +79,7 @@ function listPrograms(
     found.push({ secret, kind: 'service', name, host, pool, ...(version > 0 && { version }), ...condition });
   }
   for (const file of files.values()) {
-    const { secret, name, holds, store } = file;
+    const { secret, name, path, holds, store } = file;
     // A key needs no probe.
     const checksTokens = file.checksTokens === true && file.hasList === undefined;
     if (store !== undefined) continue;
@@ -91,6 +91,7 @@ function listPrograms(
       secret,
       kind,
       name,
+      ...(path && { path }),
       host,
       pool,
       ...(!checksTokens && holds !== null && { version: holds }),
