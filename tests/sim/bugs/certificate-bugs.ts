@@ -38,7 +38,7 @@ const bugs: readonly Bug[] = [
   {
     name: 'any-bundle-counts',
     description: 'a report of an earlier trust bundle counts',
-    file: 'hub/dist/operations/rotate/authority-kind.js',
+    file: 'hub/dist/operations/rotate/authority-rotator.js',
     from: 'hasBundle: entry.bundleId === bundleId',
     to: 'hasBundle: entry.bundleId === bundleId || BUG()',
     breaks: 'trust before signing',

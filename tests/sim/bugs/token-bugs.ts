@@ -86,7 +86,7 @@ export const tokenBugs: readonly Bug[] = [
   {
     name: 'destroyed-in-disable',
     description: 'the old version is disabled for good before all verifiers have dropped it',
-    file: 'hub/dist/secrets/shared-tokens/token-kind.js',
+    file: 'hub/dist/secrets/shared-tokens/token-rotator.js',
     from: 'if (!isRunning(after))',
     to: "if (!isRunning(after) || (after.phase === 'disable' && BUG()))",
     breaks: 'two versions',

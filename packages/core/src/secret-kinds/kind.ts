@@ -12,8 +12,9 @@ import type { Phase, Rotation } from '../rotation/model/phases.ts';
 import type { Requirements } from '../rotation/requirements/check-requirements.ts';
 import type { UseTerms } from '../uses/declaration.ts';
 import type { KindProfile } from './profile.ts';
+import type { SecretKindName } from './profiles.ts';
 
-export type SecretKind = KindProfile & KindRules;
+export type SecretKind = KindProfile<SecretKindName> & KindRules;
 
 /** How a rotation of the kind proceeds. */
 export interface KindRules {

@@ -2,7 +2,7 @@ import { shortestDeadlineMs } from '@rollcall/core/rotation';
 import type { Actor } from '../audit/audit.ts';
 import type { Basics } from '../hub.ts';
 import type { IssuerRecord } from '../secrets/issued-login/issuer-record.ts';
-import type { StartInput } from '../secrets/rotation/kind.ts';
+import type { StartInput } from '../secrets/rotation/rotator.ts';
 
 interface ValueRequest {
   readonly id: string;

@@ -12,7 +12,7 @@ import { observeRotations } from '../operations/rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../operations/rotate/rotation.fixture.ts';
 import { rollBackRotation, stepRotations } from '../operations/rotate/rotation.ts';
 import { changeVerifiers } from '../secrets/probes/change-verifiers.ts';
-import { tokenKind } from '../secrets/shared-tokens/token-kind.ts';
+import { tokenRotator } from '../secrets/shared-tokens/token-rotator.ts';
 
 let hub: TestHub;
 beforeEach(async () => {
@@ -103,7 +103,7 @@ it('metrics reuse their view of a phase once it has lasted ten minutes', async (
   await importToken(hub);
   await rotateSecret(hub, { secret: 'fleet' });
   vi.spyOn(hub.registry, 'size', 'get').mockReturnValue(limits.sharedReadHosts);
-  const view = vi.spyOn(tokenKind, 'view');
+  const view = vi.spyOn(tokenRotator, 'view');
   onTestFinished(() => view.mockRestore());
   const views = [];
   for (const afterMs of [0, 15_000, 600_000, 15_000]) {
@@ -121,7 +121,7 @@ it.each([
 ])('with %i hosts and a deadline (%s), notices and metrics take %j views', async (size, hasDeadline, expected) => {
   await reachObserve(hasDeadline ? { deadlineMs: hub.clock.now() + 7 * DAY_MS } : {});
   vi.spyOn(hub.registry, 'size', 'get').mockReturnValue(size);
-  const view = vi.spyOn(tokenKind, 'view');
+  const view = vi.spyOn(tokenRotator, 'view');
   onTestFinished(() => view.mockRestore());
   const countViews = async (afterMs: number): Promise<number> => {
     await hub.wall.advance(afterMs);

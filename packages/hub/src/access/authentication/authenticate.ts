@@ -13,7 +13,7 @@ import { findBySecret } from '../../database/by-secret.ts';
 import type { PeerCertificate } from '../../fleet/registry/host-entry.ts';
 import { createEntry, type HostEntry } from '../../fleet/registry/registry.ts';
 import { authCounts, type Counts } from '../../http/counts.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import type { LiveSecrets, PresentedToken } from '../../secrets/versions/live-secrets.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { catchUp } from '../../transactions/refresh.ts';

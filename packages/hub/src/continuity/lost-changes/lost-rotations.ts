@@ -11,7 +11,7 @@ import type { Tx } from '../../database/schema.ts';
 import { toTimeOrNull } from '../../http/to-time.ts';
 import type { Caches, Hub } from '../../hub.ts';
 import { type AheadHub, isBacked, isMajorityAhead, reportsAhead } from '../../secrets/assignments/hosts-ahead.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { storeRotation } from '../../secrets/rotation/write.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';

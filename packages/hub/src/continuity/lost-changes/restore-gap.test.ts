@@ -16,7 +16,7 @@ import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../../operations
 import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { startRehearsal } from '../../operations/schedule/rehearse.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { listUnreportedHosts } from './restore-gap.ts';
 
 let hub: TestHub;

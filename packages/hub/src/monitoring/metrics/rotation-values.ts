@@ -3,22 +3,23 @@ import { isActionable, isRehearsal, judgePhase, type Rotation } from '@rollcall/
 import { isDrop } from '@rollcall/core/seal';
 import { metricTable } from '@rollcall/protocol';
 import { listEndings } from '../../continuity/lost-changes/lost-rotations.ts';
+import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { isSpareName } from '../../fleet/hosts/host-rows.ts';
 import { reversionsOf } from '../../fleet/liveness/show-reverted.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import { statusOf } from '../../fleet/registry/registry.ts';
 import type { Caches, Using } from '../../hub.ts';
-import { hostsDeadlineWouldCutOff, kindOf, NAMED_ROTATIONS } from '../../operations/rotate/kind-of.ts';
-import { type PolicyView, withPolicy } from '../../operations/rotate/policy-kind.ts';
+import { addPolicy, type PolicyView, readRunPolicy } from '../../operations/rotate/apply-policy.ts';
 import { readRecent } from '../../operations/rotate/read-recent.ts';
+import { hostsDeadlineWouldCutOff, NAMED_ROTATIONS, rotatorOf } from '../../operations/rotate/rotator-of.ts';
 import { listRehearsalRows } from '../../operations/schedule/calendar.ts';
 import { showRehearsals } from '../../operations/schedule/show-rehearsals.ts';
 import { assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { readPossiblyUnassigned } from '../../secrets/assignments/participants.ts';
 import { findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
-import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
+import { tokenRotator } from '../../secrets/shared-tokens/token-rotator.ts';
 import { listTokenNames, MASTER } from '../../secrets/versions/secrets.ts';
 import { listUnconfirmedAfterRotation } from '../../secrets/versions/unconfirmed-hosts.ts';
 
@@ -170,16 +171,21 @@ async function countToken(
   if (isRehearsal(rotation)) return undefined;
   return readRecent(hub, rotation, {
     name: 'counts',
-    kind: withPolicy(tokenKind),
+    kind: { view: viewUnderPolicy },
     summarize: (view) => countRotation(view, hub.clock.now()),
   });
+}
+
+async function viewUnderPolicy(hub: Using<'evidence' | 'replicas'>, db: Db, rotation: Rotation): Promise<PolicyView> {
+  const policy = await readRunPolicy(hub, db, rotation);
+  return addPolicy(hub, db, await tokenRotator.view(hub, db, rotation), policy);
 }
 
 /** Omits a rotation whose rows are damaged. */
 export async function readNamedRotations(hub: Using<'evidence' | 'replicas'>): Promise<readonly ReadRotation[]> {
   const read = async (secret: string): Promise<ReadRotation> => {
     const running = await findRunning(hub.db, hub.vault, secret);
-    const view = running && (await kindOf(secret).view(hub, hub.db, running));
+    const view = running && (await rotatorOf(secret).view(hub, hub.db, running));
     return { secret, counts: view && countRotation(view, hub.clock.now()) };
   };
   const found = await Promise.all(NAMED_ROTATIONS.map((secret) => awaitOrUnreadable(read(secret))));

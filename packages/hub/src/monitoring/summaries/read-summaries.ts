@@ -13,11 +13,11 @@ import type { Caches, Using } from '../../hub.ts';
 import { type JudgedSchedule, listSchedules } from '../../operations/schedule/schedules.ts';
 import { listFaults } from '../../secrets/dependents/list-faults.ts';
 import { type IssuerRecord, listIssuers } from '../../secrets/issued-login/issuer-record.ts';
-import { kindOfToken } from '../../secrets/kinds/read-kind.ts';
 import { listVerifications } from '../../secrets/phases/verification.ts';
 import { toDeclaration } from '../../secrets/policy/declarations.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
 import { listRunning } from '../../secrets/rotation/rotations.ts';
+import { decideKind } from '../../secrets/versions/kind-of.ts';
 import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
 import { describeFaults } from '../webhook/fault-notices.ts';
 import { REMINDER_MS } from '../webhook/fill-outbox.ts';
@@ -72,7 +72,7 @@ function showKind(
   issuer: Readable<IssuerRecord> | undefined,
 ): SecretSummary['kind'] {
   if (name === MASTER) return 'master_key';
-  return issuer === 'unreadable' ? null : kindOfToken(issuer, secrets.versions(name), secrets.declaration(name));
+  return issuer === 'unreadable' ? null : decideKind(issuer, secrets.versions(name), secrets.declaration(name)).name;
 }
 
 function showIssuer(record: Readable<IssuerRecord> | undefined): Pick<SecretSummary, 'issuer'> {

@@ -2,7 +2,7 @@
 import type { Progress } from '@rollcall/core/internal/adoption';
 import { findAttention, isRunning, judgePhase, type Rotation } from '@rollcall/core/rotation';
 import type { Using } from '../../hub.ts';
-import { kindOf } from '../rotate/kind-of.ts';
+import { rotatorOf } from '../rotate/rotator-of.ts';
 import { toBlockerRow } from '../rotate/show-rotation.ts';
 
 type Deps = Using<'evidence' | 'replicas'>;
@@ -26,9 +26,9 @@ export async function readProgress(hub: Deps, secret: string): Promise<Progress 
 }
 
 async function judge(hub: Deps, rotation: Rotation): Promise<Progress> {
-  const kind = kindOf(rotation.secret);
-  const view = await kind.view(hub, hub.db, rotation);
-  const attention = findAttention(view, kind.continuesAutomatically(view));
+  const rotator = rotatorOf(rotation.secret);
+  const view = await rotator.view(hub, hub.db, rotation);
+  const attention = findAttention(view, rotator.continuesAutomatically(view));
   if (attention === null) return { rotation };
   // A service fails its probes until its pods have the new content.
   const updating = new Set(judgePhase(view).waiting.map(({ who, tokenFile = '' }) => `${who}/${tokenFile}`));

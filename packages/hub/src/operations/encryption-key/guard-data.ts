@@ -11,43 +11,23 @@ import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Db } from '../../database/schema.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
-import type { RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
-import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
-import { recordLeak } from '../../secrets/versions/exposures.ts';
 
-export function withDataGuard(kind: RotationKind<TokenView>): RotationKind<TokenView> {
-  return {
-    ...kind,
+/** Fails if this change of phase would take a version from programs before they have run `--verify`. */
+export function assertKeyGate(hub: Caches, { secret, phase, terms }: Rotation, after: Rotation): void {
+  // A key has a deadline only after a restore, if the trust record has one from before its use was declared.
+  const isAllowed = terms.deadlineMs !== null || !skipsKeyGate(dataNeedOf(hub, secret), phase, after.phase);
+  assert(isAllowed, `${secret} would lose a version from ${phase} to ${after.phase} without --verify`);
+}
 
-    check: async (hub, db, latest, input) => kind.check(hub, db, latest, await guardStart(hub, db, latest, input)),
-
-    async start(hub, tx, latest, input) {
-      const started = await kind.start(hub, tx, latest, await guardStart(hub, tx, latest, input));
-      if (started.rotation.reason === input.reason) return started;
-      // The stored rotation is a planned one, so it does not show the leak.
-      await recordLeak(hub, tx, input.secret, started.rotation.to - 1);
-      return { ...started, details: { ...started.details, because: input.reason } };
-    },
-
-    enter(hub, tx, view, after) {
-      const { secret, phase, terms } = view.rotation;
-      // A key has a deadline only after a restore, if the trust record has one from before its use was declared.
-      const isAllowed = terms.deadlineMs !== null || !skipsKeyGate(dataNeedOf(hub, secret), phase, after.phase);
-      assert(isAllowed, `${secret} would lose a version from ${phase} to ${after.phase} without --verify`);
-      return kind.enter(hub, tx, view, after);
-    },
-
-    decideDeadline(hub, view, input) {
-      if (!mayLoseKey(dataNeedOf(hub, view.rotation.secret), { by: 'deadline' }))
-        throw new RollcallError('key_has_no_deadline');
-      return kind.decideDeadline(hub, view, input);
-    },
-  };
+/** Throws `key_has_no_deadline` if stored data needs the secret. */
+export function assertMayHaveDeadline(hub: Caches, secret: string): void {
+  if (!mayLoseKey(dataNeedOf(hub, secret), { by: 'deadline' })) throw new RollcallError('key_has_no_deadline');
 }
 
 /** Returns the terms on which the rotation may start. */
-async function guardStart(
+export async function guardStart(
   hub: Using<'evidence'>,
   db: Db,
   latest: Rotation | null,

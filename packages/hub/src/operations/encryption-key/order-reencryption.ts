@@ -4,7 +4,7 @@ import { field, type Part, postpone, type RecordedHeartbeat } from '../../fleet/
 import type { Caches } from '../../hub.ts';
 import { findEnding } from '../../secrets/kinds/endings.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 
 /** Tells a host which of its programs may re-encrypt now. Reads the database only if one of them could have the turn. */
 export function orderReencryption(hub: Caches, { sender: { entry }, body, isFollowed }: RecordedHeartbeat): Part {

@@ -8,7 +8,7 @@ import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { heldAssignmentOf, versionIn } from '../../secrets/assignments/value-digests.ts';
 import { noteTokenUse } from '../../secrets/evidence/note-uses.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 
 /** Each note rewrites the host's list of used versions. */

@@ -5,7 +5,7 @@ import { transact } from '../../database/transaction.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { rotateSecret } from '../rotate/rotation.fixture.ts';
 import { setIssuer } from './set-issuer.ts';
 

@@ -11,7 +11,7 @@ import { listNotices } from '../../monitoring/webhook/notices.ts';
 import { listUnhealthyDependents } from '../../secrets/dependents/list-dependents.ts';
 import { findIssuer, writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { evictHost } from '../manage-hosts/end-host.ts';
 import { deleteSecret } from '../manage-secrets/delete-secret.ts';
 import { enableVersion } from '../manage-secrets/disabled-versions.ts';

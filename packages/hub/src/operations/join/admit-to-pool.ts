@@ -36,7 +36,7 @@ import { listIssuers } from '../../secrets/issued-login/issuer-record.ts';
 import { findRunning, includeAgain } from '../../secrets/rotation/rotations.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { setPin } from '../pin-keys/set-pin.ts';
-import { NAMED_ROTATIONS } from '../rotate/kind-of.ts';
+import { NAMED_ROTATIONS } from '../rotate/rotator-of.ts';
 import { clearDeparted, newMember, withdrawLostTokens } from '../turnover/former-members.ts';
 import { answerJoin, type JoinCertificate } from './answer-join.ts';
 

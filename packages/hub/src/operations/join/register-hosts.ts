@@ -16,7 +16,7 @@ import { listTokensOf } from '../../secrets/assignments/participants.ts';
 import { includeAgain } from '../../secrets/rotation/rotations.ts';
 import { listMasterVersions, versionKnownByFleet } from '../../secrets/versions/master-versions.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
-import { NAMED_ROTATIONS } from '../rotate/kind-of.ts';
+import { NAMED_ROTATIONS } from '../rotate/rotator-of.ts';
 import { clearDeparted, withdrawLostTokens } from '../turnover/former-members.ts';
 
 /**

@@ -5,7 +5,7 @@ import { type Actor, auditChange } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Caches } from '../../hub.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { findOldValueState, writeOldValue } from '../../secrets/versions/old-values.ts';
 import { listVersions, MASTER } from '../../secrets/versions/secrets.ts';
 

@@ -14,7 +14,7 @@ import {
   mergeDeclaration,
   pickDeclaration,
 } from '@rollcall/core/internal/declaring';
-import { chooseProfile, findProfileNamed } from '@rollcall/core/internal/secret-kinds';
+import { chooseProfile } from '@rollcall/core/internal/secret-kinds';
 import type { CreateSecretBody, SecretRow } from '@rollcall/protocol';
 import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
 import { type Actor, auditChange } from '../../audit/audit.ts';
@@ -26,7 +26,6 @@ import type { Basics, Using } from '../../hub.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { assertMayExpire, listReplicasOf } from '../../secrets/issued-login/check-start.ts';
 import { findIssuer } from '../../secrets/issued-login/issuer-record.ts';
-import { kindOfToken } from '../../secrets/kinds/read-kind.ts';
 import {
   damagedDeclaration,
   findNewest,
@@ -37,6 +36,7 @@ import {
   writeDeclaration,
 } from '../../secrets/policy/declarations.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
+import { decideKind } from '../../secrets/versions/kind-of.ts';
 import { listVersions, MASTER, readSecret, type VersionRecord } from '../../secrets/versions/secrets.ts';
 import { textOf } from '../../secrets/versions/value-text.ts';
 import { commitChange } from '../../transactions/refresh.ts';
@@ -114,7 +114,7 @@ export async function declareNewSecret(
       ? await verifyDeclaration(hub, tx, secret, { stored, after, versions: [first] })
       : undefined;
   const isPlain =
-    secret !== MASTER && body.format === undefined && kindOfToken(undefined, [first], record) === 'shared_token';
+    secret !== MASTER && body.format === undefined && decideKind(undefined, [first], record).name === 'shared_token';
   const isKept =
     isImported && isPlain && findLikelyUse(secret, body.variable, value) !== undefined && canKeepFormat(value);
   const whole = isKept ? { ...record, format: 'keep' } : record;
@@ -148,7 +148,7 @@ async function verifyDeclaration(
   const { expires, ...fields } = after;
   const issuer = await findIssuer(hub, db, secret);
   // The kind that the secret has whatever is declared.
-  const source = findProfileNamed(kindOfToken(issuer, versions))?.source;
+  const { source } = decideKind(issuer, versions);
   if (secret === MASTER || (source !== 'hub' && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
     throw new RollcallError('declaration_unsupported', { secret });
   if (expires !== undefined) assertMayExpire(secret, issuer);
@@ -158,7 +158,7 @@ async function verifyDeclaration(
   chooseFormat(after, newest && textOf(newest));
   const expiries = expires === undefined ? undefined : { ...stored.expiries, [newest?.version ?? 0]: expires };
   const record = { ...fields, expiries, generated: stored.generated };
-  await assertSchedulesFit(db, secret, kindOfToken(issuer, versions, record));
+  await assertSchedulesFit(db, secret, decideKind(issuer, versions, record).name);
   // An older replica ignores declarations: it would rotate a key like a token, and destroy its versions.
   const replicas = await listReplicasOf(db, /^0\.[0-4]\./);
   if (replicas.length > 0) throw new RollcallError('replicas_too_old', { replicas });

@@ -17,8 +17,8 @@ import {
   operator,
   type TestHub,
 } from '../../hub.fixture.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { whoAmI } from '../heartbeat/who-am-i.ts';
 import { acceptTime } from '../restore/accept-time.ts';
 import { observeRotations } from '../rotate/observe-rotations.ts';

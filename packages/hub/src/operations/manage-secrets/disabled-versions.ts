@@ -39,8 +39,8 @@ import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
 import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { rememberLeaked } from '../../secrets/versions/leaked-tokens.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
 import {
   destroyVersion,
   disableVersion,

@@ -32,7 +32,7 @@ import { showUnconnectedCallers } from '../../secrets/shared-tokens/caller-hosts
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
 import { hasOldSetup } from '../../secrets/shared-tokens/strictness.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { listVersions, readSecret } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 

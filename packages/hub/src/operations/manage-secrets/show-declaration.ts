@@ -10,7 +10,7 @@ import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Hub } from '../../hub.ts';
 import { toDeclaration } from '../../secrets/policy/declarations.ts';
 import { isUndeclared } from '../../secrets/versions/data-need.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { hasFields, textOf } from '../../secrets/versions/value-text.ts';
 

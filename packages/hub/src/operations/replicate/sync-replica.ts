@@ -15,7 +15,7 @@ import { listRunning } from '../../secrets/rotation/rotations.ts';
 import { reloadScanRequests } from '../../secrets/scans/request-scans.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { followTime } from '../restore/accept-time.ts';
-import { kindOf } from '../rotate/kind-of.ts';
+import { rotatorOf } from '../rotate/rotator-of.ts';
 
 type Deps = Using<'keys' | 'replicas'>;
 
@@ -86,7 +86,7 @@ export async function syncReplica(hub: Using<'evidence' | 'keys' | 'replicas'>):
 }
 
 async function report(hub: Using<'evidence' | 'keys' | 'replicas'>, running: readonly Rotation[]): Promise<void> {
-  const applied = running.filter((rotation) => kindOf(rotation.secret).hasPassedOwnProbe?.(hub, rotation) ?? true);
+  const applied = running.filter((rotation) => rotatorOf(rotation.secret).hasPassedOwnProbe?.(hub, rotation) ?? true);
   const holds = holdingsOf(hub, applied);
   const recordedUntilMs = await hub.evidence.flush();
   await hub.replicas.publish({ holds, settings: { ...hub.settings }, recordedUntilMs });

@@ -33,7 +33,7 @@ import { findRotation, updateRotation } from '../../secrets/rotation/rotations.t
 import { listSecretNames, listVersions, MASTER, writeVersion } from '../../secrets/versions/secrets.ts';
 import { refresh } from '../../transactions/refresh.ts';
 import { closeFirstUse } from '../pin-keys/accept-first-use.ts';
-import { NAMED_ROTATIONS } from '../rotate/kind-of.ts';
+import { NAMED_ROTATIONS } from '../rotate/rotator-of.ts';
 
 type Change = Pick<TimeChange, 'beforeMs' | 'afterMs'>;
 

@@ -30,9 +30,9 @@ import type { VersionDigest } from '../../secrets/evidence/host-reports.ts';
 import { supersede } from '../../secrets/rehearsals/step-rehearsal.ts';
 import { listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
-import { endVersions } from '../../secrets/shared-tokens/token-kind.ts';
+import { endVersions } from '../../secrets/shared-tokens/token-rotator.ts';
 import { dataNeedOf } from '../../secrets/versions/data-need.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import {
   createVersion,
   disableVersion,

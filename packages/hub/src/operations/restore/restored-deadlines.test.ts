@@ -10,8 +10,8 @@ import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hu
 import { certify, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
 import { checkHosts } from '../../monitoring/health/host-checks.ts';
 import { versionValues } from '../../monitoring/metrics/rotation-values.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { enableVersion } from '../manage-secrets/disabled-versions.ts';
 import { judgeRefused, showSecret } from '../manage-secrets/show-secret.ts';
 import { setDeadline } from '../rotate/change-rotation.ts';

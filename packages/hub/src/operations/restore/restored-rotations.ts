@@ -23,7 +23,7 @@ import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import { findRotation, findRunning } from '../../secrets/rotation/rotations.ts';
 import { recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
 import { reenableOldVersion } from '../../secrets/shared-tokens/reenabling.ts';
-import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
+import { tokenRotator } from '../../secrets/shared-tokens/token-rotator.ts';
 import { refusedOf } from '../../secrets/versions/accepted-versions.ts';
 import { listTokenNames, listVersions, MASTER, writeVersion } from '../../secrets/versions/secrets.ts';
 import { endRotation } from './adopt-tokens.ts';
@@ -131,8 +131,8 @@ function moveRotation(hub: Deps, secret: string, actor: Actor): Promise<void> {
       await endRotation(hub, tx, running, phase === 'done' ? after.to : after.from, actor, 'restored');
       return keepUntilExpiry(hub, tx, running);
     }
-    const view = await tokenKind.view(hub, tx, running);
-    await enterPhase(hub, tx, { kind: tokenKind, view, after, actor, because: 'restored' });
+    const view = await tokenRotator.view(hub, tx, running);
+    await enterPhase(hub, tx, { rotator: tokenRotator, view, after, actor, because: 'restored' });
   });
 }
 

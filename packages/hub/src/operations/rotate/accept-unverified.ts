@@ -14,7 +14,7 @@ import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { listVanishing } from '../../secrets/shared-tokens/departed-evidence.ts';
 import { readEvidence } from '../../secrets/shared-tokens/view-token.ts';
 import { readSecret } from '../../secrets/versions/secrets.ts';
-import { predictAuthority } from './authority-kind.ts';
+import { predictAuthority } from './authority-rotator.ts';
 import { imagine } from './plan.ts';
 
 export async function acceptUnverified(

@@ -8,10 +8,10 @@ import type { Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
-import type { DeadlineInput, RotationChange } from '../../secrets/rotation/kind.ts';
+import type { DeadlineInput, RotationChange } from '../../secrets/rotation/rotator.ts';
 import { recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
 import { refresh } from '../../transactions/refresh.ts';
-import { kindOf } from './kind-of.ts';
+import { rotatorOf } from './rotator-of.ts';
 
 type Deps = Using<'evidence' | 'replicas'>;
 
@@ -44,8 +44,8 @@ export async function excludeRotation(
   actor: Actor,
 ): Promise<void> {
   await changeRunning(hub, id, actor, 'rotation.excluded', async (tx, rotation) => {
-    const kind = kindOf(rotation.secret);
-    const participants = kind.participants(await kind.view(hub, tx, rotation));
+    const rotator = rotatorOf(rotation.secret);
+    const participants = rotator.participants(await rotator.view(hub, tx, rotation));
     return { rotation: decideExclude(rotation, exclude, participants), details: { exclude, because: reason } };
   });
   // Restart turns read the exclusions from the cache.
@@ -55,8 +55,8 @@ export async function excludeRotation(
 /** A deadline can be moved earlier, but never later. */
 export async function setDeadline(hub: Deps, id: string, input: DeadlineInput, actor: Actor): Promise<void> {
   await changeRunning(hub, id, actor, 'rotation.deadline_set', async (tx, rotation) => {
-    const kind = kindOf(rotation.secret);
-    const change = kind.decideDeadline(hub, await kind.view(hub, tx, rotation), input);
+    const rotator = rotatorOf(rotation.secret);
+    const change = rotator.decideDeadline(hub, await rotator.view(hub, tx, rotation), input);
     await hub.clock.save(tx);
     return change;
   });

@@ -16,10 +16,10 @@ import type { Tx } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import { findRehearsalStep } from '../../secrets/rehearsals/step-rehearsal.ts';
-import type { ObservedRotation, RotationKind, Step } from '../../secrets/rotation/kind.ts';
+import type { ObservedRotation, Rotator, Step } from '../../secrets/rotation/rotator.ts';
 import { disableAtOnce, recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
-import { waitsAfterRestore } from './restored-kind.ts';
+import { waitsAfterRestore } from './after-restore.ts';
 
 interface DueStep {
   readonly take: Step;
@@ -29,36 +29,36 @@ interface DueStep {
   readonly needsRecord?: boolean;
 }
 
-/** In this order: enforces the deadline, takes a step of the kind, switches the next batch, or ends the phase. */
+/** In this order: enforces the deadline, takes a step of the rotator, switches the next batch, or ends the phase. */
 export async function findStep(
   hub: Using<'evidence' | 'wakeups'>,
   tx: Tx,
-  kind: RotationKind,
+  rotator: Rotator,
   view: ObservedRotation,
 ): Promise<DueStep | undefined> {
   const { rotation } = view;
   const [nowMs, { heartbeatMs }] = [hub.clock.now(), hub.settings];
   const enter = (after: Rotation, because: string): Promise<void> =>
-    enterPhase(hub, tx, { kind, view, after, actor: hubActor, because });
+    enterPhase(hub, tx, { rotator, view, after, actor: hubActor, because });
 
-  const because = kind.whyDisableNow(view, nowMs);
+  const because = rotator.whyDisableNow(view, nowMs);
   if (because !== null) return { take: () => enter(disableAtOnce(rotation, nowMs), because) };
-  const forValue = awaitsValue(rotation) && (await kind.awaitedValue?.findStep(hub, tx, view));
+  const forValue = awaitsValue(rotation) && (await rotator.awaitedValue?.findStep(hub, tx, view));
   if (forValue) return { take: forValue };
   if (waitsAfterRestore(view)) return undefined;
-  const own = await kind.findOwnStep?.(hub, tx, view);
+  const own = await rotator.findOwnStep?.(hub, tx, view);
   if (own) return { take: own };
-  const batch = kind.planBatch(view, nowMs, heartbeatMs);
+  const batch = rotator.planBatch(view, nowMs, heartbeatMs);
   if (batch.kind !== 'switch' || batch.participants.length > 0 || batch.canary !== rotation.canary)
-    return { take: () => applyBatch(hub, tx, kind, view, batch) };
+    return { take: () => applyBatch(hub, tx, rotator, view, batch) };
 
   if (isRehearsal(rotation)) {
     // Safe cast: only shared tokens are rehearsed.
-    const take = await findRehearsalStep(hub, tx, kind, view as TokenView);
+    const take = await findRehearsalStep(hub, tx, rotator, view as TokenView);
     return take && { take, followsReissue: true };
   }
-  if (kind.continuesAutomatically(view)) {
-    const take: Step = () => advance(hub, tx, kind, view, rotation.phase, hubActor);
+  if (rotator.continuesAutomatically(view)) {
+    const take: Step = () => advance(hub, tx, rotator, view, rotation.phase, hubActor);
     return { take, followsReissue: true, needsRecord: advanceNeedsRecord(rotation) };
   }
   if (!mustSwitchNow(view, nowMs, heartbeatMs)) return undefined;
@@ -69,21 +69,21 @@ export async function findStep(
 export async function advance(
   hub: Using<'evidence'>,
   tx: Tx,
-  kind: RotationKind,
+  rotator: Rotator,
   view: ObservedRotation,
   expected: Phase,
   actor: Actor,
 ): Promise<void> {
   const after = decideAdvance(view.rotation, view.blockers, expected, hub.clock.now());
   const because = judgePhase(view).verdict === 'proven' ? 'no_blockers' : 'unverified';
-  await enterPhase(hub, tx, { kind, view, after, actor, because });
-  if (!isRunning(after)) await kind.startNext?.(hub, tx, view, after);
+  await enterPhase(hub, tx, { rotator, view, after, actor, because });
+  if (!isRunning(after)) await rotator.startNext?.(hub, tx, view, after);
 }
 
 async function applyBatch(
   hub: Using<'evidence'>,
   tx: Tx,
-  kind: RotationKind,
+  rotator: Rotator,
   view: ObservedRotation,
   batch: Batch,
 ): Promise<void> {
@@ -97,6 +97,6 @@ async function applyBatch(
   }
   const { participants, canary } = batch;
   await storeRotation(hub, tx, { ...rotation, canary }, rotation.phase);
-  await kind.switchParticipants(hub, tx, view, participants);
+  await rotator.switchParticipants(hub, tx, view, participants);
   await recordRotation(hub, tx, rotation, hubActor, 'rotation.batch', { canary, participants });
 }

@@ -8,7 +8,7 @@ import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
 import { enterPhase } from '../../secrets/phases/enter-phase.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { containHost } from '../contain/contain-host.ts';
 import { continueCompromises } from '../contain/continue-compromises.ts';
@@ -17,11 +17,11 @@ import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { destroyDisabledVersion, enableVersion } from '../manage-secrets/disabled-versions.ts';
 import { acceptUnverified } from './accept-unverified.ts';
 import { excludeRotation, pauseRotation, resumeRotation } from './change-rotation.ts';
-import { kindOf } from './kind-of.ts';
 import { observeRotations } from './observe-rotations.ts';
 import { planRotation } from './plan.ts';
 import { probeHub, rotateSecret } from './rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from './rotation.ts';
+import { rotatorOf } from './rotator-of.ts';
 import { showRotation } from './show-rotation.ts';
 
 interface Played {
@@ -214,12 +214,12 @@ describe('Readable keys', () => {
   it('enters no phase that removes a version unless the phase before has run --verify', async () => {
     await create(ENCRYPTS);
     await start({ auto: 'off' });
-    const kind = kindOf('key');
+    const rotator = rotatorOf('key');
     const enter = (phase: Phase): Promise<void> =>
       commitChange(hub, async (tx) => {
-        const view = await kind.view(hub, tx, await readRotation(hub, tx, 'key'));
+        const view = await rotator.view(hub, tx, await readRotation(hub, tx, 'key'));
         await enterPhase(hub, tx, {
-          kind,
+          rotator,
           view,
           after: { ...view.rotation, phase },
           actor: operator,

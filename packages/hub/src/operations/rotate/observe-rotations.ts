@@ -1,13 +1,10 @@
 /** One round of the probe job. */
 import type { Using } from '../../hub.ts';
-import { mayNeedProbes } from '../../secrets/probes/probe-verifiers.ts';
 import { listVerifiersBySecret } from '../../secrets/probes/verifiers.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
-import { askForScans } from '../../secrets/scans/request-scans.ts';
-import { MASTER } from '../../secrets/versions/secrets.ts';
 import { catchUp } from '../../transactions/refresh.ts';
-import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { forEachSecret, pollRunning } from './poll-running.ts';
+import { rotatorOf } from './rotator-of.ts';
 
 /**
  * Collects evidence over the network for every running rotation. This can be slow, so it runs separately from
@@ -24,10 +21,8 @@ export async function observeRotations(
   // Dozens of shared tokens can wait at once, so one without a due probe must cost no statement.
   for (const [secret, rotation] of running) {
     const verifiers = declared.get(secret) ?? [];
-    if (secret === MASTER || NAMED_ROTATIONS.includes(secret)) continue;
-    if (rotation === 'unreadable' || verifiers === 'unreadable' || mayNeedProbes(hub, rotation, verifiers)) continue;
-    askForScans(hub, rotation);
-    due.delete(secret);
+    if (rotation === 'unreadable' || verifiers === 'unreadable') continue;
+    if (rotatorOf(secret).observeIfIdle?.(hub, rotation, verifiers)) due.delete(secret);
   }
   await forEachSecret([...due], async (secret) => {
     // The probes of earlier secrets may have taken a while.
@@ -35,7 +30,7 @@ export async function observeRotations(
     if (rotation === undefined) return false;
     // Another replica may have begun this phase, and a probe of the old state would fail.
     if (hub.replicas.others().length > 0) await catchUp(hub);
-    await kindOf(secret).observe(hub, rotation, signal);
+    await rotatorOf(secret).observe(hub, rotation, signal);
     return false;
   });
 }

@@ -6,7 +6,7 @@ import type { Db } from '../../database/schema.ts';
 import { readLostHosts } from '../../fleet/pools/lost-hosts.ts';
 import type { Using } from '../../hub.ts';
 import { listTokensOf } from '../../secrets/assignments/participants.ts';
-import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
+import type { ObservedRotation } from '../../secrets/rotation/rotator.ts';
 
 export async function findPoolBlockers(hub: Using<'pools'>, db: Db, view: ObservedRotation): Promise<Blocker[]> {
   if (hub.registry.pools.size === 0 || !isRunning(view.rotation)) return [];

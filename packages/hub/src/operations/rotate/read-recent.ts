@@ -2,7 +2,7 @@
 import { keepReadingMs } from '@rollcall/core/internal/samples';
 import type { Rotation } from '@rollcall/core/rotation';
 import type { Using } from '../../hub.ts';
-import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
+import type { ObservedRotation } from '../../secrets/rotation/rotator.ts';
 
 type Deps = Using<'evidence' | 'replicas'>;
 

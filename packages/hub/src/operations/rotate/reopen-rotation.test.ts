@@ -7,7 +7,7 @@ import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { listNotices } from '../../monitoring/webhook/notices.ts';
 import { changeVerifiers } from '../../secrets/probes/change-verifiers.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { containHost } from '../contain/contain-host.ts';
 import { setIssuer } from '../issued-login/set-issuer.ts';

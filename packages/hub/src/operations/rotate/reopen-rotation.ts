@@ -7,7 +7,6 @@ import { assertCapable, whyUnsupported } from '@rollcall/core/internal/capabilit
 import { decideReopen, type Exposure, type ReopenFacts, whyNotReopen } from '@rollcall/core/internal/reopen';
 import type { Rotation } from '@rollcall/core/rotation';
 import type { RotationStatus } from '@rollcall/protocol';
-import type { Actor } from '../../audit/audit.ts';
 import { findRecorded } from '../../continuity/lost-changes/lost-rotations.ts';
 import { writeLiftedBan } from '../../continuity/trust-changes/lifted-bans.ts';
 import type { Db, Tx } from '../../database/schema.ts';
@@ -20,10 +19,11 @@ import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts
 import { readCredentialKind } from '../../secrets/kinds/read-kind.ts';
 import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
+import type { RollbackInput } from '../../secrets/rotation/rotator.ts';
 import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
 import { reenableOldVersion } from '../../secrets/shared-tokens/reenabling.ts';
 import { isRevokedAtServer } from '../../secrets/shared-tokens/test-old-values.ts';
-import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
+import { tokenRotator } from '../../secrets/shared-tokens/token-rotator.ts';
 import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { findExposure } from '../../secrets/versions/exposures.ts';
 import { readSuspectBelow } from '../../secrets/versions/lost-history.ts';
@@ -36,7 +36,7 @@ export async function reopenRotation(
   hub: Using<'evidence'>,
   tx: Tx,
   rotation: Rotation,
-  { because, actor, overwrite }: { readonly because: string; readonly actor: Actor; readonly overwrite: boolean },
+  { because, actor, overwrite }: RollbackInput,
 ): Promise<void> {
   const { secret, from } = rotation;
   const facts = await readFacts(hub, tx, rotation);
@@ -53,7 +53,15 @@ export async function reopenRotation(
   await reenableOldVersion(hub, tx, after);
   await deleteOldValue(hub, tx, secret, from);
   const details = { ...describeAhead(ahead), stillExcluded: after.excluded };
-  await enterPhase(hub, tx, { kind: tokenKind, view, after, actor, because, action: 'rotation.rolled_back', details });
+  await enterPhase(hub, tx, {
+    rotator: tokenRotator,
+    view,
+    after,
+    actor,
+    because,
+    action: 'rotation.rolled_back',
+    details,
+  });
   // The trust record rejects the old version until the commit, so `enterPhase` has left it out of the assignments.
   await issueAssignments(hub, tx, secret, assignableHostsOf(view.participants), { enables: from, always: true });
   await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest: encodeHex(old.digest) });

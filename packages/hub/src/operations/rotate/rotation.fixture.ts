@@ -4,7 +4,7 @@ import { authenticate } from '../../access/authentication/authenticate.ts';
 import type { TestHost } from '../../host.fixture.ts';
 import { codeOf, operator } from '../../hub.fixture.ts';
 import type { Hub } from '../../hub.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
 import { startRotation } from './rotation.ts';
 

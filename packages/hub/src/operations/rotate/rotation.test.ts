@@ -4,8 +4,8 @@ import { auditOf, codeOf, createTestHub, DAY_MS, operator, START_MS, type TestHu
 import { listAssignments } from '../../secrets/assignments/assignments.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
 import { readRotation, viewRotation } from '../../secrets/master-key/view.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { listMasterVersions } from '../../secrets/versions/master-versions.ts';
 import { listVersions } from '../../secrets/versions/secrets.ts';
 import { addHost } from '../join/add-host.ts';

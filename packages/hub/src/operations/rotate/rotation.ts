@@ -7,7 +7,6 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import {
   advanceNeedsRecord,
-  assertMayReturnTo,
   decideRollback,
   isRunning,
   type Phase,
@@ -21,25 +20,19 @@ import type { Db, Tx } from '../../database/schema.ts';
 import { toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { hasSkippedJwtWait } from '../../legacy/jwt-wait.ts';
-import { describeAhead } from '../../secrets/assignments/hosts-ahead.ts';
-import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { assertSupported } from '../../secrets/kinds/read-kind.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
 import { enterPhase } from '../../secrets/phases/enter-phase.ts';
-import type { ObservedRotation, RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
+import type { ObservedRotation, Rotator, StartInput } from '../../secrets/rotation/rotator.ts';
 import { recordRotation } from '../../secrets/rotation/write.ts';
-import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
-import { dataNeedOf } from '../../secrets/versions/data-need.ts';
-import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { storeDeclaration } from '../manage-secrets/declare-secret.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { advance } from './find-step.ts';
-import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { forEachSecret, pollRunning } from './poll-running.ts';
-import { prepareRollback, withProgramToVerify } from './prepare-rollback.ts';
 import { reopenRotation } from './reopen-rotation.ts';
+import { NAMED_ROTATIONS, rotatorOf } from './rotator-of.ts';
 import { storeStep } from './store-step.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
@@ -68,10 +61,10 @@ export async function storeStart(
   actor: Actor,
 ): Promise<Started> {
   const latest = await checkAnyStart(hub, tx, input);
-  const kind = kindOf(input.secret);
-  const { rotation: begun, details, supersedes = null } = await kind.start(hub, tx, latest, input);
+  const rotator = rotatorOf(input.secret);
+  const { rotation: begun, details, supersedes = null } = await rotator.start(hub, tx, latest, input);
   if (input.expires !== undefined) await storeDeclaration(hub, tx, input.secret, { expires: input.expires }, actor);
-  if (begun.lacksValue) await kind.awaitedValue?.request(hub, tx, input, actor);
+  if (begun.lacksValue) await rotator.awaitedValue?.request(hub, tx, input, actor);
   const rotation = begun.lacksValue ? begun : await alignDeadline(hub, tx, begun, input.deadlineMs);
   const { deadlineMs } = rotation.terms;
   const moved = deadlineMs !== begun.terms.deadlineMs && { recordedDeadline: toTimeOrNull(deadlineMs) };
@@ -83,15 +76,14 @@ export async function storeStart(
 
 /** Throws what `storeStart` would throw, or returns the rotation that would start. Changes nothing. */
 export async function checkStart(hub: Using<'evidence'>, input: StartInput): Promise<Rotation> {
-  return kindOf(input.secret).check(hub, hub.db, await checkAnyStart(hub, hub.db, input), input);
+  return rotatorOf(input.secret).check(hub, hub.db, await checkAnyStart(hub, hub.db, input), input);
 }
 
-/** The checks that all kinds share. Returns the newest rotation. */
+/** The checks that all rotators share. Returns the newest rotation. */
 async function checkAnyStart(hub: Using<'evidence'>, db: Db, input: StartInput): Promise<Rotation | null> {
   const { secret, reason, value } = input;
   assertRecordWritable(hub, reason);
-  if (value !== undefined && (secret === MASTER || NAMED_ROTATIONS.includes(secret)))
-    throw new RollcallError('issuer_value_refused');
+  if (value !== undefined && !rotatorOf(secret).takesValue) throw new RollcallError('issuer_value_refused');
   await assertSupported(hub, db, secret, capabilityFor[reason]);
   const latest = (await findRotation(db, hub.vault, secret)) ?? null;
   await assertNoLostLeak(hub, input);
@@ -129,7 +121,7 @@ export async function stepRotation(hub: Deps, secret: string, fence?: Fence): Pr
   }
   if (changed !== true) return false;
   await refresh(hub);
-  if (awaitsValue(hub.secrets.rotation(secret))) await kindOf(secret).awaitedValue?.remind(hub, secret);
+  if (awaitsValue(hub.secrets.rotation(secret))) await rotatorOf(secret).awaitedValue?.remind(hub, secret);
   return true;
 }
 
@@ -141,8 +133,8 @@ export async function advanceRotation(hub: Deps, id: string, expected: Phase | u
   if (advanceNeedsRecord(await readRotation(hub, hub.db, id))) await hub.trust.testWrite();
   try {
     await act(hub, id, async (tx, rotation) => {
-      const [kind, view] = await viewRunning(hub, tx, rotation);
-      await advance(hub, tx, kind, view, expected ?? view.rotation.phase, actor);
+      const [rotator, view] = await viewRunning(hub, tx, rotation);
+      await advance(hub, tx, rotator, view, expected ?? view.rotation.phase, actor);
     });
   } catch (error) {
     const isLate = expected === 'accept' && isRollcallError(error, 'rotation_moved_on');
@@ -162,20 +154,12 @@ export async function rollBackRotation(
   { overwrite = false } = {},
 ): Promise<void> {
   await act(hub, id, async (tx, rotation) => {
-    if (rotation.phase === 'done') return reopenRotation(hub, tx, rotation, { because: reason, actor, overwrite });
-    const [kind, view] = await viewRunning(hub, tx, rotation);
-    const need = dataNeedOf(hub, rotation.secret);
-    const decided = decideRollback(view.rotation, hub.clock.now(), need);
-    const after = need === 'declared' ? await withProgramToVerify(hub, tx, decided) : decided;
-    if (after.lacksValue) return cancelRotation(hub, tx, view.rotation, actor, reason);
-    assertMayReturnTo(after.from, hub.secrets.refused(after.secret));
-    if (!overwrite) kind.assertMayRollBack?.(view);
-    const ahead = await prepareRollback(hub, tx, after, overwrite);
-    const details = describeAhead(ahead);
-    const action = 'rotation.rolled_back';
-    await enterPhase(hub, tx, { kind, view, after, actor, because: reason, action, details });
-    // A host stays ahead until it gets a new revision, even if the hub's assignment for it does not change.
-    if (ahead.length > 0) await issueAssignments(hub, tx, after.secret, ahead, { always: true });
+    const input = { because: reason, actor, overwrite };
+    if (rotation.phase === 'done') return reopenRotation(hub, tx, rotation, input);
+    const [rotator, view] = await viewRunning(hub, tx, rotation);
+    if (rotator.rollBack !== undefined) return rotator.rollBack(hub, tx, view, input);
+    const after = decideRollback(view.rotation, hub.clock.now());
+    await enterPhase(hub, tx, { rotator, view, after, actor, because: reason, action: 'rotation.rolled_back' });
   });
 }
 
@@ -185,8 +169,8 @@ async function act(hub: Deps, id: string, decide: (tx: Tx, rotation: Rotation) =
 }
 
 /** Throws `rotation_moved_on` if the rotation has ended. */
-async function viewRunning(hub: Deps, tx: Tx, rotation: Rotation): Promise<readonly [RotationKind, ObservedRotation]> {
+async function viewRunning(hub: Deps, tx: Tx, rotation: Rotation): Promise<readonly [Rotator, ObservedRotation]> {
   if (!isRunning(rotation)) throw new RollcallError('rotation_moved_on', { phase: rotation.phase });
-  const kind = kindOf(rotation.secret);
-  return [kind, await kind.view(hub, tx, rotation)];
+  const rotator = rotatorOf(rotation.secret);
+  return [rotator, await rotator.view(hub, tx, rotation)];
 }

@@ -35,9 +35,9 @@ import { readCutOffOfLegs, showLeg } from '../issued-login/steps/way-back.ts';
 import { showUnassigned } from '../manage-secrets/scan-hosts.ts';
 import { showDeclaration } from '../manage-secrets/show-declaration.ts';
 import { judgeRefused } from '../manage-secrets/show-secret.ts';
-import { hostsDeadlineWouldCutOff, kindOf } from './kind-of.ts';
-import { showRunPolicy } from './policy-kind.ts';
+import { showRunPolicy } from './apply-policy.ts';
 import { showReopenAction } from './reopen-rotation.ts';
+import { hostsDeadlineWouldCutOff, rotatorOf } from './rotator-of.ts';
 import { showCutover } from './show-cutover.ts';
 
 export async function showRotation(
@@ -49,9 +49,9 @@ export async function showRotation(
   // Parts of the status come from the cache, which follows a commit only after a moment.
   const cached = hub.secrets.rotation(rotation.secret);
   if (cached?.id === rotation.id && cached.phase !== rotation.phase) await hub.secrets.catchUp();
-  const kind = kindOf(rotation.secret);
-  const view = await kind.view(hub, hub.db, rotation);
-  const { refusedCallers, assumedSenders, ...progress } = kind.describeProgress(view, hub);
+  const rotator = rotatorOf(rotation.secret);
+  const view = await rotator.view(hub, hub.db, rotation);
+  const { refusedCallers, assumedSenders, ...progress } = rotator.describeProgress(view, hub);
   // Only one replica runs the rotation job, so the others learn the waiting times from these requests.
   if (isRunning(view.rotation)) hub.waitTimes.record(view.rotation, view.blockers, hub.clock.now());
   const toRow = (one: Blocker): BlockerRow => {
@@ -75,7 +75,7 @@ export async function showRotation(
       },
     }),
     ...(assumedSenders && { assumedSenders: assumedSenders.slice(0, perKind) }),
-    advancesAutomatically: isRunning(view.rotation) && kind.continuesAutomatically(view),
+    advancesAutomatically: isRunning(view.rotation) && rotator.continuesAutomatically(view),
     ...(await showRunPolicy(hub, view)),
     ...(await showCutover(hub, view.rotation)),
     ...(await showLeg(hub, view)),
@@ -87,7 +87,7 @@ export async function showRotation(
     ...(await showReverted(hub, hub.db, rotation.secret)),
     ...(await showRestoreGap(hub, rotation.secret)),
     ...(view.rotation.phase === 'observe' && (await showUnassigned(hub, rotation.secret))),
-    verifyUntil: toTimeOrNull(kind.deadline(view)),
+    verifyUntil: toTimeOrNull(rotator.deadline(view)),
     ...(hub.secrets.refused(rotation.secret).includes(rotation.from) && { oldRevoked: true }),
     ...(await showVerification(hub, view.rotation)),
     ...showUnreadFiles(hub, view.rotation),

@@ -7,13 +7,13 @@ import type { Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import type { HostEntry, Registry } from '../../fleet/registry/registry.ts';
 import type { Using } from '../../hub.ts';
-import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
+import type { ObservedRotation } from '../../secrets/rotation/rotator.ts';
 import type { Sample } from '../../secrets/rotation/samples.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
+import { waitsAfterRestore } from './after-restore.ts';
 import { findStep } from './find-step.ts';
-import { kindOf } from './kind-of.ts';
-import { waitsAfterRestore } from './restored-kind.ts';
+import { rotatorOf } from './rotator-of.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
 
@@ -36,12 +36,12 @@ export function storeStep(
       const { view, hasWork } = await lookForWork(hub, tx, rotation, sample.hosts);
       if (!hasWork) return keepWaiting(hub, sample, view);
     }
-    const kind = kindOf(secret);
-    const view = await kind.view(hub, tx, rotation);
+    const rotator = rotatorOf(secret);
+    const view = await rotator.view(hub, tx, rotation);
     hub.waitTimes.record(view.rotation, view.blockers, hub.clock.now());
-    const step = await findStep(hub, tx, kind, view);
+    const step = await findStep(hub, tx, rotator, view);
     const mayReissue = step === undefined ? !waitsAfterRestore(view) : step.followsReissue;
-    if (mayReissue && (await kind.reissue(hub, tx, view))) return true;
+    if (mayReissue && (await rotator.reissue(hub, tx, view))) return true;
     if (step === undefined) return keepWaiting(hub, { ...sample, hosts: undefined }, view);
     if (step.needsRecord && !isRecordTested) return 'needs_record';
     await step.take();
@@ -56,12 +56,12 @@ export async function lookForWork(
   rotation: Rotation,
   hosts: Sample['hosts'],
 ): Promise<{ readonly view: ObservedRotation; readonly hasWork: boolean }> {
-  const kind = kindOf(rotation.secret);
+  const rotator = rotatorOf(rotation.secret);
   const narrowed = hosts === undefined ? hub : { ...hub, registry: narrowRegistry(hub, hosts) };
-  const view = await kind.view(narrowed, tx, rotation);
+  const view = await rotator.view(narrowed, tx, rotation);
   const hasWork =
-    (await findStep(narrowed, tx, kind, view)) !== undefined ||
-    (!waitsAfterRestore(view) && (await kind.reissue(narrowed, tx, view, { isDryRun: true })));
+    (await findStep(narrowed, tx, rotator, view)) !== undefined ||
+    (!waitsAfterRestore(view) && (await rotator.reissue(narrowed, tx, view, { isDryRun: true })));
   return { view, hasWork };
 }
 

@@ -12,8 +12,8 @@ import type { Caches, Using } from '../../hub.ts';
 import { readCredentialKind } from '../../secrets/kinds/read-kind.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
 import { findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
-import { kindOf } from '../rotate/kind-of.ts';
 import { readRecent } from '../rotate/read-recent.ts';
+import { rotatorOf } from '../rotate/rotator-of.ts';
 import { type JudgedSchedule, listSchedules } from './schedules.ts';
 import { showRehearsal } from './show-rehearsals.ts';
 
@@ -107,12 +107,12 @@ async function explainRun(
   const run = await findRunning(hub.db, hub.vault, secret);
   if (run === undefined) return null;
   if (run.pausedBecause !== null) return 'rotation_paused';
-  const kind = kindOf(secret);
+  const rotator = rotatorOf(secret);
   return readRecent(hub, run, {
     name: isOverdue ? 'overdue run' : 'run',
-    kind,
+    kind: rotator,
     summarize: (view) => {
-      const attention = findAttention(view, kind.continuesAutomatically(view));
+      const attention = findAttention(view, rotator.continuesAutomatically(view));
       if (attention !== null) return attention.items[0]?.code ?? 'advance_needed';
       return isOverdue ? (view.blockers[0]?.code ?? null) : null;
     },

@@ -23,7 +23,7 @@ import { reportedDependents } from '../../secrets/dependents/reported.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
 import { probedPhaseOf, probeOf } from '../../secrets/probes/probe-verifiers.ts';
 import { listDismissed, withoutDismissed } from '../../secrets/scans/dismissed-copies.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 
 /** Longer than usual, because a person waits for the map, and each pause takes a millisecond. */

@@ -26,7 +26,7 @@ import { listTokensOf } from '../../secrets/assignments/participants.ts';
 import { includeAgain } from '../../secrets/rotation/rotations.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { receiveChallengeRequest } from '../certify/certify-host.ts';
-import { NAMED_ROTATIONS } from '../rotate/kind-of.ts';
+import { NAMED_ROTATIONS } from '../rotate/rotator-of.ts';
 import { withdrawLostTokens } from './former-members.ts';
 import { judgeTicket, keepLaterTokens, keyOf, storeLostHost } from './redeem-ticket.ts';
 

@@ -6,7 +6,7 @@ import type { HeartbeatBody } from '@rollcall/protocol';
 import type { HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Hub } from '../../hub.ts';
 import { listWithheld, longestValue } from '../../legacy/values-in-headers.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { AssignmentRecord } from './assignments.ts';
 

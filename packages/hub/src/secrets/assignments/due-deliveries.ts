@@ -15,7 +15,7 @@ import type { HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Basics, Caches, Hub, Using } from '../../hub.ts';
 import { wouldMisread } from '../../legacy/old-readers.ts';
 import { dataNeedOf } from '../versions/data-need.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { AssignmentEntry } from './assignment-entries.ts';
 import type { AssignmentRecord } from './assignments.ts';

@@ -12,7 +12,7 @@ import type { HostEntry, HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 import type { AheadReport, HostReport } from '../evidence/host-reports.ts';
-import type { AuditDetails } from '../rotation/kind.ts';
+import type { AuditDetails } from '../rotation/rotator.ts';
 import { markSuspectBelow } from '../versions/lost-history.ts';
 import { createVersion, destroyVersion, listVersions, MASTER } from '../versions/secrets.ts';
 import { assignmentOf, hasToken } from './assignment-entries.ts';

@@ -24,7 +24,7 @@ import type { Hub } from '../../hub.ts';
 import { findCutover } from '../cutovers/cutover-record.ts';
 import { findRotation } from '../rotation/rotations.ts';
 import { refusedOf } from '../versions/accepted-versions.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { listVersions, MASTER } from '../versions/secrets.ts';
 import { issueRevisions, listAssignments, type NewRevision } from './assignments.ts';
 import { listTokensOf, readMembership } from './participants.ts';

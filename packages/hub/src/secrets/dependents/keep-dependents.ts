@@ -15,7 +15,7 @@ import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Basics } from '../../hub.ts';
 import { hasToken } from '../assignments/assignment-entries.ts';
 import { changeOrphans, readAllOrphans, readOrphans } from '../evidence/orphan-records.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { MASTER } from '../versions/secrets.ts';
 import { type DependentsHub, listStoresAndOrphans } from './list-dependents.ts';
 import { reportedDependents, toSuccessor } from './reported.ts';

@@ -18,7 +18,7 @@ import type { HubClock } from '../../continuity/clock/hub-clock.ts';
 import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import type { Registry } from '../../fleet/registry/registry.ts';
 import type { Counts } from '../../http/counts.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import type { LiveSecrets, PresentedToken } from '../versions/live-secrets.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { Callers } from './callers.ts';

@@ -9,7 +9,7 @@ import type { Db, Tx } from '../../database/schema.ts';
 import type { Caches } from '../../hub.ts';
 import { isShaped, knowsNoShapes } from '../../legacy/old-readers.ts';
 import { readMembership } from '../assignments/participants.ts';
-import type { StartInput } from '../rotation/kind.ts';
+import type { StartInput } from '../rotation/rotator.ts';
 import { findSecretByDigest, type VersionRecord } from '../versions/secrets.ts';
 import { hasFields, textOf } from '../versions/value-text.ts';
 import { describeGoneIssuer, findIssuer, type IssuerRecord, isIssuerGone } from './issuer-record.ts';

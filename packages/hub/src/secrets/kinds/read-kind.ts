@@ -1,36 +1,23 @@
 /** Finds the kind of a credential, and refuses what that kind does not support. */
 
-import { isDisabling } from '@rollcall/core/auth-methods';
 import { assertCapable, type Capability, type CredentialKind } from '@rollcall/core/internal/capabilities';
-import { chooseProfile } from '@rollcall/core/internal/secret-kinds';
-import { AUTHORITY } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { issuerCounterpart } from '../issued-login/issuer-counterpart.ts';
-import { findIssuer, type IssuerRecord } from '../issued-login/issuer-record.ts';
-import { readDeclaration, type StoredDeclaration } from '../policy/declarations.ts';
-import { listVersions, MASTER, readSecret, type VersionRecord } from '../versions/secrets.ts';
-import { hasFields } from '../versions/value-text.ts';
+import { findIssuer } from '../issued-login/issuer-record.ts';
+import { readDeclaration } from '../policy/declarations.ts';
+import { decideKind, findOwnKind } from '../versions/kind-of.ts';
+import { listVersions, readSecret } from '../versions/secrets.ts';
 import { type Counterpart, NO_COUNTERPART } from './counterpart.ts';
 
-/** Throws `secret_unknown`. Until its first report, an issuer counts as one that creates versions. */
+/** Reads the facts from `db`, so a transaction sees its own changes. Throws `secret_unknown` or `store_unreadable`. */
 export async function readCredentialKind(hub: Basics, db: Db, name: string): Promise<CredentialKind> {
-  if (name === MASTER) return 'master_key';
-  if (name === AUTHORITY) return 'authority';
-  if (isDisabling(name)) return 'auth_method';
+  const own = findOwnKind(name);
+  if (own !== undefined) return own;
   await readSecret(hub, db, name);
   const issuer = await findIssuer(hub, db, name);
-  if (issuer !== undefined) return kindOfToken(issuer, []);
-  return kindOfToken(issuer, await listVersions(db, hub.vault, name), await readDeclaration(db, hub.vault, name));
-}
-
-export function kindOfToken(
-  issuer: IssuerRecord | undefined,
-  versions: readonly VersionRecord[],
-  { use, expiries }: StoredDeclaration = {},
-): CredentialKind {
-  const issuedBy = issuer && (issuer.evidence?.kind === 'manual' ? 'operator' : 'issuer');
-  return chooseProfile({ use, issuedBy, isFromVendor: expiries !== undefined || versions.some(hasFields) }).name;
+  if (issuer !== undefined) return decideKind(issuer, []).name;
+  return decideKind(issuer, await listVersions(db, hub.vault, name), await readDeclaration(db, hub.vault, name)).name;
 }
 
 /** Throws `store_unreadable`. */

@@ -9,7 +9,7 @@ import { commitChange } from '../../transactions/refresh.ts';
 import { enterPhase } from '../phases/enter-phase.ts';
 import { disableAtOnce, recordRotation, storeRotation } from '../rotation/write.ts';
 import { destroyVersion } from '../versions/secrets.ts';
-import { masterKind } from './master-kind.ts';
+import { masterRotator } from './master-rotator.ts';
 import { readRotation, viewRotation } from './view.ts';
 
 export async function retireRotation(
@@ -35,7 +35,7 @@ export async function retireRotation(
     });
     if (phases[rotation.phase].rollback !== null) {
       const after = { ...disableAtOnce(rotation, hub.clock.now()), excluded };
-      await enterPhase(hub, tx, { kind: masterKind, view, after, actor, because: 'retired' });
+      await enterPhase(hub, tx, { rotator: masterRotator, view, after, actor, because: 'retired' });
     } else await storeRotation(hub, tx, { ...rotation, excluded }, rotation.phase);
     await hub.clock.save(tx);
   });

@@ -2,14 +2,7 @@
 
 import { listHealthOnly, type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
 import { toPhaseEnd } from '@rollcall/core/internal/verification';
-import {
-  AUTHORITY,
-  assertReal,
-  isRehearsal,
-  judgePhase,
-  type Rotation,
-  type Unverified,
-} from '@rollcall/core/rotation';
+import { assertReal, isRehearsal, judgePhase, type Rotation, type Unverified } from '@rollcall/core/rotation';
 import type { Actor } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
@@ -17,16 +10,16 @@ import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
 import { listPaused } from '../evidence/record-pauses.ts';
 import { quietWindowOf } from '../policy/policy.ts';
-import type { AuditDetails, ObservedRotation, RotationKind } from '../rotation/kind.ts';
+import type { AuditDetails, ObservedRotation, Rotator } from '../rotation/rotator.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { readDeparted } from './departed-hosts.ts';
 import { recordPhaseEnd } from './verification.ts';
 
 const cutOffHosts = keyedRecord<string[]>('cut_off');
 
 interface PhaseChange<View extends ObservedRotation> {
-  readonly kind: RotationKind<View>;
+  readonly rotator: Rotator<View>;
   readonly view: View;
   readonly after: Rotation;
   readonly actor: Actor;
@@ -42,12 +35,12 @@ export async function enterPhase<View extends ObservedRotation>(
   tx: Tx,
   change: PhaseChange<View>,
 ): Promise<void> {
-  const { kind, view, after, actor, because, action = 'rotation.advanced' } = change;
+  const { rotator, view, after, actor, because, action = 'rotation.advanced' } = change;
   const { phase } = view.rotation;
   if (after.phase === 'disable') assertReal(after);
   await storeRotation(hub, tx, after, phase);
   const cutOff = after.phase === 'disable' ? await recordCutOff(hub, tx, change) : [];
-  await kind.enter(hub, tx, view, after);
+  await rotator.enter(hub, tx, view, after);
   await hub.clock.save(tx);
   const evidence = isRehearsal(after) ? undefined : summarizePhase(view, await readContext(hub, tx, after));
   const paused = after.phase === 'done' ? listPaused(hub, after) : [];
@@ -56,7 +49,7 @@ export async function enterPhase<View extends ObservedRotation>(
     ...change.details,
     out_of: phase,
     because,
-    notProven: kind.hostsBehind(view),
+    notProven: rotator.hostsBehind(view),
     ...(cutOff.length === 0 ? {} : { cutOff }),
     ...(paused.length === 0 ? {} : { paused }),
     ...(healthOnly.length === 0 ? {} : { healthOnly }),
@@ -76,13 +69,12 @@ export async function enterPhase<View extends ObservedRotation>(
 async function readLeftBehind<View extends ObservedRotation>(
   hub: Using<'evidence'>,
   tx: Tx,
-  { kind, view, after }: PhaseChange<View>,
+  { rotator, view, after }: PhaseChange<View>,
 ): Promise<{ cutOff: readonly string[]; excluded: readonly string[] }> {
   const cutOff = await awaitOrUnreadable(readCutOff(hub, tx, after));
-  const asleep = after.secret === AUTHORITY ? (kind.describeProgress(view, hub).asleep ?? []) : [];
   return {
     cutOff: cutOff === 'unreadable' ? ['an unknown number of hosts'] : cutOff,
-    excluded: [...after.excluded, ...asleep],
+    excluded: [...after.excluded, ...(rotator.hostsAsleep?.(view) ?? [])],
   };
 }
 
@@ -109,9 +101,9 @@ function describeUnverified(view: ObservedRotation): AuditDetails {
 async function recordCutOff<View extends ObservedRotation>(
   hub: Basics,
   tx: Tx,
-  { kind, view }: Pick<PhaseChange<View>, 'kind' | 'view'>,
+  { rotator, view }: Pick<PhaseChange<View>, 'rotator' | 'view'>,
 ): Promise<readonly string[]> {
-  const hosts = kind.whyDisableNow(view, hub.clock.now()) === null ? [] : kind.hostsBehind(view);
+  const hosts = rotator.whyDisableNow(view, hub.clock.now()) === null ? [] : rotator.hostsBehind(view);
   if (hosts.length > 0) await cutOffHosts.write(tx, hub.vault, view.rotation.id, [...hosts]);
   return hosts;
 }

@@ -16,7 +16,7 @@ import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable, type Readable } from '../../database/trust-row.ts';
 import type { Basics, Caches } from '../../hub.ts';
 import { listCompletedForCurrent } from '../rotation/rotations.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { MASTER } from '../versions/secrets.ts';
 
 interface Stored {

@@ -9,7 +9,7 @@ import { listReverted } from '../../fleet/liveness/show-reverted.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { enterPhase } from '../phases/enter-phase.ts';
 import { quietWindowOf } from '../policy/policy.ts';
-import type { RotationKind, Step } from '../rotation/kind.ts';
+import type { Rotator, Step } from '../rotation/rotator.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
 import type { TokenView } from '../shared-tokens/view-token.ts';
 import { type RehearsalRecord, readRehearsal, writeRehearsal } from './rehearsals.ts';
@@ -18,7 +18,7 @@ import { type RehearsalRecord, readRehearsal, writeRehearsal } from './rehearsal
 export async function findRehearsalStep(
   hub: Using<'evidence'>,
   tx: Tx,
-  kind: RotationKind,
+  rotator: Rotator,
   view: TokenView,
 ): Promise<Step | undefined> {
   const { rotation } = view;
@@ -52,7 +52,7 @@ export async function findRehearsalStep(
     const change = isRollback
       ? { action: 'rotation.rolled_back', because: result }
       : { because: step.findings.length === 0 ? 'no_blockers' : 'timed_out' };
-    await enterPhase(hub, tx, { kind, view, after, actor: hubActor, ...change });
+    await enterPhase(hub, tx, { rotator, view, after, actor: hubActor, ...change });
   };
 }
 

@@ -5,8 +5,8 @@ import { isRehearsal, type Rotation } from '@rollcall/core/rotation';
 import { type Actor, auditChange } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics, Hub } from '../../hub.ts';
-import type { AuditDetails } from './kind.ts';
 import { updateRotation } from './rotations.ts';
+import type { AuditDetails } from './rotator.ts';
 
 /** Throws `rotation_moved_on` if the rotation is no longer in the phase `seen`, because someone else changed it. */
 export async function storeRotation(

@@ -13,7 +13,7 @@ import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
 import { AFTER_RESTART, scansCountFromMs } from '../evidence/restart-wait.ts';
 import { policyOf } from '../policy/policy.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { sendFingerprints } from './leaked-versions.ts';
 import { listUnconnected } from './unconnected-readers.ts';
 

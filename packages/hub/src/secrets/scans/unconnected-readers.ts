@@ -4,7 +4,7 @@ import type { UnconnectedReader } from '@rollcall/core/internal/unverified';
 import type { HostScan } from '@rollcall/core/rotation';
 import type { ScanReport } from '@rollcall/protocol';
 import type { Hub } from '../../hub.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { type DismissedCopy, findDismissed } from './dismissed-copies.ts';
 
 interface Found {

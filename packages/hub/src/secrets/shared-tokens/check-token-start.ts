@@ -21,8 +21,8 @@ import type { Db } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 import { listHostsAhead } from '../assignments/hosts-ahead.ts';
 import { assertIssuerPresent } from '../issued-login/check-start.ts';
-import type { StartInput } from '../rotation/kind.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import type { StartInput } from '../rotation/rotator.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { listVersions, type VersionRecord } from '../versions/secrets.ts';
 import { observeParticipants } from './observe-participants.ts';
 

@@ -8,7 +8,7 @@ import { keyedRecord } from '../../database/records.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { issueAssignments } from '../assignments/issue-assignments.ts';
-import type { Step } from '../rotation/kind.ts';
+import type { Step } from '../rotation/rotator.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
 import { disableVersion, listVersions, readSecret, writeSecret, writeVersion } from '../versions/secrets.ts';
 import { assignableHostsOf } from './check-token-start.ts';

@@ -14,7 +14,7 @@ import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Using } from '../../hub.ts';
 import { issueAssignments } from '../assignments/issue-assignments.ts';
-import type { Step } from '../rotation/kind.ts';
+import type { Step } from '../rotation/rotator.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
 import { assignableHostsOf } from './check-token-start.ts';
 import type { TokenView } from './view-token.ts';

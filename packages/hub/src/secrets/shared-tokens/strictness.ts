@@ -10,7 +10,7 @@ import { readHubDefaults } from '../../legacy/old-hub.ts';
 import { isOldSetup } from '../../legacy/old-setups.ts';
 import { listUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
 import { policyOf } from '../policy/policy.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 
 interface StrictnessFacts {
   /** The hub's setting `unverified`. */

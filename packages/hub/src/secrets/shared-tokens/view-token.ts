@@ -23,7 +23,7 @@ import type { IssuerRecord } from '../issued-login/issuer-record.ts';
 import type { Counterpart } from '../kinds/counterpart.ts';
 import { readCounterpart } from '../kinds/read-kind.ts';
 import { listAcceptances } from '../rotation/acceptances.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { wasSupplied } from '../versions/old-values.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { allowForTurnover, describeTurnover } from './departed-evidence.ts';

@@ -12,7 +12,7 @@ import { destroyDisabledVersion, enableVersion } from '../../operations/manage-s
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { stepRotations } from '../../operations/rotate/rotation.ts';
-import type { StartInput } from '../rotation/kind.ts';
+import type { StartInput } from '../rotation/rotator.ts';
 import { dataNeedOf } from './data-need.ts';
 
 const KEY = 'q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=';

@@ -5,7 +5,7 @@ import { findLikelyUse, type LikelyUse } from '@rollcall/core/internal/declaring
 import type { DataNeed } from '@rollcall/core/internal/uses';
 import { fieldsOf } from '@rollcall/core/issuers';
 import type { Hub } from '../../hub.ts';
-import { kindOfSecret } from './live-kind.ts';
+import { kindOfSecret } from './kind-of.ts';
 import { MASTER, type VersionRecord } from './secrets.ts';
 
 export function dataNeedOf(hub: Pick<Hub, 'secrets'>, secret: string): DataNeed {

@@ -18,7 +18,7 @@ import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { writePolicy } from '../../operations/schedule/policies.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { readRotation } from '../master-key/view.ts';
-import type { StartInput } from '../rotation/kind.ts';
+import type { StartInput } from '../rotation/rotator.ts';
 import { recordLaterTests } from '../shared-tokens/test-old-values.ts';
 
 const heartbeatMs = 10_000;

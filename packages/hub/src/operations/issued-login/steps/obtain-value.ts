@@ -23,8 +23,8 @@ import { verifyNextValue } from '../../../secrets/issued-login/check-start.ts';
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../../secrets/issued-login/issuer-record.ts';
 import { changeOldPasswords, readLogins } from '../../../secrets/issued-login/old-passwords.ts';
 import { enterPhase } from '../../../secrets/phases/enter-phase.ts';
-import type { StartInput, Step } from '../../../secrets/rotation/kind.ts';
-import { storeNextVersion, tokenKind } from '../../../secrets/shared-tokens/token-kind.ts';
+import type { StartInput, Step } from '../../../secrets/rotation/rotator.ts';
+import { storeNextVersion, tokenRotator } from '../../../secrets/shared-tokens/token-rotator.ts';
 import { type TokenView, viewToken } from '../../../secrets/shared-tokens/view-token.ts';
 import { destroyVersion, listVersions } from '../../../secrets/versions/secrets.ts';
 import { propagate } from '../../manage-secrets/disabled-versions.ts';
@@ -103,7 +103,7 @@ export async function acceptValue(hub: Deps, tx: Tx, rotation: Rotation, text: s
   await storeNextVersion(hub, tx, after, value);
   const { deadlineMs } = after.terms;
   const details = deadlineMs === terms.deadlineMs ? {} : { deadline: toTimeOrNull(deadlineMs) };
-  await enterPhase(hub, tx, { kind: tokenKind, view, after, actor: hubActor, because: 'value_created', details });
+  await enterPhase(hub, tx, { rotator: tokenRotator, view, after, actor: hubActor, because: 'value_created', details });
   // The recorded expiry is that of `from`, and must not end the version that hosts use.
   if (isReplacedByLost(from, view.issuer)) return;
   await alignDeadline(hub, tx, after, deadlineMs, earliestDeadlineMs(hub.clock.now(), hub.settings.heartbeatMs));

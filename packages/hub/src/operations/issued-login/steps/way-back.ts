@@ -22,8 +22,8 @@ import type { IssuerRecord } from '../../../secrets/issued-login/issuer-record.t
 import { changeOldPasswords, findLogins, readLogins } from '../../../secrets/issued-login/old-passwords.ts';
 import { readCutOff } from '../../../secrets/phases/enter-phase.ts';
 import { scheduledRunRecord } from '../../../secrets/policy/policy.ts';
-import type { AuditDetails, ObservedRotation } from '../../../secrets/rotation/kind.ts';
 import { findRotation, insertRotation } from '../../../secrets/rotation/rotations.ts';
+import type { AuditDetails, ObservedRotation } from '../../../secrets/rotation/rotator.ts';
 import { recordRotation } from '../../../secrets/rotation/write.ts';
 import { listVersions } from '../../../secrets/versions/secrets.ts';
 import { findBan, storeEnabled } from '../../manage-secrets/disabled-versions.ts';

@@ -14,7 +14,7 @@ import { noteIssuedJwt, noteUnfetchedKeys } from '../../keys/authority/issued-jw
 import { type RootSource, signOffline } from '../../keys/authority/sign-offline.ts';
 import { certify, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
 import { runSelfCheck } from '../../monitoring/health/self-checks.fixture.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { registerJwtRoutes } from '../certify/jwt-routes.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
 import { acceptRestore } from '../restore/accept-restore.ts';

@@ -22,8 +22,8 @@ import { advanceRotation, rollBackRotation, stepRotations } from '../../operatio
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { retireRotation } from '../master-key/retire.ts';
 import { readRotation } from '../master-key/view.ts';
-import type { StartInput } from '../rotation/kind.ts';
 import { findRotation } from '../rotation/rotations.ts';
+import type { StartInput } from '../rotation/rotator.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { viewToken } from './view-token.ts';
 

@@ -2,12 +2,13 @@
 import { findHoldMs, type RunPolicy, underPolicy } from '@rollcall/core/internal/policy';
 import { type Batch, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import type { RotationStatus } from '@rollcall/protocol';
-import type { Db } from '../../database/schema.ts';
+import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Caches } from '../../hub.ts';
 import { policyOf, scheduledRunRecord } from '../../secrets/policy/policy.ts';
-import type { ObservedRotation, RotationKind } from '../../secrets/rotation/kind.ts';
+import type { ObservedRotation } from '../../secrets/rotation/rotator.ts';
+import { tokenRotator } from '../../secrets/shared-tokens/token-rotator.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 
 export interface PolicyView extends ObservedRotation {
@@ -18,51 +19,43 @@ export interface PolicyView extends ObservedRotation {
   readonly heldUntilMs?: number;
 }
 
-export function withPolicy(kind: RotationKind<TokenView>): RotationKind<TokenView & PolicyView> {
-  const isReady = (view: TokenView & PolicyView): boolean => {
-    const { policy = { isScheduledRun: false } } = view;
-    // This decision reads the participants only to find those that probe themselves.
-    const participants = view.participants.filter(({ probedBy }) => !(policy.unattended && probedBy === 'itself'));
-    return kind.continuesAutomatically({ ...view, participants, rotation: underPolicy(view.rotation, policy) });
-  };
-  return {
-    ...kind,
-
-    async view(hub, db, rotation) {
-      const policy = await readRunPolicy(hub, db, rotation);
-      const view = { ...(await kind.view(hub, db, rotation)), policy };
-      const nowMs = hub.clock.now();
-      const opensMs = findHoldMs(rotation, policy, nowMs);
-      if (opensMs === undefined || (await view.counterpart.isUrgent(db))) return view;
-      const hasStep =
-        rotation.phase === 'switch'
-          ? switchesHosts(kind.planBatch(view, nowMs, hub.settings.heartbeatMs))
-          : isReady(view);
-      return { ...view, opensMs, ...(hasStep && { heldUntilMs: opensMs }) };
-    },
-
-    planBatch(view, nowMs, heartbeatMs) {
-      const batch = kind.planBatch(view, nowMs, heartbeatMs);
-      const isHeld = switchesHosts(batch) && view.opensMs !== undefined;
-      return isHeld ? { kind: 'switch', participants: [], canary: view.rotation.canary } : batch;
-    },
-
-    continuesAutomatically: (view) => view.heldUntilMs === undefined && isReady(view),
-
-    async enter(hub, tx, view, after) {
-      // Only an operator takes this step outside the hours, and expects the hosts to switch now.
-      if (view.rotation.phase === 'accept' && after.phase === 'switch' && view.opensMs !== undefined)
-        await scheduledRunRecord.write(tx, hub.vault, after.secret, { id: after.id, commandedUntilMs: view.opensMs });
-      await kind.enter(hub, tx, view, after);
-    },
-  };
+/** Adds the policy, and how long its allowed hours hold the next step. */
+export async function addPolicy(
+  hub: Caches,
+  db: Db,
+  observed: TokenView,
+  policy: RunPolicy,
+): Promise<TokenView & PolicyView> {
+  const view = { ...observed, policy };
+  const nowMs = hub.clock.now();
+  const opensMs = findHoldMs(view.rotation, policy, nowMs);
+  if (opensMs === undefined || (await view.counterpart.isUrgent(db))) return view;
+  const hasStep =
+    view.rotation.phase === 'switch'
+      ? switchesHosts(tokenRotator.planBatch(view, nowMs, hub.settings.heartbeatMs))
+      : isReady(view);
+  return { ...view, opensMs, ...(hasStep && { heldUntilMs: opensMs }) };
 }
 
-function switchesHosts(batch: Batch): boolean {
+/** Whether the hub would end the phase by itself, were it not for the allowed hours. */
+export function isReady(view: TokenView & PolicyView): boolean {
+  const { policy = { isScheduledRun: false } } = view;
+  // This decision reads the participants only to find those that probe themselves.
+  const participants = view.participants.filter(({ probedBy }) => !(policy.unattended && probedBy === 'itself'));
+  return tokenRotator.continuesAutomatically({ ...view, participants, rotation: underPolicy(view.rotation, policy) });
+}
+
+/** Only an operator begins the switch outside the allowed hours, and expects the hosts to switch now. This records that. */
+export async function recordCommandedSwitch(hub: Caches, tx: Tx, view: PolicyView, after: Rotation): Promise<void> {
+  if (view.rotation.phase === 'accept' && after.phase === 'switch' && view.opensMs !== undefined)
+    await scheduledRunRecord.write(tx, hub.vault, after.secret, { id: after.id, commandedUntilMs: view.opensMs });
+}
+
+export function switchesHosts(batch: Batch): boolean {
   return batch.kind === 'switch' && batch.participants.length > 0;
 }
 
-async function readRunPolicy(hub: Caches, db: Db, { id, secret }: Rotation): Promise<RunPolicy> {
+export async function readRunPolicy(hub: Caches, db: Db, { id, secret }: Rotation): Promise<RunPolicy> {
   const policy = policyOf(hub, secret);
   if (!policy.unattended && policy.hours === undefined) return { ...policy, isScheduledRun: false };
   const run = await awaitOrUnreadable(scheduledRunRecord.find(db, hub.vault, secret));

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Hub } from '../../hub.ts';
 import { dataNeedOf } from './data-need.ts';
-import { kindOfSecret } from './live-kind.ts';
+import { kindOfSecret } from './kind-of.ts';
 
 it.for([
   [undefined, 'none'],

@@ -46,8 +46,8 @@ import { bundleIdOf, isRevokedRoot } from '../../keys/authority/live-authorities
 import { listHolders } from '../../keys/certificates/certificates.ts';
 import { listCertifiedHosts } from '../../keys/revocations/find-revocations.ts';
 import { listAcceptances } from '../../secrets/rotation/acceptances.ts';
-import type { ObservedRotation, Prediction, RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
 import { insertRotation } from '../../secrets/rotation/rotations.ts';
+import type { ObservedRotation, Prediction, Rotator, StartInput } from '../../secrets/rotation/rotator.ts';
 import { decideStrictness } from '../../secrets/shared-tokens/strictness.ts';
 
 interface AuthorityView extends ObservedRotation, AuthorityObservations {
@@ -57,7 +57,7 @@ interface AuthorityView extends ObservedRotation, AuthorityObservations {
   readonly heldUntilMs?: number | undefined;
 }
 
-export const authorityKind: RotationKind<AuthorityView> = {
+export const authorityRotator: Rotator<AuthorityView> = {
   check: checkStart,
 
   async start(hub, tx, latest, input) {
@@ -76,6 +76,8 @@ export const authorityKind: RotationKind<AuthorityView> = {
   observe: async () => undefined,
 
   view: viewAuthority,
+
+  hostsAsleep: ({ rotation, hosts }) => splitAuthorityHosts(rotation, hosts).asleep.map(({ id }) => id),
 
   describeProgress({ rotation, hosts, changesRoot }) {
     const { awake, asleep } = splitAuthorityHosts(rotation, hosts);

@@ -25,8 +25,8 @@ import type { Db, Tx } from '../../database/schema.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { issueAssignments } from '../assignments/issue-assignments.ts';
-import { type RotationKind, type RotationProgress, type StartInput, withoutExcluded } from '../rotation/kind.ts';
 import { insertRotation } from '../rotation/rotations.ts';
+import { type RotationProgress, type Rotator, type StartInput, withoutExcluded } from '../rotation/rotator.ts';
 import { storeRotation } from '../rotation/write.ts';
 import type { MasterVersionRecord } from '../versions/master-versions.ts';
 import { createVersion, destroyVersion, MASTER, writeVersion } from '../versions/secrets.ts';
@@ -35,7 +35,7 @@ import { type RotationView, viewRegistry, viewRotation } from './view.ts';
 /** In a large fleet, the canary's last heartbeat is about this many intervals old. Below 1 minus the jitter. */
 const CANARY_AGE_INTERVALS = 0.87;
 
-export const masterKind: RotationKind<RotationView> = {
+export const masterRotator: Rotator<RotationView> = {
   check: async (hub, db, latest, input) => (await checkStart(hub, db, latest, input)).decision.rotation,
 
   async start(hub, tx, latest, input) {

@@ -28,14 +28,14 @@ import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
 import { ANY_VERSION } from '../../secrets/evidence/note-uses.ts';
+import { insertRotation } from '../../secrets/rotation/rotations.ts';
 import {
   type Prediction,
-  type RotationKind,
   type RotationProgress,
+  type Rotator,
   withoutExcluded,
-} from '../../secrets/rotation/kind.ts';
-import { insertRotation } from '../../secrets/rotation/rotations.ts';
-import { kindOfSecret } from '../../secrets/versions/live-kind.ts';
+} from '../../secrets/rotation/rotator.ts';
+import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { writeFleetRule } from '../manage-access/decide-auth-method.ts';
 import { observeAuthMethods } from '../manage-access/show-auth-methods.ts';
@@ -45,7 +45,7 @@ interface DisablingView extends DisablingObservations {
   readonly blockers: readonly Blocker[];
 }
 
-export const authMethodKind: RotationKind<DisablingView> = {
+export const authMethodRotator: Rotator<DisablingView> = {
   async check(hub, db, latest, input) {
     const { exclude, reason, deadlineMs, auto = 'off' } = input;
     const id = `r-${encodeHex(hub.random(6))}`;
@@ -64,7 +64,7 @@ export const authMethodKind: RotationKind<DisablingView> = {
   },
 
   async start(hub, tx, latest, input) {
-    const rotation = await authMethodKind.check(hub, tx, latest, input);
+    const rotation = await authMethodRotator.check(hub, tx, latest, input);
     await insertRotation(tx, hub.vault, rotation);
     return { rotation, details: { deadline: toTimeOrNull(input.deadlineMs), auto: rotation.terms.auto } };
   },

@@ -10,73 +10,61 @@ import {
   findObstacles,
   isPreparation,
 } from '@rollcall/core/internal/cutover';
-import { type Blocker, decideRollback, type Phase } from '@rollcall/core/rotation';
+import { type Blocker, decideRollback, type Phase, type Rotation } from '@rollcall/core/rotation';
 import { hubActor } from '../../audit/audit.ts';
-import type { Tx } from '../../database/schema.ts';
+import type { Db, Tx } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { findCutover, storeCutover } from '../../secrets/cutovers/cutover-record.ts';
 import { enterPhase } from '../../secrets/phases/enter-phase.ts';
-import type { RotationKind } from '../../secrets/rotation/kind.ts';
+import type { Rotator, Step } from '../../secrets/rotation/rotator.ts';
 import { recordRotation } from '../../secrets/rotation/write.ts';
 import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
 import { switchesTogether } from '../../secrets/shared-tokens/switches-together.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
-import type { PolicyView } from './policy-kind.ts';
+import type { PolicyView } from './apply-policy.ts';
 
 type Inner = TokenView & PolicyView;
 
-interface CutoverView extends Inner {
+export interface CutoverView extends Inner {
   /** Set from the switch phase until the checks or the rollback have nothing left to coordinate. */
   readonly cutover?: { readonly state: Cutover; readonly decision: CutoverDecision };
 }
 
 const COORDINATED_PHASES: ReadonlySet<Phase> = new Set(['switch', 'observe', 'reverting']);
 
-export function withCutover(kind: RotationKind<Inner>): RotationKind<CutoverView> {
-  const wrapped: RotationKind<CutoverView> = {
-    ...kind,
+/** Adds the state of the cutover and its next decision, and replaces the blockers while the cutover is in charge. */
+export async function addCutover(hub: Using<'evidence'>, db: Db, view: Inner): Promise<CutoverView> {
+  const { rotation } = view;
+  if (rotation.phase === 'accept') return withObstacles(hub, view);
+  const isCoordinated = COORDINATED_PHASES.has(rotation.phase) && !view.isReenabling;
+  const state = isCoordinated ? await findCutover(db, hub.vault, rotation) : undefined;
+  return state === undefined ? view : withDecision(hub, view, state);
+}
 
-    async view(hub, db, rotation) {
-      const view = await kind.view(hub, db, rotation);
-      if (rotation.phase === 'accept') return withObstacles(hub, view);
-      const isCoordinated = COORDINATED_PHASES.has(rotation.phase) && !view.isReenabling;
-      const state = isCoordinated ? await findCutover(db, hub.vault, rotation) : undefined;
-      return state === undefined ? view : withDecision(hub, view, state);
-    },
-
-    async findOwnStep(hub, tx, view) {
-      if (view.cutover === undefined) return kind.findOwnStep?.(hub, tx, view);
-      const { state, decision } = view.cutover;
-      if (decision.is === 'waiting') return undefined;
-      if (decision.is === 'next') return () => takeStep(hub, tx, view, state, decision);
-      return async () => {
-        await storeCutover(tx, hub.vault, view.rotation.secret, { ...state, failure: decision.failure });
-        const after = decideRollback(view.rotation, hub.clock.now());
-        const because = describeCutoverFailure(decision.failure);
-        await enterPhase(hub, tx, {
-          kind: wrapped,
-          view,
-          after,
-          actor: hubActor,
-          because,
-          action: 'rotation.rolled_back',
-        });
-      };
-    },
-
-    planBatch: (view, nowMs, heartbeatMs) =>
-      view.cutover === undefined
-        ? kind.planBatch(view, nowMs, heartbeatMs)
-        : { kind: 'switch', participants: [], canary: view.rotation.canary },
-
-    async enter(hub, tx, view, after) {
-      if (after.phase === 'switch' && switchesTogether(hub, after.secret, after))
-        await storeCutover(tx, hub.vault, after.secret, beginCutover(after, hub.clock.now()));
-      await kind.enter(hub, tx, view, after);
-    },
+/** Returns the next step of the cutover, or its rollback after a failure. Returns `undefined` while it waits. */
+export function findCutoverStep(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  rotator: Rotator<CutoverView>,
+  view: CutoverView,
+): Step | undefined {
+  if (view.cutover === undefined) return undefined;
+  const { state, decision } = view.cutover;
+  if (decision.is === 'waiting') return undefined;
+  if (decision.is === 'next') return () => takeStep(hub, tx, view, state, decision);
+  return async () => {
+    await storeCutover(tx, hub.vault, view.rotation.secret, { ...state, failure: decision.failure });
+    const after = decideRollback(view.rotation, hub.clock.now());
+    const because = describeCutoverFailure(decision.failure);
+    await enterPhase(hub, tx, { rotator, view, after, actor: hubActor, because, action: 'rotation.rolled_back' });
   };
-  return wrapped;
+}
+
+/** Stores a new cutover if `after` is the switch phase of a secret whose hosts switch together. */
+export async function beginCutoverIfDue(hub: Using<'evidence'>, tx: Tx, after: Rotation): Promise<void> {
+  if (after.phase === 'switch' && switchesTogether(hub, after.secret, after))
+    await storeCutover(tx, hub.vault, after.secret, beginCutover(after, hub.clock.now()));
 }
 
 /** Shows in the accept phase already what the switch would wait for. A deadline leaves that wait to the cutover, which limits it. */

@@ -41,16 +41,16 @@ import { retirePassedServices } from '../dependents/keep-dependents.ts';
 import { toRefusedCallers } from '../evidence/show-refused.ts';
 import { showIssuer } from '../issued-login/issuer-record.ts';
 import { chooseNextValue } from '../kinds/next-value.ts';
-import { hasPassedOwnProbe, probeVerifiers } from '../probes/probe-verifiers.ts';
+import { hasPassedOwnProbe, mayNeedProbes, probeVerifiers } from '../probes/probe-verifiers.ts';
 import { notePhaseEnd, supersede } from '../rehearsals/step-rehearsal.ts';
 import { forgetAcceptedCalls } from '../rotation/acceptances.ts';
-import { type RotationKind, type RotationProgress, withoutExcluded } from '../rotation/kind.ts';
 import { insertRotation } from '../rotation/rotations.ts';
+import { type RotationProgress, type Rotator, withoutExcluded } from '../rotation/rotator.ts';
 import { storeRotation } from '../rotation/write.ts';
 import { askForScans } from '../scans/request-scans.ts';
 import { dataNeedOf } from '../versions/data-need.ts';
+import { kindOfSecret } from '../versions/kind-of.ts';
 import { rememberLeaked } from '../versions/leaked-tokens.ts';
-import { kindOfSecret } from '../versions/live-kind.ts';
 import { recordSupplied, wasSupplied, writeOldValue } from '../versions/old-values.ts';
 import {
   createVersion,
@@ -68,7 +68,8 @@ import { findReturnStep, withRefusals } from './return-hosts.ts';
 import { recordFinalTests } from './test-old-values.ts';
 import { type TokenView, viewToken } from './view-token.ts';
 
-export const tokenKind: RotationKind<TokenView> = {
+/** The versions, assignments and evidence of a stored secret. The engine uses it through `secretRotator`, which adds the guards. */
+export const tokenRotator: Rotator<TokenView> = {
   check: async (hub, db, latest, input) => (await checkTokenStart(hub, db, latest, input)).rotation,
 
   async start(hub, tx, latest, input) {
@@ -107,6 +108,12 @@ export const tokenKind: RotationKind<TokenView> = {
   observe(hub, rotation, signal) {
     askForScans(hub, rotation);
     return probeVerifiers(hub, rotation, signal);
+  },
+
+  observeIfIdle(hub, rotation, verifiers) {
+    if (mayNeedProbes(hub, rotation, verifiers)) return false;
+    askForScans(hub, rotation);
+    return true;
   },
 
   hasPassedOwnProbe,

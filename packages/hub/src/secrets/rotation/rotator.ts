@@ -1,0 +1,156 @@
+/**
+ * A rotator does the storing and observing that the engine in `operations/rotate/rotation.ts` needs for one subject: a
+ * stored secret, the master key, the authority or an auth method. All kinds of secrets share one rotator, and differ
+ * only in the rules of core's `secret-kinds`.
+ */
+import {
+  type Auto,
+  type Batch,
+  type Blocker,
+  isExcluded,
+  type Rotation,
+  type RotationReason,
+  type Unverified,
+} from '@rollcall/core/rotation';
+import type { RotationStatus } from '@rollcall/protocol';
+import type { Actor, AuditEntry } from '../../audit/audit.ts';
+import type { Db, Tx } from '../../database/schema.ts';
+import type { Using } from '../../hub.ts';
+
+export type AuditDetails = NonNullable<AuditEntry['details']>;
+
+/** Writes a decision, in the transaction that made it. */
+export type Step = () => Promise<void>;
+
+export interface StartInput {
+  readonly secret: string;
+  readonly reason: RotationReason;
+  readonly exclude: readonly string[];
+  /**
+   * When the hub rejects the old version even if it is still in use. `null`: no deadline; for the master key, the grace
+   * period.
+   */
+  readonly deadlineMs: number | null;
+  readonly auto?: Auto;
+  /** How many callers switch at a time. */
+  readonly batch?: number;
+  /** Shared tokens only: also start if hosts are ahead of the hub. */
+  readonly overwrite?: boolean;
+  /** Shared tokens only: the new version, if an operator has created it. */
+  readonly value?: string | undefined;
+  /** With `value`: its expiry date. */
+  readonly expires?: string | undefined;
+  /** Authority only: the new intermediate and its root, in PEM. */
+  readonly chain?: string;
+}
+
+export interface RollbackInput {
+  /** The reason that the operator gave. */
+  readonly because: string;
+  readonly actor: Actor;
+  /** Also roll back if hosts are ahead of the hub, or if the old version has probably stopped working. */
+  readonly overwrite: boolean;
+}
+
+export interface DeadlineInput {
+  readonly untilMs: number;
+  readonly exclude: readonly string[];
+}
+
+/** The rotation to store, and details for its audit record. */
+export interface RotationChange {
+  readonly rotation: Rotation;
+  readonly details: AuditDetails;
+  /** The id of the rotation that a new one replaces. */
+  readonly supersedes?: string | null;
+}
+
+/** A rotation and the observations needed to advance it. */
+export interface ObservedRotation {
+  readonly rotation: Rotation;
+  /** The phase can end when this list is empty. */
+  readonly blockers: readonly Blocker[];
+  /** What the phase depends on, but the hub cannot see. Only shared tokens and the authority have such items. */
+  readonly unverified?: readonly Unverified[];
+}
+
+/** For `rotation plan`: the hosts that a rotation would wait for, and what would block it. */
+export interface Prediction {
+  readonly hosts: readonly { readonly id: string; readonly fresh?: boolean }[];
+  readonly blockers: readonly Blocker[];
+}
+
+export type RotationProgress = Pick<
+  RotationStatus,
+  'progress' | 'issuer' | 'oldUses' | 'callersBehind' | 'refusedCallers' | 'asleep' | 'assumedSenders'
+>;
+
+export interface Rotator<View extends ObservedRotation = ObservedRotation> {
+  /** The checks of `start`, except those of `value` and `chain`. Returns the rotation that would start, and changes nothing. */
+  check(hub: Using<'evidence'>, db: Db, latest: Rotation | null, input: StartInput): Promise<Rotation>;
+  /** Stores a new rotation, and the encrypted new version unless an issuer must create that first. */
+  start(hub: Using<'evidence' | 'keys'>, tx: Tx, latest: Rotation | null, input: StartInput): Promise<RotationChange>;
+  /** Whether an operator may supply the new version, as `StartInput.value`. */
+  readonly takesValue?: true;
+  /** For a rotation that starts without its new version, and waits for it in `planned`. */
+  readonly awaitedValue?: {
+    /** Called in the transaction of each start. */
+    request(hub: Using<'evidence'>, tx: Tx, input: StartInput, actor: Actor): Promise<void>;
+    /** Comes before all steps but the deadline's. */
+    findStep(hub: Using<'evidence'>, tx: Tx, view: View): Promise<Step | undefined>;
+    /** Called after each committed step. */
+    remind(hub: Using<'wakeups'>, secret: string): Promise<void>;
+  };
+  /**
+   * Collects evidence over the network. Verifiers may be slow, so never call this in a transaction or from
+   * `stepRotation`.
+   */
+  observe(hub: Using<'evidence'>, rotation: Rotation, signal: AbortSignal): Promise<void>;
+  /** Does what `observe` would do if that needs neither the network nor the database, and returns whether it did. */
+  observeIfIdle?(hub: Using<'evidence'>, rotation: Rotation, verifiers: readonly { readonly name: string }[]): boolean;
+  /** Whether this replica's own listener has passed the probe of this phase. Absent without such a probe. */
+  hasPassedOwnProbe?(hub: Using<'evidence'>, rotation: Rotation): boolean;
+  /** `db`: see `Registry.visitAll`. */
+  view(hub: Using<'evidence' | 'replicas'>, db: Db, rotation: Rotation): Promise<View>;
+  /** For `rotation status`: how many participants have switched, and who still uses the old version. */
+  describeProgress(view: View, hub: Using<'evidence'>): RotationProgress;
+  /** Returns the reason to force the disable phase even though hosts may still use the old version, or `null`. */
+  whyDisableNow(view: View, nowMs: number): string | null;
+  /** A step that only this rotator has, such as returning hosts to the old version. */
+  findOwnStep?(hub: Using<'evidence'>, tx: Tx, view: View): Promise<Step | undefined>;
+  planBatch(view: View, nowMs: number, heartbeatMs: number): Batch;
+  /** Whether the next phase starts without an operator. */
+  continuesAutomatically(view: View): boolean;
+  /** Tells these participants to send the new version. */
+  switchParticipants(hub: Using<'evidence'>, tx: Tx, view: View, participants: readonly string[]): Promise<void>;
+  /**
+   * Issues the assignments of the new phase `after`, which is already stored, and destroys what the rotation no longer
+   * needs.
+   */
+  enter(hub: Using<'evidence'>, tx: Tx, view: View, after: Rotation): Promise<void>;
+  /** May start a rotation that follows `ended`, in the transaction in which that advances to its end. */
+  startNext?(hub: Using<'evidence'>, tx: Tx, view: View, ended: Rotation): Promise<void>;
+  /** Begins the rollback of a running rotation, if that takes more than a change of phase. */
+  rollBack?(hub: Using<'evidence'>, tx: Tx, view: View, input: RollbackInput): Promise<void>;
+  /**
+   * Issues a new revision to each active host whose assignment does not match the current phase, for example because
+   * its database row was restored. Returns whether there was one.
+   */
+  reissue(hub: Using<'evidence'>, tx: Tx, view: View, options?: { readonly isDryRun: boolean }): Promise<boolean>;
+  /** When the hub rejects the old version even if it is still in use; `null`: never. */
+  deadline(view: View): number | null;
+  /** The non-excluded hosts that would be locked out if the deadline passed now. */
+  hostsBehind(view: View): readonly string[];
+  /** The hosts for which the rotation does not wait, although nobody has excluded them. */
+  hostsAsleep?(view: View): readonly string[];
+  /** The names that `exclude` accepts. */
+  participants(view: View): readonly string[];
+  /** Moves the deadline to an earlier time. Throws if that would lock out a host that is not excluded. */
+  decideDeadline(hub: Using<'evidence'>, view: View, input: DeadlineInput): RotationChange;
+}
+
+/** Progress counts only the participants that the rotation waits for. The status lists excluded ones by name. */
+export function withoutExcluded<T extends { readonly id: string }>(all: readonly T[], rotation: Rotation): T[] {
+  const excluded = new Set(rotation.excluded);
+  return all.filter(({ id }) => !isExcluded(id, excluded));
+}
