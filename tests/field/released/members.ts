@@ -67,7 +67,11 @@ export const releasedMembers: ReadonlyMap<string, Member> = new Map(
   ),
 );
 
-/** A sweep, whose sample is the folder `guides` of each release, on both kinds of host. */
+const guides = [...releasedMembers.keys()].filter((name) => name.includes('-guides-')).sort();
+/** The oldest command lines with today's package, and the upgrade from the newest release. */
+const sample = [guides.find((name) => name.endsWith('-fresh')), guides.findLast((name) => name.endsWith('-upgraded'))];
+
+/** A sweep, because each member takes minutes. */
 export const testedReleasedMembers: readonly (readonly [string, Member])[] = [...releasedMembers].filter(
-  ([name]) => sweepsAll || name.includes('-guides-'),
+  ([name]) => sweepsAll || sample.includes(name),
 );
