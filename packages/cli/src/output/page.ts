@@ -1,5 +1,6 @@
 /** Text layout: labeled fields, word wrapping and counts. */
 
+import type { NamedPath } from '@rollcall/core/internal/dependents';
 import { limits } from '@rollcall/core/limits';
 import { printable } from '@rollcall/core/wording';
 import type { Style } from './style.ts';
@@ -10,6 +11,8 @@ export interface View {
   readonly width: number;
   readonly style: Style;
   readonly nowMs: number;
+  /** The managed files of the plan or status on this page, so that findings show their paths. */
+  readonly managedFiles?: readonly NamedPath[] | undefined;
 }
 
 /** Formats `label   value` lines with aligned, wrapped values. */

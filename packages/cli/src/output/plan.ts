@@ -19,7 +19,8 @@ import { firstOf, formatFields, formatNames, indented, type View, wrap } from '.
 import { formatRemedies } from './remedies.ts';
 import { formatAcceptances, formatWarnings } from './verdict.ts';
 
-export function formatPlan(plan: PlanAnswer, view: View): string[] {
+export function formatPlan(plan: PlanAnswer, page: View): string[] {
+  const view = { ...page, managedFiles: plan.managedFiles };
   const { secret, blockers } = plan;
   const { unverified } = judgePhase(plan);
   // `--hold` reads no token.

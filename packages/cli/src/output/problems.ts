@@ -1,4 +1,5 @@
 /** Formats problems: the affected names, the cause, and the remedy. */
+import { withPathOf } from '@rollcall/core/internal/dependents';
 import type { Fix } from '@rollcall/core/internal/fixes';
 import { describeProblem, fillFacts, isServiceName } from '@rollcall/core/internal/remedies';
 import { type Problem as KnownProblem, nameOf } from '@rollcall/core/wording';
@@ -23,7 +24,9 @@ export function formatProblems(problems: readonly Problem[], secret: string, vie
     const names = same.flatMap((one) => one.names);
     const label = first.label === undefined ? '' : ` (${first.label})`;
     return [
-      ...indented(formatNames(names.map(nameOf)) + label, view, 2).map(view.style.bold),
+      ...indented(formatNames(names.map((name) => nameOf(withPathOf(name, view.managedFiles)))) + label, view, 2).map(
+        view.style.bold,
+      ),
       ...explain({ ...first, names }, secret, view).flatMap((text) =>
         indented(text, view, 4).flatMap((line) => fold(line, view)),
       ),

@@ -1,4 +1,5 @@
 /** Lists blockers and unverified items under one heading for each kind of remedy: to fix, to decide, and to wait for. */
+import { withPathOf } from '@rollcall/core/internal/dependents';
 import { type Fix, formatCommand } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { adviceOf, listWaits, type Remedy } from '@rollcall/core/internal/remedies';
@@ -43,7 +44,10 @@ export function formatRemedies(findings: Findings, secret: string, view: View): 
       findings.isVerbose
         ? formatFindings(waiting, secret, view)
         : [
-            ...listWaits(waiting.blockers, view.nowMs).flatMap((wait) => indented(wait, view, 2)),
+            ...listWaits(
+              waiting.blockers.map((row) => ({ ...row, who: withPathOf(row.who, view.managedFiles) })),
+              view.nowMs,
+            ).flatMap((wait) => indented(wait, view, 2)),
             ...formatFindings({ unverified: waiting.unverified }, secret, view),
           ],
     ),

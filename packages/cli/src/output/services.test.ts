@@ -77,6 +77,14 @@ describe('the status of a rotation with services', () => {
     ]);
   });
 
+  it('shows a managed file by its path, and keeps its name in commands', () => {
+    const blockers = [{ who: 'web-1/file-env-adbdc948', code: 'service_missing', since: at(-60) }];
+    const managedFiles = [{ name: 'file-env-adbdc948', path: '/srv/.env' }];
+    const lines = formatRotation({ ...observing, blockers, managedFiles }, view);
+    expect(lines).toContain('  /srv/.env on web-1');
+    expect(lines.join()).toContain('rotation exclude fleet-token web-1/file-env-adbdc948');
+  });
+
   it('names callers that have not switched, before the old version is disabled', () => {
     expect(formatRotation({ ...observing, callersBehind: [nightly] }, view)).toEqual([
       'fleet-token 1 → 2: observe is unverified; 3 of 3 hosts switched.',

@@ -1,4 +1,5 @@
 /** Formats what an operator must do about a phase, what has been accepted, and the next step. */
+import { withPathOf } from '@rollcall/core/internal/dependents';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { formatInstant, judgePhase, printable } from '@rollcall/core/wording';
@@ -25,9 +26,10 @@ export interface Detail {
 
 export function formatVerdict(
   status: RotationStatus,
-  view: View,
+  page: View,
   { isVerbose = false, isBrief = false, copies = [] }: Detail = {},
 ): string[] {
+  const view = { ...page, managedFiles: status.managedFiles };
   const { secret } = status.rotation;
   const { blocked, unverified, accepted: passed } = judgePhase(status);
   const accepted = passed.filter(({ isWarning }) => isWarning !== true);
@@ -98,7 +100,7 @@ export function formatAcceptances(decisions: readonly Decision[], view: View): s
   if (decisions.length === 0) return [];
   const format = ({ code, who, inAdvance, by, reason }: Decision) =>
     indented(
-      `${formatNames([...new Set(who)])} (${code}${inAdvance ? ', in advance' : ''}), by ${by}: ${reason}`,
+      `${formatNames([...new Set(who)].map((name) => withPathOf(name, view.managedFiles)))} (${code}${inAdvance ? ', in advance' : ''}), by ${by}: ${reason}`,
       view,
       2,
     );

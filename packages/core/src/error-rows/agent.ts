@@ -3,7 +3,6 @@ import { decide, type Remedy, repair, wait } from '../remedies/remedy.ts';
 import {
   AGENT_RELOAD,
   AGENT_STATUS,
-  ASSIGN,
   connect,
   HOST,
   HUB_STATUS,
@@ -54,7 +53,7 @@ export const agentRows = {
   token_file_token_too_long: [409, 3, 'A token is too long for `nginx.map`. The other formats have it.', 'If nginx reads this token file, it rejects the token. Let nginx use the check call until you have rotated to a generated token.'],
   token_file_expired: [409, 3, 'The certificate in a token file has expired.', 'The agent requests a new one automatically. Check that it reaches the hub, and compare the clocks of host and hub.', 'retry'],
   token_file_newer: [409, 3, 'A token file has a newer version than the agent\'s state, which may come from a backup. The agent did not overwrite it.', decide`Keep the file, and restore the connection to the hub. If the hub was restored too, run ${option(onHub('secret adopt', SECRET, '--file', input('FILE')))} there. Remove the link only if other hosts use the older version.` as Remedy],
-  token_file_dropped: [409, 3, 'The token is no longer assigned to this host, so the agent removed it from the token file.', decide`Remove the token file from the configuration, or give the host the token again: ${ASSIGN} on the hub.` as Remedy],
+  token_file_dropped: [409, 3, 'The token is no longer assigned to this host, so the agent removed it from the token file.', decide`Remove the token file from the configuration, or give the host the token again: ${option(onHub('secret assign', input('NAME'), HOST))} on the hub.` as Remedy],
   token_file_parent_missing: [500, 1, 'The directory for a token file does not exist.', 'Create it. The agent writes the file within a minute.', 'retry'],
   token_file_parent_unsafe: [500, 2, 'Other users can change a directory in the path of a token file. Nothing was written or removed.', repair('host')`Every directory in the path must belong to root or the agent's user, and must not be writable by others. ${onHost('doctor', '--config', input('FILE'))} names the directory and the fix.` as Remedy],
   token_file_unwritable: [500, 1, 'A token file cannot be read or written.', 'Check the mount and the permissions. The agent retries automatically. Until then, a file that had a revoked token may be empty.', 'retry'],

@@ -2,4 +2,4 @@
 export * from '../dependents/dependent.ts';
 export * from '../dependents/orphans.ts';
 export { describeDependent, nameDependent } from '../wording/dependents.ts';
-export { withPathOf } from '../wording/managed-file.ts';
+export { type NamedPath, withPathOf } from '../wording/managed-file.ts';

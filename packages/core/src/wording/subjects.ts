@@ -49,7 +49,8 @@ export function subjectOf(problem: Problem, secret: string): Subject {
     participant,
     hostAndPlace: host === undefined || place === undefined ? undefined : `${host}:${place}`,
     lastCall: nameLastCall(problem),
-    serviceName: participant?.split('/')[1] ?? tokenFile,
+    // The name of a managed file is generated, so commands use its path.
+    serviceName: problem.path ?? participant?.split('/')[1] ?? tokenFile,
   };
 }
 

@@ -38,7 +38,7 @@ export const SETTLE_CALL: Step = option(
 export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   no_service: [
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',
-    decide`If your own server checks it, run ${connect()} on a terminal of its host. If that finds nothing to connect, test the server from a client’s host with ${option(onHost('service connect', UNIT, '--check', input('COMMAND')))}. Add --set-command if the server stores the secret itself. A vendor cannot know a generated value, so for its key run ${option(onHub('secret declare', SECRET, '--expires', 'never'))}.`,
+    decide`If your own server checks it, run ${connect()} on a terminal of its host. If that finds nothing to connect, test the server from a client’s host with ${option(onHost('service connect', UNIT, '--check', input('COMMAND')))}. Add --secret if that unit has several secrets, and --set-command if the server stores the secret itself. A vendor cannot know a generated value, so for its key run ${option(onHub('secret declare', SECRET, '--expires', 'never'))}.`,
   ],
   one_version: [
     'Its check has not shown that the server accepts both versions. With only one, it rejects each caller that switches before or after it.',

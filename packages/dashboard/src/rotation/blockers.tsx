@@ -1,3 +1,4 @@
+import { withPathOf } from '@rollcall/core/internal/dependents';
 import { hostOf } from '@rollcall/core/internal/fixes';
 import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
 import { nameOf, type Problem } from '@rollcall/core/wording';
@@ -126,16 +127,23 @@ function Blocker({ problem, status, prefix }: Props & { readonly prefix: string 
   );
 }
 
-function Names({ problem: { names, size }, status: { rotation } }: Props) {
+function Names({ problem: { names, size }, status: { rotation, managedFiles } }: Props) {
   return (
     <>
       {names.slice(0, LISTED_NAMES).map((who, at, shown) => {
         const host = hostOf(who, rotation.secret);
+        const name = nameOf(withPathOf(who, managedFiles));
         return (
           <Fragment key={who}>
             {at > 0 && ' '}
             <span class="host-name">
-              {host === undefined ? <Untrusted text={nameOf(who)} /> : <a href={links.host(host)}>{nameOf(who)}</a>}
+              {host === undefined ? (
+                <Untrusted text={name} />
+              ) : (
+                <a href={links.host(host)}>
+                  <Untrusted text={name} />
+                </a>
+              )}
               {at < shown.length - 1 && ','}
             </span>
           </Fragment>

@@ -1,3 +1,4 @@
+import { withPathOf } from '@rollcall/core/internal/dependents';
 import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
 import { nameOf, type Problem } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
@@ -141,6 +142,7 @@ export function rollBack({ rotation, progress }: RotationStatus): Action<'rollBa
 export function exclude(status: RotationStatus, names: readonly string[]): Action<'excludeRotation'> {
   const { rotation, callersBehind } = status;
   const callers = callersAt(names, callersBehind);
+  const display = (name: string): string => nameOf(withPathOf(name, status.managedFiles));
   return {
     label: 'Exclude',
     question: `Continue ${titleOf(rotation)} without these?`,
@@ -150,7 +152,7 @@ export function exclude(status: RotationStatus, names: readonly string[]): Actio
           The rotation stops waiting for them. {whoIsAtRisk(names)} may be locked out when {oldOf(rotation)} is
           disabled.
         </p>
-        <Notice tone="warn" title={listed(names.map(nameOf))} />
+        <Notice tone="warn" title={listed(names.map(display))} />
         {callers.length > 0 && (
           <Notice tone="bad" title={`These callers last sent ${oldOf(rotation)} there, and may still use it:`}>
             <CallerList callers={callers} />
@@ -161,7 +163,11 @@ export function exclude(status: RotationStatus, names: readonly string[]): Actio
     isDangerous: true,
     field: reasonField,
     controls: names.length > 1 && (
-      <Choice name="who" label="Exclude" options={[['', `All ${names.length}`], ...optionsOf(names)]} />
+      <Choice
+        name="who"
+        label="Exclude"
+        options={[['', `All ${names.length}`], ...names.map((name): [string, string] => [name, display(name)])]}
+      />
     ),
     route: 'excludeRotation',
     input: (reason, read) => ({
@@ -170,10 +176,6 @@ export function exclude(status: RotationStatus, names: readonly string[]): Actio
     }),
     result: 'The rotation no longer waits for them.',
   };
-}
-
-function optionsOf(names: readonly string[]): [value: string, text: string][] {
-  return names.map((name) => [name, nameOf(name)]);
 }
 
 export function dismiss(rotation: RotationRow, { names, place = '', pid }: Problem): Action<'dismissCopy'> {
@@ -189,7 +191,9 @@ export function dismiss(rotation: RotationRow, { names, place = '', pid }: Probl
     ),
     isDangerous: true,
     field: reasonField,
-    controls: only === undefined && <Choice name="who" label="Host" options={optionsOf(names)} />,
+    controls: only === undefined && (
+      <Choice name="who" label="Host" options={names.map((name) => [name, nameOf(name)])} />
+    ),
     route: 'dismissCopy',
     input: (reason, read) => ({
       params: { name: rotation.secret },

@@ -1,3 +1,4 @@
+import { type NamedPath, withPathOf } from '@rollcall/core/internal/dependents';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { describeFinding } from '@rollcall/core/internal/plan-wording';
 import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
@@ -17,10 +18,11 @@ interface Props {
   readonly secret: string;
   /** Precedes the names. */
   readonly label: string;
+  readonly managedFiles?: readonly NamedPath[] | undefined;
 }
 
 /** What a plan or a rehearsal has found. No rotation is running, so there is nothing to exclude or dismiss. */
-export function Findings({ rows, secret, label }: Props) {
+export function Findings({ rows, secret, label, managedFiles }: Props) {
   const nowMs = useNowMs();
   const groups = useMemo(() => groupBlockers(rows), [rows]);
   if (groups.length === 0) return null;
@@ -35,7 +37,14 @@ export function Findings({ rows, secret, label }: Props) {
           <li key={[group.code, names[0], group.address, group.userAgent, group.place].join()}>
             <Notice
               tone={accepted ? 'neutral' : remedy.kind === 'wait' ? 'busy' : 'warn'}
-              title={<Untrusted text={`${label}: ${listed(names.map(nameOf), LISTED)}`} />}
+              title={
+                <Untrusted
+                  text={`${label}: ${listed(
+                    names.map((name) => nameOf(withPathOf(name, managedFiles))),
+                    LISTED,
+                  )}`}
+                />
+              }
             >
               <p>{text === undefined ? <Prose text={cause} fill={fill} /> : <Untrusted text={text} />}</p>
               <p class="muted">

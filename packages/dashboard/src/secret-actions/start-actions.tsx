@@ -91,9 +91,9 @@ function Plan({ plan }: { readonly plan: PlanAnswer }) {
       {issuer?.warnings?.map((warning) => (
         <Notice key={warning} tone="warn" title={<Untrusted text={warning} />} />
       ))}
-      <Findings label="Would wait for" rows={blockers} secret={secret} />
+      <Findings label="Would wait for" rows={blockers} secret={secret} managedFiles={plan.managedFiles} />
       <Findings label="Would stop at" rows={plan.copies ?? []} secret={secret} />
-      <Findings label="Unverified" rows={unverified} secret={secret} />
+      <Findings label="Unverified" rows={unverified} secret={secret} managedFiles={plan.managedFiles} />
     </>
   );
 }

@@ -138,7 +138,7 @@ function createPlainDisplay(context: Context): Display {
         return !wasShown;
       };
       const { blocked, waiting, unverified, accepted, verdict } = judgePhase(status);
-      const view = { ...viewNow(context), style };
+      const view = { ...viewNow(context), style, managedFiles: status.managedFiles };
       const stuck = waiting.filter(({ stuckSince }) => stuckSince !== undefined);
       const toDecide = verdict === 'unverified' || unverified.some(isOpenDrop) ? unverified : [];
       const findings = { blockers: [...blocked, ...stuck].filter(isNew), unverified: toDecide.filter(isNew), copies };

@@ -26,7 +26,13 @@ export function listTokenFileProblems(hub: Using<'evidence'>, entry: HostEntry):
     if (!needsOperator(file)) return [];
     const { name, path, secret, problem: code } = file;
     const cause = file.cause ?? file.store?.cause;
-    const subject = { ...subjectOfCause({ code, place: cause }), ...subjectOfFile(file), host: entry.id };
+    // The host chooses the secret in its report, and must not make the hub advise giving it that secret.
+    const subject = {
+      ...subjectOfCause({ code, place: cause }),
+      ...subjectOfFile(file),
+      host: entry.id,
+      secret: undefined,
+    };
     const { text, hint } = Object.hasOwn(errorTable, code)
       ? { text: errorTable[code as ErrorCode].text, hint: hintOf(code as ErrorCode, subject) }
       : unknownProblem;
