@@ -8,13 +8,14 @@ type Range = readonly [from: number, to: number];
 const TEXT = byteTable(/[\t\n\r -~]/);
 const BASE64 = byteTable(/[\w+/-]/);
 
-const MIN_TEXT_BYTES = 12;
+export const MIN_TEXT_BYTES = 12;
+const NOTHING = Buffer.alloc(0);
 const MIN_BASE64_CHARACTERS = 16;
 const MIN_UTF16_CHARACTERS = 8;
 /** Random bytes contain this much text at about one position in two billion. */
 const UNAMBIGUOUS_TEXT_BYTES = 22;
 /** Encoders wrap their lines at 60 to 80 characters. The first line may also hold a key. */
-const MIN_WRAPPED_LINE = 32;
+export const MIN_WRAPPED_LINE = 32;
 
 /** One way to read a text, or a part of it. */
 export interface Decoding {
@@ -102,26 +103,31 @@ export function extractText(bytes: Buffer): Buffer {
   return joinRanges(bytes, findRuns(bytes, TEXT, MIN_TEXT_BYTES));
 }
 
-/** The ASCII text that is stored as UTF-16, in either byte order. It needs no byte order mark. */
-export function extractUtf16(bytes: Buffer): Buffer {
-  if (!bytes.includes(0)) return Buffer.alloc(0);
-  const text = Buffer.allocUnsafe(bytes.length + 1);
+/** The ASCII texts of at least `shortest` characters that are stored as UTF-16, in either byte order. It needs no byte order mark. */
+export function extractUtf16(bytes: Buffer, shortest: number = MIN_UTF16_CHARACTERS): Buffer {
+  if (!bytes.includes(0)) return NOTHING;
+  let text = NOTHING;
   let length = 0;
   let end = 0;
-  // Any two neighboring bytes of such a text are a character and a zero, so most bytes of other data are never read.
-  for (let probe = 0; probe < bytes.length - 1; probe += 2 * MIN_UTF16_CHARACTERS - 2) {
-    if ((bytes[probe] === 0) === (bytes[probe + 1] === 0)) continue;
-    let at = bytes[probe] === 0 ? probe + 1 : probe;
-    while (at - 2 >= end && bytes[at - 1] === 0 && TEXT[bytes[at - 2] as number] === 1) at -= 2;
-    const start = length;
-    for (; at < bytes.length && TEXT[bytes[at] as number] === 1; at += 2) {
-      text[length++] = bytes[at] as number;
-      if (bytes[at + 1] !== 0) break;
-    }
-    if (length - start < MIN_UTF16_CHARACTERS) length = start;
-    else text[length++] = 0;
-    end = at + 1;
-    probe = Math.max(probe, at - 1);
+  const view = viewOf(bytes);
+  const span = 2 * shortest - 2;
+  // In any four neighboring bytes of such a text, characters and zeros alternate. So most bytes of other data are never read.
+  for (let probe = 0; probe + 4 <= bytes.length; probe += span - 2) {
+    const four = view.getInt32(probe, true);
+    const isZeroFirst = (four & 0x80ff80ff) === 0;
+    if (four === 0 || !(isZeroFirst || (four & 0xff80ff80) === 0)) continue;
+    let from = isZeroFirst ? probe + 1 : probe;
+    if (TEXT[bytes[from] as number] === 0) continue;
+    let last = from;
+    while (from - 2 >= end && bytes[from - 1] === 0 && TEXT[bytes[from - 2] as number] === 1) from -= 2;
+    while (last + 2 < bytes.length && bytes[last + 1] === 0 && TEXT[bytes[last + 2] as number] === 1) last += 2;
+    if (last - from < span) continue;
+    const needed = length + (last - from) / 2 + 2;
+    if (text.length < needed) text = Buffer.concat([text], 2 * needed);
+    for (let at = from; at <= last; at += 2) text[length++] = bytes[at] as number;
+    text[length++] = 0;
+    end = last + 1;
+    probe = Math.max(probe, last - 1);
   }
   return text.subarray(0, length);
 }
@@ -200,6 +206,11 @@ function joinRanges(bytes: Buffer, ranges: Iterable<Range>): Buffer {
     joined[length++] = 0;
   }
   return joined.subarray(0, length);
+}
+
+/** Returns a view that reads several bytes at once. */
+export function viewOf(bytes: Buffer): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 function byteTable(pattern: RegExp): Uint8Array {

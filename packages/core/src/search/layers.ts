@@ -4,7 +4,9 @@
  */
 import { constants, gunzipSync } from 'node:zlib';
 import { limits } from '../limits.ts';
-import { decodeBase64, decodeEscapes, extractText, extractUtf16, findBase64 } from './decoders.ts';
+import { keepBase64Text } from './base64-text.ts';
+import { decodeBase64, decodeEscapes, extractText, extractUtf16, findBase64, MIN_TEXT_BYTES } from './decoders.ts';
+import { type Cuts, keepLongWords } from './long-words.ts';
 import { extractSqliteValues } from './sqlite-values.ts';
 
 /** What `visitLayers` decodes, as a scan reports it. */
@@ -21,7 +23,23 @@ const MAX_GROWTH = 32;
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b, 0x08]);
 const NEWLINE = Buffer.from('\n');
 
+/** The shortest base64 of a gzip stream that can inflate to a long token. So longer tokens do not make the filter stricter. */
+const MIN_COMPRESSED_CHARACTERS = 19;
+
+interface LayerOptions {
+  /**
+   * A promise that the caller seeks only words of visible ASCII characters, with at least this length. `visit` then gets only the parts of
+   * each form that can contain such a word, between zero bytes.
+   */
+  readonly shortest?: number | undefined;
+  /** Called with each piece of each layer, before anything is left out of it. */
+  readonly onPiece?: ((piece: Buffer) => void) | undefined;
+}
+
 interface Unwrapping {
+  /** Unset if the words are too short for the filters. */
+  readonly shortest: number | undefined;
+  readonly onPiece: LayerOptions['onPiece'];
   readonly visit: (piece: Buffer) => boolean;
   decodableBytes: number;
   inflatableBytes: number;
@@ -32,8 +50,14 @@ interface Unwrapping {
  * Calls `visit` with the content and with each decoded form of it, in overlapping pieces, until it returns `true`. A
  * newline is added before and after each form. `too_large`: a limit left a part of the content undecoded.
  */
-export function visitLayers(content: Buffer, visit: (piece: Buffer) => boolean): 'read' | 'too_large' {
+export function visitLayers(
+  content: Buffer,
+  visit: (piece: Buffer) => boolean,
+  { shortest = 0, onPiece }: LayerOptions = {},
+): 'read' | 'too_large' {
   const state: Unwrapping = {
+    shortest: shortest < MIN_TEXT_BYTES ? undefined : Math.min(shortest, MIN_COMPRESSED_CHARACTERS),
+    onPiece,
     visit,
     decodableBytes: PIECE_BYTES + MAX_GROWTH * content.length,
     inflatableBytes: limits.scanFileBytes,
@@ -53,11 +77,12 @@ function visitLayer(state: Unwrapping, content: Buffer, depth: number): boolean 
   if (inflated !== undefined) return visitLayer(state, inflated, depth + 1);
   for (let from = 0; ; from += PIECE_BYTES - OVERLAP_BYTES) {
     const piece = content.subarray(from, from + PIECE_BYTES);
-    const isLast = from + PIECE_BYTES >= content.length;
-    if (state.visit(Buffer.concat([...(from === 0 ? [NEWLINE] : []), piece, ...(isLast ? [NEWLINE] : [])])))
-      return true;
-    if (visitDecoded(state, piece, depth, isLast)) return true;
-    if (isLast) break;
+    const cuts = { atStart: from > 0, atEnd: from + PIECE_BYTES < content.length };
+    state.onPiece?.(piece);
+    const { shortest } = state;
+    const text = shortest === undefined ? visitAll(state, piece, cuts) : visitLongWords(state, piece, cuts, shortest);
+    if (text === undefined || visitInner(state, piece, text, depth, cuts)) return true;
+    if (!cuts.atEnd) break;
   }
   const values = extractSqliteValues(content);
   // The values repeat the content, which has already used the budget for their layers.
@@ -65,23 +90,45 @@ function visitLayer(state: Unwrapping, content: Buffer, depth: number): boolean 
   return visitLayer(state, values, depth + 1);
 }
 
-function visitDecoded(state: Unwrapping, piece: Buffer, depth: number, isLast: boolean): boolean {
-  let text = extractText(piece).toString('latin1');
+/** Visits a piece and its unescaped forms. Returns the text in which to look for base64, or `undefined` if the search is over. */
+function visitAll(state: Unwrapping, piece: Buffer, { atStart, atEnd }: Cuts): string | undefined {
+  if (state.visit(Buffer.concat([...(atStart ? [] : [NEWLINE]), piece, ...(atEnd ? [] : [NEWLINE])]))) return undefined;
+  return visitUnescaped(state, extractText(piece).toString('latin1'));
+}
+
+/** Like `visitAll`, but leaves out what cannot contain a word of this length. */
+function visitLongWords(state: Unwrapping, piece: Buffer, cuts: Cuts, shortest: number): string | undefined {
+  const { literal, escaped } = keepLongWords(piece, shortest, cuts);
+  if (literal.length > 0 && state.visit(literal)) return undefined;
+  if (escaped.length === 0) return keepBase64Text(literal, shortest);
+  const unescaped = state.visit(escaped) ? undefined : visitUnescaped(state, escaped.toString('latin1'));
+  if (unescaped === undefined) return undefined;
+  return `${keepBase64Text(literal, shortest)}\0${keepBase64Text(Buffer.from(unescaped, 'latin1'), shortest)}`;
+}
+
+/** Returns the last form, or `undefined` if the search is over. */
+function visitUnescaped(state: Unwrapping, escaped: string): string | undefined {
+  let text = escaped;
   // Twice, for JSON in JSON and a URL in a URL. Each step is searched, because a token may itself look like an escape.
   for (const escaping of ['backslash', 'web', 'backslash', 'web'] as const) {
     const decoded = decodeEscapes(text, escaping);
-    if (decoded.length < text.length && state.visit(Buffer.from(`\n${decoded}\n`, 'latin1'))) return true;
+    if (decoded.length < text.length && state.visit(Buffer.from(`\n${decoded}\n`, 'latin1'))) return undefined;
     text = decoded;
   }
-  const values = findBase64(text);
+  return text;
+}
+
+/** Visits the UTF-16 in a piece, and the base64 in its unescaped text. */
+function visitInner(state: Unwrapping, piece: Buffer, text: string, depth: number, { atEnd }: Cuts): boolean {
+  const values = text.length > 1 ? findBase64(text) : [];
   const compressed = values.filter((value) => value.startsWith(GZIP_MAGIC.toString('base64')));
   // The next piece cannot resume a compressed value that begins before the overlap.
-  if (!isLast && compressed.some(({ length }) => length > OVERLAP_BYTES / 2)) state.isPartial = true;
-  const visitInner = (inner: Buffer | undefined) => inner !== undefined && visitLayer(state, inner, depth + 1);
+  if (atEnd && compressed.some(({ length }) => length > OVERLAP_BYTES / 2)) state.isPartial = true;
+  const visitNext = (inner: Buffer | undefined) => inner !== undefined && visitLayer(state, inner, depth + 1);
   return (
-    visitInner(extractUtf16(piece)) ||
-    visitInner(decodeBase64(values)) ||
-    compressed.some((value) => visitInner(inflate(state, Buffer.from(value, 'base64'))))
+    visitNext(extractUtf16(piece, state.shortest)) ||
+    (values.length > 0 && visitNext(decodeBase64(values))) ||
+    compressed.some((value) => visitNext(inflate(state, Buffer.from(value, 'base64'))))
   );
 }
 

@@ -16,65 +16,104 @@ export interface SecretMatch {
 const SPACE = 0x20;
 /** With more secrets of one length, a lookup is faster than comparing each hash. */
 const COMPARED_HASHES = 32;
+const LOOKUP_SHIFT = 16;
+const ANY_BYTE = new Uint8Array(256).fill(1);
 
-/** Returns a function that lists every occurrence of these secrets, none of which may be empty. */
-export function createSecretSearch(secrets: readonly Buffer[]): (text: Buffer) => Generator<SecretMatch> {
+/** The secrets of one length. */
+interface Group {
+  readonly length: number;
+  readonly members: readonly Buffer[];
+  readonly hashes: Int32Array;
+  /** Marks the highest bits of the hashes. */
+  readonly lookup: Uint8Array | undefined;
+  /** The factor by which the bytes before a secret count in the hash after it. */
+  readonly weight: number;
+}
+
+/**
+ * Returns a function that lists every occurrence of these secrets, none of which may be empty. `mayFollow` marks the bytes that may
+ * follow a secret, and spares the comparisons at all other positions.
+ */
+export function createSecretSearch(
+  secrets: readonly Buffer[],
+  mayFollow: Uint8Array = ANY_BYTE,
+): (text: Buffer) => SecretMatch[] {
   // An odd base keeps every byte of a long secret in the hash.
   const base = Buffer.from(sha256(Buffer.concat(secrets))).readInt32LE() | 1;
-  const lengths = [...new Set(secrets.map(({ length }) => length))];
-  const groups = lengths.map((length) => {
-    const members = secrets.filter((secret) => secret.length === length);
-    return { length, members, findCandidate: createRollingHash(members, length, base) };
-  });
-  const shortest = Math.min(...lengths);
+  const groups = [...Map.groupBy(secrets, ({ length }) => length)]
+    .map(([length, members]) => createGroup(members, length, base))
+    .sort((a, b) => a.length - b.length);
+  const shortest = groups[0]?.length ?? Number.POSITIVE_INFINITY;
   const hasSpaces = secrets.some((secret) => secret.some((byte) => byte <= SPACE));
+  // The hash of a range follows from the hashes up to its two ends, so one pass serves all lengths.
+  const hashesUpTo = new Int32Array(2 ** (32 - Math.clz32(groups.at(-1)?.length ?? 0)));
+  const ring = hashesUpTo.length - 1;
 
-  return function* search(text) {
-    for (const [from, to] of hasSpaces ? [[0, text.length] as const] : runsWithoutSpaces(text, shortest)) {
-      for (const { length, members, findCandidate } of groups) {
-        for (let at = findCandidate(text, from, to); at !== -1; at = findCandidate(text, at + 1, to)) {
-          const candidate = text.subarray(at, at + length);
-          for (const secret of members) if (timingSafeEqual(candidate, secret)) yield { secret, at };
-        }
-      }
+  /** Adds the secrets that end at `end`. `hash` covers the bytes from `from` up to there. */
+  const compareUpTo = (text: Buffer, from: number, end: number, hash: number, matches: SecretMatch[]): void => {
+    for (let index = 0; index < groups.length; index += 1) {
+      const group = groups[index] as Group;
+      const at = end - group.length;
+      if (at < from) return;
+      const own = (hash - Math.imul(hashesUpTo[at & ring] as number, group.weight)) | 0;
+      if (hasHash(group, own)) addMatches(group, text, at, matches);
     }
   };
-}
 
-/** Returns a function that finds the first position in a range with the hash of one of `secrets`, or -1. */
-function createRollingHash(secrets: readonly Buffer[], length: number, base: number) {
-  const add = (hash: number, byte: number) => (Math.imul(hash, base) + byte) | 0;
-  const wanted = Int32Array.from(secrets, (secret) => secret.reduce(add, 0));
-  const lookup = wanted.length > COMPARED_HASHES ? new Set(wanted) : undefined;
-  let leavingWeight = 1;
-  for (let power = 0; power < length; power += 1) leavingWeight = Math.imul(leavingWeight, base);
-
-  return (text: Buffer, from: number, to: number): number => {
-    if (to - from < length) return -1;
+  /** Searches from `from` to the end of its run, and returns that end. */
+  const searchRun = (text: Buffer, from: number, matches: SecretMatch[]): number => {
     let hash = 0;
-    for (let at = from; at < from + length; at += 1) hash = add(hash, text[at] as number);
-    for (let at = from; ; at += 1) {
-      if (lookup === undefined) {
-        for (let index = 0; index < wanted.length; index += 1) if (wanted[index] === hash) return at;
-      } else if (lookup.has(hash)) return at;
-      if (at + length === to) return -1;
-      hash = add(hash, (text[at + length] as number) - Math.imul(text[at] as number, leavingWeight));
+    let end = from;
+    // No secret ends here yet. Without spaces in the secrets, `findRun` has already tested these bytes.
+    for (const first = Math.min(from + shortest, text.length); end < first; end += 1) {
+      hashesUpTo[end & ring] = hash;
+      hash = (Math.imul(hash, base) + (text[end] as number)) | 0;
     }
+    for (; end < text.length; end += 1) {
+      const next = text[end] as number;
+      if (mayFollow[next] === 1) compareUpTo(text, from, end, hash, matches);
+      if (next <= SPACE && !hasSpaces) return end;
+      hashesUpTo[end & ring] = hash;
+      hash = (Math.imul(hash, base) + next) | 0;
+    }
+    compareUpTo(text, from, end, hash, matches);
+    return end;
+  };
+
+  return (text) => {
+    const matches: SecretMatch[] = [];
+    let from = hasSpaces ? 0 : findRun(text, 0, shortest);
+    while (from !== -1) from = findRun(text, searchRun(text, from, matches) + 1, shortest);
+    return matches;
   };
 }
 
-/** The ranges of at least `shortest` bytes without a space or control character. Most of a typical file is never read. */
-function* runsWithoutSpaces(text: Buffer, shortest: number): Generator<readonly [from: number, to: number]> {
-  for (let from = 0; from + shortest <= text.length; ) {
+function createGroup(members: readonly Buffer[], length: number, base: number): Group {
+  const add = (hash: number, byte: number) => (Math.imul(hash, base) + byte) | 0;
+  const hashes = Int32Array.from(members, (secret) => secret.reduce(add, 0));
+  const lookup = members.length > COMPARED_HASHES ? new Uint8Array(2 ** (32 - LOOKUP_SHIFT)) : undefined;
+  if (lookup !== undefined) for (const hash of hashes) lookup[hash >>> LOOKUP_SHIFT] = 1;
+  return { length, members, hashes, lookup, weight: new Uint8Array(length).reduce(add, 1) };
+}
+
+function hasHash({ hashes, lookup }: Group, hash: number): boolean {
+  if (lookup !== undefined && lookup[hash >>> LOOKUP_SHIFT] === 0) return false;
+  for (let index = 0; index < hashes.length; index += 1) if (hashes[index] === hash) return true;
+  return false;
+}
+
+function addMatches({ length, members }: Group, text: Buffer, at: number, matches: SecretMatch[]): void {
+  const candidate = text.subarray(at, at + length);
+  for (const secret of members) if (timingSafeEqual(candidate, secret)) matches.push({ secret, at });
+}
+
+/** Returns the start of the next `shortest` bytes without a space or control character, or -1. Most of a typical file is never read. */
+function findRun(text: Buffer, start: number, shortest: number): number {
+  for (let from = start; from + shortest <= text.length; ) {
     let back = from + shortest - 1;
     while (back >= from && (text[back] as number) > SPACE) back -= 1;
-    if (back >= from) {
-      from = back + 1;
-      continue;
-    }
-    let to = from + shortest;
-    while (to < text.length && (text[to] as number) > SPACE) to += 1;
-    yield [from, to];
-    from = to + 1;
+    if (back < from) return from;
+    from = back + 1;
   }
+  return -1;
 }

@@ -36,7 +36,7 @@ export function createRedactor(tokens: readonly string[]): (text: string) => str
  * A minimum length alone does not prevent that, because a guess can begin with known text, such as the name of a setting.
  */
 export function createWordSearch(words: readonly Buffer[]): (text: Buffer) => Set<Buffer> {
-  const search = createSecretSearch(words);
+  const search = createSecretSearch(words, NOT_ALPHANUMERIC);
   const continuing = new Map(words.map((word) => [word, continuingCharactersOf(word)]));
   return (text) => {
     const found = new Set<Buffer>();
@@ -77,6 +77,7 @@ export const CONTEXT_BYTES = 80;
 
 const SPACE = 0x20;
 const ALPHANUMERIC = new Set(Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789'));
+const NOT_ALPHANUMERIC = Uint8Array.from({ length: 256 }, (_, byte) => Number(!ALPHANUMERIC.has(byte)));
 const PASSWORD_CHARACTERS = new Set([...ALPHANUMERIC, ...Buffer.from('-_.~+!$%^*#')]);
 
 const WITHOUT_SEPARATOR = /^(?!.*%(?:3[ad]|40))[\w.~+!$%^*#/-]+={0,2}$/i;

@@ -11,6 +11,7 @@ import {
   openSync,
   readlinkSync,
   readSync,
+  type Stats,
   statSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -162,6 +163,12 @@ function* readDirectory(
 export interface ReadLimits {
   /** Larger files are not read. */
   readonly maxBytes: number;
+  /** Passed to `visitLayers`. */
+  readonly layers?: Parameters<typeof visitLayers>[2];
+  /** Memory to read into, if the file fits. `visit` must not keep a piece then. */
+  readonly scratch?: Buffer;
+  /** Called with the open file before it is read. */
+  readonly beforeRead?: (fd: number, stat: Stats) => void;
 }
 
 /**
@@ -170,7 +177,7 @@ export interface ReadLimits {
  */
 export function readPieces(
   path: string | Buffer,
-  { maxBytes }: ReadLimits,
+  { maxBytes, layers, scratch, beforeRead }: ReadLimits,
   visit: (piece: Buffer) => boolean,
 ): 'read' | 'unread' | 'too_large' | 'gone' {
   let file: number | undefined;
@@ -180,12 +187,14 @@ export function readPieces(
     const stat = fstatSync(file);
     if (!stat.isFile()) return 'gone';
     if (stat.size > maxBytes) return 'too_large';
-    let content = Buffer.allocUnsafe(stat.size + MIN_BYTES);
+    beforeRead?.(file, stat);
+    const room = stat.size + MIN_BYTES;
+    let content = scratch !== undefined && scratch.length >= room ? scratch : Buffer.allocUnsafe(room);
     // A file may grow while it is read.
     for (let filled = 0; filled <= maxBytes; ) {
       if (filled === content.length) content = Buffer.concat([content], 2 * filled);
       const read = readSync(file, content, filled, content.length - filled, null);
-      if (read === 0) return visitLayers(content.subarray(0, filled), visit);
+      if (read === 0) return visitLayers(content.subarray(0, filled), visit, layers);
       filled += read;
     }
     return 'too_large';
