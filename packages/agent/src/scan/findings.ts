@@ -9,6 +9,7 @@ import { createLeakSearch } from './leaked-tokens.ts';
 import type { RunningProcess } from './process-owners.ts';
 import {
   describePlace,
+  type HeldToken,
   isHeld,
   type ManagedFile,
   type SearchedToken,
@@ -26,6 +27,8 @@ export interface Findings {
   };
   /** The copies in managed files, which are not reported. */
   readonly inManagedFiles: readonly TokenCopy[];
+  /** The option of `visitLayers` that leaves out nothing for which `match` looks. */
+  readonly shortest: number | undefined;
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
   match(piece: Buffer, found: Set<SearchedToken>): boolean;
   note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>): void;
@@ -38,6 +41,11 @@ export function tokensIn(text: string, match: Findings['match']): Set<SearchedTo
   const found = new Set<SearchedToken>();
   visitLayers(Buffer.from(text), (piece) => match(piece, found));
   return found;
+}
+
+/** The password of a login may contain any character. Of a leaked version, the host does not know that. */
+function isVisibleAscii(token: SearchedToken): token is HeldToken {
+  return isHeld(token) && /^[!-~]+$/.test(token.text);
 }
 
 export function createFindings(
@@ -65,6 +73,7 @@ export function createFindings(
   return {
     coverage,
     inManagedFiles,
+    shortest: tokens.every(isVisibleAscii) ? Math.min(...tokens.map(({ text }) => text.length)) : undefined,
     visited: { processes: [], containers: [], launchers: new Set() },
     match(piece, found) {
       for (const word of findWords(piece)) found.add(tokenOf.get(word) as SearchedToken);

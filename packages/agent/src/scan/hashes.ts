@@ -24,7 +24,8 @@ export interface FoundHash {
 }
 
 export interface HashSearch {
-  add(place: string, content: Buffer): void;
+  /** Returns false only if the content would add no hash at any place, because a file can be moved or have several names. */
+  add(place: string, content: Buffer): boolean;
   /** Makes the slow comparisons. `unchecked` counts the salted hashes for which the budget did not suffice. */
   finish(isOver: () => boolean): { readonly found: readonly FoundHash[]; readonly unchecked: number };
 }
@@ -49,27 +50,45 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
   };
   return {
     add(place, content) {
-      if (tokens.length === 0 || content.length > limits.hashedFileBytes || content.includes(0)) return;
-      if (hasSystemPasswords(place) || [LIBRARY, OWN_PATH].some((form) => form.test(place))) return;
+      if (tokens.length === 0 || content.length > limits.hashedFileBytes || content.includes(0)) return false;
+      const mayHaveDigest = hasLongHex(content);
+      if (!mayHaveDigest && !content.includes('$2') && !content.includes('$apr1')) return false;
+      if (hasSystemPasswords(place) || [LIBRARY, OWN_PATH].some((form) => form.test(place))) return true;
       const text = content.toString('latin1');
       const normalize = ([spelled, cost]: RegExpExecArray): string =>
         `$2a$${cost}$${spelled.slice(spelled.lastIndexOf('$') + 1)}`;
       for (const [one, { length }] of Map.groupBy(text.matchAll(BCRYPT), normalize)) keep(one, place, length);
       for (const [one, { length }] of Map.groupBy(text.match(APR1) ?? [], String)) keep(one, place, length);
-      const hashed = text.match(SHA256)?.flatMap((digest) => byDigest.get(digest) ?? []) ?? [];
-      if (hashed.length === 0 || OWN_CONTENT.test(text)) return;
+      const digests = (mayHaveDigest && text.match(SHA256)) || [];
+      const hashed = digests.flatMap((digest) => byDigest.get(digest) ?? []);
+      if (hashed.length === 0 || OWN_CONTENT.test(text)) return text.search(BCRYPT) >= 0 || text.search(APR1) >= 0;
       const byToken = [...Map.groupBy(hashed, (token) => token)];
       // Several links may lead to one file, which counts once.
       found.set(
         place,
         byToken.map(([token, { length }]) => ({ token, place, hash: 'sha256', times: length })),
       );
+      return true;
     },
     finish(isOver) {
       const compared = compareSalted(tokens, salted, isOver);
       return { found: [...found.values(), compared.found].flat(), unchecked: dropped + compared.unchecked };
     },
   };
+}
+
+const HEX = Uint8Array.from({ length: 256 }, (_, byte) => Number(/[\da-f]/i.test(String.fromCharCode(byte))));
+const SHA256_DIGITS = 64;
+
+/** Whether the content has as many hex digits in a row as a digest. It tests the last one first, and so skips most other text. */
+function hasLongHex(content: Buffer): boolean {
+  for (let from = 0; from + SHA256_DIGITS <= content.length; ) {
+    let at = from + SHA256_DIGITS - 1;
+    while (at >= from && HEX[content[at] as number] === 1) at -= 1;
+    if (at < from) return true;
+    from = at + 1;
+  }
+  return false;
 }
 
 function digestsOf(text: string): string[] {

@@ -21,20 +21,21 @@ const held = new Map([
 ]);
 const copy = (version: number) => ({ secret: 'fleet', version, place: `/etc/${version}` });
 
-function setup(result: Partial<SearchResult> = {}, excludedAfter = (_searches: number) => ['/state/']) {
+function setup(result: Partial<SearchResult> = {}, excludedAfter = (_searches: number) => ['/state/'], searchMs = 0) {
   const clock = new FakeClock();
   const requests: SearchRequest[] = [];
   const lines: string[] = [];
   const note = (message: string, fields?: object) => lines.push(JSON.stringify([message, fields]));
   const search = async (request: SearchRequest) => {
     requests.push(request);
+    if (searchMs > 0) await clock.sleep(searchMs);
     return { copies: [], more: 0, unread: 0, skipped: [], isComplete: true, ...result };
   };
   const log = { debug: note, info: note, warn: note, error: note };
   const places = async () => ({ paths: ['/etc'], excluded: excludedAfter(requests.length) });
   const scans = createScans({ clock, log, search, places }, new AbortController().signal);
-  const hold = async (asked: number | undefined) => {
-    scans.hold(asked, held);
+  const hold = async (asked: number | undefined, assignments = held) => {
+    scans.hold(asked, assignments);
     await new Promise((resolve) => setImmediate(resolve));
   };
   return { clock, requests, lines, scans, hold };
@@ -85,6 +86,24 @@ describe('a search of the host', () => {
     await hold(8);
     expect(requests).toHaveLength(2);
     expect(scans.report()?.id).toBe(8);
+  });
+
+  it.each([
+    ['the same tokens', held, 1_000],
+    ['other tokens', new Map([['fleet', { ...assignment, refuse: [] }]]), limits.scanPauseMs],
+  ])('asks for a heartbeat when the pause before a search for %s is over', async (_name, assignments, pauseMs) => {
+    const { clock, requests, hold, scans } = setup({}, undefined, 60_000);
+    await hold(7);
+    await clock.advance(60_000);
+    expect(scans.reports.news().aborted).toBe(true);
+    const news = scans.reports.news();
+    await hold(8, assignments);
+    await clock.advance(pauseMs - 1);
+    await hold(8, assignments);
+    expect([requests.length, news.aborted]).toEqual([1, false]);
+    await clock.advance(1);
+    await hold(8, assignments);
+    expect([requests.length, news.aborted]).toEqual([2, true]);
   });
 
   it('lists copies of the outgoing version first, and of the sent version last', async () => {

@@ -9,6 +9,7 @@ import type { AnswerOf, routes, ScanReport } from '@rollcall/protocol';
 import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup, wakingReport } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
+import { identifyTokens } from './clean-files.ts';
 import { readLeakedTokens } from './leaked-tokens.ts';
 import type { HeldToken, Search, SearchedPlaces, SearchedToken, TokenCopy } from './search.ts';
 
@@ -19,7 +20,7 @@ export interface Scans {
   now(assignments: ReadonlyMap<string, Assignment>): Promise<AnswerOf<typeof routes.agentSearch>>;
   /** The last finished scan. */
   report(): ScanReport | undefined;
-  /** Hurries a heartbeat when a scan has finished. */
+  /** Hurries a heartbeat when a scan has finished, or the pause before a requested one. */
   readonly reports: ReportsPort;
 }
 
@@ -31,12 +32,16 @@ interface ScanPorts {
 }
 
 const ATTEMPTS = 3;
+const MIN_PAUSE_MS = 1_000;
 
 /** `signal` aborts when the agent stops. */
 export function createScans({ clock, log, search, places }: ScanPorts, signal: AbortSignal): Scans {
   let last: ScanReport | undefined;
   let isRunning = false;
-  let nextAtMs = 0;
+  let lastTokens = '';
+  /** The earliest time of the next search, for the same tokens and for others. */
+  let nextAtMs = { same: 0, other: 0 };
+  let isWaiting = false;
   const finished = createWakeup();
 
   /** A file that was connected during a search is no copy, so the search starts again. */
@@ -83,17 +88,30 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
         log.error('the agent could not search for copies of tokens; check scan_paths', { cause: causeOf(error) });
     }
     isRunning = false;
-    // A quick search gets a short pause, so that an operator who fixes a file can check it again at once.
+    // An operator who fixes a file can check it again at once. The longer pause limits how fast a hub can send guesses as tokens.
     const endedAtMs = clock.monotonic();
-    nextAtMs = endedAtMs + Math.min(limits.scanPauseMs, 1_000 + 2 * (endedAtMs - startedAtMs));
+    const pauseMs = Math.min(limits.scanPauseMs, MIN_PAUSE_MS + 2 * (endedAtMs - startedAtMs));
+    nextAtMs = { same: endedAtMs + MIN_PAUSE_MS, other: Math.max(nextAtMs.other, endedAtMs + pauseMs) };
+    lastTokens = identifyTokens(tokens);
+  };
+
+  /** The response to that heartbeat repeats the request, which would otherwise wait for a regular one. */
+  const hurryHeartbeatIn = async (ms: number): Promise<void> => {
+    if (isWaiting) return;
+    isWaiting = true;
+    await clock.sleep(ms, signal);
+    isWaiting = false;
+    finished.notify();
   };
 
   return {
     hold(asked, assignments, leaked) {
       if (asked === undefined || (last !== undefined && last.id >= asked)) return;
-      if (isRunning || signal.aborted || clock.monotonic() < nextAtMs) return;
+      if (isRunning || signal.aborted) return;
       const held = tokensOf(assignments);
-      void run(asked, [...held, ...readLeakedTokens(leaked, held)]);
+      const tokens = [...held, ...readLeakedTokens(leaked, held)];
+      const pauseMs = (identifyTokens(tokens) === lastTokens ? nextAtMs.same : nextAtMs.other) - clock.monotonic();
+      void (pauseMs > 0 ? hurryHeartbeatIn(pauseMs) : run(asked, tokens));
     },
     async now(assignments) {
       const { copies, isComplete, more } = await search({ ...(await places()), tokens: tokensOf(assignments) }, signal);

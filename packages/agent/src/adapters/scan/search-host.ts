@@ -9,6 +9,7 @@ import type { Container } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import { isWithin, openWithoutAccessTime, readPieces } from '@rollcall/protocol/adapters/search-files';
 import { attempt } from '@rollcall/run/internal/run-files';
+import type { FileVersion } from '../../scan/clean-files.ts';
 import { isEngineRecord, type SeenContainer } from '../../scan/containers.ts';
 import type { Coverage } from '../../scan/coverage.ts';
 import { createFindings, type Findings, tokensIn } from '../../scan/findings.ts';
@@ -26,6 +27,7 @@ import {
   processName,
   readMounts,
 } from '../system/read-proc.ts';
+import type { CleanRecords } from './clean-records.ts';
 import { listStaleMounts } from './container-files.ts';
 import { describeContainers } from './list-containers.ts';
 import { createNamedFiles } from './named-files.ts';
@@ -40,20 +42,22 @@ export interface SearchOptions {
   readonly system?: System;
   /** The containers of the Docker engine. */
   readonly docker?: readonly Container[];
+  readonly records?: CleanRecords | undefined;
 }
 
 /** Reports each copy as soon as it is found, so that results are not lost if a broken disk hangs. */
 export function searchHost(
   { tokens, ...searched }: SearchRequest,
-  { maxMs, isAbandoned = () => false, system = thisSystem, docker = [] }: SearchOptions,
+  { maxMs, isAbandoned = () => false, system = thisSystem, docker = [], records }: SearchOptions,
   report: (copy: TokenCopy) => void,
   findings: Findings = createFindings(tokens, report, searched.managed),
 ): Omit<SearchResult, 'copies'> {
   const isOver = createPace(maxMs, isAbandoned);
   const { coverage, visited } = findings;
   const hashes = createHashSearch(tokens);
-  const findIn = createFinder(findings, hashes, isOver);
+  const findIn = createFinder(findings, hashes, records, isOver);
   const finish = (isComplete: boolean): Omit<SearchResult, 'copies'> => {
+    records?.flush();
     const { found, unchecked } = hashes.finish(isOver);
     findings.noteHashes(found);
     coverage.skipHashes(unchecked);
@@ -197,22 +201,41 @@ function describeProcess(pid: number): Pick<TokenCopy, 'place' | 'pid' | 'ports'
 
 /** Returns the tokens that a file or process contains. */
 function createFinder(
-  { coverage, match }: Findings,
+  { coverage, match, shortest }: Findings,
   hashes: HashSearch,
+  records: CleanRecords | undefined,
   pause: () => unknown,
 ): (source: Source) => ReadonlySet<SearchedToken> {
+  // Reading into the same memory again is faster. It becomes resident only up to the size of the largest file.
+  const scratch = Buffer.allocUnsafe(limits.scanFileBytes);
+  const searchFile = (file: string | Buffer, found: Set<SearchedToken>): ReturnType<typeof readPieces> => {
+    if (records?.isStillClean(file)) return 'read';
+    const path = file.toString();
+    let recordable: FileVersion | undefined;
+    const beforeRead = (fd: number, stat: FileVersion): void => {
+      if (records?.mayRecord(fd, stat)) recordable = stat;
+    };
+    let isFirstPiece = true;
+    const onPiece = (piece: Buffer): void => {
+      // Hashes count only in the plain text of a stored file, which is its first piece.
+      if (isFirstPiece && (path.startsWith('/proc/') || hashes.add(path, piece))) recordable = undefined;
+      isFirstPiece = false;
+      pause();
+    };
+    const options = { maxBytes: limits.scanFileBytes, layers: { shortest, onPiece }, scratch, beforeRead };
+    const outcome = readPieces(file, options, (piece) => {
+      pause();
+      return match(piece, found);
+    });
+    if (recordable !== undefined && outcome === 'read' && found.size === 0) records?.record(recordable);
+    return outcome;
+  };
+
   return ({ pid, files, listedPath }) => {
     const found = new Set<SearchedToken>();
-    // Hashes count only in the plain text of a stored file, which is its first piece.
-    let mayHaveHashes = !`${files[0]}`.startsWith('/proc/');
     let isRead = files.length > 0;
     for (const file of files) {
-      const outcome = readPieces(file, { maxBytes: limits.scanFileBytes }, (piece) => {
-        pause();
-        if (mayHaveHashes) hashes.add(file.toString(), piece);
-        mayHaveHashes = false;
-        return match(piece, found);
-      });
+      const outcome = searchFile(file, found);
       const path = listedPath ?? file.toString();
       if (outcome === 'too_large') coverage.skip(path, outcome);
       if (outcome === 'unread') coverage.skip(path, pid === undefined ? 'unreadable' : 'protected_process');

@@ -11,6 +11,7 @@ import { attempt } from '@rollcall/run/internal/run-files';
 import { createFindings } from '../../scan/findings.ts';
 import type { TokenCopy } from '../../scan/search.ts';
 import { ENGINE_PLACE } from './ask-docker.ts';
+import { openCleanRecords } from './clean-records.ts';
 import { withReaders } from './find-readers.ts';
 import { searchHost } from './search-host.ts';
 import type { SearchInput } from './search-process.ts';
@@ -18,6 +19,8 @@ import { thisSystem } from './system.ts';
 
 // An agent with a high `Nice=` may not raise its priority.
 setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+// Otherwise the heap for short-lived objects grows with the number of files, by about 70 MB.
+setFlagsFromString('--semi-space-growth-factor=1');
 const parent = process.ppid;
 const request = JSON.parse(readFileSync(0, 'utf8')) as SearchInput;
 const write = (line: unknown) => writeFileSync(1, `${JSON.stringify(line)}\n`);
@@ -40,7 +43,7 @@ async function search(): Promise<void> {
   }
   if (request.cluster !== undefined) {
     // By default, V8 lets the heap grow by many pages of a list before it frees them.
-    setFlagsFromString('--optimize-for-size --semi-space-growth-factor=1');
+    setFlagsFromString('--optimize-for-size');
     const { searchCluster } = await import('./search-cluster.ts');
     // A cluster that does not answer must leave time for the host.
     await searchCluster(request.cluster, findings, AbortSignal.timeout(limits.scanMs / 2));
@@ -50,6 +53,7 @@ async function search(): Promise<void> {
     docker: request.docker?.containers ?? [],
     maxMs: limits.scanMs - (request.spentMs ?? 0) - performance.now(),
     isAbandoned: () => process.ppid !== parent,
+    records: request.records && openCleanRecords(request.records, Date.now()),
   };
   const totals = searchHost(request, options, write, findings);
   const isFound = copies.length + findings.inManagedFiles.length > 0;

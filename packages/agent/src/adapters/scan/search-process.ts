@@ -3,9 +3,10 @@ import { spawn } from 'node:child_process';
 import { limits } from '@rollcall/core/limits';
 import { createCoverage } from '../../scan/coverage.ts';
 import type { StoreContent } from '../../scan/read-stores.ts';
-import type { Search, SearchRequest, SearchResult, TokenCopy } from '../../scan/search.ts';
+import type { SearchRequest, SearchResult, TokenCopy } from '../../scan/search.ts';
 import { ownCommand } from '../system/own-command.ts';
 import { askDocker, type DockerAnswer } from './ask-docker.ts';
+import type { RecordFiles } from './clean-records.ts';
 
 export interface SearchInput extends SearchRequest {
   readonly storeContents?: readonly StoreContent[];
@@ -13,6 +14,8 @@ export interface SearchInput extends SearchRequest {
   readonly docker?: DockerAnswer;
   /** The time that reading the stores has taken from `scanMs`. */
   readonly spentMs?: number;
+  /** The descriptors that the search process has inherited. */
+  readonly records?: RecordFiles;
 }
 
 /** Under this name, the single executable runs `search-main.ts` instead of the CLI. */
@@ -21,10 +24,16 @@ const SEARCH_PROCESS_NAME = 'rollcall-search';
 /** The process exits after `scanMs` unless it hangs on a broken disk. */
 const KILL_MS = limits.scanMs + 10_000;
 
-export const searchInProcess: Search = async (request, signal) => {
+/** `recordFiles` is called just before the process starts, because another search may replace the files until then. */
+export async function searchInProcess(
+  request: SearchRequest,
+  signal: AbortSignal,
+  recordFiles?: () => RecordFiles,
+): Promise<SearchResult> {
   const input = request.stores === undefined ? request : await withStoreContents(request, signal);
-  return runSearch({ ...input, docker: await askDocker(request) }, signal);
-};
+  const docker = await askDocker(request);
+  return runSearch({ ...input, docker }, signal, recordFiles?.());
+}
 
 async function withStoreContents(request: SearchRequest, stopped: AbortSignal): Promise<SearchInput> {
   const startedAtMs = performance.now();
@@ -36,7 +45,9 @@ async function withStoreContents(request: SearchRequest, stopped: AbortSignal): 
   return { ...request, storeContents, spentMs: performance.now() - startedAtMs };
 }
 
-function runSearch(request: SearchInput, signal: AbortSignal): Promise<SearchResult> {
+function runSearch(request: SearchInput, signal: AbortSignal, files: RecordFiles | undefined): Promise<SearchResult> {
+  const inherited = [files?.next, files?.previous].filter((fd) => fd !== undefined);
+  const records = files && { next: 3, previous: files.previous === undefined ? undefined : 4 };
   return new Promise((resolve, reject) => {
     const isLocal = request.cluster === undefined;
     // Pass the tokens through a pipe, because other processes can read arguments and environments.
@@ -45,21 +56,21 @@ function runSearch(request: SearchInput, signal: AbortSignal): Promise<SearchRes
       cwd: isLocal ? '/' : undefined,
       // The variables name the cluster, its credentials and the proxy.
       env: isLocal ? {} : process.env,
-      stdio: ['pipe', 'pipe', 'ignore'],
+      stdio: ['pipe', 'pipe', 'ignore', ...inherited],
       signal,
       killSignal: 'SIGKILL',
       timeout: KILL_MS,
     });
     const chunks: Buffer[] = [];
-    child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk));
+    child.stdout?.on('data', (chunk: Buffer) => chunks.push(chunk));
     child.once('error', reject);
     child.once('close', (status, endedBy) => {
       if (status === 0 || child.killed) resolve(readResult(Buffer.concat(chunks).toString(), request));
       else reject(Object.assign(new Error('the search crashed'), { code: endedBy ?? `status ${status}` }));
     });
     // The child may exit before it has read all input.
-    child.stdin.on('error', () => undefined);
-    child.stdin.end(JSON.stringify(request));
+    child.stdin?.on('error', () => undefined);
+    child.stdin?.end(JSON.stringify({ ...request, records }));
   });
 }
 

@@ -27,7 +27,7 @@ import { tryLoginInProcess } from '../logins/login-process.ts';
 import { withFile } from '../managed-files/with-file.ts';
 import { createSystemRuns, readAllClaims } from '../run/system-runs.ts';
 import { InnerTokens } from '../scan/inner-tokens.ts';
-import { searchInProcess } from '../scan/search-process.ts';
+import { createRepeatedSearch } from '../scan/repeated-search.ts';
 import { searchedPlaces } from '../scan/searched-places.ts';
 import { thisSystem } from '../scan/system.ts';
 import { createPodReports } from '../services/pod-reports.ts';
@@ -176,7 +176,8 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
   const running = Promise.all([tokenFiles.run(ending), services.run(ending), adoptions?.run(ending)]);
   const inner = new InnerTokens({ clock, log, directory, configured }, () => state().durable.assignments);
   const places = () => searchedPlaces(directory, { ...dependents.live(), tokenFiles: configured() });
-  const scans = createScans({ clock, log, search: inner.inSearch(searchInProcess), places }, ending);
+  const search = inner.inSearch(createRepeatedSearch(directory, ending));
+  const scans = createScans({ clock, log, search, places }, ending);
   const hasSystemd = thisSystem.hasSystemd();
   const assignments = () =>
     (state().issued ?? state().durable.issued ?? [])

@@ -1,0 +1,102 @@
+/** Finds bcrypt, apr1 and SHA-256 hashes of tokens, within the limits that keep a hub from testing guesses of a password. */
+import { hash } from 'node:crypto';
+import {
+  APR1,
+  BCRYPT,
+  type HashKind,
+  hasSystemPasswords,
+  isHashable,
+  kindOfHash,
+  priceOfHash,
+  renewHash,
+  SHA256,
+} from '@rollcall/core/internal/managed-files';
+import { limits } from '@rollcall/core/limits';
+import { hashSync } from 'bcryptjs';
+import { type HeldToken, isHeld, type SearchedToken } from '../../../packages/agent/src/scan/search.ts';
+
+export interface FoundHash {
+  readonly token: HeldToken;
+  readonly place: string;
+  readonly hash: HashKind;
+  /** How often the file has it. */
+  readonly times: number;
+}
+
+export interface HashSearch {
+  add(place: string, content: Buffer): void;
+  /** Makes the slow comparisons. `unchecked` counts the salted hashes for which the budget did not suffice. */
+  finish(isOver: () => boolean): { readonly found: readonly FoundHash[]; readonly unchecked: number };
+}
+
+/** The examples in libraries would use up the budget. */
+const LIBRARY = /\/(?:site-packages|dist-packages|gems|vendor|pkg\/mod)\//;
+/** Token files and records of stores have digests. They may belong to another agent on this machine. */
+const OWN_PATH = /\/\.[^/]*\.rollcall-/;
+const OWN_CONTENT = /^\s*\{"record":|"disabled":\s*\[\s*\{\s*"version"/;
+
+export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
+  const tokens = all.filter(isHeld).filter(({ text, isLogin }) => !isLogin && isHashable({ secret: text, user: '' }));
+  const byDigest = new Map(tokens.flatMap((token) => digestsOf(token.text).map((digest) => [digest, token])));
+  const found = new Map<string, FoundHash[]>();
+  /** For each salted hash, how often each file has it. */
+  const salted = new Map<string, Map<string, number>>();
+  let dropped = 0;
+
+  const keep = (text: string, place: string, times: number): void => {
+    if (!salted.has(text) && salted.size >= limits.bcryptComparisons) dropped += 1;
+    else salted.set(text, (salted.get(text) ?? new Map<string, number>()).set(place, times));
+  };
+  return {
+    add(place, content) {
+      if (tokens.length === 0 || content.length > limits.hashedFileBytes || content.includes(0)) return;
+      if (hasSystemPasswords(place) || [LIBRARY, OWN_PATH].some((form) => form.test(place))) return;
+      const text = content.toString('latin1');
+      const normalize = ([spelled, cost]: RegExpExecArray): string =>
+        `$2a$${cost}$${spelled.slice(spelled.lastIndexOf('$') + 1)}`;
+      for (const [one, { length }] of Map.groupBy(text.matchAll(BCRYPT), normalize)) keep(one, place, length);
+      for (const [one, { length }] of Map.groupBy(text.match(APR1) ?? [], String)) keep(one, place, length);
+      const hashed = text.match(SHA256)?.flatMap((digest) => byDigest.get(digest) ?? []) ?? [];
+      if (hashed.length === 0 || OWN_CONTENT.test(text)) return;
+      const byToken = [...Map.groupBy(hashed, (token) => token)];
+      // Several links may lead to one file, which counts once.
+      found.set(
+        place,
+        byToken.map(([token, { length }]) => ({ token, place, hash: 'sha256', times: length })),
+      );
+    },
+    finish(isOver) {
+      const compared = compareSalted(tokens, salted, isOver);
+      return { found: [...found.values(), compared.found].flat(), unchecked: dropped + compared.unchecked };
+    },
+  };
+}
+
+function digestsOf(text: string): string[] {
+  return [hash('sha256', text), hash('sha256', text).toUpperCase()];
+}
+
+function compareSalted(
+  tokens: readonly HeldToken[],
+  salted: ReadonlyMap<string, ReadonlyMap<string, number>>,
+  isOver: () => boolean,
+): ReturnType<HashSearch['finish']> {
+  const found: FoundHash[] = [];
+  const [open, unchecked] = [new Map(salted), new Set<string>()];
+  let budget: number = limits.bcryptComparisons;
+  // A rotation is about to end the outgoing versions, so they come first.
+  for (const token of ['outgoing', 'sent', 'disabled'].flatMap((use) => tokens.filter((one) => one.use === use))) {
+    for (const [text, places] of open) {
+      const price = priceOfHash(text);
+      if (price > budget || isOver()) {
+        unchecked.add(text);
+        continue;
+      }
+      budget -= price;
+      if (renewHash(text, token.text, hashSync) !== text) continue;
+      found.push(...[...places].map(([place, times]) => ({ token, place, hash: kindOfHash(text), times })));
+      open.delete(text);
+    }
+  }
+  return { found, unchecked: unchecked.size };
+}
