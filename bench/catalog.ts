@@ -13,6 +13,7 @@ import { benchFlood } from './flood.ts';
 import { benchHeartbeat } from './heartbeat.ts';
 import { benchLongHistory } from './history/long.ts';
 import { benchHistory } from './history.ts';
+import { benchHostScan, benchScanGrowth, benchScanWait } from './host-scan/main.ts';
 import { benchIdle } from './idle.ts';
 import { benchIdleSecrets } from './idle-secrets.ts';
 import { benchInventory } from './inventory.ts';
@@ -58,6 +59,9 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   bearer: { run: benchBearer },
   token: { run: benchToken },
   scan: { run: benchScan },
+  'host-scan': { run: benchHostScan, needs: ['Linux', 'ripgrep'] },
+  'scan-growth': { run: benchScanGrowth, needs: ['Linux'] },
+  'scan-wait': { run: benchScanWait, needs: ['Linux'] },
   'cluster-scan': { run: fromSource('scan', 'kubernetes'), needs: ['Kubernetes', 'etcd'] },
   libraries: { run: benchLibraries, mayUse: ['Go', 'Python'] },
   check: { run: benchCheck },

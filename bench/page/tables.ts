@@ -64,6 +64,37 @@ const agent: Table = {
   ],
 };
 
+const search: Table = {
+  'host-scan': [
+    [
+      'Processor time to search 42,000 files',
+      '{host_scan.first} s for {host_scan.megabytes} MB ({host_scan.first_of_ripgrep} times)',
+      'ripgrep: {host_scan.ripgrep} s',
+    ],
+    [
+      'The same search again, with nothing changed',
+      '{host_scan.repeated} s ({host_scan.repeated_of_ripgrep} times)',
+      'the same',
+    ],
+  ],
+  'scan-wait': [
+    [
+      'Waiting for a repeated `secret scan` of 32,000 files',
+      '{scan_wait.repeated} s',
+      'the first scan: {scan_wait.first} s',
+    ],
+    ratio("The agent's private memory after these scans", 'scan_wait.agent_memory', 'before them'),
+  ],
+  'scan-growth': [
+    [
+      'Processor time and peak memory of the search with 42,000 files',
+      '{scan_growth.files} and {scan_growth.memory_files} times ({scan_growth.memory} MB)',
+      '4,200 files',
+    ],
+    ['The same with 100 secrets', '{scan_growth.secrets} and {scan_growth.memory_secrets} times', '10 secrets'],
+  ],
+};
+
 const rotations: Table = {
   'switch-release': [
     [
@@ -377,6 +408,7 @@ export const tables: Readonly<Record<string, Table>> = {
   everyday,
   demo,
   agent,
+  search,
   rotations,
   history,
   hub,

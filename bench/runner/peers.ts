@@ -14,6 +14,7 @@ const printVersion = {
   Chromium: () => outputOf(process.env['CHROMIUM'] ?? '/usr/bin/chromium', '--version'),
   Kubernetes: () => outputOf('kube-apiserver', '--version'),
   etcd: () => outputOf('etcd', '--version'),
+  ripgrep: () => outputOf('rg', '--version'),
   Go: () => outputOf('go', 'version'),
   Python: () => outputOf('python3', '--version'),
 };
