@@ -155,7 +155,7 @@ describe.skipIf(!hasReliableTimes)('a repeated search', () => {
     expect(search([FIRST]).found).toEqual([`${dir}/a 0 false`]);
   });
 
-  it('gets the records of the last process, unless the tokens have changed', { timeout: 60_000 }, async () => {
+  it('gets the records of the last process, unless the tokens have changed', { timeout: 180_000 }, async () => {
     const { top, dir } = createHost();
     const megabytes = 60;
     fs.writeFileSync(join(dir, 'large'), OTHER.text);

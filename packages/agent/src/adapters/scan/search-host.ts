@@ -247,16 +247,19 @@ function createFinder(
 }
 
 const WORK_MS = 20;
+/** A search does not sleep for this long, because the agent pauses at least as long before the next one. */
+const UNPACED_MS = 1_000;
 
-/** Call the result often. It sleeps for `WORK_MS` after each `WORK_MS` of work, and returns true if the search must stop. */
+/** Call the result often. After `UNPACED_MS`, it sleeps for half of the time. It returns true if the search must stop. */
 function createPace(maxMs: number, isAbandoned: () => boolean): () => boolean {
   const sleeper = new Int32Array(new SharedArrayBuffer(4));
   const endMs = performance.now() + maxMs;
+  const pacedFromMs = performance.now() + UNPACED_MS;
   let workedFromMs = performance.now();
   let isOver = false;
   return () => {
     if (isOver || performance.now() - workedFromMs < WORK_MS) return isOver;
-    Atomics.wait(sleeper, 0, 0, WORK_MS);
+    if (workedFromMs >= pacedFromMs) Atomics.wait(sleeper, 0, 0, WORK_MS);
     workedFromMs = performance.now();
     isOver = workedFromMs >= endMs || isAbandoned();
     return isOver;
