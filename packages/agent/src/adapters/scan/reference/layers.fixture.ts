@@ -4,8 +4,15 @@
  */
 import { constants, gunzipSync } from 'node:zlib';
 import { limits } from '@rollcall/core/limits';
-import { extractSqliteValues } from '../../../packages/core/src/search/sqlite-values.ts';
-import { decodeBackslashes, decodeBase64, decodeUrlAndXml, extractText, extractUtf16, findBase64 } from './decoders.ts';
+import {
+  decodeBackslashes,
+  decodeBase64,
+  decodeUrlAndXml,
+  extractText,
+  extractUtf16,
+  findBase64,
+} from './decoders.fixture.ts';
+import { extractSqliteValues } from './sqlite-values.fixture.ts';
 
 /** What `visitLayers` decodes, as a scan reports it. */
 export const searchedEncodings: readonly string[] = ['plain', 'json', 'url', 'xml', 'base64', 'gzip', 'utf16'];

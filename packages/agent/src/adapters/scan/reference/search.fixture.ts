@@ -1,8 +1,8 @@
 /** The search without filters or records, which reads every byte of every file. Do not change this folder to follow the product. */
-import type { HeldToken } from '../../../packages/agent/src/scan/search.ts';
-import { createHashSearch } from './hashes.ts';
-import { visitLayers } from './layers.ts';
-import { createWordSearch, spellingsOf } from './words.ts';
+import type { HeldToken } from '../../../scan/search.ts';
+import { createHashSearch } from './hashes.fixture.ts';
+import { visitLayers } from './layers.fixture.ts';
+import { createWordSearch, spellingsOf } from './words.fixture.ts';
 
 /** Returns the tokens that the content contains in any encoding. */
 export function findTokens(content: Buffer, tokens: readonly HeldToken[]): HeldToken[] {

@@ -2,10 +2,10 @@
 import { visitLayers } from '@rollcall/core/search';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { createFindings } from '../../packages/agent/src/scan/findings.ts';
-import type { HeldToken, SearchedToken } from '../../packages/agent/src/scan/search.ts';
-import { anyDisguise, anyToken } from './contents.ts';
-import { findTokens } from './reference/search.ts';
+import { createFindings } from '../../scan/findings.ts';
+import type { HeldToken, SearchedToken } from '../../scan/search.ts';
+import { anyDisguise, anyToken } from './contents.fixture.ts';
+import { findTokens } from './reference/search.fixture.ts';
 
 const RUNS = process.env['ROLLCALL_SWEEP'] === 'all' ? 200_000 : 3_000;
 

@@ -5,8 +5,7 @@
  * This search compares a rolling hash of each position, whose key depends on the secrets. So its time depends only on the text,
  * the lengths of the secrets, and complete matches. With many secrets, it also depends on where a table keeps their keyed hashes.
  */
-import { timingSafeEqual } from 'node:crypto';
-import { sha256 } from '../../../packages/core/src/keys/sha256.ts';
+import { hash, timingSafeEqual } from 'node:crypto';
 
 export interface SecretMatch {
   readonly secret: Buffer;
@@ -20,7 +19,7 @@ const COMPARED_HASHES = 32;
 /** Returns a function that lists every occurrence of these secrets, none of which may be empty. */
 export function createSecretSearch(secrets: readonly Buffer[]): (text: Buffer) => Generator<SecretMatch> {
   // An odd base keeps every byte of a long secret in the hash.
-  const base = Buffer.from(sha256(Buffer.concat(secrets))).readInt32LE() | 1;
+  const base = hash('sha256', Buffer.concat(secrets), 'buffer').readInt32LE() | 1;
   const lengths = [...new Set(secrets.map(({ length }) => length))];
   const groups = lengths.map((length) => {
     const members = secrets.filter((secret) => secret.length === length);

@@ -13,7 +13,7 @@ import {
 } from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
 import { hashSync } from 'bcryptjs';
-import { type HeldToken, isHeld, type SearchedToken } from '../../../packages/agent/src/scan/search.ts';
+import { type HeldToken, isHeld, type SearchedToken } from '../../../scan/search.ts';
 
 export interface FoundHash {
   readonly token: HeldToken;

@@ -1,6 +1,6 @@
 /** Matches a token as a whole word, and redacts it. */
 import { limits } from '@rollcall/core/limits';
-import { createSecretSearch } from './secret-search.ts';
+import { createSecretSearch } from './secret-search.fixture.ts';
 
 /** Encodings of a token that a file may contain: verbatim, JSON, URL, and base64 as in a Kubernetes secret. */
 export function spellingsOf(token: string): readonly string[] {

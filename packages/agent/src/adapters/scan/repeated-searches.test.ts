@@ -6,19 +6,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { openCleanRecords } from '../../packages/agent/src/adapters/scan/clean-records.ts';
-import { createRepeatedSearch } from '../../packages/agent/src/adapters/scan/repeated-search.ts';
-import { searchHost } from '../../packages/agent/src/adapters/scan/search-host.ts';
-import {
-  identifyTokens,
-  listReliableDevices,
-  mayReuse,
-  SETTLED_MS,
-} from '../../packages/agent/src/scan/clean-files.ts';
-import type { HeldToken } from '../../packages/agent/src/scan/search.ts';
-import { libc } from '../../packages/run/src/adapters/system/libc.ts';
-import { anyDisguise } from './contents.ts';
-import { findHashed, findTokens } from './reference/search.ts';
+import { identifyTokens, listReliableDevices, mayReuse, SETTLED_MS } from '../../scan/clean-files.ts';
+import type { HeldToken } from '../../scan/search.ts';
+import { openCleanRecords } from './clean-records.ts';
+import { anyDisguise } from './contents.fixture.ts';
+import { findHashed, findTokens } from './reference/search.fixture.ts';
+import { createRepeatedSearch } from './repeated-search.ts';
+import { searchHost } from './search-host.ts';
 
 const TOKENS = ['first-token-0123456789abcdef', 'other-token-0123456789abcdef'].map(
   (text, version): HeldToken => ({ secret: 'fleet', version, text, use: 'sent' }),
@@ -183,8 +177,12 @@ describe.skipIf(!hasReliableTimes)('a repeated search', () => {
 function mapFile(path: string): Buffer {
   const READ_AND_WRITE = 3;
   const SHARED = 1;
+  const ffi = process.getBuiltinModule('node:ffi') as typeof import('node:ffi');
+  const { functions } = ffi.dlopen(null, {
+    mmap: { arguments: ['pointer', 'uint64', 'int32', 'int32', 'int32', 'int64'], return: 'pointer' },
+  });
   const fd = fs.openSync(path, 'r+');
-  const address = libc().mmap(0n, 4_096n, READ_AND_WRITE, SHARED, fd, 0n);
+  const address = functions.mmap(0n, 4_096n, READ_AND_WRITE, SHARED, fd, 0n);
   fs.closeSync(fd);
-  return libc().bufferAt(address, HARMLESS.length);
+  return ffi.toBuffer(address, HARMLESS.length, false);
 }
