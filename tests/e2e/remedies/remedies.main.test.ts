@@ -46,7 +46,12 @@ async function createSite(name: string, { settings, importFlags = [] }: Setup) {
   const configure = (changes: object = {}) => write(`state-${host}.yaml`, JSON.stringify({ ...usual, ...changes }));
   // The agents of the harness ignore `scan_paths`, because they get a variable for it.
   const args = ['agent', 'start', '--state', fleet().stateOf(host), '--config', configure(settings?.(dir))];
-  const agent = startChild({ name: host, args, recorder: fleet().recorder, env: { HOME: dir } });
+  const agent = startChild({
+    name: host,
+    args,
+    recorder: fleet().recorder,
+    env: { HOME: dir, ROLLCALL_SCAN_PROCESSES: 'none' },
+  });
   agents.push(agent);
   const must = async (...words: string[]) => {
     const ran = await rollcall(...words);

@@ -1,1 +1,0 @@
-export { rotatorOf as kindOf } from './rotator-of.ts';
