@@ -171,7 +171,7 @@ async function countToken(
   if (isRehearsal(rotation)) return undefined;
   return readRecent(hub, rotation, {
     name: 'counts',
-    kind: { view: viewUnderPolicy },
+    rotator: { view: viewUnderPolicy },
     summarize: (view) => countRotation(view, hub.clock.now()),
   });
 }

@@ -18,16 +18,16 @@ import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { listOpenCompromises } from '../../operations/contain/show-compromises.ts';
-import { kindOf } from '../../operations/rotate/kind-of.ts';
 import { readRecent } from '../../operations/rotate/read-recent.ts';
+import { rotatorOf } from '../../operations/rotate/rotator-of.ts';
 import { listRotationRows } from '../../operations/schedule/calendar.ts';
 import { findIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { readCutOff } from '../../secrets/phases/enter-phase.ts';
 import { readGaps } from '../../secrets/phases/verification.ts';
 import { currentExpiry } from '../../secrets/policy/declarations.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
-import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
+import type { ObservedRotation } from '../../secrets/rotation/rotator.ts';
 import { wasReopened } from '../../secrets/shared-tokens/reenabling.ts';
 import { listOldValues } from '../../secrets/versions/old-values.ts';
 import { listIssuerStates } from '../health/issuer-states.ts';
@@ -174,7 +174,7 @@ async function describeNeeds(hub: Deps, rotation: Rotation): Promise<Notice[]> {
     reason === 'blocked' && items.every((item) => hub.restartTurns.hasFailedAt(secret, item));
   const needs = await readRecent(hub, rotation, {
     name: 'needs',
-    kind: kindOf(secret),
+    rotator: rotatorOf(secret),
     summarize: (view) => listNeeds(hub, view, issuerHost).filter((need) => !isFailedRestart(need)),
   });
   return needs.map((need) => describeNeed(rotation, need, issuerHost));
@@ -182,7 +182,7 @@ async function describeNeeds(hub: Deps, rotation: Rotation): Promise<Notice[]> {
 
 function listNeeds(hub: Deps, view: ObservedRotation, issuerHost: string | undefined): Need[] {
   const { secret, pausedBecause } = view.rotation;
-  const attention = findAttention(view, kindOf(secret).continuesAutomatically(view));
+  const attention = findAttention(view, rotatorOf(secret).continuesAutomatically(view));
   const canHeal = pausedBecause === null && attention?.reason !== 'ready';
   if (canHeal && givesTimeToHeal(hub, secret)) {
     return findHoldups(view, {

@@ -9,7 +9,7 @@ type Deps = Using<'evidence' | 'replicas'>;
 interface Reader<View, Summary> {
   /** Readers with the same name share their results. */
   readonly name: string;
-  readonly kind: { view(hub: Deps, db: Deps['db'], rotation: Rotation): Promise<View> };
+  readonly rotator: { view(hub: Deps, db: Deps['db'], rotation: Rotation): Promise<View> };
   /** Only its result stays in memory. */
   readonly summarize: (view: View) => Summary;
 }
@@ -18,10 +18,10 @@ interface Reader<View, Summary> {
 export async function readRecent<View extends ObservedRotation, Summary>(
   hub: Deps,
   rotation: Rotation,
-  { name, kind, summarize }: Reader<View, Summary>,
+  { name, rotator, summarize }: Reader<View, Summary>,
 ): Promise<Summary> {
   const compute = async (): Promise<{ summary: Summary; keptMs: number }> => {
-    const view = await kind.view(hub, hub.db, rotation);
+    const view = await rotator.view(hub, hub.db, rotation);
     return { summary: summarize(view), keptMs: keepReadingMs(view, hub.clock.now(), hub.settings.heartbeatMs) };
   };
   const key = `${name} ${JSON.stringify(rotation)}`;

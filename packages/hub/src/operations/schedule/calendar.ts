@@ -110,7 +110,7 @@ async function explainRun(
   const rotator = rotatorOf(secret);
   return readRecent(hub, run, {
     name: isOverdue ? 'overdue run' : 'run',
-    kind: rotator,
+    rotator,
     summarize: (view) => {
       const attention = findAttention(view, rotator.continuesAutomatically(view));
       if (attention !== null) return attention.items[0]?.code ?? 'advance_needed';
