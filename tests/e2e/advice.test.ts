@@ -229,7 +229,7 @@ async function followRotation(port: number): Promise<void> {
   await run(commandIn(observed, 'run', { PROGRAM: 'sh job forgotten/1' }));
   const scanned = await run(commandIn(await blockedBy('copy_found'), 'secret scan'), 3);
   await run(commandIn(scanned, 'secret dismiss'));
-  await run(commandIn(observed, 'rotation accept'));
+  await run(commandIn(observed, 'rotation accept fleet caller_unseen'));
   await run('rollcall host suspend web');
   await run(commandIn(await blockedBy('host_suspended'), 'host resume', { HOST: 'web' }));
   await statusLacks(/host_suspended|host_not_joined|host_offline/);

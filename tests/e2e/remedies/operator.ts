@@ -36,8 +36,8 @@ export function createOperator(fleet: Fleet, secret: string) {
   const readStatus = (): Promise<Answer> => run({ command: 'rotation status', args: [secret] });
 
   /** Runs each fix that needs no operator. If its answer has fixes, runs those, and then repeats it. */
-  async function follow({ fixes = [] }: Answer): Promise<void> {
-    for (const fix of fixes.filter(({ needsPerson }) => needsPerson !== true)) {
+  async function follow({ fixes = [] }: Answer, hasRepaired = false): Promise<void> {
+    for (const fix of fixes.filter(({ needsPerson }) => hasRepaired || needsPerson !== true)) {
       ran.push(fix.command);
       const answer = await run(fix);
       if (answer.fixes === undefined || answer.fixes.length === 0) continue;
@@ -54,8 +54,9 @@ export function createOperator(fleet: Fleet, secret: string) {
       const { blockers = [], unverified = [] } = await readStatus();
       return [...blockers, ...unverified].find((one) => one.code === code || one.problem === code);
     },
-    async followFixes(): Promise<void> {
-      await follow(await readStatus());
+    /** After a repair by hand, it also runs the fixes that had to wait for that. */
+    async followFixes({ hasRepaired = false } = {}): Promise<void> {
+      await follow(await readStatus(), hasRepaired);
     },
     /** Runs the option of a finding that has this command. It supplies only the reason. */
     async choose({ remedy }: Finding, command: string): Promise<void> {

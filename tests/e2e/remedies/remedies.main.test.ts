@@ -150,7 +150,7 @@ describe.concurrent('the test operator', () => {
     await operator.followFixes();
     await site.until(code, async () => (await site.listCodes()).includes(code));
     repair(site);
-    await operator.followFixes();
+    await operator.followFixes({ hasRepaired: true });
     await expectDone(site);
     await site.agent.kill();
   });

@@ -100,7 +100,7 @@ describe('the status of a rotation with services', () => {
       '  api on web-1 (unverified: caller_not_switched)',
       '    The last request from nightly-report/1 at 10.0.4.7 used version 1, 3 d ago.',
       '    If it still has that version, it will be rejected.',
-      '    If that was a single request, such as a test with curl, run',
+      '    If version 1 came from a single request, such as a test with curl, run',
       "    `rollcall rotation accept fleet-token caller_not_switched '10.0.4.7 nightly-report/1 at 2026-11-26T12:00:00.000Z' \\",
       '      --reason TEXT`.',
       '    If it is a job, connect it: `rollcall secret scan fleet-token` prints the',

@@ -10,7 +10,7 @@ export interface Subject extends Partial<Readonly<Record<Fact, string | undefine
 /** Hosts and callers choose most names. A safe name is not a flag, and has no backtick, brace or control character. */
 const SAFE_NAME = /^[\w/:][\w ./@:+=,;()-]*$/;
 
-/** Returns the command of a step. It has `needsPerson` if it needs a terminal, or if a placeholder or its host stays unknown. */
+/** Returns the command of a step. It has `needsPerson` if the step has, or if a placeholder or its host stays unknown. */
 export function fillStep(step: Step, subject: Subject): Fix {
   const { command, args: words } = adaptToStart(step, subject);
   const isUnknown = (word: string | Placeholder): word is Placeholder =>
@@ -24,7 +24,7 @@ export function fillStep(step: Step, subject: Subject): Fix {
     ...(host !== undefined && { host }),
     command,
     args: args.map((word) => fillWord(word, subject)),
-    ...((step.needsTerminal === true || hasUnknownArgument || hasUnknownHost || lacksStartValue) && {
+    ...((step.needsPerson === true || hasUnknownArgument || hasUnknownHost || lacksStartValue) && {
       needsPerson: true,
     }),
   };

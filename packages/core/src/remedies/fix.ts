@@ -6,7 +6,7 @@ export interface Fix {
   /** A command of `rollcall`, such as `service connect`. */
   readonly command: string;
   readonly args: readonly string[];
-  /** A script must not run it: it has a placeholder, or needs a decision or a terminal. */
+  /** A script must not run it: it has a placeholder, or needs a decision, a terminal or an earlier edit. */
   readonly needsPerson?: true;
 }
 

@@ -34,8 +34,8 @@ export interface Step {
   readonly on: 'hub' | 'host' | 'awaitedHost';
   readonly command: string;
   readonly args: readonly (string | Placeholder)[];
-  /** The command asks questions, so a script must not run it. */
-  readonly needsTerminal?: true;
+  /** A script must not run the command, because it asks questions or must follow an edit by hand. */
+  readonly needsPerson?: true;
   /** The operator must choose this command, because it accepts a risk, gives something up, or fits only some cases. */
   readonly isOption?: true;
 }

@@ -44,7 +44,7 @@ export function option(step: Step): Step {
 
 /** Returns `service connect` for a terminal, because only there does it find out whether a server checks the token. */
 export function connect(...args: readonly Word[]): Step {
-  return { ...onHost('service connect', ...args), needsTerminal: true };
+  return { ...onHost('service connect', ...args), needsPerson: true };
 }
 
 /** Returns the option to continue a rotation without a host or a service. */
@@ -54,7 +54,8 @@ export function exclude(participant: Placeholder): Step {
 
 export const AGENT_STATUS: Step = onHost('agent status');
 export const AGENT_PROBE: Step = onHost('agent probe');
-export const AGENT_RELOAD: Step = onHost('agent reload');
+/** Without the edit that precedes it, a reload clears nothing, and could apply another pending edit. */
+export const AGENT_RELOAD: Step = { ...onHost('agent reload'), needsPerson: true };
 export const DOCTOR: Step = onHost('doctor');
 export const SERVICE_LIST: Step = onHost('service list');
 export const SERVICE_CHECK: Step = onHost('service check');

@@ -52,7 +52,7 @@ it('lists no command that changes what the fleet trusts in `fixes`, unless it ne
   const unattended = listFixes(all, 'api').filter(({ needsPerson }) => needsPerson !== true);
   const lines = new Set(unattended.map(({ command, args }) => (args.includes('--dry-run') ? 'dry run' : command)));
   expect([...lines].sort()).toEqual([
-    ...['agent probe', 'agent reload', 'agent status', 'audit list', 'auth-method list', 'doctor', 'host show'],
+    ...['agent probe', 'agent status', 'audit list', 'auth-method list', 'doctor', 'host show'],
     ...['hub status', 'pin show', 'secret scan', 'secret show', 'service check', 'service list', 'status'],
   ]);
 });
@@ -87,6 +87,10 @@ it('offers to settle a single request, and quotes the name of its caller', () =>
   expect(optionsFor('curl/8.5.0')).toEqual([
     `rollcall rotation accept api caller_not_switched '192.0.2.7 curl/8.5.0 at ${NOW}' --reason TEXT`,
   ]);
+  expect(toRemedyRow({ ...call, userAgent: 'curl/8.5.0', count: 3 }, 'api')).toMatchObject({
+    kind: 'wait',
+    options: [],
+  });
   expect(optionsFor('x` `rm')).toEqual(['rollcall rotation accept api caller_not_switched CALL --reason TEXT']);
 });
 

@@ -10,7 +10,8 @@ import { serviceRows } from '../error-rows/services.ts';
 import { storeRows } from '../error-rows/stores.ts';
 import { unitRows } from '../error-rows/units.ts';
 import { type Advice, decide, type Remedy, type Repair, repair, text, wait } from '../remedies/remedy.ts';
-import { AGENT_STATUS, SERVICE_CHECK } from '../remedies/steps.ts';
+import { AGENT_STATUS, onHub, option, SECRET, SERVICE_CHECK, WITH_REASON } from '../remedies/steps.ts';
+import { nameLastCall } from '../rotation/evidence/last-call.ts';
 import type { HostProblemCode } from '../rotation/index.ts';
 import { needsFix } from '../rotation/model/verdict.ts';
 import { portGaps } from '../run/port-claims.ts';
@@ -18,7 +19,7 @@ import { blockerAdvice, serviceAdvice } from './explanations.ts';
 import { remedyAfterLeak } from './leak.ts';
 import { isServiceName, type Problem } from './problem.ts';
 import { adviceOfMisplaced, remedyOfReaders } from './subjects.ts';
-import { SETTLE_CALL, TAKE_OVER_STORE, unverifiedAdvice } from './unverified.ts';
+import { TAKE_OVER_STORE, unverifiedAdvice } from './unverified.ts';
 import { fixOfClusterCopy, isWorkload, WORKLOAD_FIX } from './workloads.ts';
 
 type ErrorRow = readonly [status: number, exit: number, text: string, hint: string | Remedy, retry?: 'retry'];
@@ -42,17 +43,30 @@ const SYMPTOMS: ReadonlySet<string> = new Set(['token_file_outdated', 'token_fil
 
 const awaitedCaller: Advice = [
   '{program} sent {version} {at}, and may still have it.',
-  decide`If that was a single request, such as a test with curl, run ${SETTLE_CALL}. Otherwise, do nothing: the hub waits for its next run until {until}.`,
+  wait`If it is a job that has switched, do nothing: the hub waits for its next run until {until}.`,
 ];
 
 const awaitedJob: Advice = [
   'Both versions came from {program}, {version} last {at}.',
-  decide`If {version} came from a single request, such as a test with curl, run ${SETTLE_CALL}. If you have fixed that job, do nothing. Two jobs can share an address and a name, so the hub waits until {until}.`,
+  wait`If you have fixed that job, do nothing. Two jobs can share an address and a name, so the hub waits until {until}.`,
 ];
+
+const ACCEPT_CALL = option(
+  onHub(
+    'rotation accept',
+    SECRET,
+    { label: 'CODE', fact: 'code' },
+    { label: 'CALL', fact: 'lastCall' },
+    ...WITH_REASON,
+  ),
+);
+/** Only an operator can tell one request from the first run of a weekly job. */
+const SINGLE_REQUEST = text`If {version} came from a single request, such as a test with curl, run ${ACCEPT_CALL}.`;
 
 /** Returns the cause of a problem, with facts in braces, and its remedy. A code of a newer hub gets general advice. */
 export function adviceOf(problem: Problem): Advice {
-  const [cause, usual] = adviceOfError(problem) ?? adviceOfCode(problem);
+  const [cause, ofCode] = adviceOfError(problem) ?? adviceOfCode(problem);
+  const usual = nameLastCall(problem) === undefined ? ofCode : decide`${SINGLE_REQUEST} ${ofCode.text}`;
   if (usual.kind === 'wait' && problem.stuckSince !== undefined)
     return [`Stuck for {stuckFor}, which is far longer than expected. ${cause}`, usual.ifStuck ?? usual];
   const remedy = (problem.code === 'reader_unconnected' ? remedyOfReaders(problem) : remedyInCluster(problem)) ?? usual;

@@ -126,7 +126,7 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
   usage_unknown: ['The host has not recently reported whether callers still use the old version.', awaitAgent],
   old_version_used: [
     'It received {version} from {program}, {at}.',
-    decide`Unless that program has just switched, connect it: ${SCAN} prints the command. If that finds no copy, start it with ${WRAP_PROGRAM}. If {version} stays unused, the phase can end at {until}.`,
+    decide`Unless that was a single request, or the program has just switched, connect it: ${SCAN} prints the command. If that finds no copy, start it with ${WRAP_PROGRAM}. If {version} stays unused, the phase can end at {until}.`,
   ],
   old_version_counted: [
     'Its own counter shows a request with {version}, {at}. The counter does not say who sent it.',

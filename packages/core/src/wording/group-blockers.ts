@@ -100,7 +100,7 @@ function splitByPlace(row: Groupable): Groupable[] {
 function keyOf(row: Groupable): string {
   const { who, code, version, address, userAgent, accepted, until, stuckSince } = row;
   const cause = [code, version, accepted?.at, until === undefined, stuckSince === undefined];
-  if (address !== undefined) return JSON.stringify([cause, address, userAgent]);
+  if (address !== undefined) return JSON.stringify([cause, address, userAgent, row.count === undefined]);
   const { problem, tokenFile, place, waitsFor, count, more = 0, pid, at } = row;
   const form = [pid === undefined, at === undefined, isServiceName(who)];
   return JSON.stringify([cause, form, problem, tokenFile, place, waitsFor, count, more]);

@@ -1,5 +1,5 @@
 /** Gives the cause of each item that Rollcall cannot verify, and the remedy that makes it verifiable. */
-import type { Advice, Step } from '../remedies/remedy.ts';
+import type { Advice } from '../remedies/remedy.ts';
 import { decide, repair, run, wait } from '../remedies/remedy.ts';
 import {
   AGENT_RELOAD,
@@ -22,17 +22,6 @@ import {
 
 export const TAKE_OVER_STORE: string =
   'If the host stays away, another agent can take the store over: see docs/guides/secret-stores.md#move-a-store.';
-
-/** Declares that the last call of one caller was a single request. A later call with the old version reopens the item. */
-export const SETTLE_CALL: Step = option(
-  onHub(
-    'rotation accept',
-    SECRET,
-    { label: 'CODE', fact: 'code' },
-    { label: 'CALL', fact: 'lastCall' },
-    ...WITH_REASON,
-  ),
-);
 
 /** `fillFacts` replaces the words in braces. */
 export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
@@ -102,11 +91,11 @@ export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   ],
   caller_not_switched: [
     'The last request from {program} used {version}, {at}. If it still has that version, it will be rejected.',
-    decide`If that was a single request, such as a test with curl, run ${SETTLE_CALL}. If it is a job, connect it: ${SCAN} prints the command. If that finds no copy, start it with ${WRAP_PROGRAM}. Then run it once.`,
+    decide`If it is a job, connect it: ${SCAN} prints the command. If that finds no copy, start it with ${WRAP_PROGRAM}. Then run it once.`,
   ],
   caller_ambiguous: [
     'Both versions came from {program}, {version} last {at}. These may be two programs, of which one has not switched.',
-    decide`If {version} came from a single request, such as a test with curl, run ${SETTLE_CALL}. Otherwise, unless you have just fixed it, find the job with ${SCAN}. After a quiet window without {version}, the status says when this clears.`,
+    decide`Unless you have just fixed it, find the job with ${SCAN}. After a quiet window without {version}, the status says when this clears.`,
   ],
   callers_forgotten: [
     'The hub’s list of callers was full or damaged, so it may lack one that has not switched.',

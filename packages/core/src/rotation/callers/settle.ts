@@ -24,6 +24,7 @@ function judge(caller: OldCaller, terms: CallerTerms): Caller | undefined {
   return {
     ...call,
     rule: name,
+    ...(caller.oldRuns.length > 1 && { runCount: caller.oldRuns.length }),
     ...(silentMs < patienceMs && { untilMs: call.atMs + patienceMs }),
     ...(isAmbiguous && { isAmbiguous }),
   };

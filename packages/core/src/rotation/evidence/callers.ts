@@ -13,6 +13,8 @@ export interface Caller extends Pick<UseSource, 'address' | 'userAgent' | 'host'
   readonly rule?: string;
   /** The other version came later, but perhaps from another program with the same address and user agent. */
   readonly isAmbiguous?: true;
+  /** How many separate runs with this version the hub remembers, if there are several. */
+  readonly runCount?: number;
   /** Until then, the hub waits for its next run, and no person is needed. */
   readonly untilMs?: number;
   /** The only host that sends its heartbeats from this address. */

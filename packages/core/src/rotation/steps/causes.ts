@@ -4,6 +4,7 @@
  */
 import type { Unverified } from '../evidence/unverified.ts';
 import { type Blocker, isActionable } from '../model/blocker.ts';
+import type { Participant } from '../model/participant.ts';
 import { isOpenDrop, judgePhase, needsFix } from '../model/verdict.ts';
 
 export type Symptom = Pick<
@@ -48,9 +49,31 @@ function isUnfinishedWork(blocker: Blocker): boolean {
   return !needsFix(blocker) && isActionable(blocker) && !QUEUED.has(blocker.code);
 }
 
-/** Returns whether the blocker normally clears within minutes. Re-encrypting a large database can take hours. */
-export function shouldClearSoon(blocker: Blocker): boolean {
-  return isUnfinishedWork(blocker) && blocker.code !== 'reencryption_running';
+/** Jobs run as long as they need, and re-encrypting a large database can take hours. */
+const OPEN_ENDED: ReadonlySet<string | undefined> = new Set([
+  'jobs_running',
+  'run_process_running',
+  'reencryption_running',
+]);
+
+/** Returns the blockers that normally clear within minutes. */
+export function listBriefWaits(view: {
+  readonly blockers: readonly Blocker[];
+  readonly participants?: readonly Participant[] | undefined;
+}): Blocker[] {
+  const brief = view.blockers.filter(
+    (one) => isUnfinishedWork(one) && !OPEN_ENDED.has(one.code) && !OPEN_ENDED.has(one.problem),
+  );
+  if (brief.length === 0) return [];
+  const restarting = new Set(view.blockers.flatMap(({ who, tokenFile }) => (tokenFile === undefined ? [] : who)));
+  const draining = new Set(view.participants?.filter(mayBeDraining).map(({ id }) => id));
+  // A search can wait for a restart on its host, which has its own blocker.
+  return brief.filter(({ who, code }) => !draining.has(who) && !(code === 'scan_pending' && restarting.has(who)));
+}
+
+/** Returns whether a program of the host waits for a restart that follows a drain command. That command has its own timeout. */
+function mayBeDraining({ tokenFiles }: Participant): boolean {
+  return tokenFiles?.some(({ programs }) => programs?.some(({ drains, isBehind }) => drains && isBehind)) === true;
 }
 
 /** What may hold an unattended rotation until a person acts, the most urgent first. */

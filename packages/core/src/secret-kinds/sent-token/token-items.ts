@@ -95,7 +95,8 @@ function ofGaps(who: string, gaps: readonly CoverageGap[] = []): Item[] {
   return gaps.filter((gap) => !isCatchingUp(gap)).map((gap) => ({ ...copyGap(gap), who }));
 }
 
-function ofCaller({ verifier: who, version, address, userAgent, atMs, isAmbiguous, untilMs, place }: Caller): Item {
+function ofCaller(caller: Caller): Item {
+  const { verifier: who, version, address, userAgent, atMs, isAmbiguous, untilMs, place, runCount } = caller;
   return {
     who,
     code: isAmbiguous ? 'caller_ambiguous' : 'caller_not_switched',
@@ -104,6 +105,7 @@ function ofCaller({ verifier: who, version, address, userAgent, atMs, isAmbiguou
     userAgent,
     atMs,
     ...(untilMs !== undefined && { untilMs }),
+    ...(runCount !== undefined && { count: runCount }),
     ...(place && { place }),
   };
 }

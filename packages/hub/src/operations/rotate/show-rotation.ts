@@ -53,7 +53,7 @@ export async function showRotation(
   const view = await rotator.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = rotator.describeProgress(view, hub);
   // Only one replica runs the rotation job, so the others learn the waiting times from these requests.
-  if (isRunning(view.rotation)) hub.waitTimes.record(view.rotation, view.blockers, hub.clock.now());
+  if (isRunning(view.rotation)) hub.waitTimes.record(view, hub.clock.now());
   const toRow = (one: Blocker): BlockerRow => {
     const stuckSinceMs = hub.waitTimes.findStuckSinceMs(rotation.secret, one, hub.settings.heartbeatMs);
     const row = toJudgedRow(withStores(hub, rotation.secret, one));

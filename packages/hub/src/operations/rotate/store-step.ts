@@ -38,7 +38,7 @@ export function storeStep(
     }
     const rotator = rotatorOf(secret);
     const view = await rotator.view(hub, tx, rotation);
-    hub.waitTimes.record(view.rotation, view.blockers, hub.clock.now());
+    hub.waitTimes.record(view, hub.clock.now());
     const step = await findStep(hub, tx, rotator, view);
     const mayReissue = step === undefined ? !waitsAfterRestore(view) : step.followsReissue;
     if (mayReissue && (await rotator.reissue(hub, tx, view))) return true;

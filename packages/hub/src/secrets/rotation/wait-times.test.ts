@@ -1,4 +1,5 @@
-import type { Blocker, Rotation } from '@rollcall/core/rotation';
+import { listBriefWaits } from '@rollcall/core/internal/causes';
+import type { Blocker, Participant, Rotation } from '@rollcall/core/rotation';
 import { expect, it } from 'vitest';
 import { WaitTimes } from './wait-times.ts';
 
@@ -10,7 +11,8 @@ const scan: Blocker = { who: 'web-1', code: 'scan_pending', sinceMs: 0 };
 /** Observes the blockers of each minute, and returns since which minute `blocker` is stuck at the end. */
 function observe(minutes: readonly (readonly [number, Blocker[], Rotation?])[], blocker = scan): number | undefined {
   const times = new WaitTimes();
-  for (const [minute, blockers, running = rotation] of minutes) times.record(running, blockers, minute * MINUTE_MS);
+  for (const [minute, blockers, running = rotation] of minutes)
+    times.record({ rotation: running, blockers }, minute * MINUTE_MS);
   const sinceMs = times.findStuckSinceMs('api', blocker, HEARTBEAT_MS);
   return sinceMs === undefined ? undefined : sinceMs / MINUTE_MS;
 }
@@ -67,3 +69,13 @@ it.each(['quiet_window', 'switch_pending', 'restart_waiting', 'reencryption_runn
     ).toBeUndefined();
   },
 );
+
+it('expects no quick end of a search behind a restart, of a job, or of a drain', () => {
+  const file: Blocker = { ...scan, code: 'token_file_outdated', tokenFile: 'api' };
+  const hostThat = (drains: boolean) =>
+    [{ id: 'web-1', tokenFiles: [{ programs: [{ drains, isBehind: true }] }] }] as unknown as Participant[];
+  expect(listBriefWaits({ blockers: [scan, { ...file, code: 'restart_waiting' }] })).toEqual([]);
+  expect(listBriefWaits({ blockers: [{ ...file, problem: 'jobs_running' }] })).toEqual([]);
+  expect(listBriefWaits({ blockers: [scan, file], participants: hostThat(true) })).toEqual([]);
+  expect(listBriefWaits({ blockers: [scan, file], participants: hostThat(false) })).toEqual([file]);
+});

@@ -2,7 +2,7 @@
  * Measures how long each blocker that should clear within minutes has lasted, so that the status can report it as stuck.
  * The times are only in memory, so they start again when the hub restarts. No step of a rotation depends on them.
  */
-import { HEALING_HEARTBEATS, shouldClearSoon } from '@rollcall/core/internal/causes';
+import { HEALING_HEARTBEATS, listBriefWaits } from '@rollcall/core/internal/causes';
 import type { Blocker, Rotation } from '@rollcall/core/rotation';
 import { WHOLE_VIEW_EVERY_MS } from './samples.ts';
 
@@ -22,13 +22,13 @@ export class WaitTimes {
   readonly #bySecret = new Map<string, PhaseWaits>();
 
   /** Records the blockers of all hosts at `nowMs`, and forgets those that have cleared. */
-  record(rotation: Rotation, blockers: readonly Blocker[], nowMs: number): void {
+  record(view: Parameters<typeof listBriefWaits>[0] & { readonly rotation: Rotation }, nowMs: number): void {
+    const { rotation } = view;
     const phase = `${rotation.id} ${rotation.phase} ${rotation.phaseStartedAtMs}`;
     const last = this.#bySecret.get(rotation.secret);
     const isContinuous = last?.phase === phase && Math.abs(nowMs - last.observedAtMs) <= LONGEST_GAP_MS;
     const sinceMs = new Map<string, number>();
-    for (const blocker of blockers) {
-      if (!shouldClearSoon(blocker)) continue;
+    for (const blocker of listBriefWaits(view)) {
       const key = keyOf(blocker);
       sinceMs.set(key, (isContinuous ? last.sinceMs.get(key) : undefined) ?? nowMs);
     }

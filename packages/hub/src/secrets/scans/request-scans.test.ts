@@ -150,14 +150,14 @@ it('reports the error of a file that the search waits for, instead of the search
   );
 });
 
-it('reports a search as stuck after 90 heartbeats, but not the quiet window', async () => {
+it('reports a restart as stuck after 90 heartbeats, but not the search behind it', async () => {
   const listStuck = async () =>
     (await showRotation(hub, 'fleet')).blockers.filter(({ stuckSince }) => stuckSince).map(({ code }) => code);
   await rollBack({ returns: false });
   await rounds(85);
   expect(await listStuck()).toEqual([]);
   await rounds(10);
-  expect(await listStuck()).toEqual(['scan_pending', 'token_file_outdated']);
+  expect(await listStuck()).toEqual(['token_file_outdated']);
   isStuck = false;
   await rounds(6);
   expect(await listStuck()).toEqual([]);

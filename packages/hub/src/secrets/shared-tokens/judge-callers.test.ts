@@ -221,6 +221,16 @@ describe('an operator who accepts a single request', () => {
     expect(await codeOf(accept())).toBe('item_unknown');
   });
 
+  it('cannot accept the last call of a caller that has run before', async () => {
+    await forgetJob();
+    await rounds(1, () => [curl(1)]);
+    await rounds(WINDOW);
+    await rounds(1, () => [curl(1)]);
+    const { code = '', at, count } = (await listOpen()).find(({ userAgent }) => userAgent === 'curl/8') ?? {};
+    const body = { code, who: [`10.0.7.7 curl/8 at ${at}`], reason: 'my own test' };
+    expect([count, await codeOf(acceptUnverified(hub, 'fleet', body, operator))]).toEqual([2, 'item_unknown']);
+  });
+
   it('is not asked again after a request with the new version, but still waits for the quiet window', async () => {
     await forgetJob();
     await runJob(2);
