@@ -214,7 +214,8 @@ it('leaves a name with another key to the server and reports it, or refuses it i
   const open = connectTo(listen, asOther).resume();
   await once(open, 'secureConnect');
   bypass.isAllowed = false;
-  await once(open, 'close');
+  // The close is a reset if the front has not read the end of the handshake yet.
+  await new Promise((resolve) => open.on('error', () => undefined).once('close', resolve));
   expect(await call(listen, NEW.token, asOther)).toBe('refused');
   expect(await call(listen, OLD.token)).toMatchObject(servedWith(pair));
   contexts.clear();
