@@ -8,6 +8,8 @@ export interface RequestHead {
   forwardedFor: string;
 }
 
+export const FIELD_NAME: RegExp = /^[\w!#$%&'*+.^`|~-]+$/;
+export const FIELD_VALUE: RegExp = /^[\t -~\x80-\xff]*$/;
 const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'connection',
   'http2-settings',
@@ -117,6 +119,11 @@ function requestedHost(headers: readonly string[], isRelayed: boolean): string {
 function forwardedParameter(headers: readonly string[], name: 'host' | 'proto'): string | undefined {
   const [first = ''] = firstHeader(headers, 'forwarded')?.split(',') ?? [];
   return new RegExp(`(?:^|;) *${name}="?([^;" ]+)`, 'i').exec(first)?.[1];
+}
+
+/** Returns whether each name and value is valid in HTTP/1. A lenient parser accepts fields that are not. */
+export function isWritable(raw: readonly string[]): boolean {
+  return raw.every((text, at) => (at % 2 === 0 ? FIELD_NAME : FIELD_VALUE).test(text));
 }
 
 export function withoutHeader(headers: readonly string[], name: string): string[] {

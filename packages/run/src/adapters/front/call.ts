@@ -74,7 +74,7 @@ interface Admitted {
   readonly other: OtherRequest | undefined;
 }
 
-const BROKEN_CONNECTION: ReadonlySet<string | undefined> = new Set(['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE']);
+const BROKEN_CONNECTION: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE']);
 
 export class Call implements Watcher, Passage {
   readonly exchange: Exchange;
@@ -162,8 +162,7 @@ export class Call implements Watcher, Passage {
 
   onFailure(code: string | undefined): void {
     if (code?.startsWith('HPE_')) warnAbout(new RollcallError('run_response_malformed', { cause: code }));
-    if (code === 'UND_ERR_INVALID_ARG') this.exchange.fail(400);
-    else if (BROKEN_CONNECTION.has(code) && this.#mayRetry && this.#isRepeatable()) {
+    if (BROKEN_CONNECTION.has(code) && this.#mayRetry && this.#isRepeatable()) {
       // A restart has cut a long poll, or the program has closed an idle connection just as the request left.
       this.#mayRetry = false;
       this.#repeat();

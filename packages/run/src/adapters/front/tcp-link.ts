@@ -6,7 +6,8 @@ import type { Socket } from 'node:net';
 import type { Link } from '../../proxy/connection-gate.ts';
 import { Conversation } from '../../proxy/conversation.ts';
 import type { LingeringLink } from '../../proxy/linger.ts';
-import { dial } from '../system/dial.ts';
+import { writeCopy } from '../../proxy/write-copy.ts';
+import { dialReading } from '../system/dial.ts';
 import type { Backend } from './front.ts';
 
 export interface LinkOwner {
@@ -61,14 +62,21 @@ export class TcpLink implements Link, LingeringLink {
       this.turnAway();
       return;
     }
-    const program = dial(this.#owner.to ?? this.backend.to, { allowHalfOpen: true }).setNoDelay();
-    const onRefused = ({ code }: NodeJS.ErrnoException): void =>
-      code === 'front_path_broken' ? this.turnAway() : this.#owner.onRefused(this);
-    this.#program = program;
-    program.once('error', onRefused).once('connect', () => {
+    // The first bytes can arrive before `connect`.
+    const join = (): void => {
+      if (this.#isJoined || this.#program !== program) return;
       this.#join(program.off('error', onRefused));
       onConnect?.();
-    });
+    };
+    const read = (bytes: Buffer): void => {
+      if (this.#program !== program) return;
+      join();
+      this.#hearProgram(program, bytes);
+    };
+    const onRefused = ({ code }: NodeJS.ErrnoException): void =>
+      code === 'front_path_broken' ? this.turnAway() : this.#owner.onRefused(this);
+    const program: Socket = dialReading(this.#owner.to ?? this.backend.to, read, { allowHalfOpen: true }).setNoDelay();
+    this.#program = program.once('error', onRefused).once('connect', join);
   }
 
   /** A reset, so that the caller cannot take a part of an answer for the whole. */
@@ -136,7 +144,6 @@ export class TcpLink implements Link, LingeringLink {
     const isCurrent = (): boolean => this.#program === program;
     this.conversation = new Conversation(this.#owner.now());
     this.#isJoined = true;
-    program.on('data', (bytes: Buffer) => isCurrent() && this.#hearProgram(program, bytes));
     program.on('end', () => isCurrent() && caller.resume().end());
     program.on('drain', () => isCurrent() && caller.resume());
     program.on('error', () => isCurrent() && !program.readableEnded && this.turnAway());
@@ -171,7 +178,7 @@ export class TcpLink implements Link, LingeringLink {
     const [caller, { http }] = [this.#caller, this.conversation];
     this.conversation.hearProgram(this.#owner.now());
     http.saysClose = this.#saysClose;
-    if (!caller.write(http.hearProgram(bytes))) {
+    if (!writeCopy(http.hearProgram(bytes), (copy, done) => caller.write(copy, done))) {
       program.pause();
       caller.once('drain', () => program.resume());
     }

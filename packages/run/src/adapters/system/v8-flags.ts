@@ -3,8 +3,6 @@ import { setFlagsFromString } from 'node:v8';
 
 /** Applies to the whole process. Call it before the first request. */
 export function tuneForForwarding(): void {
-  // Optimizing undici's parser would cost about 30 MB.
-  setFlagsFromString('--liftoff-only');
   // Otherwise V8 puts some parts of each request into the old generation, from where they keep the other parts alive.
   setFlagsFromString('--no-allocation-site-pretenuring');
 }

@@ -90,7 +90,7 @@ export class TlsPort implements ServerTls {
     const to = this.#parts.targetOf(caller);
     const offer = caller[OFFER];
     const agreed = caller.alpnProtocol || undefined;
-    // undici would switch to HTTP/2 for a caller that has agreed on it, and then sends HTTP/1.
+    // A caller that has agreed on HTTP/2 can still send HTTP/1, and the server must expect what it gets.
     return offer === undefined ? to : this.#secure(to, offer, (protocol) => (agreed === 'h2' ? protocol : agreed));
   }
 

@@ -1,18 +1,18 @@
 /**
- * Sends one request of HTTP/1 to the program. undici carries ordinary requests, because it is much faster. Node's client
- * carries what undici would change: upgrades, `Expect`, trailers, and targets such as `*`.
+ * Sends one request of HTTP/1 to the program. `Http1Client` carries ordinary requests, because it is much faster. Node's
+ * client carries the others: upgrades, chunked bodies, `Expect`, trailers, and targets such as `*`.
  */
 import { type IncomingMessage, type ServerResponse, request as send } from 'node:http';
 import type { Socket } from 'node:net';
-import { PassThrough } from 'node:stream';
-import type { Dispatcher } from 'undici';
 import type { Replaced } from '../../../places/replace.ts';
 import { hostOf } from '../../../plan.ts';
-import { pairsOf, requestTrailers } from '../../../proxy/headers.ts';
+import { isWritable, pairsOf, requestTrailers } from '../../../proxy/headers.ts';
+import { formatHead } from '../../../proxy/request-head.ts';
 import { dialHttp } from '../../system/dial.ts';
 import type { Watcher } from './exchange.ts';
 import { filtering } from './filter-stream.ts';
-import { breakOff, isWritable, type Reply, sendHeaders } from './http1-reply.ts';
+import type { Http1Request } from './http1-client.ts';
+import { breakOff, type Reply, sendHeaders } from './http1-reply.ts';
 import { HEADER_BYTES, type Uplink } from './uplink.ts';
 
 export interface Forwarding {
@@ -31,76 +31,75 @@ export interface Forwarding {
   passEnd: (() => void) | undefined;
 }
 
-export class PlainForward implements Dispatcher.DispatchHandler {
-  readonly #forwarding: Forwarding;
-  #isDropped = false;
-  #upload: PassThrough | undefined;
+/** A pipelined request waits while more than this of the previous response is in memory. */
+const BACKLOG_BYTES = 65_536;
 
+export class PlainForward implements Http1Request {
+  readonly method: string;
+  readonly text: string;
+  readonly upload: Http1Request['upload'];
+  readonly isLast: boolean;
+  readonly #forwarding: Forwarding;
+  #isPaused = false;
+
+  /** Throws if the request is malformed. */
   constructor(forwarding: Forwarding) {
+    const { request, hasBody, sent, uplink } = forwarding;
     this.#forwarding = forwarding;
+    this.method = request.method as string;
+    const { text, bodyBytes, isLast } = formatHead(this.method, sent.url, sent.headers, hostOf(uplink.to));
+    this.text = text + (sent.body ?? '');
+    this.upload = hasBody && !sent.body ? { stream: request, bytes: bodyBytes } : undefined;
+    this.isLast = isLast;
   }
 
   start(): void {
-    const { request, hasBody, sent, uplink } = this.#forwarding;
-    const whole = sent.body ? Buffer.from(sent.body, 'latin1') : undefined;
-    // undici destroys the body after an early response, which must not close the caller's connection.
-    if (hasBody && whole === undefined)
-      this.#upload = request.pipe(new PassThrough()).once('close', () => request.resume());
-    const body = whole ?? this.#upload ?? null;
-    uplink.client.dispatch(
-      { method: request.method as string, path: sent.url, headers: sent.headers as string[], body },
-      this,
-    );
+    const { client } = this.#forwarding.uplink;
+    this.#forwarding.passEnd = () => client.endSending(this);
+    this.#forwarding.abort = () => client.abort(this);
+    client.send(this);
   }
 
-  onRequestStart(controller: Dispatcher.DispatchController): void {
+  onStart(): void {
     const { request, uplink, watcher } = this.#forwarding;
-    const { socket } = uplink;
-    if (socket !== undefined) socket.expectsHead = true;
-    this.#forwarding.passEnd = () => this.#upload?.readableEnded !== false && socket?.writable && socket.end();
-    this.#forwarding.abort = () => controller.abort(new Error('the caller has gone'));
     watcher.onConnect?.();
-    if (request.socket.destroyed) this.#forwarding.abort();
+    if (request.socket.destroyed) uplink.client.abort(this);
   }
 
-  onResponseStart(
-    controller: Dispatcher.DispatchController,
-    status: number,
-    _headers: unknown,
-    message?: string,
-  ): void {
-    const { reply, watcher } = this.#forwarding;
-    if (status < 200) reply.inform(status, textsOf(controller.rawHeaders));
-    else if (watcher.repeatsAfter(status)) {
-      this.#isDropped = true;
-      controller.abort(new Error('the request is repeated'));
-    } else {
+  onInterim(status: number, fields: string[]): void {
+    this.#forwarding.reply.inform(status, fields);
+  }
+
+  onHead(status: number, reason: string, fields: string[]): void {
+    const { reply, uplink, watcher } = this.#forwarding;
+    if (watcher.repeatsAfter(status)) uplink.client.abort(this);
+    else {
       watcher.onStatus(status);
-      // undici decodes the reason as UTF-8.
-      reply.begin(status, message && /^[ -~]*$/.test(message) ? message : undefined, textsOf(controller.rawHeaders));
+      reply.begin(status, /^[ -~]+$/.test(reason) ? reason : undefined, fields);
     }
   }
 
-  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
-    if (this.#forwarding.reply.write(chunk)) return;
-    controller.pause();
-    this.#forwarding.response.once('drain', () => controller.resume());
+  onData(chunk: Buffer): void {
+    const { reply, response, uplink } = this.#forwarding;
+    if (reply.write(chunk) || this.#isPaused) return;
+    this.#isPaused = true;
+    uplink.client.pause(this);
+    response.once('drain', () => {
+      this.#isPaused = false;
+      uplink.client.resume(this);
+    });
   }
 
-  onResponseEnd(controller: Dispatcher.DispatchController): void {
-    this.#forwarding.abort = undefined;
-    this.#forwarding.passEnd = undefined;
-    this.#forwarding.reply.end(textsOf(controller.rawTrailers));
+  onEnd(trailers: string[], proceed: () => void): void {
+    const { reply, response } = this.#forwarding;
+    reply.end(trailers);
+    if (response.writableLength > BACKLOG_BYTES) response.once('close', proceed);
+    else proceed();
   }
 
-  onResponseError(_controller: Dispatcher.DispatchController, { code, name }: NodeJS.ErrnoException): void {
-    if (!this.#isDropped)
-      this.#forwarding.watcher.onFailure(name === 'HTTPParserError' ? (code ?? 'HPE_UNKNOWN') : code);
+  onFailure(code: string | undefined): void {
+    this.#forwarding.watcher.onFailure(code);
   }
-}
-
-function textsOf(raw: unknown): string[] {
-  return ((raw ?? []) as Buffer[]).map((part) => part.toString('latin1'));
 }
 
 export function forwardExactly(forwarding: Forwarding): void {

@@ -3,7 +3,8 @@
 import { type OutgoingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import { firstHeader } from '../../../places/place.ts';
 import type { BodyFilter, TokenEcho } from '../../../places/token-echo.ts';
-import { connectionHeaders, endToEnd, pairsOf } from '../../../proxy/headers.ts';
+import { connectionHeaders, endToEnd, isWritable, pairsOf } from '../../../proxy/headers.ts';
+import { writeCopy } from '../../../proxy/write-copy.ts';
 import { attempt } from '../../files/usable-files.ts';
 import { unstalled } from './filter-stream.ts';
 
@@ -54,7 +55,7 @@ export class Reply {
     });
   }
 
-  /** Returns false if the next chunk should wait for the response's `drain`. */
+  /** Returns false if the next chunk should wait for the response's `drain`. It keeps no reference to `chunk`. */
   write(chunk: Buffer): boolean {
     const [response, filter] = [this.#response, this.#filter];
     const free = filter === undefined ? chunk : filter.push(chunk);
@@ -64,7 +65,7 @@ export class Reply {
       this.#finish(filter === undefined ? free : Buffer.concat([free, filter.end()]));
     else {
       this.#beginBody(undefined);
-      return response.write(free);
+      return writeCopy(free, (copy, done) => response.write(copy, done));
     }
     return true;
   }
@@ -77,9 +78,10 @@ export class Reply {
 
   #finish(last: Buffer | undefined): void {
     this.#beginBody(last?.length);
+    if (last === undefined) this.#response.end();
     // Node joins text with the head, which is faster than writing two pieces.
-    if (last !== undefined && last.length <= JOINED_BYTES) this.#response.end(last.toString('latin1'), 'latin1');
-    else this.#response.end(last);
+    else if (last.length <= JOINED_BYTES) this.#response.end(last.toString('latin1'), 'latin1');
+    else writeCopy(last, (copy, done) => this.#response.end(copy, done));
   }
 
   #beginBody(length: number | undefined): void {
@@ -112,11 +114,6 @@ export class Reply {
   #restore(text: string): string {
     return this.#echo?.restore(text) ?? text;
   }
-}
-
-/** A lenient parser accepts fields on which Node would throw when it writes them. */
-export function isWritable(raw: readonly string[]): boolean {
-  return raw.every((text, at) => (at % 2 === 0 ? /^[\w!#$%&'*+.^`|~-]+$/ : /^[\t -~\x80-\xff]*$/).test(text));
 }
 
 /** A caller of HTTP/1.0 would take an orderly close for the end of the body. */

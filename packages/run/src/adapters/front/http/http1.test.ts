@@ -50,7 +50,7 @@ function sendRaw({ to, token }: Route, line: string, headers: string[], body = '
 }
 
 describe.each([
-  ['undici', {}],
+  ['Http1Client', {}],
   ['the client of Node', { 'Content-Length': 0 }],
 ])('a response that comes through %s', (_, own) => {
   const open = ({ to, token }: Route, method = 'GET') =>

@@ -17,7 +17,7 @@ export class Http1Exchange implements Exchange, Answering {
   readonly isUpgrade: boolean;
   readonly response: ServerResponse;
   readonly #head: Buffer | undefined;
-  /** undici would pass it unchanged. */
+  /** `Http1Client` can carry it. */
   readonly #isPlain: boolean;
   #forwarding: Forwarding | undefined;
 

@@ -7,10 +7,9 @@ import {
   type OutgoingHttpHeaders,
   type SessionOptions,
 } from 'node:http2';
-import { Client } from 'undici';
-import { type Address, hostOf, originOf } from '../../../plan.ts';
+import { type Address, originOf } from '../../../plan.ts';
 import { dialHttp } from '../../system/dial.ts';
-import { makeTolerant, type TolerantSocket } from './tolerant-socket.ts';
+import { Http1Client } from './http1-client.ts';
 
 export const HEADER_BYTES = 131_072;
 
@@ -29,40 +28,16 @@ export const sessionOptions: SessionOptions & { strictSingleValueFields: boolean
 };
 export const SESSION_WINDOW_BYTES = 4_194_304;
 
-const clientOptions: Client.Options = {
-  headersTimeout: 0,
-  bodyTimeout: 0,
-  maxHeaderSize: HEADER_BYTES,
-  // Shorter than the idle time of common servers, so that no request meets a connection that is closing.
-  keepAliveTimeout: 900,
-  keepAliveMaxTimeout: 900,
-};
-
 export class Uplink {
   readonly to: Address;
-  /** The socket of `client`. */
-  socket: TolerantSocket | undefined;
-  #client: Client | undefined;
+  readonly client: Http1Client;
   #session: ClientHttp2Session | undefined;
   #streams = 0;
   #isClosing = false;
 
   constructor(to: Address) {
     this.to = to;
-  }
-
-  get client(): Client {
-    // It has no time limit, because a program with a short backlog accepts the held requests slowly.
-    this.#client ??= new Client(`http://${hostOf(this.to)}`, {
-      ...clientOptions,
-      connect: (_options, done) => {
-        const socket = makeTolerant(dialHttp(this.to, 'http/1.1').setNoDelay(), HEADER_BYTES);
-        const ready = this.to.tls === undefined ? 'connect' : 'secureConnect';
-        const onError = (error: Error): void => done(error, null);
-        this.socket = socket.once('error', onError).once(ready, () => done(null, socket.off('error', onError)));
-      },
-    });
-    return this.#client;
+    this.client = new Http1Client(to, HEADER_BYTES);
   }
 
   openStream(headers: string[] | OutgoingHttpHeaders, options: ClientSessionRequestOptions): ClientHttp2Stream {
@@ -89,14 +64,14 @@ export class Uplink {
 
   /** Running requests still finish. */
   close(): void {
-    this.#client?.close(() => undefined);
+    this.client.close();
     this.#isClosing = true;
     // Node would drop the requests that wait for the connection or for a free stream.
     if (this.#streams === 0) setImmediate(() => this.#session?.close());
   }
 
   destroy(): void {
-    this.#client?.destroy(() => undefined);
+    this.client.destroy();
     this.#session?.destroy();
   }
 }
