@@ -30,7 +30,7 @@ import { benchReads } from './reads.ts';
 import { benchReconnect } from './reconnect.ts';
 import { benchReissue } from './reissue.ts';
 import { benchHeldPort } from './run/held-port.ts';
-import { benchRun } from './run.ts';
+import { benchRun, benchRunTraffic } from './run.ts';
 import type { Benchmark } from './runner/judge.ts';
 import { fromSource } from './sandbox-cloud.ts';
 import { benchReplicas } from './scale/replicas.ts';
@@ -105,6 +105,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   'slow-senders': { run: benchSlowSenders },
   proxies: { run: benchProxies, needs: ['nginx', 'HAProxy'] },
   run: { run: benchRun, needs: ['Linux', 'nginx', 'Caddy'] },
+  'run-traffic': { run: benchRunTraffic, needs: ['Linux', 'nginx', 'Caddy'] },
   'held-port': { run: benchHeldPort, needs: ['Linux', 'nginx', 'HAProxy'] },
   connected: { run: fromSource('connected', 'field'), needs: ['Linux'] },
   'issuer-log': { run: fromSource('log', 'issuers'), needs: ['PostgreSQL'] },

@@ -35,7 +35,11 @@ const names = ['run', 'caddy', 'nginx'] as const;
 type Proxies = Readonly<Record<(typeof names)[number], Listener>>;
 
 export async function benchRun(): Promise<BenchResult[]> {
-  return [...(await inWorkspace(benchHttp1)), ...(await inWorkspace(benchOthers)), ...(await inWorkspace(benchGrpc))];
+  return [...(await inWorkspace(benchHttp1)), ...(await inWorkspace(benchGrpc))];
+}
+
+export function benchRunTraffic(): Promise<BenchResult[]> {
+  return inWorkspace(benchOthers);
 }
 
 async function benchHttp1(workspace: Workspace): Promise<BenchResult[]> {
@@ -58,19 +62,19 @@ async function benchOthers(workspace: Workspace): Promise<BenchResult[]> {
   for (const name of names) await waitFor(`${name} serves`, () => isServed(proxies[name].port, token), 100);
   const load = startProcess<OtherLoadAnswers>('../run/other-load.js', [], usableCores()[1]);
   workspace.atEnd(() => load.end());
-  const measure = async (kind: keyof OtherLoadAnswers, path: string, warmUp: number, unit: string) => {
+  const measure = async (kind: keyof OtherLoadAnswers, path: string, warmUp: number, unit: string, target: number) => {
     const request = `GET ${path} HTTP/1.1\r\nHost: bench\r\nX-Node-Token: ${token}\r\nUser-Agent: bench/1\r\n\r\n`;
     const ask = (name: string, ms: number): Promise<{ count: number }> =>
       load.ask(kind, { port: proxies[name as keyof Proxies].port, request, ms });
     const rounds = await measureRates(proxies, ask, warmUp);
     return [
       ...names.map((name) => figure(`run.${kind}_of_${name}`, median(rounds.map((rates) => rates[name])), unit)),
-      figure(`run.${kind}_ratio`, median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy'),
+      atLeast(`run.${kind}_ratio`, median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy', target),
     ];
   };
   return [
-    ...(await measure('connections', '/', 20_000, 'connections/s on one core')),
-    ...(await measure('downloads', '/large', 1_000, 'MB/s on one core')),
+    ...(await measure('connections', '/', 20_000, 'connections/s on one core', 0.7)),
+    ...(await measure('downloads', '/large', 1_000, 'MB/s on one core', 0.8)),
   ];
 }
 

@@ -59,7 +59,7 @@ async function measure([image = '', deb = '', dir = '']: readonly string[]): Pro
     atMost('connected.checking_private_after_load', await privateMb(control, 'checking'), 'MB', 49),
     figure('connected.direct_rate', median(rounds.map(({ direct = 0 }) => direct)), 'requests/s'),
     atLeast('connected.on_demand_of_direct', ofDirect('demand'), 'of the direct rate', 0.97),
-    figure('connected.held_of_direct', ofDirect('held'), 'of the direct rate'),
+    atLeast('connected.held_of_direct', ofDirect('held'), 'of the direct rate', 0.7),
   ];
 }
 

@@ -278,6 +278,13 @@ const daemon: Table = {
       '{run.idle_private_after_load} MB',
       'after the start: {run.idle_private} MB',
     ],
+    ['Unary calls of gRPC', '{run.grpc_rate_of_run} per processor second', 'Caddy: {run.grpc_rate_of_caddy}'],
+    ratio('That rate, as the median of 40 paired rounds', 'run.grpc_of_caddy', 'Caddy'),
+  ],
+};
+
+const traffic: Table = {
+  'run-traffic': [
     [
       'Requests on new connections',
       '{run.connections_of_run} per processor second ({run.connections_ratio} times Caddy)',
@@ -288,8 +295,6 @@ const daemon: Table = {
       '{run.downloads_of_run} MB per processor second ({run.downloads_ratio} times Caddy)',
       'Caddy: {run.downloads_of_caddy}, nginx: {run.downloads_of_nginx}',
     ],
-    ['Unary calls of gRPC', '{run.grpc_rate_of_run} per processor second', 'Caddy: {run.grpc_rate_of_caddy}'],
-    ratio('That rate, as the median of 40 paired rounds', 'run.grpc_of_caddy', 'Caddy'),
   ],
 };
 
@@ -416,6 +421,7 @@ export const tables: Readonly<Record<string, Table>> = {
   systems,
   libraries,
   daemon,
+  traffic,
   held,
   connected,
   vault,

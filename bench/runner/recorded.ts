@@ -26,6 +26,8 @@ export const recorded: Readonly<Record<string, Recorded>> = {
   // In 0.5.0, a unit with --listen has the wrapper of `run.idle_private`.
   'connected.checking_private': lower(28.3, STEADY),
   'connected.checking_private_after_load': lower(51, STEADY),
+  // This one is from a later build, on an AMD EPYC.
+  'connected.held_of_direct': higher(0.317, WIDE),
   // 0.5.0 was measured only with held ports.
   'django.unheld_of_vault': lower(8.03, WIDE),
   // Its baseline is 0.5.0 itself.
@@ -73,6 +75,9 @@ export const recorded: Readonly<Record<string, Recorded>> = {
   'replicas.of_sqlite': higher(0.841, USUAL),
   'rotation.token_over_1000_hosts': lower(9.07, WIDE),
   'rotation.token_over_master': lower(1.35, WIDE),
+  // These two are from 0.7.0, on a busy AMD EPYC.
+  'run.connections_ratio': higher(0.727, WIDE),
+  'run.downloads_ratio': higher(1.06, WIDE),
   'run.grpc_of_caddy': higher(1.2, WIDE),
   'run.idle_private': lower(28.3, STEADY),
   'run.idle_private_after_load': lower(51, STEADY),
