@@ -1,6 +1,7 @@
 /** Decides what `service check` says about the proxy's own configuration. */
 import { isIP } from 'node:net';
 import { errorTable } from '@rollcall/core/errors';
+import { hintOf } from '@rollcall/core/internal/error-hints';
 import type { Finding } from '@rollcall/protocol/internal/proxies';
 import type { ServiceCheck } from './judge-service.ts';
 import type { Site } from './read-site.ts';
@@ -67,6 +68,7 @@ export function describeFinding({ file, line, text }: Finding): string {
   return `${file}:${line}: ${text}`;
 }
 
+/** Returns the advice for a site whose proxy cannot check the token. */
 export function offerRun(secret: string): string {
-  return errorTable.proxy_site_conflict.hint.replace('NAME', secret);
+  return hintOf('proxy_site_conflict', { secret });
 }

@@ -32,7 +32,7 @@ export const serviceRows = {
   service_unknown: [404, 2, 'This agent has no such service.', 'See `rollcall service list`. To connect a program, run `rollcall service connect` on a terminal.'],
   service_configured_elsewhere: [409, 2, 'A file that `rollcall service add` did not write already uses this name.', 'Choose another name, or edit that file and run `rollcall agent reload`. Nothing was changed.'],
   proxy_config_unreadable: [400, 2, 'Rollcall cannot read the site in the configuration of the proxy.', 'Pass the main configuration file as --proxy-config, and check the host name and port of --url. Nothing was changed.'],
-  proxy_site_conflict: [409, 2, 'The proxy cannot check the token without changing how the site works.', 'Change that line. Or leave the check out of the proxy, and start the service with `rollcall run --secret SECRET --listen ADDRESS --to ADDRESS -- PROGRAM`.'],
+  proxy_site_conflict: [409, 2, 'The proxy cannot check the token without changing how the site works.', decide`Change that line. Or leave the check out of the proxy, and start the service with ${option(onHost('run', '--secret', SECRET, '--listen', input('ADDRESS'), '--to', input('ADDRESS'), '--', input('PROGRAM')))}.` as Remedy],
   proxy_site_harmed: [409, 3, 'The lines for the proxy do not fit the site.', 'Repeat `rollcall service add NAME --secret SECRET` with the same flags, make the edits that it prints, and reload the proxy.'],
   drop_in_ignored: [409, 2, 'The running agent does not read this drop-in file.', 'Pass the file that the agent was started with as --config. Upgrade and restart an agent of an earlier release. Nothing was changed.'],
 
