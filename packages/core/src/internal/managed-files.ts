@@ -5,6 +5,7 @@ export * from '../managed-files/copies.ts';
 export * from '../managed-files/data-files.ts';
 export * from '../managed-files/doubts.ts';
 export * from '../managed-files/file-kind.ts';
+export { isPgpassOnly } from '../managed-files/find-harm.ts';
 export { digestOf, type Earlier, findEarlier, isDistinct } from '../managed-files/find-words.ts';
 export {
   APR1,

@@ -25,7 +25,18 @@ export function namesNoDatabase(text: string, slot: Slot, next: Value): boolean 
   return isUrl && system === 'postgres' && NO_DATABASE.test(text.slice(slot.to));
 }
 
-/** `slots` are all those of the text. */
+/** The host, port, database and user before the password in a line of libpq's password file. */
+const PGPASS_BEFORE = /^[^\s:]+:(?:\d+|\*):[^\s:]+:[^\s:]+:$/;
+
+/**
+ * Returns whether the user beside this password only selects a line of .pgpass. A program gets its user from elsewhere, such
+ * as its arguments, so it would find no password once that line has another user.
+ */
+export function isPgpassOnly(text: string, { from, hasUserElsewhere }: Slot): boolean {
+  return hasUserElsewhere !== true && PGPASS_BEFORE.test(leadOf(text, from));
+}
+
+/** Returns why replacing this copy with `next` would break a login, if it would. `slots` are all those of the text. */
 export function findHarm(text: string, slot: Slot, slots: readonly Slot[], next: Value): string | undefined {
   const { value, user, hasUserElsewhere } = slot;
   const { system, userOfUrl } = readUrl(text, slot, next);
@@ -38,6 +49,8 @@ export function findHarm(text: string, slot: Slot, slots: readonly Slot[], next:
   if (next.rest && value.rest?.some((field) => field !== '' && !next.rest?.includes(field) && text.includes(field)))
     return 'a field besides the user and the secret changes';
   if (value.user === next.user || (hasUserElsewhere && !user)) return undefined;
+  if (isPgpassOnly(text, slot))
+    return 'the user changes, but programs do not take their user from .pgpass: use PGUSER and PGPASSWORD in one file';
   if (user === undefined) return 'the user changes, but no single user stands beside the password';
   if (namesNoDatabase(text, slot, next)) return 'the URL names no database, so that would change with the user';
   const left = findUnpaired(text, slot, value.user).find(({ from }) =>

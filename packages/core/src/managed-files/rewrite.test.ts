@@ -56,7 +56,6 @@ const logins: Record<string, string> = {
   Python: "DATABASES = {\n  'NAME': 'app',\n  'USER': '«user»',\n  'PASSWORD': '«password»',\n}",
   cron: '0 3 * * * app sudo -u app mysqldump -u«user» -p«password» app',
   script: 'export PGPASSWORD=«password»\npg_dump -U «user» app',
-  pgpass: 'db:5432:app:«user»:«password»',
   unit: '[Service]\nUser=app\nEnvironment=DB_USER=«user» "DB_PASS=«password»"',
 };
 const fill = (text: string, { user, secret }: Value) =>
@@ -71,10 +70,9 @@ describe('a login', () => {
     }
   });
 
-  it.each(Object.entries(logins))('whose password is also its user and database changes in %s', (name, text) => {
+  it.each(Object.entries(logins))('whose password is also its user and database changes in %s', (_, text) => {
     const weak = { secret: 'app', user: 'app' };
-    const distinct = name === 'pgpass' ? text.replace('app', 'shop') : text;
-    expect(replace(fill(distinct, weak), weak, appB)).toBe(fill(distinct, appB));
+    expect(replace(fill(text, weak), weak, appB)).toBe(fill(text, appB));
   });
 
   it('is made whole if only its user or only its password was written back', () => {
@@ -107,6 +105,8 @@ describe('a login', () => {
     [`DB_USER=app\nDB_PASS=${OLD}\nURL=mysql://app:$DB_PASS@db`, 'line 3 names it again'],
     [`[client]\nuser=app\npassword=${OLD}\n[mysqldump]\nuser=app`, 'line 5 names it again'],
     [`URL=postgres://app:${OLD}@db:5432`, 'names no database'],
+    [`db:5432:shop:app:${OLD}`, 'do not take their user from .pgpass'],
+    [`# backups\r\n*:*:*:app:${OLD}\r\n`, 'do not take their user from .pgpass'],
   ])('cannot change its user in %j, but can change its password', (text, cause) => {
     expect(refusal(() => replace(text, app, appB))).toContain(cause);
     expect(replace(text, app, { ...appB, user: 'app' })).toBe(text.replace(OLD, NEW));

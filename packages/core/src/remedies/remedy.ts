@@ -9,6 +9,7 @@ export type Fact =
   | 'code'
   | 'host'
   | 'awaitedHost'
+  | 'callerHost'
   | 'participant'
   | 'place'
   | 'hostAndPlace'
@@ -30,8 +31,8 @@ export interface Placeholder {
 
 /** A `rollcall` command inside a remedy. */
 export interface Step {
-  /** `host` is the host of the finding, and `awaitedHost` is the one that it waits for. */
-  readonly on: 'hub' | 'host' | 'awaitedHost';
+  /** `host` is the host of the finding, and `awaitedHost` the one that it waits for, and `callerHost` that of its caller. */
+  readonly on: 'hub' | 'host' | 'awaitedHost' | 'callerHost';
   readonly command: string;
   readonly args: readonly (string | Placeholder)[];
   /** A script must not run the command, because it asks questions or must follow an edit by hand. */

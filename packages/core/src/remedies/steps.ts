@@ -63,7 +63,10 @@ export const HUB_STATUS: Step = onHub('hub status');
 export const ROTATION_STATUS: Step = onHub('rotation status', ROTATION);
 export const SCAN: Step = onHub('secret scan', SECRET);
 export const SHOW_HOST: Step = onHub('host show', HOST);
-export const WRAP_PROGRAM: Step = option(onHost('run', '--secret', SECRET, '--', input('PROGRAM')));
+export const WRAP_PROGRAM: Step = {
+  ...option(onHost('run', '--secret', SECRET, '--', input('PROGRAM'))),
+  on: 'callerHost',
+};
 export const ASSIGN: Step = option(onHub('secret assign', SECRET, HOST));
 export const SET_DEADLINE: Step = option(onHub('rotation set-deadline', ROTATION, '--until', input('TIME')));
 export const ROLL_BACK: Step = option(onHub('rotation rollback', SECRET, ...WITH_REASON));

@@ -65,6 +65,9 @@ it('names the error of a file as the cause, with its path and its own remedy', (
   expect(explain({ ...finding, problem: 'from_a_newer_agent' })).toMatch(
     /\(from_a_newer_agent\)\. Run `rollcall agent status`/,
   );
+  expect(explain({ ...finding, problem: 'managed_file_unusable', place: '/etc/api.env: it is immutable' })).toContain(
+    '(managed_file_unusable: /etc/api.env: it is immutable).',
+  );
   expect(explain(finding)).toMatch(/Wait a few heartbeats\.$/);
 });
 
@@ -92,6 +95,12 @@ it('offers to settle a single request, and quotes the name of its caller', () =>
     options: [],
   });
   expect(optionsFor('x` `rm')).toEqual(['rollcall rotation accept api caller_not_switched CALL --reason TEXT']);
+});
+
+it('wraps a caller on its own host, and not on that of the service', () => {
+  const call = { code: 'old_version_used', who: 'control/api', address: '192.0.2.7' };
+  expect(toRemedyRow({ ...call, place: 'web-1' }, 'api').options).toMatchObject([{ command: 'run', host: 'web-1' }]);
+  expect(toRemedyRow(call, 'api').options[0]).not.toHaveProperty('host');
 });
 
 it('excludes a host with the command that starts the rotation, if none is running', () => {

@@ -66,7 +66,8 @@ const SINGLE_REQUEST = text`If {version} came from a single request, such as a t
 /** Returns the cause of a problem, with facts in braces, and its remedy. A code of a newer hub gets general advice. */
 export function adviceOf(problem: Problem): Advice {
   const [cause, ofCode] = adviceOfError(problem) ?? adviceOfCode(problem);
-  const usual = nameLastCall(problem) === undefined ? ofCode : decide`${SINGLE_REQUEST} ${ofCode.text}`;
+  const mayBeSingleRequest = problem.accepted === undefined && nameLastCall(problem) !== undefined;
+  const usual = mayBeSingleRequest ? decide`${SINGLE_REQUEST} ${ofCode.text}` : ofCode;
   if (usual.kind === 'wait' && problem.stuckSince !== undefined)
     return [`Stuck for {stuckFor}, which is far longer than expected. ${cause}`, usual.ifStuck ?? usual];
   const remedy = (problem.code === 'reader_unconnected' ? remedyOfReaders(problem) : remedyInCluster(problem)) ?? usual;
@@ -74,13 +75,18 @@ export function adviceOf(problem: Problem): Advice {
 }
 
 /** Returns the advice for the error that the agent has reported, which is the root cause of the blocker. */
-function adviceOfError({ code, problem = '', place, tokenFile }: Problem): Advice | undefined {
+function adviceOfError({ code, problem = '', place, tokenFile, path }: Problem): Advice | undefined {
   const error = findError(problem);
   if (error === undefined) return undefined;
   if (Object.hasOwn(checkRows, problem)) return adviceOfCheck(code, problem, error);
   if (!SYMPTOMS.has(code)) return undefined;
   const [cause, remedy] = error;
-  const details = [problem, tokenFile !== undefined && '{tokenFile}', place !== undefined && '{place}'].filter(Boolean);
+  const isFileNamed = path !== undefined && place?.startsWith(path) === true;
+  const details = [
+    problem,
+    tokenFile !== undefined && !isFileNamed && '{tokenFile}',
+    place !== undefined && '{place}',
+  ].filter(Boolean);
   return [`${cause.slice(0, -1)} (${details.join(': ')}).`, remedy];
 }
 

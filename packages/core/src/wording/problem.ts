@@ -14,6 +14,8 @@ export interface Problem extends Omit<Reason, 'code' | 'atMs' | 'untilMs'> {
   readonly isProcess?: boolean;
   /** Set if the names have different times. `at` is then the latest. */
   readonly earliestAt?: string;
+  /** Set if an operator has accepted it. */
+  readonly accepted?: unknown;
   /** Whether the hub expects time to clear it. */
   readonly verdict?: string;
   /** Set if it should have cleared within minutes, and has lasted far longer. */

@@ -1,7 +1,7 @@
 /** Reads the names that a finding supplies for its commands, such as its host, unit and file. */
 import type { Subject } from '../remedies/fill.ts';
 import { type Advice, type Placeholder, type Remedy, repair } from '../remedies/remedy.ts';
-import { connect, FILE as FILE_NAME, UNIT as UNIT_NAME } from '../remedies/steps.ts';
+import { connect, FILE as FILE_NAME, option, SCAN, UNIT as UNIT_NAME } from '../remedies/steps.ts';
 import { nameLastCall } from '../rotation/evidence/last-call.ts';
 import { systemctlWords } from '../units/user-unit.ts';
 import { agentOf, type Problem } from './problem.ts';
@@ -46,6 +46,7 @@ export function subjectOf(problem: Problem, secret: string): Subject {
     code,
     host,
     awaitedHost: waitsFor,
+    callerHost: problem.address === undefined ? undefined : place,
     participant,
     hostAndPlace: host === undefined || place === undefined ? undefined : `${host}:${place}`,
     lastCall: nameLastCall(problem),
@@ -79,7 +80,9 @@ export function remedyOfReaders(finding: Finding): Remedy | undefined {
       'input',
     )`Run ${connect(...args)} on a terminal of {host}. If a program does not use the secret, dismiss its copy.`;
   if (unit === undefined || NOT_AN_ARGUMENT.test(file ?? ''))
-    return SOME_UNIT.test(finding.place ?? '') ? connectWith() : undefined;
+    return SOME_UNIT.test(finding.place ?? '')
+      ? repair('input')`${connectWith().text} If it does not list the program, ${option(SCAN)} prints its command.`
+      : undefined;
   // The command finds the files of a Compose project itself.
   return file === undefined || unit.startsWith('compose:') ? connectWith(UNIT_NAME) : connectWith(UNIT_NAME, FILE_NAME);
 }

@@ -1,5 +1,6 @@
 /** Shows what will change in a managed file. It shows names and no lines, because those may have other secrets. */
 import type { JudgedCopy } from '@rollcall/agent/internal/managed-files';
+import { isPgpassOnly } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
 import type { ManagedFilePlan } from '../../connect/plan/managed-file.ts';
 
@@ -31,6 +32,8 @@ function describeVerdict(secret: string, copy: JudgedCopy): string {
   if (hash) return `gets ${{ bcrypt: 'a bcrypt', apr1: 'an apr1', sha256: 'a SHA-256' }[hash]} hash of ${secret}`;
   if (isUser) return `gets the user of ${secret}`;
   if (isList) return `gets the other version of ${secret}, and keeps its own keys`;
+  if (isPgpassOnly(copy.layer.text, copy))
+    return `gets ${secret} (programs do not take their user from .pgpass, so a rotation that changes the user will stop: use PGUSER and PGPASSWORD in one file)`;
   if (userLine !== undefined) return `gets ${secret}, with its user${userLine === line ? '' : ` in line ${userLine}`}`;
   return `gets ${secret}${value.user === '' || hasUserElsewhere ? '' : ' (no user found, so a rotation that changes the user will stop)'}`;
 }
