@@ -59,6 +59,14 @@ it('never takes the beginning of a response for the whole', () => {
   );
 });
 
+it.each([
+  ['Content-Length: 2', 'ab'],
+  [CHUNKED, '2\r\nab\r\n0\r\n\r\n'],
+])('ignores an empty Transfer-Encoding after %s', (framing, sent) => {
+  const { fields, body, reader } = read(head('200 OK', framing, 'Transfer-Encoding:') + sent);
+  expect([fields, body, reader.isComplete]).toEqual([framing.split(': '), 'ab', true]);
+});
+
 it('removes only spaces and tabs around a value, and joins a folded line', () => {
   const { fields } = read(head('200 OK', 'A: \t\xc3\xa0 ', 'B:', 'C: c', '\td'));
   expect(fields).toEqual(['A', '\xc3\xa0', 'B', '', 'C', 'c d']);

@@ -129,7 +129,9 @@ export class ResponseReader {
   }
 
   #endHead(): void {
-    const [fields, version, status] = [this.#fields, this.#statusLine[1], Number(this.#statusLine[2])];
+    const fields = withoutEmptyCodings(this.#fields);
+    const version = this.#statusLine[1];
+    const status = Number(this.#statusLine[2]);
     this.#fields = [];
     this.#textBytes = 0;
     if (status === 101) throw malformed('HPE_INVALID_STATUS');
@@ -151,6 +153,14 @@ export class ResponseReader {
     }
     this.#listener.onHead(status, this.#statusLine[3] ?? '', fields);
   }
+}
+
+/** Drops each empty `Transfer-Encoding`, which lists no coding, and so must not affect the framing. */
+function withoutEmptyCodings(fields: string[]): string[] {
+  if (!fields.includes('')) return fields;
+  const isEmptyCoding = (nameAt: number): boolean =>
+    fields[nameAt + 1] === '' && fields[nameAt]?.toLowerCase() === 'transfer-encoding';
+  return fields.filter((_, at) => !isEmptyCoding(at - (at % 2)));
 }
 
 /** A line that begins with a space continues the previous value. */
