@@ -56,8 +56,15 @@ export const CASES: readonly Case[] = [
       if (isNoticed) return expectContained(program, driver, EXITED);
       await program.waitForEvent('crash new');
       // The restart counts as successful, unless the machine is slow. The old version is still valid in either case.
-      await program.secret.rollBack();
+      await program.secret.startRollback();
+      // If the agent takes the crash for a failed restart, the rollback waits until the operator starts the program.
+      await program.secret.waitForStatus(
+        'is rolled back, or waits for its program',
+        ({ rotation, blockers }) =>
+          rotation.phase === 'rolled_back' || blockers.some(({ place }) => place?.endsWith('and is not running')),
+      );
       await program.host.run(`systemctl start ${program.name}`);
+      await program.secret.waitForPhase('rolled_back');
       await expectRolledBack(program);
     },
   },

@@ -41,8 +41,13 @@ export class Secret {
 
   /** Rolls the rotation back, and waits until that has finished. */
   async rollBack(): Promise<void> {
-    await this.#hubHost.run(`rollcall rotation rollback ${this.name} --reason test --yes`);
+    await this.startRollback();
     await this.waitForPhase('rolled_back');
+  }
+
+  /** Rolls the rotation back, and does not wait. */
+  async startRollback(): Promise<void> {
+    await this.#hubHost.run(`rollcall rotation rollback ${this.name} --reason test --yes`);
   }
 
   /** Resolves to the status of the latest rotation, once it satisfies `matches`. A timeout shows the last phase and blockers. */
