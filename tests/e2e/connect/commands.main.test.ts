@@ -26,7 +26,7 @@ it('adds, changes and removes a service, and says when nothing has changed', asy
   for (const changed of [true, false])
     expect((await host.service('remove', 'job', '--json')).json()).toEqual({ name: 'job', changed });
   expectRefusal(await host.service('check', 'job'), 'service_unknown');
-  expect(await host.service('check')).toMatchObject({ code: 3, stdout: expect.stringContaining('no services') });
+  expectRefusal(await host.service('check'), 'service_unknown');
 });
 
 it('says which question a service fails', async () => {

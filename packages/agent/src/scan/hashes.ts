@@ -101,7 +101,8 @@ function compareSalted(
   isOver: () => boolean,
 ): ReturnType<HashSearch['finish']> {
   const found: FoundHash[] = [];
-  const [open, unchecked] = [new Map(salted), new Set<string>()];
+  const open = new Map(salted);
+  const unchecked = new Set<string>();
   let budget: number = limits.bcryptComparisons;
   // A rotation is about to end the outgoing versions, so they come first.
   for (const token of ['outgoing', 'sent', 'disabled'].flatMap((use) => tokens.filter((one) => one.use === use))) {

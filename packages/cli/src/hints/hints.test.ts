@@ -183,7 +183,8 @@ it.each<[string, Partial<Problem>, string]>([
   ['file_copy_undecided', { place: '/a`b, line 2' }, 'rollcall service connect FILE --dry-run'],
   ['token_file_outdated', { problem: 'managed_file_ambiguous', path: '/etc/a' }, 'rollcall service connect /etc/a'],
 ])('%s has the same step in its text and in JSON: %j', (code, facts, line) => {
-  expect(commandsIn(adviceOn({ code, names: ['web-1'], ...facts }))[0]).toBe(line);
+  const fallback = line === 'rollcall service connect' ? ['rollcall secret scan api'] : [];
+  expect(commandsIn(adviceOn({ code, names: ['web-1'], ...facts }))).toEqual([line, ...fallback]);
   expect(listFixes([{ code, who: 'web-1', ...facts }], 'api').map((fix) => [fix.host, formatFix(fix)])).toEqual([
     [line.includes('scan') ? undefined : 'web-1', line],
   ]);

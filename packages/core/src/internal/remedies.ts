@@ -1,4 +1,4 @@
-export { type Remedy, repairs, stepsOf } from '../remedies/remedy.ts';
+export type { Remedy } from '../remedies/remedy.ts';
 export { adviceOf } from '../wording/choose-advice.ts';
 export { blockerAdvice } from '../wording/explanations.ts';
 export * from '../wording/next-steps.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { rows } from '../error-rows/index.ts';
 import { formatFix } from '../remedies/fix.ts';
-import { type Remedy, stepsOf } from '../remedies/remedy.ts';
+import type { Remedy } from '../remedies/remedy.ts';
 import { needsFix } from '../rotation/model/verdict.ts';
 import { adviceOf } from './choose-advice.ts';
 import { blockerAdvice } from './explanations.ts';
@@ -42,8 +42,8 @@ it('has every command of a remedy as data, and none in its prose', () => {
 it('shows the same commands in the text and in JSON', () => {
   for (const finding of all) {
     const { commands, options } = toRemedyRow(finding, 'api');
-    expect(commands.length + options.length).toBe(stepsOf(remedyOf(finding)).length);
-    for (const fix of [...commands, ...options]) expect(explain(finding)).toContain(`\`${formatFix(fix)}\``);
+    const printed = explain(finding).match(/(?<=`)rollcall (?!run`)[^`]+/g) ?? [];
+    expect(printed.toSorted()).toEqual([...commands, ...options].map(formatFix).toSorted());
     expect(explain(finding)).not.toMatch(/\{\w+\}/);
   }
 });

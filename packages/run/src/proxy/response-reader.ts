@@ -15,7 +15,8 @@ export interface ResponseListener {
 
 type Part = 'status' | 'fields' | 'body' | 'until-close' | 'size' | 'chunk' | 'chunk-end' | 'trailers' | 'complete';
 
-const [LF, CR] = [0x0a, 0x0d];
+const LF = 0x0a;
+const CR = 0x0d;
 const PROTOCOL = 'HTTP/';
 const STATUS_LINE = /^HTTP\/(1\.[01]|0\.9|2\.0) ([1-9]\d\d)(?: ([^\r]*))?$/;
 const CHUNK_SIZE = /^0*([\da-f]{1,13})[ \t]*(?:;[^\r]*)?$/i;
@@ -167,7 +168,8 @@ function withoutEmptyCodings(fields: string[]): string[] {
 function addField(fields: string[], line: string): void {
   const isFolded = isSpace(line, 0) && fields.length > 0;
   const colon = isFolded ? -1 : line.indexOf(':');
-  const [name, value] = [line.slice(0, Math.max(0, colon)), trimSpaces(line, colon + 1)];
+  const name = line.slice(0, Math.max(0, colon));
+  const value = trimSpaces(line, colon + 1);
   if (!FIELD_VALUE.test(value) || !(isFolded || FIELD_NAME.test(name))) throw malformed('HPE_INVALID_HEADER_TOKEN');
   if (isFolded) fields.push(trimSpaces(`${fields.pop()} ${value}`, 0));
   else fields.push(name, value);
@@ -175,7 +177,8 @@ function addField(fields: string[], line: string): void {
 
 /** `trim` would also remove control characters, and the byte 0xa0 of a UTF-8 sequence. */
 function trimSpaces(text: string, from: number): string {
-  let [start, end] = [from, text.length];
+  let start = from;
+  let end = text.length;
   while (isSpace(text, start)) start += 1;
   while (end > start && isSpace(text, end - 1)) end -= 1;
   return text.slice(start, end);
@@ -194,9 +197,11 @@ interface Framing {
 function readFraming(fields: readonly string[], isHttp11: boolean): Framing {
   let length: number | undefined;
   let coding: string | undefined;
-  let [connection, idleSeconds] = ['', Number.POSITIVE_INFINITY];
+  let connection = '';
+  let idleSeconds = Number.POSITIVE_INFINITY;
   for (let at = 0; at < fields.length; at += 2) {
-    const [name, value] = [(fields[at] as string).toLowerCase(), fields[at + 1] as string];
+    const name = (fields[at] as string).toLowerCase();
+    const value = fields[at + 1] as string;
     if (name === 'content-length') {
       if (length !== undefined || !/^0*\d{1,15}$/.test(value)) throw malformed('HPE_INVALID_CONTENT_LENGTH');
       length = Number(value);

@@ -1,7 +1,8 @@
 /** Copies bytes for a write that may finish later. Allocating a large buffer for each write would cost more than the write. */
 
 /** The sizes of reused buffers are powers of two between these. */
-const [SMALLEST_BYTES, LARGEST_BYTES] = [16_384, 262_144];
+const SMALLEST_BYTES = 16_384;
+const LARGEST_BYTES = 262_144;
 const MAX_SPARE_BYTES = 2_097_152;
 
 const spares = new Map<number, Buffer[]>();

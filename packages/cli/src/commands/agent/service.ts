@@ -262,7 +262,7 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
     const commands = selectChecks(status.services, name);
     const hasFiles = selectTokenFiles(status, name).length > 0;
     if (name === undefined && !hasFiles && commands.length === 0)
-      return { json: { ok: false, services: [] }, text: [NO_SERVICES], exit: 3 };
+      throw new RollcallError('service_unknown', { services: [], hint: NO_SERVICES });
     const isOnlyCommand = commands.length > 0 && !hasFiles;
     const wanted = { name, select: selectTokenFiles, timeoutMs, until };
     const checked = isOnlyCommand ? [] : await checkServices(context, stateDir, wanted);
