@@ -28,7 +28,8 @@ export async function benchBlockers(): Promise<BenchResult[]> {
   const kinds = Object.entries(phasesOf) as [Kind, readonly Phase[]][];
   return kinds.flatMap(([kind, phases]) =>
     phases.map((phase) => {
-      const [free, blocked] = [measure(kind, phase, 'free'), measure(kind, phase, 'blocked')];
+      const free = measure(kind, phase, 'free');
+      const blocked = measure(kind, phase, 'blocked');
       const unit = `times per host of 1,000; 100,000 take ${free.manyMs.toFixed(0)} ms without blockers, ${blocked.manyMs.toFixed(0)} ms with`;
       return atMost(`blockers.${kind}.${phase}`, Math.max(free.ratio, blocked.ratio), unit, 1.5);
     }),

@@ -25,7 +25,8 @@ export async function benchCertificates(): Promise<BenchResult[]> {
     for (let round = 0; round < WARM_UP_ROUNDS + ROUNDS; round += 1) {
       const prepare = () =>
         hosts.filter((_, at) => at % BATCHES === round % BATCHES).map((host) => prepareRenewal(hub, host));
-      const [first, second] = [prepare(), prepare()];
+      const first = prepare();
+      const second = prepare();
       const bare = await perCpuSecond(async () => first.map(verifyAndSign));
       const issued = await perCpuSecond(() => issue(hub, first));
       const proven = await perCpuSecond(() => Promise.all(second.map(({ call }) => certifyHost(hub, call))));

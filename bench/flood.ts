@@ -48,7 +48,8 @@ export async function benchFlood(): Promise<BenchResult[]> {
       beside.push(p99(times));
       refusals.push(perSecond);
     }
-    const [withoutMs, withMs] = [Math.min(...alone), Math.min(...beside)];
+    const withoutMs = Math.min(...alone);
+    const withMs = Math.min(...beside);
     return [
       figure('flood.refused_per_second', median(refusals), '1/s'),
       figure('flood.hub_busy', median(cpu), 'of one core, including valid heartbeats'),

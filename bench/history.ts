@@ -22,7 +22,8 @@ export function benchHistory(): Promise<BenchResult[]> {
     await startProbedHost(workspace, fleet, 'web');
     const used: number[] = [];
     while (used.length < ROTATIONS) used.push(await rotate(fleet));
-    const [first, last] = [mean(used.slice(0, COMPARED)), mean(used.slice(-COMPARED))];
+    const first = mean(used.slice(0, COMPARED));
+    const last = mean(used.slice(-COMPARED));
     return [
       figure('history.first', first, `ms of the hub for each of the first ${COMPARED} rotations`),
       figure('history.last', last, `ms for each of the last ${COMPARED} of ${ROTATIONS}`),

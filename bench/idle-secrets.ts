@@ -16,7 +16,8 @@ import { atMost, type BenchResult, figure } from './measure.ts';
 import { waitFor } from './wait-for.ts';
 import { inWorkspace, type Workspace } from './workspace.ts';
 
-const [FEW, MANY] = [20, 200];
+const FEW = 20;
+const MANY = 200;
 type Use = 'service' | 'job' | 'managed';
 const PAIRS: Readonly<Record<string, readonly Use[]>> = {
   files: [],

@@ -67,7 +67,8 @@ export async function benchJwtJoin(count = 40): Promise<BenchResult[]> {
 
 async function prepareToken(hub: Hub, host: string): Promise<JoinBody> {
   const { token = '' } = await addHost(hub, { host }, operator);
-  const [key, instance] = [generateHostKey(random).public, random(16)];
+  const key = generateHostKey(random).public;
+  const instance = random(16);
   const proof = joinProof(joinKey(parseJoinToken(token).secret), { host, hostPublicKey: key.bytes, instance });
   return { host, hostKey: key.published, instance: encodeBase64url(instance), proof: encodeBase64url(proof) };
 }
@@ -80,7 +81,8 @@ function prepareJwt(key: KeyObject, sub: string): JwtJoinBody {
 }
 
 async function measure(start: () => Promise<unknown>[]): Promise<{ rate: number; usedMs: number }> {
-  const [beganMs, beganCpuMs] = [performance.now(), cpuMs()];
+  const beganMs = performance.now();
+  const beganCpuMs = cpuMs();
   await Promise.all(start());
   return { rate: (JOINS_PER_ROUND * 1_000) / (performance.now() - beganMs), usedMs: cpuMs() - beganCpuMs };
 }

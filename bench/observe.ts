@@ -34,8 +34,10 @@ interface Cost {
 
 export function benchObserve(hosts = 10_000, windowMs = 60_000, monitoring = [false, true]): Promise<BenchResult[]> {
   return inWorkspace(async ({ dir }) => {
-    const [idleDir, rotatingDir] = [join(dir, 'idle'), join(dir, 'rotating')];
-    const [idleSecrets, rotatingSecrets] = [listSecrets(hosts, false), listSecrets(hosts, true)];
+    const idleDir = join(dir, 'idle');
+    const rotatingDir = join(dir, 'rotating');
+    const idleSecrets = listSecrets(hosts, false);
+    const rotatingSecrets = listSecrets(hosts, true);
     await mkdir(idleDir, { mode: 0o700 });
     await seedHub({ dir: join(idleDir, 'hub') }, hosts);
     await seedSecrets({ dir: join(idleDir, 'hub') }, idleSecrets);
@@ -93,9 +95,11 @@ async function connect(
     if (run.isMonitored) await load.ask('scrape', hub.address.metricsPort);
     // Hosts answer the request for a scan, and then settle.
     await sleep(3 * limits.heartbeatMs);
-    const [before, sentBefore] = [await hub.ask('usage'), await load.ask('count')];
+    const before = await hub.ask('usage');
+    const sentBefore = await load.ask('count');
     await sleep(run.windowMs);
-    const [after, sent] = [await hub.ask('usage'), (await load.ask('count')) - sentBefore];
+    const after = await hub.ask('usage');
+    const sent = (await load.ask('count')) - sentBefore;
     return { cpuMs: (after.cpuMs - before.cpuMs) / sent, heartbeatsPerSecond: (1_000 * sent) / run.windowMs };
   };
   return { hub, measure, end: () => load.end().then(hub.end) };

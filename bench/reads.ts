@@ -90,7 +90,8 @@ export async function benchReads(): Promise<BenchResult[]> {
       beside.push(p99(times));
       answered = kinds.map(({ name }, at) => `${counts[at]} ${name}`).join(', ');
     }
-    const [withoutMs, withMs] = [Math.min(...alone), Math.min(...beside)];
+    const withoutMs = Math.min(...alone);
+    const withMs = Math.min(...beside);
     return [
       figure('reads.p99_alone', withoutMs, `ms, the best of ${ROUNDS} rounds`),
       figure(

@@ -113,7 +113,8 @@ async function startCaddy({ write, start }: Workspace, backend: string, options 
 
 async function startProxies(workspace: Workspace): Promise<Proxies> {
   const { dir, start } = workspace;
-  const [backend, nginx] = [await freePort(), await freePort()];
+  const backend = await freePort();
+  const nginx = await freePort();
   const pass = 'proxy_pass http://backend; proxy_http_version 1.1; proxy_set_header Connection "";';
   const site = `upstream backend { server 127.0.0.1:${backend}; keepalive 32; } server { listen 127.0.0.1:${nginx}; location / { ${pass} } }`;
   return {
@@ -138,7 +139,10 @@ async function compare(workspace: Workspace, proxies: Proxies, token: string): P
 }
 
 async function rotate(fleet: RealFleet, port: number): Promise<BenchResult[]> {
-  let [sent, failed, longestMs, isOver] = [0, 0, 0, false];
+  let sent = 0;
+  let failed = 0;
+  let longestMs = 0;
+  let isOver = false;
   const callers = Array.from({ length: CALLERS }, async () => {
     while (!isOver) {
       const startMs = performance.now();

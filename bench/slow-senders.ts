@@ -41,7 +41,8 @@ export async function benchSlowSenders(): Promise<BenchResult[]> {
       open.push([...slow].filter((socket) => !socket.destroyed).length);
       for (const socket of slow) socket.destroy();
     }
-    const [withoutMs, withMs] = [Math.min(...alone), Math.min(...beside)];
+    const withoutMs = Math.min(...alone);
+    const withMs = Math.min(...beside);
     return [
       figure('slow_senders.open', Math.min(...open), 'connections at the end of a round'),
       figure('slow_senders.p99_alone', withoutMs, `ms, the best of ${ROUNDS} rounds`),

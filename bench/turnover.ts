@@ -12,7 +12,8 @@ const ROUNDS = 21;
 export async function benchTurnover({ alive = 1_000, gone = 100_000, complete = 1_000 } = {}): Promise<BenchResult[]> {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-turnover-'));
   const start = (name: string) => startProcess<TurnoverAnswers>('../turnover/hub.js', [join(dir, name)], undefined);
-  const [fresh, worn] = [start('fresh'), start('worn')];
+  const fresh = start('fresh');
+  const worn = start('worn');
   try {
     await Promise.all([fresh.ask('join', alive), worn.ask('join', alive)]);
     const livesPerSecond = await worn.ask('comeAndGo', complete);
@@ -20,7 +21,8 @@ export async function benchTurnover({ alive = 1_000, gone = 100_000, complete = 
     const ratios: number[] = [];
     for (let round = 0; round < ROUNDS; round += 1)
       ratios.push((await worn.ask('heartbeats')) / (await fresh.ask('heartbeats')));
-    const [before, after] = [await fresh.ask('sizes'), await worn.ask('sizes')];
+    const before = await fresh.ask('sizes');
+    const after = await worn.ask('sizes');
     return [
       atLeast('turnover.heartbeats', median(ratios), '× the rate of a fresh hub', 0.8),
       atMost('turnover.memory', after.liveBytes / before.liveBytes, '× the live memory of a fresh hub', 1.2),

@@ -76,7 +76,8 @@ function isInstalled() {
 }
 
 function isBuilt() {
-  const [stamp, key] = [readText(buildStamp), sourcesKey()];
+  const stamp = readText(buildStamp);
+  const key = sourcesKey();
   if (onlyBundles) return [key, key + BUNDLED].includes(stamp) && exists(join(root, 'packages/cli/dist/bundle'));
   return stamp === key && builtProjects().every((project) => exists(join(project, 'dist')));
 }

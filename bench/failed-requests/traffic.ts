@@ -42,7 +42,8 @@ export async function countFailures({ read, call, rotate }: Contender, perSecond
     longestMs = Math.max(longestMs, performance.now() - sentAt);
   };
   // A caller that waited for each response would send more requests to a server that fails fast.
-  const [startedAt, everyMs] = [performance.now(), 1_000 / perSecond];
+  const startedAt = performance.now();
+  const everyMs = 1_000 / perSecond;
   const timer = setInterval(() => {
     const due = (performance.now() - startedAt) / everyMs;
     while (requests.length < due) requests.push(send());

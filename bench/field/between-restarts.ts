@@ -26,7 +26,8 @@ const FLAGS = {
   checking: `--listen 127.0.0.1:${PORTS.checking}`,
 } as const;
 /** Many short rounds, because the target is closer to 1 than the noise of one round. */
-const [ROUNDS, ROUND_MS] = [400, 40];
+const ROUNDS = 400;
+const ROUND_MS = 40;
 /** A count instead of a time, because V8 optimizes by the number of calls. */
 const WARM_UP_REQUESTS = 60_000;
 /** V8 returns the memory of a busy period only after a while. */

@@ -30,7 +30,8 @@ async function open({ name, port, token }: { name: string; port: number; token: 
 
 function call({ session, headers }: Channel): Promise<void> {
   return new Promise((resolve, reject) => {
-    let [bytes, status] = [0, 'none'];
+    let bytes = 0;
+    let status = 'none';
     session
       .request(headers)
       .on('data', (chunk: Buffer) => {

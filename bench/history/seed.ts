@@ -86,7 +86,8 @@ function isAccepted(hub: Hub, token: string): boolean {
 async function admitHost(hub: Hub, master: Uint8Array) {
   await addPool(hub, 'seed', { maxHosts: 1, expireAfterMs: 3_600_000 }, operator);
   await issuePoolToken(hub, 'seed', {}, operator);
-  const [pool, key] = [hub.pools.get('seed'), generateHostKey(systemRandom).public];
+  const pool = hub.pools.get('seed');
+  const key = generateHostKey(systemRandom).public;
   if (pool?.tokens[0] === undefined) throw new Error('the pool has no token');
   const instance = encodeBase64url(systemRandom(16));
   const joining = { pool, tokenId: pool.tokens[0].id, host: HOST, instance, hostKey: key.published };

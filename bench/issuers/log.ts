@@ -58,7 +58,8 @@ try {
   const [rates, heaps]: [number[], number[]] = [[], []];
   for (let round = 0; round < ROUNDS; round += 1) {
     appendLogins(file, sample, round * LOGINS_PER_ROUND);
-    const [before, startMs] = [journal.serial, performance.now()];
+    const before = journal.serial;
+    const startMs = performance.now();
     await follow();
     rates.push((1_000 * LOGINS_PER_ROUND) / (performance.now() - startMs));
     assert.equal(journal.serial - before, LOGINS_PER_ROUND);

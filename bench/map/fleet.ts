@@ -46,7 +46,10 @@ export async function reportFleet(hub: HubAddress, size: number): Promise<void> 
 }
 
 function reportsOf({ id, instance }: Host, index: number): Partial<HeartbeatBody> {
-  const [secret, version, { revision }, at] = [SECRET, 1, firstRevision, new Date().toISOString()];
+  const secret = SECRET;
+  const version = 1;
+  const { revision } = firstRevision;
+  const at = new Date().toISOString();
   const name = SERVICES[index % SERVICES.length] ?? '';
   const digest = encodeHex(tokenFileDigest(deriveHostKey(master, 'heartbeat', id, 1), secret, VALUE));
   const file = { secret, version, revision, digest, state: 'reloaded' } as const;

@@ -8,14 +8,20 @@ export interface Growth {
   readonly ids: RegExp;
 }
 
-const [WIDTH, HEIGHT, LEFT, RIGHT, TOP, BOTTOM] = [640, 300, 90, 580, 70, 240];
+const WIDTH = 640;
+const HEIGHT = 300;
+const LEFT = 90;
+const RIGHT = 580;
+const TOP = 70;
+const BOTTOM = 240;
 
 export function plotGrowth({ title, ids }: Growth, results: readonly BenchResult[]): string {
   const points = results
     .map(({ id, value }) => ({ hosts: Number(ids.exec(id)?.[1]), value }))
     .filter(({ hosts, value }) => hosts > 0 && value > 0)
     .toSorted((a, b) => a.hosts - b.hosts);
-  const [first, last] = [points[0], points.at(-1)];
+  const first = points[0];
+  const last = points.at(-1);
   if (first === undefined || last === undefined || first === last)
     throw new Error(`The plot needs two results that match ${ids}.`);
   const highest = Math.max(...points.map(({ value }) => value));

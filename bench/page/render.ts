@@ -32,7 +32,8 @@ function kindOf({ repeats }: Run): string {
 }
 
 function replacePart(pages: readonly string[], name: string, content: string): string[] {
-  const [start, end] = [`<!-- generated: ${name} -->`, '<!-- end -->'];
+  const start = `<!-- generated: ${name} -->`;
+  const end = '<!-- end -->';
   const part = new RegExp(`${start}(?:(?!<!--).)*${end}`, 's');
   if (pages.filter((page) => part.test(page)).length !== 1)
     throw new Error(`Add ${start} and ${end} to exactly one page.`);
@@ -50,7 +51,8 @@ function describeVerdict({ results }: Run, cells: string): string {
         .join('; ');
       return `- \`${result.id}\`: ${whyUnmeasured(result) ?? `${format(result.value)} ${result.unit} (${bounds})`}`;
     });
-  const [failed, missed] = [results.filter(fails).length, results.filter(missesTarget).length];
+  const failed = results.filter(fails).length;
+  const missed = results.filter(missesTarget).length;
   const guards = failed === 0 ? 'No guard fails.' : `The run **fails ${failed}** of its guards.`;
   return [
     missed === 0 ? guards : `${guards} The run **misses ${missed}** of its targets.`,

@@ -82,7 +82,9 @@ async function prepare(hub: RunningHub): Promise<RunningHub> {
 }
 
 async function start(name: string, main: string): Promise<RunningHub> {
-  const [data, port, metricsPort] = [join(dir, name), await freePort(), await freePort()];
+  const data = join(dir, name);
+  const port = await freePort();
+  const metricsPort = await freePort();
   const init = ['--dir', data, '--root-key-file', `${data}.key`, '--listen', `127.0.0.1:${port}`];
   execFileSync(process.execPath, [main, 'hub', 'init', ...init], { stdio: 'pipe' });
   const node = [process.execPath, main, 'hub', 'start', '--dir', data, '--metrics', `127.0.0.1:${metricsPort}`];

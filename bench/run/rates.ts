@@ -5,7 +5,8 @@ import { cpuSeconds } from '../libraries.ts';
 import type { Workspace } from '../workspace.ts';
 import type { Listener } from './processes.ts';
 
-const [ROUNDS, ROUND_MS] = [40, 150];
+const ROUNDS = 40;
+const ROUND_MS = 150;
 /** A count instead of a time, because V8 optimizes by the number of calls. */
 const WARM_UP_REQUESTS = 60_000;
 

@@ -6,7 +6,8 @@ import type { Run } from './judge.ts';
 export function lineOf(result: BenchResult): string {
   const id = result.id.padEnd(42);
   if (result.skipped !== undefined) return `${id} ${'skipped'.padStart(10)}  ${result.skipped}`;
-  const [guard, target] = [boundOf(guardOf(result)), boundOf(result)];
+  const guard = boundOf(guardOf(result));
+  const target = boundOf(result);
   const verdicts = [
     ...(guard === undefined ? [] : [`guard ${fails(result) ? 'FAILS' : 'holds'}: ${guard}`]),
     ...(target === undefined ? [] : [`target ${missesTarget(result) ? 'missed' : 'met'}: ${target}`]),

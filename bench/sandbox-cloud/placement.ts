@@ -43,7 +43,8 @@ try {
   await plane.fleet.refresh();
   const rounds: { elapsedMs: number; usedMs: number }[] = [];
   for (let round = 0; round < ROUNDS; round += 1) {
-    const [startMs, startCpuMs] = [performance.now(), cpuMs()];
+    const startMs = performance.now();
+    const startCpuMs = cpuMs();
     await Promise.all(Array.from({ length: CALLERS }, createMany));
     rounds.push({ elapsedMs: performance.now() - startMs, usedMs: cpuMs() - startCpuMs });
   }

@@ -72,7 +72,8 @@ const nextId = () => `runner-${String(named++).padStart(6, '0')}`;
 const beat = ({ request, next }: Host) => receiveHeartbeat(hub, request, async () => next());
 
 async function joinOne(): Promise<Host> {
-  const [id, pool] = [nextId(), hub.pools.get('ci')];
+  const id = nextId();
+  const pool = hub.pools.get('ci');
   if (pool?.tokens[0] === undefined) throw new Error('the pool has no token');
   await admitToPool(hub, {
     pool,
@@ -167,7 +168,8 @@ const answers = {
   },
   /** Per second of processor time, which includes the jobs. */
   async heartbeats() {
-    const [startMs, passes] = [cpuMs(), 5];
+    const startMs = cpuMs();
+    const passes = 5;
     for (let pass = 0; pass < passes; pass += 1) {
       await Promise.all(alive.map(beat));
       await clock.sleep(0);

@@ -34,7 +34,8 @@ const hostsOf = (size: number): string[] => Array.from({ length: size }, (_, ind
 
 export function benchVaultAgents(size = 20): Promise<BenchResult[]> {
   return inWorkspace(async ({ dir }) => {
-    const [hosts, program] = [hostsOf(size), [buildExecutable(dir)]];
+    const hosts = hostsOf(size);
+    const program = [buildExecutable(dir)];
     const ours = await measure((workspace) => startAgents(workspace, hosts, program), hosts);
     const sendMs = await inWorkspace((workspace) => timeUntilSent(workspace, hosts, program));
     const theirs = await measure((workspace) => startVaultAgents(workspace, hosts, EACH_SECOND), hosts);

@@ -19,13 +19,16 @@ export interface Vault {
 }
 
 export async function startVault({ dir, write, start }: Workspace, ip = '127.0.0.1'): Promise<Vault> {
-  const [caFile, keyFile, data] = [join(dir, 'vault.pem'), join(dir, 'vault.key'), join(dir, 'vault')];
+  const caFile = join(dir, 'vault.pem');
+  const keyFile = join(dir, 'vault.key');
+  const data = join(dir, 'vault');
   const create = 'req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=vault'.split(' ');
   execFileSync('openssl', [...create, '-addext', `subjectAltName=IP:${ip}`, '-out', caFile, '-keyout', keyFile], {
     stdio: 'pipe',
   });
   mkdirSync(data);
-  const [address, cluster] = [`${ip}:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const address = `${ip}:${await freePort()}`;
+  const cluster = `127.0.0.1:${await freePort()}`;
   const url = `https://${address}`;
   const config = write('vault.json', {
     storage: { raft: { path: data, node_id: 'bench' } },

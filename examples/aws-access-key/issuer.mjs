@@ -19,7 +19,8 @@ const API_VERSIONS = { iam: '2010-05-08', sts: '2011-06-15' };
 
 const [UserName] = process.argv.slice(2);
 const { action, credential, since, known } = await json(process.stdin);
-const [ID, SECRET] = [/access_?key_?id$/i, /secret_?access_?key$/i];
+const ID = /access_?key_?id$/i;
+const SECRET = /secret_?access_?key$/i;
 /** The key is the output of `aws iam create-access-key`, or has the names of AWS's variables in either case. */
 const fieldsOf = (key) => key.AccessKey ?? key;
 const nameOf = (form) => Object.keys(fieldsOf(credential)).find((name) => form.test(name));

@@ -32,7 +32,8 @@ export async function startDatabase(): Promise<Database> {
   const url = String(await Promise.race([once(server.stdout, 'data'), once(server.stderr, 'data')])).trim();
   if (!url.startsWith('postgres://')) throw new Error(url);
   const socket = new URLSearchParams(url.split('?')[1]);
-  const [dir, port] = [socket.get('host') ?? '', Number(socket.get('port'))];
+  const dir = socket.get('host') ?? '';
+  const port = Number(socket.get('port'));
   const query = <Row>(text: string) => queryOnce<Row>(url, text);
   const crash = async (): Promise<void> => {
     const startedAt = async () => JSON.stringify(await query('select pg_postmaster_start_time()'));
@@ -43,7 +44,8 @@ export async function startDatabase(): Promise<Database> {
     });
   };
 
-  const [password, passwordFile] = [newPassword(), join(dir, 'issuer-password')];
+  const password = newPassword();
+  const passwordFile = join(dir, 'issuer-password');
   writeFileSync(passwordFile, `${password}\n`, { mode: 0o600 });
   await query(
     `create role rollcall login createrole password '${password}' in role pg_read_all_stats, pg_signal_backend`,
@@ -63,7 +65,9 @@ export async function startDatabase(): Promise<Database> {
     },
 
     async addLogin(owner, login, at = port) {
-      const [ownerName, name, own] = [pg.escapeIdentifier(owner), pg.escapeIdentifier(login), newPassword()];
+      const ownerName = pg.escapeIdentifier(owner);
+      const name = pg.escapeIdentifier(login);
+      const own = newPassword();
       await query(`create role ${ownerName}; grant create on schema public to ${ownerName};
         create role ${name} login password '${own}' in role ${ownerName}; alter role ${name} set role to ${ownerName};
         grant ${ownerName}, ${name} to rollcall with admin option`);
@@ -71,7 +75,9 @@ export async function startDatabase(): Promise<Database> {
     },
 
     async startPgBouncer() {
-      const [listen, config, own] = [await freePort(), join(dir, 'pgbouncer.ini'), newPassword()];
+      const listen = await freePort();
+      const config = join(dir, 'pgbouncer.ini');
+      const own = newPassword();
       await query(`create role pooler login password '${own}'; grant select on pg_shadow to pooler`);
       writeFileSync(`${config}.users`, `"pooler" "${own}"\n`);
       const lines = [

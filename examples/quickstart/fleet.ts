@@ -35,7 +35,8 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
   for (const machine of machines) ports.set(machine, await freePort());
   const urls = [...ports.values()].map((port) => `http://127.0.0.1:${port}`);
 
-  const [nightlyFile, quarterlyFile] = [join(dir, 'web-3/etc/nightly.env'), join(dir, 'web-3/etc/quarterly.sh')];
+  const nightlyFile = join(dir, 'web-3/etc/nightly.env');
+  const quarterlyFile = join(dir, 'web-3/etc/quarterly.sh');
   const nightlyJob = [`--env-file=${nightlyFile}`, join(import.meta.dirname, 'nightly-report.mjs'), `${urls[0]}/nodes`];
   const runNightlyJob = (): Promise<boolean> =>
     new Promise((resolve) => execFile(process.execPath, nightlyJob, { env: {} }, (error) => resolve(error === null)));

@@ -99,7 +99,8 @@ export class Terminal {
 
   #run(args: readonly string[], env: NodeJS.ProcessEnv): Promise<CommandResult> {
     const child = this.#spawn([...rollcall, ...args], env);
-    let [text, stdout] = ['', ''];
+    let text = '';
+    let stdout = '';
     child.stdout?.on('data', (chunk: Buffer) => {
       stdout += chunk;
       text += chunk;

@@ -92,7 +92,8 @@ export class Identity {
       const certificate = socket.getPeerCertificate();
       const path = this.#check(certificate, allowed);
       if (path instanceof Error) return void socket.destroy();
-      const [fromMs, untilMs] = [Date.parse(certificate.valid_from), Date.parse(certificate.valid_to)];
+      const fromMs = Date.parse(certificate.valid_from);
+      const untilMs = Date.parse(certificate.valid_to);
       this.#peers.set(socket, { path, serial: serialOf(certificate), reconnectAtMs: untilMs - (untilMs - fromMs) / 4 });
       const expiry = setTimeout(() => socket.destroy(), Math.min(untilMs - Date.now(), MAX_TIMER_MS)).unref();
       sockets.add(socket);

@@ -242,7 +242,8 @@ export class Rollcall {
 
   #countCaller(version: number, caller: Caller): void {
     const userAgent = caller.userAgent?.slice(0, USER_AGENT_CHARACTERS) ?? '';
-    const [source, atUs] = [sourceOf(caller, this.#tokens.trustedProxies), nowUs()];
+    const source = sourceOf(caller, this.#tokens.trustedProxies);
+    const atUs = nowUs();
     this.#count({ version, source, userAgent, count: 1, firstUs: atUs, lastUs: atUs });
   }
 

@@ -68,7 +68,8 @@ export function buildImage(options: DebOptions, libraries: ImageFiles, out: stri
 }
 
 function packRoot({ executable, licenses }: DebOptions, libraries: ImageFiles, work: string): Buffer {
-  const [root, tar] = [join(work, 'root'), join(work, 'layer.tar')];
+  const root = join(work, 'root');
+  const tar = join(work, 'layer.tar');
   writeFiles(root, {
     ...libraries,
     'usr/bin/rollcall': executable,

@@ -32,7 +32,8 @@ export function readRecord(name: string, part: Part): Surface {
 }
 
 export function writeRecord(name: string, part: Part, surface: Surface): void {
-  const [previous, shared] = [readPrevious(name, part), shareRepeats(surface)];
+  const previous = readPrevious(name, part);
+  const shared = shareRepeats(surface);
   const lines = Object.keys({ ...previous, ...shared })
     .filter((entry) => JSON.stringify(previous[entry]) !== JSON.stringify(shared[entry]))
     .sort()

@@ -48,7 +48,8 @@ export async function runScript(script: string, main: string): Promise<Surface> 
   };
   const surface: Record<string, Shape> = {};
   const stops: (() => Promise<unknown>)[] = [];
-  let [last, log] = ['{}', ''];
+  let last = '{}';
+  let log = '';
   const launch = async (args: readonly string[], isDaemon = false) => {
     const child = spawn(process.execPath, ['--', main, ...args, '--json'], {
       cwd: dir,

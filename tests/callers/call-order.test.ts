@@ -7,7 +7,8 @@ import { dateCall } from '@rollcall/hub/internal/call-time';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 
-const [OLD, NEW] = [1, 2];
+const OLD = 1;
+const NEW = 2;
 const SWITCH_MS = Date.UTC(2026, 0, 1);
 const timing = { quietWindowMs: 50 * 3_600_000, heartbeatMs: 10_000 };
 const rotation = {
@@ -111,7 +112,8 @@ class Host {
     if (step.does === 'report') this.#report(step);
     if (step.does === 'heartbeat') this.#heartbeat(step);
     if (step.does !== 'call') return;
-    const [uses, atUs] = [this.#workers[step.worker], this.#workerUs(step.worker)];
+    const uses = this.#workers[step.worker];
+    const atUs = this.#workerUs(step.worker);
     uses?.set(step.version, { firstUs: uses.get(step.version)?.firstUs ?? atUs, lastUs: atUs });
   }
 
@@ -159,7 +161,8 @@ class Host {
       sentAt: new Date(this.#clock.now()).toISOString(),
       clock: { nowMs: this.#clock.monotonic(), answer },
     };
-    const [world, verifier] = [this.#world, this.#verifier];
+    const world = this.#world;
+    const verifier = this.#verifier;
     world.send(delayMs, () => {
       for (const sample of reports.flatMap(({ samples }) => samples)) {
         const { atMs, time } = dateCall(verifier, sample, { body, nowMs: world.nowMs, reportedUntilMs: 0 });

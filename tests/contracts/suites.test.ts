@@ -85,7 +85,8 @@ it.each([
   const newPair = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const refuse = () => Promise.reject(new RollcallError('kms_refused'));
   const plaintexts = new Map<string, Uint8Array>();
-  let [pair, isLost] = [newPair(), false];
+  let pair = newPair();
+  let isLost = false;
   const key: KmsKey = {
     async encrypt(plaintext) {
       const wrapped = fault === 'only encodes' ? Buffer.from(plaintext).toString('base64') : randomUUID();

@@ -78,8 +78,10 @@ it('a fleet gets a new intermediate and a new root, and a host that was off foll
       '--listen',
       `127.0.0.1:${port}`,
     );
-  const [awakePort, offPort] = [await freePort(), await freePort()];
-  const [awake, off] = [await start('awake', awakePort), await start('off', offPort)];
+  const awakePort = await freePort();
+  const offPort = await freePort();
+  const awake = await start('awake', awakePort);
+  const off = await start('off', offPort);
   const oldBundle = await readBundlePem(fleet);
   for (const port of [fleet.port, awakePort, offPort]) await expectVerdict(fleet, port, oldBundle, true);
 

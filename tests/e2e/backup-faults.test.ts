@@ -21,8 +21,10 @@ describe.skipIf(mounted === undefined || !hasStrace)('an interrupted', { timeout
   const fleet = useFleet();
   const disk = mounted as LoopDisk;
   const dir = join(mounted?.path ?? '', 'hub');
-  const [database, record] = [join(dir, 'hub.db'), join(dir, 'trust-record.json')];
-  const [night, fresh] = [join(dir, 'night.backup'), join(dir, 'fresh.backup')];
+  const database = join(dir, 'hub.db');
+  const record = join(dir, 'trust-record.json');
+  const night = join(dir, 'night.backup');
+  const fresh = join(dir, 'fresh.backup');
   const automatic = join(dir, `before-schema-${migrations.length + 1}.backup`);
   // strace counts calls per thread, and SQLite runs on another thread than Node's file calls.
   const tracedByThread = [

@@ -17,7 +17,8 @@ import { random } from './harness/raw-host.ts';
 const root = createHubRoot(random);
 const token = encodeToken('rco', random(32));
 const trustDomain = 'client.test';
-const [oldKey, newKey] = [createTlsKey(), createTlsKey()];
+const oldKey = createTlsKey();
+const newKey = createTlsKey();
 const untrusted = { code: 'hub_untrusted' };
 
 function createTlsKey() {

@@ -97,11 +97,9 @@ describe('the hub tells only operators why it refuses, and stores nothing', () =
 
   it('for a replay, a full pool and an instance that was banned and removed', async () => {
     await addPool('small', {}, 1);
-    const [first, second, key] = [
-      issuer.sign({ aud, sub: 'vm-1' }),
-      issuer.sign({ aud, sub: 'vm-2' }),
-      generateHostKey(random),
-    ];
+    const first = issuer.sign({ aud, sub: 'vm-1' });
+    const second = issuer.sign({ aud, sub: 'vm-2' });
+    const key = generateHostKey(random);
     const { host } = (await present('small', first, key)).json<{ host: string }>();
     expect((await present('small', first, key)).json()).toMatchObject({ host });
     await expectRefusal('small', first, 'already registered');

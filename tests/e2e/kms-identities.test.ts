@@ -71,7 +71,8 @@ it.skipIf(isMissing)('signs CRLs in Vault, and JWTs even without it', { timeout:
   const send = async (jwt: string): Promise<number> =>
     (await fetch(`http://127.0.0.1:${port}/`, { headers: { authorization: `Bearer ${jwt}` } })).status;
   await fleet.waitUntil('HAProxy listens', () => send('').catch(() => false));
-  const [current, other] = [read('billing/jwt'), read('other/jwt')];
+  const current = read('billing/jwt');
+  const other = read('other/jwt');
   const forged = current.replace(/[^.]+$/, other.split('.')[2] ?? '');
 
   const leaf = fleet.write('leaf.pem', read('client/cert.pem'));

@@ -41,7 +41,9 @@ async function rotateAuthority(at: Fleet, request: string): Promise<void> {
 async function surviveLoss(keys: Keys, meanwhile?: (at: Fleet) => Promise<void>): Promise<void> {
   const at = await createFleet({ env: keys.env, hubFlags: ['--heartbeat', '200ms', '--quiet-window', '1s'] });
   onTestFinished(at.close);
-  const [dir, backup, newKey] = [dirname(at.files.database), join(at.dir, 'night.backup'), join(at.dir, 'kek.new')];
+  const dir = dirname(at.files.database);
+  const backup = join(at.dir, 'night.backup');
+  const newKey = join(at.dir, 'kek.new');
   const recovery = ['--recovery-key-file', join(at.dir, 'recovery-key')];
   await at.hub().kill('SIGTERM');
   await succeed(at, 'hub', 'rotate-kek', '--dir', dir, '--new-kek-file', newKey, '--kms', keys.kek, ...recovery);

@@ -102,7 +102,8 @@ describe.skipIf(!hasHelm)('a token in a Kubernetes Secret', () => {
     expect(advice).toMatch(/Correct `?scan_namespaces`?, run `?rollcall agent reload/);
     expect(advice).toMatch(/kube-system\S+ \(denied\).*Give the agent read access/);
     for (const kind of ['roles', 'rolebindings']) {
-      const [rbac, name] = ['/apis/rbac.authorization.k8s.io/v1/namespaces', 'default:rollcall-agent'];
+      const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces';
+      const name = 'default:rollcall-agent';
       const ofChart = await cluster.api<object>('GET', `${rbac}/archive/${kind}/${name}`);
       await cluster.api('POST', `${rbac}/kube-system/${kind}`, { ...ofChart, metadata: { name } });
     }

@@ -22,7 +22,8 @@ afterEach(() => {
 /** A secret with its own host, which has the token file `app`. */
 async function setUp(secret: string, settings: object = {}, callers: readonly string[] = []) {
   const { dir, write, addHost, startAgent, ask, waitUntil, rollcall } = fleet();
-  const [host, path] = [`${secret}-host`, join(dir, `${secret}-token`)];
+  const host = `${secret}-host`;
+  const path = join(dir, `${secret}-token`);
   const config = {
     join: write(`${host}.join`, await addHost(host)),
     token_files: [{ name: 'app', path, secret, ...settings }],
@@ -148,7 +149,8 @@ it('goes on once the token file has a probe with the right URL, as advised', asy
 
 it('does not lock out the client of a service that reports no usage', async () => {
   const { path, token, rotation, stopsAt } = await setUp('silent');
-  const [call, old] = [await startService(await freePort(), path), token()];
+  const call = await startService(await freePort(), path);
+  const old = token();
   await rotation('start', '--auto', 'all');
   await stopsAt('accept', ['silent no_service']);
   await fleet().ask('POST', '/v1/rotations/silent/advance', {});
@@ -184,7 +186,8 @@ it('keeps naming one of two curl jobs at an address after the other has switched
   const port = await freePort();
   const settings = { probe_url: `http://127.0.0.1:${port}/nodes`, socket: join(fleet().dir, 'jobs.sock') };
   const { path, token, rotation, stopsAt, reaches, status } = await setUp('jobs', settings);
-  const [call, old] = [await startService(port, path), token()];
+  const call = await startService(port, path);
+  const old = token();
   await rotation('start', '--auto');
   await reaches('observe');
   await fleet().waitUntil('the phase is proven without the jobs', async () => (await status()).verdict === 'proven');
@@ -221,7 +224,8 @@ it('reports a rotation to an auditor, who verifies it offline, also after the re
   await reaches('done');
   expect((await rotation('status')).stdout).toContain(`rollcall rotation report ${(await status()).rotation.id}`);
 
-  const [page, json] = [(await rotation('report')).stdout, await rotation('report', '--json')];
+  const page = (await rotation('report')).stdout;
+  const json = await rotation('report', '--json');
   const [leg] = json.json<RotationReport>().legs;
   expect(leg).toMatchObject({ outcome: 'completed', search: { hosts: 1, unsearched: { count: 0 } } });
   expect(leg?.refusals?.rows).toContainEqual(

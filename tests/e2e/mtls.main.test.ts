@@ -92,7 +92,8 @@ it.skipIf(!hasCurl)('a certificate that the hub accepts is refused at the listen
   const host = createRawHost(fleet(), 'raw-2', readHubRootFile(fleet()).root);
   await host.join(await fleet().addHost('raw-2'));
   const certificate = await certify(host);
-  const [port, token] = [await freePort(), 'the-token-of-the-control-plane-for-web-3'];
+  const port = await freePort();
+  const token = 'the-token-of-the-control-plane-for-web-3';
   const joinToken = fleet().write('web-3.token', await fleet().addHost('web-3'));
   fleet().startAgent('web-3', '--join', joinToken, '--listen', `127.0.0.1:${port}`);
   await run('secret', 'import', 'commands', '--file', fleet().write('commands', token), '--used-by', 'web-3');

@@ -12,12 +12,10 @@ import { useFleet } from './harness/use-fleet.ts';
 
 const { program: nginx = '' } = await findNginx();
 const PASSWORD = 'proxy-password-1';
-const [tunnelPort, operatorPort, closedPort, forbiddenPort] = [
-  await freePort(),
-  await freePort(),
-  await freePort(),
-  await freePort(),
-];
+const tunnelPort = await freePort();
+const operatorPort = await freePort();
+const closedPort = await freePort();
+const forbiddenPort = await freePort();
 const guide = readFileSync(join(root, 'docs/operations/networks.md'), 'utf8');
 const upgrades = (guide.match(/^ *proxy_(?:http_version|set_header) .*$/gm) ?? []).join('\n');
 

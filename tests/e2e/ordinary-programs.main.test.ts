@@ -17,7 +17,8 @@ import { hasVault, startVault, type Vault } from './harness/vault.ts';
 import { sleep } from './harness/wait-until.ts';
 import { whileCalling } from './harness/while-calling.ts';
 
-const [nginx, haproxy] = [await findNginx(), await findHaproxy()];
+const nginx = await findNginx();
+const haproxy = await findHaproxy();
 const absent = ['psql', 'redis-server', 'curl', 'openssl'].find((name) => findTool(name) === undefined);
 const postgres = (nginx.missing ?? haproxy.missing ?? absent) === undefined ? await startPostgres() : undefined;
 if (postgres === undefined) console.warn('skipped: needs nginx, HAProxy, PostgreSQL, Redis, curl and openssl');
@@ -365,7 +366,8 @@ describe.skipIf(postgres === undefined)('ordinary programs', () => {
     const leaf = '-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE';
     const server = await issue('server', `${leaf} -subj /CN=${NAME} -addext subjectAltName=DNS:${NAME}`);
     const client = await issue('client', `${leaf} -subj /CN=${IDENTITY.replaceAll('/', '\\/')}`);
-    const [ca, old] = [read('ca.crt'), read('api-1/combined.pem')];
+    const ca = read('ca.crt');
+    const old = read('api-1/combined.pem');
     const both = read('nginx/crl-issuers.pem') + ca;
     const edit = (from: RegExp, to: string) => {
       for (const name of ['nginx.conf', 'haproxy.cfg']) fleet().write(name, read(name).replaceAll(from, to));

@@ -70,7 +70,8 @@ it('refuses to run a copied state, and lets the original leave', { timeout: 200_
   const { agent } = await launch('web-image');
   expect(await rollcall('host', 'list', '--pool', 'web')).toContain('web-image');
   expect(await rollcall('pool', 'list')).toMatch(/web +1\/21 +\d +token +after 10/);
-  const [original, copy] = [fleet().stateOf('web-image'), fleet().stateOf('copy')];
+  const original = fleet().stateOf('web-image');
+  const copy = fleet().stateOf('copy');
   await agent.kill('SIGKILL');
   cpSync(original, copy, { recursive: true, filter: (path) => !/sock|lock/.test(path.slice(original.length)) });
   // A test cannot change its machine, so it changes what the copy remembers.

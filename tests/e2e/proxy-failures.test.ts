@@ -53,7 +53,9 @@ describe.skipIf(setups.length === 0)('a documented proxy setup', () => {
     const { port: servicePort } = service.address() as { port: number };
     const tokenFiles = [];
     for (const { name, proxy, kind, header, secret } of setups) {
-      const [dir, port, socket] = [join(fleet().dir, name), await freePort(), join(fleet().dir, `${name}.sock`)];
+      const dir = join(fleet().dir, name);
+      const port = await freePort();
+      const socket = join(fleet().dir, `${name}.sock`);
       const place = { dir, port, servicePort, header, ...(kind === 'check' ? { checkSocket: socket } : {}) };
       const prepared = prepareProxy(proxy, found[proxy].program as string, place);
       proxies.set(name, prepared);

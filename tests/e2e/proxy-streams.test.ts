@@ -8,7 +8,8 @@ import { hasProxies, PATIENTLY, proxyNameOf, type Setup, useProxiedService } fro
 
 const OLD = 'an-old-token=with-an-inner-equals-sign';
 const setups = ['nginx', 'haproxy', 'caddy', 'nginx-check', 'caddy-check'] as const;
-const [STALE, SWITCHED] = ['127.0.0.2', '127.0.0.3'];
+const STALE = '127.0.0.2';
+const SWITCHED = '127.0.0.3';
 
 // Skipped where one of the proxies is not installed.
 describe.skipIf(!hasProxies)('streams through a proxy', () => {

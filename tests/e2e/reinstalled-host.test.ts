@@ -168,7 +168,8 @@ describe('a published key that differs from the pin', () => {
   it('gets no deliveries until an operator approves it, and then replaces the old key', async () => {
     const host = await joinRawHost(fleet(), 'pinned-1');
     await removeOtherHosts(fleet(), 'pinned-1');
-    const [a, b] = [host.hostKey, generateHostKey(random)];
+    const a = host.hostKey;
+    const b = generateHostKey(random);
     const rotate = async (to: number) => {
       const started = await fleet().rollcall('rotation', 'start', 'master', '--json');
       expect(started.stderr).toBe('');

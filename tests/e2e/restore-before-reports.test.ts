@@ -21,7 +21,8 @@ async function restoreFleet(): Promise<TokenFleet> {
   const world = await createTokenFleet('1s');
   const { fleet } = world;
   onTestFinished(() => fleet.close());
-  const [dir, backup] = [dirname(fleet.files.database), join(fleet.dir, 'night.backup')];
+  const dir = dirname(fleet.files.database);
+  const backup = join(fleet.dir, 'night.backup');
   await rotate(world);
   await succeed(fleet, 'hub', 'backup', backup, '--dir', dir);
   await rotate(world);

@@ -27,7 +27,8 @@ const rotate = (at: Fleet, ...flags: readonly string[]) =>
 it('keeps hosts and tokens working, and backups under both keys restore', async () => {
   const at = await createFleet({ hubFlags: ['--heartbeat', '200ms', '--operators', '127.0.0.1:0'] });
   onTestFinished(at.close);
-  const [dir, oldKey] = [dirOf(at), `${at.files.kek}.old`];
+  const dir = dirOf(at);
+  const oldKey = `${at.files.kek}.old`;
   await at.joinAgent('web-1');
   await (await at.joinAgent('bad')).kill();
   const joinToken = at.write('web-2.token', await at.addHost('web-2'));
@@ -84,7 +85,8 @@ it('keeps hosts and tokens working, and backups under both keys restore', async 
 it.skipIf(!hasStrace)('completes after a kill before any sync or rename', { timeout: 600_000 }, async () => {
   const at = await createFleet();
   onTestFinished(at.close);
-  const [dir, newKey] = [dirOf(at), newKeyOf(at)];
+  const dir = dirOf(at);
+  const newKey = newKeyOf(at);
   await at.joinAgent('web-1');
   await at.hub().kill('SIGTERM');
   cpSync(dir, `${dir}.original`, { recursive: true });

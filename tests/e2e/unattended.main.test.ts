@@ -63,7 +63,8 @@ it('archives the audit log twice while a host is off, and the host finds nothing
   await at.waitUntil('the host has an audit checkpoint', async () => (await sizeAtHost()) > 0);
   const status = at.write('late.json', JSON.stringify(await at.agentStatus('late')));
   await agent.kill('SIGTERM');
-  const [first, second] = [join(at.dir, 'first.jsonl'), join(at.dir, 'second.jsonl')];
+  const first = join(at.dir, 'first.jsonl');
+  const second = join(at.dir, 'second.jsonl');
   const archive = (file: string) => at.rollcall('audit', 'archive', file, '--before', '0s');
   await at.addHost('new-1');
   expect((await archive(first)).stdout).toMatch(/^Moved \d+ records \(1 to/);

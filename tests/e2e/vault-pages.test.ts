@@ -15,7 +15,8 @@ function blocksOf(path: string): Block[] {
 
 // Skipped without Vault.
 it.skipIf(!hasVault)('the pages about the KMS and about secret stores do what they say', async () => {
-  const [vault, world] = [await startVault(), await createDocumentWorld()];
+  const vault = await startVault();
+  const world = await createDocumentWorld();
   onTestFinished(() => vault.stop());
   onTestFinished(world.close);
   const shell = (...lines: string[]) => world.run(readBlocks(['```sh', ...lines, '```', ''].join('\n'))[0] as Block);

@@ -39,7 +39,8 @@ describe('the runner', () => {
   });
 
   it('counts an error as a failure', async () => {
-    const [error, onError] = [new Error('broken'), vi.fn()];
+    const error = new Error('broken');
+    const onError = vi.fn();
     expect(verdictOf(await judge({ name: 'a', run: () => Promise.reject(error) }, setup, onError))).toBe('Failed: a');
     expect(onError).toHaveBeenCalledWith(error);
   });
@@ -170,7 +171,8 @@ describe('the performance page', () => {
   it('joins the parts of a run, in which only an unfinished benchmark may run again', () => {
     const part = (benchmark: string, result: BenchResult, machine = setup.machine) =>
       `${JSON.stringify({ ...setup, machine, results: [{ ...result, benchmark }] })}\n`;
-    const [unfinished, missed] = [part('a', atMost('a', Number.NaN, '', 0)), part('a', atMost('a.time', 3, 's', 2))];
+    const unfinished = part('a', atMost('a', Number.NaN, '', 0));
+    const missed = part('a', atMost('a.time', 3, 's', 2));
     const { results } = parseRun(`${unfinished}built\n${part('b', figure('b.time', 1, 's'))}${missed}`);
     expect(results.map(({ id }) => id)).toEqual(['b.time', 'a.time']);
     expect(() => parseRun(missed + part('a', atMost('a.time', 1, 's', 2)))).toThrow('has a twice');

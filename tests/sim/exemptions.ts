@@ -51,7 +51,8 @@ export const followExemptions: Check = {
     const { exemptions } = world;
     if (status !== 200) return;
     if (request.from !== host && exemptions.stolen.has(host)) exemptions.begin(host, 'impersonated');
-    const [machine, serial] = [world.agents.get(host), sentDuring.get(request.body)];
+    const machine = world.agents.get(host);
+    const serial = sentDuring.get(request.body);
     if (machine === undefined || serial === undefined || serial !== exemptions.serialOf(host)) return;
     const followed = world.hub.hub?.registry.get(host)?.instances.current?.instance;
     if (followed !== (readJson(request.body) as HeartbeatBody).instance || !isInStep(world, machine)) return;

@@ -99,7 +99,8 @@ export class Ledger {
 
   #readRotatedKeys(snapshot: StoreSnapshot, before: StoreSnapshot): void {
     for (const [host, { incarnation }] of snapshot.hosts) {
-      const [former, pin] = [before.pins.get(host), snapshot.pins.get(host)];
+      const former = before.pins.get(host);
+      const pin = snapshot.pins.get(host);
       if (pin === undefined || before.hosts.get(host)?.incarnation !== incarnation) this.#rotatedKeys.delete(host);
       else if (former !== undefined && former !== pin) this.#rotatedKeys.set(host, pin);
     }

@@ -20,7 +20,8 @@ export class LostHistory {
   }
 
   restore({ tokenAssignments }: StoreSnapshot): void {
-    const [passed, secrets] = [new Set<string>(), new Set<string>()];
+    const passed = new Set<string>();
+    const secrets = new Set<string>();
     for (const [key, issued] of this.#issued) {
       const holder = `${issued.row.secret} ${issued.row.host}`;
       const restored = tokenAssignments.get(holder);

@@ -115,7 +115,8 @@ function conclude(reports: readonly Report[], gaps: readonly string[]): boolean 
   for (const share of findExemptShares(reports)) console.log(describeShare(share, demands.ceilings[share.check] ?? 0));
   for (const gap of gaps) console.log(gap);
   const sum = (key: 'steps' | 'events'): number => reports.reduce((total, report) => total + report[key], 0);
-  const [failed, seconds] = [reports.filter(hasFailed).length, process.uptime().toFixed(1)];
+  const failed = reports.filter(hasFailed).length;
+  const seconds = process.uptime().toFixed(1);
   console.log(
     `${reports.length} seeds, ${sum('steps')} steps, ${sum('events')} events, ${seconds} s; ${failed} failed`,
   );

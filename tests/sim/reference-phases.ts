@@ -69,7 +69,8 @@ export function sidesOf({ phase, from_version, to_version }: RotationRow): {
 
 /** The rotation of this secret, if it had disabled its old version before this commit, and is now being rolled back. */
 export function reopenedIn(before: StoreSnapshot, after: StoreSnapshot, secret: string): RotationRow | undefined {
-  const [was, is] = [before.tokenRotations.get(secret), after.tokenRotations.get(secret)];
+  const was = before.tokenRotations.get(secret);
+  const is = after.tokenRotations.get(secret);
   const hadDisabled = was?.phase === 'done' || was?.phase === 'disable';
   return hadDisabled && is?.id === was.id && sidesOf(is).stays === is.from_version ? is : undefined;
 }

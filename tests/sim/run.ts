@@ -168,7 +168,8 @@ function describe({ snapshot }: World, { name, host, isUp, ended, state }: Agent
       ? (ended ?? (isUp ? 'starting' : 'down'))
       : `${state.doing.kind}, ${state.problem ?? 'healthy'}`;
   const tokens = [...snapshot.currentTokens.keys()].map((secret) => {
-    const [has, stored] = [state?.durable.assignments.get(secret), snapshot.tokenAssignments.get(`${secret} ${host}`)];
+    const has = state?.durable.assignments.get(secret);
+    const stored = snapshot.tokenAssignments.get(`${secret} ${host}`);
     const applied = `${has?.epoch}/${has?.revision} [${has?.accept.map(({ version }) => version)}] sends ${has?.send}`;
     return `; ${secret}: ${applied}, store: ${stored?.epoch}/${stored?.revision} ${stored?.accept} sends ${stored?.send}`;
   });

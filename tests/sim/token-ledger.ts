@@ -114,7 +114,8 @@ export class TokenLedger {
       const cause =
         whyReleased(snapshot, secret, host, isCurrent) ?? (isCutOff ? 'deadline' : exemptions.causeOf(host));
       if (cause !== undefined) this.uncover(key, cause);
-      const [was, is] = [before?.hosts.get(host), snapshot.hosts.get(host)];
+      const was = before?.hosts.get(host);
+      const is = snapshot.hosts.get(host);
       // A restored hub waits for no suspended host, and a host that joins gets the version in the database.
       if (is?.status !== 'active' || (was !== undefined && was.incarnation !== is.incarnation))
         this.lost.peers.delete(key);

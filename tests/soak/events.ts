@@ -28,7 +28,8 @@ export function prepareEvents(world: World, dice: Dice): Record<EventName, () =>
   const { apps, edge, fleet, pool, until } = world;
   const { log } = edge.proxy;
   const signals = ['SIGTERM', 'SIGKILL'] as const;
-  const [hubSignal, agentSignal] = [dice.deck(signals), dice.deck(signals)];
+  const hubSignal = dice.deck(signals);
+  const agentSignal = dice.deck(signals);
   const nextAgent = dice.deck([...world.agents().keys()]);
   const nextApp = dice.deck(apps);
   const replaceOldest = async (): Promise<WebHost> => {
@@ -82,7 +83,8 @@ export function prepareEvents(world: World, dice: Dice): Record<EventName, () =>
     },
     'hub restart': () => world.restartHub(hubSignal()),
     async 'agent restart'() {
-      const [agent, signal] = [world.agents()[nextAgent()] as Agent, agentSignal()];
+      const agent = world.agents()[nextAgent()] as Agent;
+      const signal = agentSignal();
       world.say(`${signal} for the agent of ${agent.host}`);
       await agent.process.kill(signal);
       agent.start();

@@ -120,7 +120,8 @@ async function play(run: Run): Promise<void> {
 async function causeEvents(run: Run): Promise<Usage[] | undefined> {
   const { plan, world, progress, story } = run;
   const dice = createDice(plan.seed);
-  const [events, nextEvent] = [prepareEvents(world, dice), dice.deck(plan.events)];
+  const events = prepareEvents(world, dice);
+  const nextEvent = dice.deck(plan.events);
   let baseline: Usage[] | undefined;
   for (let done = 0; done < plan.rotations; done += 1) {
     await reach(run, done);

@@ -54,7 +54,8 @@ it('has no new public export by accident', () => {
 });
 
 it('lets no row excuse a new break', () => {
-  const [old, fresh] = ['command rollcall demo: removed', 'command rollcall host add: removed'] as const;
+  const old = 'command rollcall demo: removed';
+  const fresh = 'command rollcall host add: removed';
   const rows = releaseNames.map((release) => ({ release, what: 'Anything', why: '', lines: [/./] }));
   expect(withoutLosses('e74c039', [old, fresh], rows)).toEqual([fresh]);
   expect(withoutLosses(newest, [old, fresh], rows)).toEqual([old, fresh]);

@@ -20,7 +20,8 @@ import express from 'express';
 import { describe, expect, it, onTestFinished } from 'vitest';
 
 const random = seededRandom(1);
-const [first, second] = ['a'.repeat(32), 'b'.repeat(32)];
+const first = 'a'.repeat(32);
+const second = 'b'.repeat(32);
 const withCode = (code: string) => expect.objectContaining({ code });
 
 describe('a token guard', () => {

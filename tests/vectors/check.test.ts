@@ -40,7 +40,8 @@ describe('check.mjs', () => {
 
   it('detects a missing or unknown section', () => {
     const { tokens: _tokens, ...rest } = JSON.parse(text) as Record<string, unknown>;
-    const [without, besides] = [join(folder, 'without'), join(folder, 'besides')];
+    const without = join(folder, 'without');
+    const besides = join(folder, 'besides');
     writeFileSync(without, JSON.stringify(rest));
     writeFileSync(besides, JSON.stringify({ ...(JSON.parse(text) as object), more: {} }));
     expect(check([without, besides])).toEqual({

@@ -43,8 +43,10 @@ describe('incident 1: cached lease', () => {
 describe('incident 2: reconcile during a rolling restart', () => {
   /** Host `a` returns without its sandbox and cleans up. Then it is the turn of `b`, which lost nothing. */
   async function restartInTurn({ addHost, create, stateOf }: TestPlane) {
-    const [a, b] = [await addHost('a'), await addHost('b')];
-    const [onA, onB] = [await create(), await create()];
+    const a = await addHost('a');
+    const b = await addHost('b');
+    const onA = await create();
+    const onB = await create();
     await a.daemon.delete(onA.id);
     await a.reconcile();
     await b.reconcile();
@@ -64,7 +66,8 @@ describe('incident 2: reconcile during a rolling restart', () => {
 
   it("refuses a host that names its neighbor's sandbox", async () => {
     const { addHost, create, stateOf } = await startPlane();
-    const [owner, neighbor] = [await addHost('a'), await addHost('b')];
+    const owner = await addHost('a');
+    const neighbor = await addHost('b');
     const sandbox = await create();
     const path = `/sandboxes/${sandbox.id}/lost`;
     await expect(neighbor.call('POST', path)).rejects.toMatchObject({ code: 'not_found' });

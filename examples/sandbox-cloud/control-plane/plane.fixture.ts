@@ -34,7 +34,9 @@ export async function startPlane() {
   onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }));
   const identity = writeIdentity(`${directory}/tls`, CONTROL_PLANE);
   writeFileSync(`${directory}/tokens.json`, JSON.stringify({ send: 1, accept: [{ version: 1, token: TOKEN }] }));
-  const [hub, sql, clock] = [new HubTable(), await openSql(':memory:'), { nowMs: 0 }];
+  const hub = new HubTable();
+  const sql = await openSql(':memory:');
+  const clock = { nowMs: 0 };
   const plane = new ControlPlane({ hub, sql, daemons: connectDaemons(identity) }, () => clock.nowMs);
   const usersUrl = await listen(createUserServer(`${directory}/tls`, new Rollcall(directory), plane));
   const hostsUrl = await listen(createHostsServer(identity, plane));

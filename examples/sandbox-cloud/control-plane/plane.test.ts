@@ -47,7 +47,8 @@ describe('sandboxes', () => {
 
   it('uses a new id on the next host after a lost response, and the first host cleans up', async () => {
     const { addHost, create } = await startPlane();
-    const [a, b] = [await addHost('a'), await addHost('b')];
+    const a = await addHost('a');
+    const b = await addHost('b');
     const start = a.daemon.create.bind(a.daemon);
     a.daemon.create = (id, spec) => start(id, spec).finally(() => a.server.closeAllConnections());
     const { id } = await create();

@@ -41,8 +41,11 @@ async function open(database: string): Promise<Records> {
 
 /** Reads through a second connection, which sees only what is committed. */
 async function runEveryStatement(database: string): Promise<void> {
-  const [writer, reader] = [await open(database), await open(database)];
-  const [a, b, fence] = [writer.of('a'), writer.of('b'), 2 ** 40];
+  const writer = await open(database);
+  const reader = await open(database);
+  const a = writer.of('a');
+  const b = writer.of('b');
+  const fence = 2 ** 40;
   await a.add(sandbox('old', 'a'), 1);
   await Promise.all([
     a.add(sandbox('new', 'a'), fence),

@@ -9,7 +9,9 @@ import { openSql } from './sql.ts';
 
 /** These hosts accept any number of sandboxes unless they are in `refusals`, so only the scheduler limits them. */
 async function start(...hosts: Host[]) {
-  const [hub, sql, clock] = [new HubTable(), await openSql(':memory:'), { nowMs: 0 }];
+  const hub = new HubTable();
+  const sql = await openSql(':memory:');
+  const clock = { nowMs: 0 };
   for (const host of hosts) hub.change(host.id, host);
   const refusals = new Map<string, string>();
   const asked: string[] = [];

@@ -13,7 +13,8 @@ export interface ServerAddress {
 /** Reads `HOST:PORT`. */
 export function parseServerAddress(address: string): ServerAddress | undefined {
   const [, ipv6, name, digits] = /^(?:\[([\da-f:.]{2,45})\]|([\w.-]{1,253})):([1-9]\d{0,4})$/i.exec(address) ?? [];
-  const [host, port] = [ipv6 ?? name, Number(digits)];
+  const host = ipv6 ?? name;
+  const port = Number(digits);
   return host === undefined || port > 65_535 ? undefined : { host, port };
 }
 

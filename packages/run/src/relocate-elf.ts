@@ -17,8 +17,11 @@ export const LOADER_FILE = '.l';
 const FILE = { phoff: 0x20, phnum: 0x38, bytes: 0x40 } as const;
 const SEGMENT = { offset: 0x08, address: 0x10, size: 0x20, bytes: 0x38 } as const;
 const ENTRY_BYTES = 16;
-const [PT_DYNAMIC, PT_INTERP] = [2, 3];
-const [DT_STRTAB, DT_RPATH, DT_DEBUG] = [5n, 15n, 21n];
+const PT_DYNAMIC = 2;
+const PT_INTERP = 3;
+const DT_STRTAB = 5n;
+const DT_RPATH = 15n;
+const DT_DEBUG = 21n;
 
 /** Throws `run_install_failed`. */
 export function planRelocation(directory: string, read: (at: number, length: number) => Buffer): Relocation {
@@ -32,7 +35,8 @@ export function planRelocation(directory: string, read: (at: number, length: num
     const at = numberAt(found, SEGMENT.offset);
     return { at, address: numberAt(found, SEGMENT.address), content: read(at, numberAt(found, SEGMENT.size)) };
   };
-  const [interpreter, dynamic] = [segmentOf(PT_INTERP), segmentOf(PT_DYNAMIC)];
+  const interpreter = segmentOf(PT_INTERP);
+  const dynamic = segmentOf(PT_DYNAMIC);
   const entryOf = (tag: bigint): Buffer =>
     split(dynamic.content, ENTRY_BYTES).find((one) => one.readBigUInt64LE() === tag) ??
     refuse('the executable is a copy');

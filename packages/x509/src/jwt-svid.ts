@@ -36,7 +36,8 @@ export function toJwtKey(spkiDer: Uint8Array): JwtKey {
   const publicKey = createPublicKey({ key: Buffer.from(spkiDer), format: 'der', type: 'spki' });
   const { crv = '', x = '', y = '' } = publicKey.export({ format: 'jwk' });
   const bits = crv === 'P-384' ? 384 : 256;
-  const [alg, kid] = [`ES${bits}`, hash('sha256', spkiDer, 'hex')];
+  const alg = `ES${bits}`;
+  const kid = hash('sha256', spkiDer, 'hex');
   return { jwk: { kty: 'EC', crv, x, y, kid, alg }, publicKey, bits, header: encode({ alg, kid, typ: 'JWT' }) };
 }
 

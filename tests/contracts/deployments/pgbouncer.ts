@@ -22,7 +22,8 @@ export async function startPooler(server: PostgresServer, password: string, opti
   const script = options.ignoresExpiry ? lookup.replace(/ AND \(valuntil.*\)'/, `'`) : lookup;
   const made = await server.psql(`create role pooler login password '${password}';\n\\c shop\n${script}`);
   expect(made.stderr).toBe('');
-  const [port, path] = [await freePort(), join(server.dir, 'pgbouncer.ini')];
+  const port = await freePort();
+  const path = join(server.dir, 'pgbouncer.ini');
   // The server trusts its Unix socket, so only the pooler checks passwords.
   const lines = `[databases]
     shop = host=${server.dir} port=${server.port}

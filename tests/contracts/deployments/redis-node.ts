@@ -45,7 +45,8 @@ function scriptOf(heading: string): string {
 }
 
 export async function startNode(flavor: RedisFlavor, layout: Layout) {
-  const [dir, port] = [mkdtempSync(join(tmpdir(), 'rollcall-redis-')), await freePort()];
+  const dir = mkdtempSync(join(tmpdir(), 'rollcall-redis-'));
+  const port = await freePort();
   const read = (name: string) => readFileSync(join(dir, name), 'utf8').split('\n').filter(Boolean);
   const write = (name: string, lines: readonly string[] = []) =>
     writeFileSync(join(dir, name), `${lines.join('\n')}\n`, { mode: 0o600 });

@@ -174,7 +174,8 @@ describe.skipIf(proxyNames.some((name) => findTool(name) === undefined))('the ad
     const connected = read(file);
     const removed = await host.service('remove', proxy);
     expect(unwrapped(removed)).toContain('a service with an inner token refuses every caller');
-    const [listen, to] = [await freePort(), await freePort()];
+    const listen = await freePort();
+    const to = await freePort();
     const second = host.start(
       (/^ {2}(rollcall run .*)/m.exec(removed.stdout)?.[1] ?? 'false')
         .replace('VARIABLE', 'NODE_TOKEN')
@@ -217,7 +218,8 @@ describe.skipIf(proxyNames.some((name) => findTool(name) === undefined))('the ad
     expect(declined).not.toContain('include ');
     expect(await host.sh(/rollcall service remove .*/.exec(declined)?.[0] ?? 'false')).toMatchObject({ code: 0 });
 
-    const [listen, to] = [await freePort(), await freePort()];
+    const listen = await freePort();
+    const to = await freePort();
     const offered = /`(rollcall run .*?)`/.exec(declined)?.[1] ?? 'false';
     host.start(
       offered

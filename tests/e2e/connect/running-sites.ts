@@ -52,7 +52,8 @@ export function useRunningSites(host: UserHost, token: string): RunningSites {
         caddy: ['--reload-command', reloadCaddy()],
       })[proxy],
     write(proxy, first = '', second = '', third = '') {
-      const [port, to] = [ports[proxy], `127.0.0.1:${(service.address() as AddressInfo).port}`];
+      const port = ports[proxy];
+      const to = `127.0.0.1:${(service.address() as AddressInfo).port}`;
       const texts = {
         nginx: `${first}\nserver {\n${second}\nlisten 127.0.0.1:${port}; add_header X-Load 0;\nproxy_set_header X-Site one;\nlocation / {\n${third}\nproxy_pass http://${to};\n}\n}\n`,
         haproxy: `global\nmaxconn 100\npidfile haproxy.pid\nstats socket ${host.path('stats.sock')} level admin\nlog stdout format raw local0

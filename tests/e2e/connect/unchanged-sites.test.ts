@@ -53,9 +53,11 @@ describe.skipIf([...proxyNames, 'openssl'].some((name) => findTool(name) === und
   (proxy) => {
     const sites = ordinarySites[proxy];
     const ports = new Map<OrdinarySite, number>();
-    const [before, after] = [new Map<OrdinarySite, Answer[]>(), new Map<OrdinarySite, Answer[]>()];
+    const before = new Map<OrdinarySite, Answer[]>();
+    const after = new Map<OrdinarySite, Answer[]>();
     const siteLogs: unknown[][] = [];
-    let [dir, pem] = ['', ''];
+    let dir = '';
+    let pem = '';
     let backends: EchoBackends;
     let stop: () => Promise<unknown>;
     const read = (name: string): string => readFileSync(join(dir, name), 'utf8');

@@ -18,7 +18,9 @@ export interface Machine extends AsyncDisposable {
 /** The secret must be assigned to all hosts. Files in the fleet's directory `searched` are on every machine. */
 export async function startMachine(fleet: Fleet, host: string, service?: string): Promise<Machine> {
   const root = join(fleet.dir, 'machines', host);
-  const [searched, tokens, port] = [join(root, 'etc'), join(root, 'token'), await freePort()];
+  const searched = join(root, 'etc');
+  const tokens = join(root, 'token');
+  const port = await freePort();
   const url = `http://127.0.0.1:${port}/`;
   mkdirSync(searched, { recursive: true, mode: 0o700 });
   const checks = service !== undefined && { name: service, socket: join(root, 'usage.sock'), probe_url: url };

@@ -14,7 +14,8 @@ describe.skipIf(chromiumPath === undefined)('a caller without an agent (needs ch
     await fleet.ask('POST', '/v1/rotations', { secret: SECRET });
     await goTo(page, 'Rotations');
     await press(page.getByRole('link', { name: `${SECRET} 1 → 2` }));
-    const [ready, card] = [page.getByText('Ready to continue'), page.getByRole('region', { name: 'Unverified' })];
+    const ready = page.getByText('Ready to continue');
+    const card = page.getByRole('region', { name: 'Unverified' });
     await ready.waitFor();
     expect(await card.count()).toBe(0);
 

@@ -50,7 +50,8 @@ async function find(wanted: Wanted): Promise<Found> {
   const installed = findTool(name);
   if (installed !== undefined) return { program: installed };
   if (await works(cached, version)) return { program: cached };
-  const [aptGet, dpkg] = [findTool('apt-get'), findTool('dpkg')];
+  const aptGet = findTool('apt-get');
+  const dpkg = findTool('dpkg');
   if (aptGet === undefined || dpkg === undefined)
     return { missing: `neither ${name} nor apt-get and dpkg are installed` };
   mkdirSync(cache, { recursive: true });

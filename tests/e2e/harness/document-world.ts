@@ -187,7 +187,8 @@ interface Ran {
 }
 
 function ended(child: ChildProcess): Promise<Ran> {
-  let [stdout, both] = ['', ''];
+  let stdout = '';
+  let both = '';
   child.stdout?.on('data', (chunk: Buffer) => {
     stdout += chunk;
     both += chunk;

@@ -30,7 +30,9 @@ export const hasKubernetes: boolean = ['etcd', 'kube-apiserver'].every((name) =>
 
 export async function startCluster(): Promise<Cluster> {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-kube-'));
-  const [port, etcd, peer] = [await freePort(), await loopbackUrl(), await loopbackUrl()];
+  const port = await freePort();
+  const etcd = await loopbackUrl();
+  const peer = await loopbackUrl();
   const url = `https://127.0.0.1:${port}`;
   const caFile = join(dir, 'apiserver.crt');
   const admin = randomUUID();

@@ -17,7 +17,8 @@ export interface LoopDisk {
 /** `undefined` if this user cannot mount a loop device. */
 export function createLoopDisk(): LoopDisk | undefined {
   const dir = mkdtempSync(join(tmpdir(), 'rc-disk-'));
-  const [image, path] = [join(dir, 'image'), join(dir, 'mount')];
+  const image = join(dir, 'image');
+  const path = join(dir, 'mount');
   // These options stop ext4 from hiding a missing fsync.
   const mount = () => execFileSync('mount', ['-o', 'loop,noauto_da_alloc,commit=600', image, path], { stdio: 'pipe' });
   const remove = () => {

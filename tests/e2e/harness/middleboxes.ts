@@ -20,7 +20,8 @@ export async function startTinyproxy(
   password: string,
   allowedPorts: readonly number[],
 ): Promise<Middlebox> {
-  const [dir, port] = [mkdtempSync(join(parent, 'tinyproxy-')), await freePort()];
+  const dir = mkdtempSync(join(parent, 'tinyproxy-'));
+  const port = await freePort();
   const lines = [
     `Port ${port}`,
     'Listen 127.0.0.1',
@@ -42,7 +43,8 @@ export async function startTlsNginx(
   location: string,
   { protocols = 'TLSv1.2 TLSv1.3', names = 'DNS:localhost' } = {},
 ): Promise<Middlebox> {
-  const [dir, port] = [mkdtempSync(join(parent, 'nginx-')), await freePort()];
+  const dir = mkdtempSync(join(parent, 'nginx-'));
+  const port = await freePort();
   const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=front -keyout key -out cert';
   await runTool('openssl', [...request.split(' '), '-addext', `subjectAltName=${names}`], { cwd: dir });
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`);

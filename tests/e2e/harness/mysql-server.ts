@@ -74,7 +74,9 @@ export async function startMysqlServer(flavor: MysqlFlavor, options: MysqlOption
     cpSync(`${dir}/empty`, `${dir}/${name}`, { recursive: true, filter: (path) => !path.endsWith('auto.cnf') });
     return `${dir}/${name}`;
   };
-  const [data, port, password] = [copy('data'), await freePort(), randomBytes(16).toString('hex')];
+  const data = copy('data');
+  const port = await freePort();
+  const password = randomBytes(16).toString('hex');
   const running = await keepRunning(flavor, data, port, options.flags ?? []);
   const { query } = running;
   const settings = { mysql: `mysql://rollcall@127.0.0.1:${port}/${database}`, password_file: `${dir}/password` };
@@ -167,7 +169,8 @@ async function run(
   flags: readonly string[],
 ): Promise<Pick<Running, 'query' | 'stop'>> {
   const [defaults = '', ...more] = flags[0]?.startsWith('--defaults-file') ? flags : ['--no-defaults', ...flags];
-  const [socketPath, log] = [`${data}.sock`, `${data}.err`];
+  const socketPath = `${data}.sock`;
+  const log = `${data}.err`;
   const address = ['--bind-address=127.0.0.1', `--port=${port}`, `--socket=${socketPath}`, `--server-id=${port}`];
   const files = [`--user=${userInfo().username}`, `--log-error=${log}`, '--log-bin=binlog', '--sync-binlog=0'];
   // The shell ends the server when its input closes, so also if the test is killed.

@@ -60,7 +60,9 @@ export function useProxiedService(
     const { port: servicePort } = service.address() as AddressInfo;
     const tokenFiles = [];
     for (const name of setups) {
-      const [dir, port, socket] = [join(fleet().dir, name), await freePort(), join(fleet().dir, `${name}.sock`)];
+      const dir = join(fleet().dir, name);
+      const port = await freePort();
+      const socket = join(fleet().dir, `${name}.sock`);
       const isCheck = name.endsWith('-check');
       const place = { dir, port, servicePort, header: 'X-Node-Token', ...(isCheck ? { checkSocket: socket } : {}) };
       const prepared = prepareProxy(proxyNameOf(name), found[proxyNameOf(name)].program as string, place);

@@ -78,7 +78,8 @@ export async function startRedisServer(
   flavor: RedisFlavor,
   { saves = 'aclfile', lines = [] }: RedisOptions = {},
 ): Promise<RedisServer> {
-  const [dir, port] = [mkdtempSync(join(tmpdir(), 'rollcall-redis-')), await freePort()];
+  const dir = mkdtempSync(join(tmpdir(), 'rollcall-redis-'));
+  const port = await freePort();
   const file = join(mkdtempSync(join(dir, 'etc-')), 'users.conf');
   const settings = { redis: `redis://rollcall@127.0.0.1:${port}`, password_file: join(dir, 'password') };
   writeFileSync(settings.password_file, `${ADMIN_PASSWORD}\n`, { mode: 0o600 });

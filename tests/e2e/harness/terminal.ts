@@ -21,7 +21,9 @@ export async function runOnTerminal(
     env: { PATH: process.env['PATH'] ?? '', NO_COLOR: '1', NODE_COMPILE_CACHE: compileCache, ...env },
   });
   const open = [...dialog];
-  let [raw, answered, isUnexpected] = ['', 0, false];
+  let raw = '';
+  let answered = 0;
+  let isUnexpected = false;
   const read = (): string => stripVTControlCharacters(raw).replaceAll('\r', '');
   child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
     raw += chunk;

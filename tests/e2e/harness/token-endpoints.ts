@@ -97,7 +97,8 @@ function asSts({ headers, given, sign }: Call): Answer {
     status,
     `<ErrorResponse><Error><Code>${code}</Code></Error></ErrorResponse>`,
   ];
-  const [aud, seconds] = [given.get('Audience.member.1'), Number(given.get('DurationSeconds') ?? Number.NaN)];
+  const aud = given.get('Audience.member.1');
+  const seconds = Number(given.get('DurationSeconds') ?? Number.NaN);
   if (!/^AWS4-HMAC-SHA256 Credential=dummy\/\d+\/eu-west-1\/sts\//.test(headers.authorization ?? ''))
     return refuse(403, 'SignatureDoesNotMatch');
   if (given.get('Action') !== 'GetWebIdentityToken') return refuse(400, 'InvalidAction');

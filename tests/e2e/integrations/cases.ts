@@ -14,7 +14,9 @@ import { type FakeAgent, tokenOf, withdrawnText } from './fake-agent.ts';
 const REFUSED = '401 application/json {"error":"node token invalid"}';
 /** A service reads its tokens again after a second. */
 const READ_AGAIN_MS = 1_100;
-const [old, current, random] = [tokenOf(1), tokenOf(2), tokenOf(999)];
+const old = tokenOf(1);
+const current = tokenOf(2);
+const random = tokenOf(999);
 
 /** A minimal valid token file. */
 const whole = JSON.stringify({ send: 2, accept: [{ version: 2, token: current }] });
@@ -201,7 +203,9 @@ async function followStreams({ agent, start, port }: World, path: StreamPath): P
   agent.write({ accept: [2, 1] });
   await start();
   const open = (token: string, userAgent: string) => openStream(port(), path, token, { userAgent });
-  const [stale, fresh, left] = [await open(old, 'stale'), await open(current, 'fresh'), await open(old, 'left')];
+  const stale = await open(old, 'stale');
+  const fresh = await open(current, 'fresh');
+  const left = await open(old, 'left');
   const usesOf = (version: number, name: string) => agent.counts()[`${version} 127.0.0.1 ${name}`] ?? 0;
   const moreUses = (version: number, name: string, wanted = usesOf(version, name) + 3) =>
     waitUntil(`${name} is reported again and again`, () => usesOf(version, name) >= wanted);

@@ -147,10 +147,8 @@ for (const service of services) {
       await serveAs(peer(DAEMON, 'clientAuth')),
     ];
     const signedBy = (by: string) => both((id) => leaf([`URI=${id}`], { by }));
-    const [ACCEPTED, REFUSED] = [
-      ['ok', 'ok'],
-      ['client refused', 'server refused'],
-    ];
+    const ACCEPTED = ['ok', 'ok'];
+    const REFUSED = ['client refused', 'server refused'];
 
     beforeAll(async () => {
       publish('old', ['old']);
@@ -173,7 +171,8 @@ for (const service of services) {
     });
 
     it('refuses the next request of a revoked client, also on an open connection', async () => {
-      const [stolen, other] = [leaf([`URI=${CONTROL_PLANE}`]), leaf(['URI=spiffe://fleet.example/host/new-1/caller'])];
+      const stolen = leaf([`URI=${CONTROL_PLANE}`]);
+      const other = leaf(['URI=spiffe://fleet.example/host/new-1/caller']);
       const agents = [stolen, other].map(
         (peer) => new Agent({ ...peer, ca: root('old').cert, checkServerIdentity: () => undefined, keepAlive: true }),
       );
@@ -325,7 +324,8 @@ describe.skipIf(findTool('openssl') === undefined)('a certificate that expires o
 
   async function overHttp2(port: number) {
     const open = () => connectHttp2(`https://127.0.0.1:${port}`, expiring);
-    const [busy, late] = [open(), open()];
+    const busy = open();
+    const late = open();
     const statusOn = async (session: typeof busy) => (await once(session.request().resume(), 'response'))[0][':status'];
     const statuses = new Set<number>();
     while (!busy.closed && !isOver()) {

@@ -7,10 +7,8 @@ import { Rollcall } from '../../../integrations/typescript/rollcall.ts';
 import { findTool, runTool } from '../harness/tool.ts';
 import { pythonProgram } from './services.ts';
 
-const [first, second] = [
-  { version: 1, token: 'a'.repeat(22) },
-  { version: 2, token: 'b'.repeat(22) },
-];
+const first = { version: 1, token: 'a'.repeat(22) };
+const second = { version: 2, token: 'b'.repeat(22) };
 let directory: string;
 
 beforeEach(() => {

@@ -49,7 +49,8 @@ export async function findMtlsServices(): Promise<readonly Program[]> {
 }
 
 export async function buildJavaService(): Promise<Program> {
-  const [java, javac] = [findTool('java'), findTool('javac')];
+  const java = findTool('java');
+  const javac = findTool('javac');
   if (java === undefined || javac === undefined) return { name: 'Java', missing: 'no JDK is installed', command: [] };
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-java-'));
   const sources = [join(root, 'integrations', 'java', 'RollcallIdentity.java'), join(servers, 'Mtls.java')];

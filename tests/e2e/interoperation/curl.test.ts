@@ -97,7 +97,8 @@ describe.skipIf(!hasCurl)('curl', () => {
     });
 
     it('HEAD: the headers of GET without a body', async () => {
-      const [head, get] = [await ask('--head', `${hub}/healthz`), await ask(`${hub}/healthz`)];
+      const head = await ask('--head', `${hub}/healthz`);
+      const get = await ask(`${hub}/healthz`);
       expect([head.status, head.body, get.body]).toEqual([200, '', '{"status":"ok"}']);
       expect({ ...head.headers, date: '' }).toEqual({ ...get.headers, date: '' });
     });

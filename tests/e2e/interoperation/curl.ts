@@ -43,7 +43,8 @@ function split(text: string): { readonly head: string; readonly body: string } {
   for (;;) {
     const end = rest.indexOf('\r\n\r\n');
     if (end < 0) return { head: rest, body: '' };
-    const [head, body] = [rest.slice(0, end), rest.slice(end + 4)];
+    const head = rest.slice(0, end);
+    const body = rest.slice(end + 4);
     if (!/^HTTP\/\S+ 1\d\d/.test(head)) return { head, body };
     rest = body;
   }

@@ -65,7 +65,8 @@ async function whileQuerying({ open }: System, secret: IssuedSecret, action: () 
   const urls: string[] = [];
   let pool: Pool | undefined;
   const query = async (): Promise<boolean> => {
-    const [url, before] = [secret.read('url'), pool];
+    const url = secret.read('url');
+    const before = pool;
     if (pool === undefined || url !== urls.at(-1)) {
       pool = await open(url);
       urls.push(url);

@@ -25,7 +25,8 @@ const logins = ['app', 'app_b'];
 /** Only with `isOwner` does a rotation return to `app`. As at a managed server, the administrator is no superuser. */
 export async function startPostgresLogin(version: PostgresVersion, isOwner: boolean): Promise<DatabaseLogin> {
   const { port, dir, log, query, psql, stop } = await startPostgresServer(version);
-  const [password, own] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')];
+  const password = randomBytes(16).toString('hex');
+  const own = randomBytes(16).toString('hex');
   const postgres = `postgresql://rollcall@127.0.0.1:${port}/postgres`;
   const issuer = { postgres, password_file: join(dir, 'password'), log, logins, owner: isOwner ? 'app' : 'shop' };
   writeFileSync(issuer.password_file, own, { mode: 0o600 });

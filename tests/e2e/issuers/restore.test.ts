@@ -33,7 +33,8 @@ describe.runIf(hasPostgres)('issued credentials after a restore from only a back
     const secrets: IssuedSecret[] = [];
     for (const name of names)
       secrets.push(await new IssuedSecret(fleet(), name).import(await database.addLogin(name, `${name}_a`)));
-    const [dir, backup] = [dirname(fleet().files.database), join(fleet().dir, 'night.backup')];
+    const dir = dirname(fleet().files.database);
+    const backup = join(fleet().dir, 'night.backup');
     await Promise.all(secrets.map(rotate));
     await succeed(fleet(), 'hub', 'backup', backup, '--dir', dir);
     await Promise.all(secrets.map((secret) => rotate(secret).then(() => rotate(secret))));

@@ -20,7 +20,8 @@ import { findRedis, REDIS_PASSWORD, sendOnce, startRedisServer } from '../harnes
 import { type Dialog, runOnTerminal } from '../harness/terminal.ts';
 import { HOST, hubFlags, IssuedSecret } from './issued-secret.ts';
 
-const [PASSWORD, ADMIN_PASSWORD] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')];
+const PASSWORD = randomBytes(16).toString('hex');
+const ADMIN_PASSWORD = randomBytes(16).toString('hex');
 /** The command looks only here, so it never meets a server of this machine. */
 const sockets = mkdtempSync(join(tmpdir(), 'rollcall-'));
 let fleet: Fleet;
@@ -147,10 +148,12 @@ describe('agent issuer-setup', { timeout: 400_000 }, () => {
     onTestFinished(stop);
     symlinkSync(join(dir, `.s.PGSQL.${port}`), join(sockets, `.s.PGSQL.${port}`));
     for (const path of [sockets, dir]) chmodSync(path, 0o711);
-    const [file, own] = [join(dir, 'data/pg_hba.conf'), '# ours\nlocal all all trust\nhost all git 127.0.0.0/8 md5\n'];
+    const file = join(dir, 'data/pg_hba.conf');
+    const own = '# ours\nlocal all all trust\nhost all git 127.0.0.0/8 md5\n';
     writeFileSync(file, own);
     await query(`create role git login password '${PASSWORD}'; select pg_reload_conf()`);
-    const [{ uid, mode }, url] = [statSync(file), `postgresql://git:${PASSWORD}@127.0.0.1:${port}/postgres`];
+    const { uid, mode } = statSync(file);
+    const url = `postgresql://git:${PASSWORD}@127.0.0.1:${port}/postgres`;
     expectExit(await setUpOnTerminal('git', url, [/Add them, and reload/, 'n']), 1, 'Left to do');
     expect(readFileSync(file, 'utf8')).toBe(own);
     expectExit(await setUpOnTerminal('git', url, [/Add them, and reload/, 'y']), 0);

@@ -29,7 +29,8 @@ interface Scene extends Pick<TestCluster, 'kubectl' | 'apply'> {
 export async function adoption({ kubectl, apply, shell, until: wait }: TestCluster): Promise<void> {
   const env = { KUBECONFIG: await shell('printf %s "$KUBECONFIG"') };
   const fleet = await createFleet({ hubFlags: ['--heartbeat', '1s', '--quiet-window', '2s'], env });
-  const [api, { signal }] = [connectKubernetes(env), new AbortController()];
+  const api = connectKubernetes(env);
+  const { signal } = new AbortController();
   const until: Scene['until'] = (what, probe) => wait(what, probe, { everyMs: 500, story: fleet.story });
   const dataOf: Scene['dataOf'] = async (place) => {
     const [namespace = '', name] = place.split('/');

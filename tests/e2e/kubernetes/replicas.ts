@@ -9,7 +9,8 @@ import { installRelease } from './harness/release.ts';
 export async function runReplicas(cluster: TestCluster): Promise<void> {
   const { kubectl, until } = cluster;
   const pods = podsOf(cluster, 'replicas');
-  const [first, second] = [pods.rollcallIn('ha-hub-0'), pods.rollcallIn('ha-hub-1')];
+  const first = pods.rollcallIn('ha-hub-0');
+  const second = pods.rollcallIn('ha-hub-1');
   await createNamespace(cluster, 'replicas');
   await expect(installRelease(cluster, 'replicas', 'ha', { hub: { replicas: 2 } })).rejects.toThrow('need PostgreSQL');
   const database = await startPostgres(cluster, 'replicas');

@@ -23,7 +23,9 @@ export async function upgradeFromFirstChart(cluster: TestCluster): Promise<void>
     JSON.parse(await kubectl(`${IN_HUB} host list --json`)).hosts;
 
   await installFirstChart(cluster);
-  const [token, kek, [before]] = [await stored(), await secret('rollcall-kek'), await hosts()];
+  const token = await stored();
+  const kek = await secret('rollcall-kek');
+  const [before] = await hosts();
 
   await helm(`${UPGRADE} --wait --timeout 8m --set image.repository=rollcall,image.tag=`);
   // Only the new agent reports its pod.

@@ -64,7 +64,8 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.run(`${CONNECT} compose:drift/web --discard-container-data`);
     const before = await host.runOf('drift-web-1');
     await host.start('drift').then(() => host.finish('drift'));
-    const [run, value] = [await host.runOf('drift-web-1'), await host.ask('drift-web-1')];
+    const run = await host.runOf('drift-web-1');
+    const value = await host.ask('drift-web-1');
     expect(run).not.toBe(before);
 
     await host.run('echo DEBUG=1 >> /srv/drift/.env');

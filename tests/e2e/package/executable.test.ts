@@ -74,7 +74,8 @@ describe.skipIf(process.platform !== 'linux')('the single executable', () => {
       const port = await freePort();
       await once(server.listen(port, '127.0.0.1'), 'listening');
       t.onTestFinished(() => void server.close());
-      const [url, file] = [`http://127.0.0.1:${port}`, join(dir, 'identity')];
+      const url = `http://127.0.0.1:${port}`;
+      const file = join(dir, 'identity');
       const account = { type: 'external_account', audience: 'a', subject_token_type: 'jwt', token_url: url };
       writeFileSync(file, 'dummy-identity');
       writeFileSync(`${file}.json`, JSON.stringify({ ...account, credential_source: { file } }));

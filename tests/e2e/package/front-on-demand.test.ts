@@ -40,7 +40,8 @@ describe.skipIf(!canBootMachines)('a front on demand', { timeout: 600_000 }, () 
   });
 
   it('holds the restarts of connecting and of a rotation, and is gone after each', async () => {
-    const [run, token] = [await host.invocationOf('held'), await readToken()];
+    const run = await host.invocationOf('held');
+    const token = await readToken();
     const outcomes = await call(async () => {
       // A file that is newer than the server makes the command restart it.
       const said = await host.run(`touch /etc/held.env; ${HOLD} --on-demand 2>&1`);

@@ -15,7 +15,8 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
   afterAll(() => host.stop(), 300_000);
 
   it('loses no request of nginx from its connection to its removal, and only reloads it', async () => {
-    const [run, unit] = [await host.invocationOf('nginx'), await host.run('systemctl cat nginx')];
+    const run = await host.invocationOf('nginx');
+    const unit = await host.run('systemctl cat nginx');
     const connect = `${CONNECT} nginx /etc/nginx/conf.d/api.conf --listen :8080`;
     const outcomes = await host.callDuring('nginx', async () => {
       await host.run(connect);

@@ -58,7 +58,8 @@ describe.skipIf(!canBootMachines)('a unit without the variable of its list', { t
     await machine.run('rollcall rotation start plain --auto all');
     const isDone = async () => (await machine.run('rollcall rotation list')).includes('done');
     await waitUntil('the rotation ends', isDone, { withinMs: 240_000, everyMs: 2_000 });
-    const [old, starts] = [keys['plain'], await startsOf('plain')];
+    const old = keys['plain'];
+    const starts = await startsOf('plain');
     const next = starts.at(-1)?.split(' ')[0];
     expect(starts).toEqual([`${old} none`, `${old} ${old}`, `${old} ${next}`, `${next} ${old}`, `${next} ${next}`]);
     expect(await machine.run('systemctl cat plain')).not.toContain('rollcall run');

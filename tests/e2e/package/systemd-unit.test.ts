@@ -136,7 +136,8 @@ socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"${text}", path)'`);
   });
 
   it('stays the same running unit through a slow restart, and loses no request', async () => {
-    const [invocation, [master]] = [await show('InvocationID'), (await machine.run(CALL)).split(' ')];
+    const invocation = await show('InvocationID');
+    const [master] = (await machine.run(CALL)).split(' ');
     await machine.run(`touch /srv/shop/slow; ${ON_HUB} rotation start fleet --auto`);
     // Any failed call ends the loop with an error.
     const last = await machine.run(`for i in $(seq 600); do

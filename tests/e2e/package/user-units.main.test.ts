@@ -27,8 +27,11 @@ describe.skipIf(!canBootMachines)('a user unit', { timeout: 600_000 }, () => {
   /** Starts the unit `api` of a new user, and imports its token as a secret with the name of that user. */
   async function deploy(user: string, settingsOf = (_token: string, start: string) => `ExecStart=${start}`) {
     const [uid, port] = [2_000, 7_200].map((first) => first + USERS.indexOf(user));
-    const [home, unit, url] = [homeOf(user), `user:${user}:api.service`, `http://127.0.0.1:${port}`];
-    const [file, unitFile] = [`${home}/.config/api/settings`, `${home}/.config/systemd/user/api.service`];
+    const home = homeOf(user);
+    const unit = `user:${user}:api.service`;
+    const url = `http://127.0.0.1:${port}`;
+    const file = `${home}/.config/api/settings`;
+    const unitFile = `${home}/.config/systemd/user/api.service`;
     const first = hash('sha256', user).slice(0, 40);
     const systemctl = `setpriv --reuid=${uid} env XDG_RUNTIME_DIR=/run/user/${uid} systemctl --user`;
     await machine.run(`mkdir -p ${home}/.config/api ${home}/.config/systemd/user`);

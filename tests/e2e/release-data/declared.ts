@@ -18,7 +18,8 @@ export interface DeclaredFacts {
 export const SECRETS = '/api/v1/namespaces/shop/secrets';
 
 /** The hub has stored this address in the encrypted login, so it cannot change. */
-const [HOST, PORT] = ['127.0.54.32', 15_432];
+const HOST = '127.0.54.32';
+const PORT = 15_432;
 
 export function urlOf(login: string): string {
   return `postgresql://${login}@${HOST}:${PORT}/postgres`;

@@ -70,7 +70,8 @@ it('the fleet moves to an offline root, and an earlier rejoin token works', asyn
 it('commands explain an unconverted database, and work after the first start', async () => {
   const at = new Unpacked(commit);
   const backUp = ['hub', 'backup', at.path('new.backup'), '--dir', at.path('hub')];
-  const [refused, doctor] = [at.start(backUp), at.start(['doctor', '--dir', at.path('hub'), '--json'])];
+  const refused = at.start(backUp);
+  const doctor = at.start(['doctor', '--dir', at.path('hub'), '--json']);
   await Promise.all([refused.ended, doctor.ended]);
   expect(refused.stderr()).toContain('database_not_converted');
   expect(doctor.stdout()).toContain('schema_older');

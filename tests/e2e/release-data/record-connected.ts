@@ -111,7 +111,8 @@ async function addProxy(name: ProxyName): Promise<void> {
     haproxy: ['--reload-haproxy-socket', `${dir}/haproxy.sock`],
     caddy: ['--reload-command', `/bin/sh ${dir}/temp/reload-caddy.sh`],
   };
-  const [front, back] = [`127.0.0.1:${ports[name]}`, `127.0.0.1:${ports.service}`];
+  const front = `127.0.0.1:${ports[name]}`;
+  const back = `127.0.0.1:${ports.service}`;
   const inner = at.write('inner', INNER_TOKEN);
   const printed = await run(
     `service add ${name} --secret api --proxy ${name} --url http://${front}/ --inner-token-file ${inner} --state ${dir}/web-1 --json`,

@@ -51,7 +51,8 @@ operators:
 
 const commit = execFileSync('git', ['rev-parse', '--verify', process.argv[2] ?? ''], { encoding: 'utf8' }).trim();
 const main = await buildRelease(commit);
-const [cluster, database] = [await startCluster(), await startDatabase()];
+const cluster = await startCluster();
+const database = await startDatabase();
 const shiftMs = Date.parse('2025-01-15T12:00:00Z') - Date.now();
 const scratch = mkdtempSync(join(tmpdir(), 'rc-record-'));
 writeFileSync(join(scratch, 'shift'), String(shiftMs));

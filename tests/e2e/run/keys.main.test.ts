@@ -8,10 +8,8 @@ import { readBlocks } from '../harness/documents.ts';
 import { useFleet } from '../harness/use-fleet.ts';
 
 const WAIT = { timeout: 120_000, interval: 500 };
-const [SESSION, DATA] = [
-  '5f0c'.repeat(4) + '9a1b2c3d4e5f6071'.repeat(3),
-  'q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=',
-];
+const SESSION = '5f0c'.repeat(4) + '9a1b2c3d4e5f6071'.repeat(3);
+const DATA = 'q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=';
 const MANAGE = `#!/bin/sh
 crypt() { key=$1; shift; openssl enc -aes-256-cbc -pbkdf2 -iter 1 -pass "env:$key" "$@"; }
 case $1 in

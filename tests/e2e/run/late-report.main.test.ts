@@ -14,7 +14,8 @@ const fleet = useFleet({ hubFlags: ['--heartbeat', '3s', '--quiet-window', '1h']
 const status = (): Promise<RotationStatus> => fleet().ask('GET', '/v1/rotations/fleet');
 
 async function startHost(host: string) {
-  const [front, back] = [await freePort(), await freePort()];
+  const front = await freePort();
+  const back = await freePort();
   const config = ['--config', fleet().write(`state-${host}.yaml`, 'log_level: info\n')];
   const agent = fleet().startAgent(
     host,

@@ -39,7 +39,8 @@ describe.skipIf(!withRun.every(({ commit }) => hasCommit(commit))).each(sampleRe
       await at.ask('POST', '/v1/secrets', { name: 'api', usedBy: ['all'] });
       const oldAgent = startAgent(previous, '--join', at.write('a.token', await at.addHost('a')));
       await at.waitUntil('the host has the secret', async () => (await at.agentStatus('a')).tokens?.length === 1);
-      const [front, back] = [await freePort(), await freePort()];
+      const front = await freePort();
+      const back = await freePort();
       const server = ['python3', join(import.meta.dirname, 'daemon.py'), 'NODE_TOKEN', `${back}`, '0'];
       const listener = run('--name', 'api', '--listen', `127.0.0.1:${front}`, '--to', `:${back}`, '--', ...server);
       const daemon = run('--restart', '--start-timeout', '1s', ...PRINT_AND_STAY);

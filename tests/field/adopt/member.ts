@@ -54,7 +54,8 @@ export const adopt: Member = {
     );
   },
   async runUnaided(site) {
-    const [{ control, hosts }, first] = [site, randomBytes(24).toString('hex')];
+    const { control, hosts } = site;
+    const first = randomBytes(24).toString('hex');
     const withCron = hosts[1] as Host;
     await deploy(site, withCron, first);
     await control.run('cp /etc/node.env .');

@@ -24,9 +24,11 @@ const DISTURBANCES: readonly Disturbance[] = [
 
 /** Takes the secrets through one rotation side by side. The first disturbance of a phase meets the agent at work. */
 export async function disturbEachPhase(site: Site, secrets: readonly string[]): Promise<void> {
-  const [old, token] = [new Set(site.hosts.flatMap(readRunning).flatMap(({ used }) => used)), readToken(site)];
+  const old = new Set(site.hosts.flatMap(readRunning).flatMap(({ used }) => used));
+  const token = readToken(site);
   const earlier = site.hosts.flatMap(readStarts).flatMap(({ used }) => used.filter((one) => !old.has(one)));
-  const [failed, wrong] = [[] as string[], [] as string[]];
+  const failed = [] as string[];
+  const wrong = [] as string[];
   for (const secret of secrets) await site.control.run(`rollcall rotation start ${secret}`);
   for (const [at, phase] of PHASES.entries()) {
     const before = PHASES[at - 1];
@@ -40,7 +42,8 @@ export async function disturbEachPhase(site: Site, secrets: readonly string[]): 
       const phases = await Promise.all(secrets.map(async (secret) => (await listRotations(site, secret))[0]?.phase));
       site.say(`${what}, in ${phases.join(', ')}`);
       const disturb = async (host: Host): Promise<void> => {
-        const [place, known] = [`${what} on ${host.name} in ${phase}`, readStarts(host).length];
+        const place = `${what} on ${host.name} in ${phase}`;
+        const known = readStarts(host).length;
         await act(host).catch((error: unknown) => {
           failed.push(place);
           site.say(String(error));

@@ -34,7 +34,8 @@ export const compose: Member = {
     await deploy(site);
     site.say('deployed the site');
     const [first] = site.hosts as [Host];
-    const [judgeFirst, database] = [await watchFirstValues(site), await readDatabaseRun(first)];
+    const judgeFirst = await watchFirstValues(site);
+    const database = await readDatabaseRun(first);
 
     await importSecrets(site);
     if (!isShort)
@@ -45,7 +46,8 @@ export const compose: Member = {
     await underVisitors(site, 'while connecting', () => connect(site));
     await underVisitors(site, 'while rotating', () => rotateOnSchedules(site, SECRETS, isShort ? 1 : 3));
     await judgeJobs(site);
-    const [calls, isSame] = [site.calls().length, (await readDatabaseRun(first)) === database];
+    const calls = site.calls().length;
+    const isSame = (await readDatabaseRun(first)) === database;
     site.report(
       { measure: 'Notifications of a problem', result: `${calls}`, bound: '0', isMet: calls === 0 },
       { measure: 'Restarts of the database', result: isSame ? '0' : 'some', bound: '0', isMet: isSame },
@@ -73,7 +75,8 @@ export const compose: Member = {
 /** Call the result after the rotations. */
 async function watchFirstValues(site: Site): Promise<() => Promise<void>> {
   const [first] = site.hosts as [Host];
-  const [url, token] = [readVariable(first, 'DATABASE_URL'), readVariable(first, 'API_TOKEN')];
+  const url = readVariable(first, 'DATABASE_URL');
+  const token = readVariable(first, 'API_TOKEN');
   const firstValues = readRunning(first)[0]?.used ?? [];
   const countFirst = async (): Promise<number> => {
     const login = runCompose(first, `exec -T db psql -w ${url} -c ''`).then(

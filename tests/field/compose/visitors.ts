@@ -46,7 +46,8 @@ export async function underVisitors(site: Site, when: string, work: () => Promis
 
 function judge(measure: string, outcomes: readonly (string | undefined)[]): Row {
   const failures = outcomes.filter((one) => one !== undefined);
-  const [failed, sent] = [failures.length, outcomes.length];
+  const failed = failures.length;
+  const sent = outcomes.length;
   const result = `${failed} of ${sent}${failed === 0 ? '' : ` (${[...new Set(failures)].join(', ')})`}`;
   return { measure, result, bound: '0', isMet: sent > 0 && failed === 0, requests: { failed, sent } };
 }

@@ -14,7 +14,8 @@ const UNREPAIRED_MS = 80_000;
 export async function breakRelease(site: Site, service: Service): Promise<void> {
   const { control, hosts, until, report } = site;
   const { name, mayBeDown, brokenStatus } = service;
-  const [sinceMs, earlier] = [Date.now(), site.calls().length];
+  const sinceMs = Date.now();
+  const earlier = site.calls().length;
   for (const host of hosts) host.write(`/srv/${name}/shop/__init__.py`, 'raise RuntimeError("broken release")\n');
   site.say(`broke the release of ${name}`);
 

@@ -114,7 +114,8 @@ async function judgeJobs(site: Site, sinceMs: number): Promise<Row> {
   const [done = 0, queued = 0] = counts.split('|').map(Number);
   const journal = (await readJournal(site.hosts, 'worker')).filter(({ atMs }) => atMs >= sinceMs);
   const count = (words: string): number => journal.filter(({ text }) => text.includes(words)).length;
-  const [stops, failed] = [count('Warm shutdown'), count('raised unexpected')];
+  const stops = count('Warm shutdown');
+  const failed = count('raised unexpected');
   return {
     measure: 'Celery jobs',
     result: `${done} of ${queued} ran, ${failed} failed`,

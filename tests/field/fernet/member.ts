@@ -32,10 +32,8 @@ export const fernet: Member = {
     });
     const failed = answers.filter(({ failure }) => failure !== undefined).length;
     const [host] = hosts as [Host];
-    const [stored, readable] = [
-      Number(await control.run('redis-cli llen notes')),
-      Number(await host.run(read(KEY, 'notes'))),
-    ];
+    const stored = Number(await control.run('redis-cli llen notes'));
+    const readable = Number(await host.run(read(KEY, 'notes')));
     report(
       {
         measure: 'Failed requests',

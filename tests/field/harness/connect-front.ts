@@ -42,6 +42,7 @@ export async function removeFronts(site: Site, unit: string): Promise<void> {
 }
 
 async function judgeHosts(site: Site, measure: string, isSo: (host: Host, at: number) => Promise<boolean>) {
-  const [count, all] = [(await Promise.all(site.hosts.map(isSo))).filter(Boolean).length, site.hosts.length];
+  const count = (await Promise.all(site.hosts.map(isSo))).filter(Boolean).length;
+  const all = site.hosts.length;
   site.report({ measure, result: `${count} of ${all}`, bound: 'all', isMet: count === all });
 }

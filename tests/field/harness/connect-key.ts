@@ -33,7 +33,8 @@ export async function deployKey({ control, hosts, eventually }: Site, applicatio
 }
 
 export async function connectKey(site: Site, application: Application, isShort: boolean): Promise<void> {
-  const [{ control, hosts }, { recipe, unit }] = [site, application];
+  const { control, hosts } = site;
+  const { recipe, unit } = application;
   await deployKey(site, application);
   if (!isShort)
     await measurePlainRestart(site, {

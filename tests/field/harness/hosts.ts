@@ -40,7 +40,8 @@ export async function bootHosts(plan: HostsPlan, cleanup: AsyncDisposableStack):
   await ip(process.pid, 'link add lan type bridge', ...bringUp('lan', addressOf(0)));
 
   const boot = async (name: string, index: number): Promise<Host> => {
-    const [disk, address] = [await createDisk(plan, name), addressOf(index)];
+    const disk = await createDisk(plan, name);
+    const address = addressOf(index);
     let machine = await bootRoot(disk, index === 0 ? process : undefined);
     cleanup.defer(() => machine.stop());
     let boots = 0;

@@ -32,7 +32,8 @@ export async function measurePlainRestart(
   const answers = await under(work, { ...site, report });
   if (answers) counts.push({ failed: answers.filter(({ failure }) => failure).length, sent: answers.length });
   const sum = (key: keyof Requests): number => counts.reduce((total, count) => total + count[key], 0);
-  const [failed, sent] = [sum('failed'), sum('sent')];
+  const failed = sum('failed');
+  const sent = sum('sent');
   site.report({
     measure: 'Failed requests in a plain restart, without Rollcall',
     result: `${failed} of ${sent}`,

@@ -19,7 +19,9 @@ export interface Restarts {
 /** Earlier events than `sinceMs` only say what was running then. */
 export function countRestarts(events: readonly ProgramEvent[], sinceMs = 0): Restarts {
   const hosts = new Map<string, { ready: Set<number>; versions: readonly string[] }>();
-  let [restarts, shared, mostDown] = [0, 0, 0];
+  let restarts = 0;
+  let shared = 0;
+  let mostDown = 0;
   for (const { atMs, host, pid, versions } of events.toSorted((a, b) => a.atMs - b.atMs)) {
     const before = hosts.get(host);
     if (versions === undefined) before?.ready.delete(pid);

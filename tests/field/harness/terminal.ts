@@ -29,9 +29,11 @@ export async function typeOnTerminal(
   await host.run(`mkfifo ${base}.in; touch ${base}.out ${base}.status
     setsid sh -c 'script -qefc "sh ${base}.sh" /dev/null <> ${base}.in > ${base}.out; echo $? > ${base}.status' > /dev/null 2>&1 < /dev/null &`);
   const read = (): string => stripVTControlCharacters(host.read(`${base}.out`)).replaceAll('\r', '');
-  let [answered, questions] = [0, 0];
+  let answered = 0;
+  let questions = 0;
   const findStatus = async (): Promise<string | false> => {
-    const [status, output] = [host.read(`${base}.status`).trim(), read()];
+    const status = host.read(`${base}.status`).trim();
+    const output = read();
     if (status !== '') return status;
     if (output.length <= answered || !PROMPT.test(output)) return false;
     const question = output.slice(answered).replaceAll(/\s+/g, ' ');

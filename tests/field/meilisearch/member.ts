@@ -63,7 +63,9 @@ async function judgeDrop(site: Site): Promise<void> {
 async function searchWithDerivedKey({ site, targets, secret, keepCalling }: Front): Promise<() => Promise<void>> {
   const keys = new Map<string, string>();
   for (const target of targets) keys.set(target, await fetchSearchKey(target, secret()));
-  let [isRepaired, refusals, renewals] = [false, 0, 0];
+  let isRepaired = false;
+  let refusals = 0;
+  let renewals = 0;
   const naming = judgeDrop(site).finally(() => {
     isRepaired = true;
   });

@@ -85,7 +85,8 @@ async function untilRotated(site: Site, secrets: readonly string[]): Promise<voi
 async function underCalls(site: Site, setups: readonly Setup[], work: () => Promise<void>): Promise<void> {
   const ending = new AbortController();
   const callers = setups.map(async ({ script, host }): Promise<Row> => {
-    let [sent, failed] = [0, 0];
+    let sent = 0;
+    let failed = 0;
     for (; !ending.signal.aborted; await sleep(PAUSE_MS)) {
       sent += 1;
       try {

@@ -15,7 +15,8 @@ export const serf: Member = {
   packages: ['serf'],
   hosts: ['node-1', 'node-2', 'node-3'],
   async run(site, isShort) {
-    const [first, rotations] = [await deploy(site), isShort ? 1 : 2];
+    const first = await deploy(site);
+    const rotations = isShort ? 1 : 2;
     site.say('deployed Serf');
     const sinceMs = Date.now();
     await rotateOnSchedules(site, ['gossip'], rotations);

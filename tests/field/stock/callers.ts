@@ -63,7 +63,8 @@ export class Callers implements AsyncDisposable {
     const lines = await this.#read();
     const failures = lines.filter((line) => line !== 'ok');
     appendFileSync(join(reportsOf('stock'), `${name}.txt`), failures.map((line) => `failed call: ${line}\n`).join(''));
-    const [failed, sent] = [failures.length, lines.length];
+    const failed = failures.length;
+    const sent = lines.length;
     const measure = `${name}: failed ${port.calls.startsWith('http') ? 'requests' : 'connections'}`;
     return [{ measure, result: `${failed} of ${sent}`, bound: '0', isMet: failed === 0, requests: { failed, sent } }];
   }

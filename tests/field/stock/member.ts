@@ -131,7 +131,8 @@ async function judge(trial: Trial, controls: ReadonlyMap<string, Conduct>, isSho
     await operator.import(first);
     await callers.start();
     await operator.connect();
-    let [hasNew, current] = [false, ''];
+    let hasNew = false;
+    let current = '';
     const usesOnlyNew = async (): Promise<boolean> =>
       !(await uses(trial, first).catch(() => true)) && (await uses(trial, current).catch(() => false));
     const conduct = await watchUnit(bench.web, program, async () => {

@@ -34,7 +34,8 @@ export class Operator {
 
   /** The copy of the value is in /run, which no scan searches. */
   async import(value: string): Promise<void> {
-    const [{ control, web }, { name, login, length, port }] = [this.#bench, this.#program];
+    const { control, web } = this.#bench;
+    const { name, login, length, port } = this.#program;
     const text = login ? `postgresql://${login}:${value}@${control.address}:5432/${login}` : value;
     await control.run(`umask 077; echo '${login ? 'DATABASE_URL=' : ''}${text}' > /run/copy-of-${name}`);
     const source = login ? `--env-file /run/copy-of-${name} --variable DATABASE_URL` : `--file /run/copy-of-${name}`;
@@ -55,7 +56,9 @@ export class Operator {
 
   /** Resolves when the rotation is done. */
   async rotate(): Promise<void> {
-    const [site, { control, web }, { name, caller }] = [this.#site, this.#bench, this.#program];
+    const site = this.#site;
+    const { control, web } = this.#bench;
+    const { name, caller } = this.#program;
     const before = countDone(site, name);
     await this.#type(control, `rollcall rotation start ${name} --auto all`);
     let movingAtMs = Date.now();

@@ -13,7 +13,9 @@ export interface Recorder {
 
 type Note = (name: string, value: string) => void;
 
-export const [HTTP_PORT, SMTP_PORT, MQTT_PORT] = [8000, 587, 1883];
+export const HTTP_PORT = 8000;
+export const SMTP_PORT = 587;
+export const MQTT_PORT = 1883;
 
 /** The name is the path of a request, or the user of a login. */
 export async function startRecorder(address: string, cleanup: AsyncDisposableStack): Promise<Recorder> {

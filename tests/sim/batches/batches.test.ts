@@ -8,7 +8,8 @@ function run(counts: Readonly<Record<string, number>>): Outcome {
   return { coverage: new Map(Object.entries(counts)) };
 }
 
-const [APPLIED, EXEMPT] = ['check: calls: applied', 'check: calls: excluded'];
+const APPLIED = 'check: calls: applied';
+const EXEMPT = 'check: calls: excluded';
 const demands: Demands = { events: ['crash'], ceilings: { calls: 25 } };
 
 it.each<[string, Record<string, number>, string[]]>([

@@ -22,7 +22,8 @@ export class Naming {
 
   readonly check: Check = {
     onCommit: (_world, before, after) => {
-      const [former, rotation] = [before.tokenRotations.get(SECRET), after.tokenRotations.get(SECRET)];
+      const former = before.tokenRotations.get(SECRET);
+      const rotation = after.tokenRotations.get(SECRET);
       if (former === undefined || rotation === undefined || isOver(former) || !isOver(rotation)) return;
       const { from_version: from, to_version: to, phase } = rotation;
       const [staying, retiring] = (phase === 'done' ? [to, from] : [from, to]).map((one) => textOf(before, one));

@@ -60,7 +60,8 @@ export class Estate {
 
 function together(first: StartIntegration, second: StartIntegration): StartIntegration {
   return (...args) => {
-    const [a, b] = [first(...args), second(...args)];
+    const a = first(...args);
+    const b = second(...args);
     return {
       ...a,
       reports: joinReports(a.reports, b.reports),

@@ -28,7 +28,10 @@ function signP256(data: Uint8Array, key: KeyObject): Buffer {
 
 /** The extended Euclidean algorithm, modulo the order of the curve. */
 function invert(value: bigint): bigint {
-  let [a, b, x, y] = [value, ORDER, 1n, 0n];
+  let a = value;
+  let b = ORDER;
+  let x = 1n;
+  let y = 0n;
   while (b !== 0n) [a, b, x, y] = [b, a % b, y, x - (a / b) * y];
   return (x + ORDER) % ORDER;
 }

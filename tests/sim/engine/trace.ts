@@ -9,7 +9,8 @@ export class Trace {
 
   /** Adds to the hash only. */
   mix(text: string): void {
-    let [a, b] = [this.#a, this.#b];
+    let a = this.#a;
+    let b = this.#b;
     for (let at = 0; at < text.length; at += 1) {
       const code = text.charCodeAt(at);
       a = Math.imul(a ^ code, 0x01000193);

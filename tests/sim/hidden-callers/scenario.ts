@@ -165,7 +165,8 @@ function startCaller(world: World, from: number, index: number, { maxInterval, i
 /** Regular traffic between hosts, which no service may ever refuse. */
 export function callWithTokenFile(world: World): void {
   const machines = [...world.agents.values()];
-  const [source, target] = [world.dice.pick(machines), world.dice.pick(machines)];
+  const source = world.dice.pick(machines);
+  const target = world.dice.pick(machines);
   if (target.service?.call(tokenToSend(source, SECRET) ?? '', '10.0.0.1', source.name) === 401)
     world.fail(new Violation('containment', `the service on ${target.name} refused ${source.name}`));
 }

@@ -35,7 +35,8 @@ export function runUnattended(seed: string, initialHub: InitialHub): Promise<Run
     await setUp(world);
     world.hub.act('setup', (hub) => changePolicy(hub, SECRET, { set: { unattended: true } }, operator));
     const programs = [startPod(world), startJob(world, '10.2.0.1', false), startJob(world, '10.2.0.2', true)];
-    let [from, startMs] = [1, scheduler.nowMs + WEEK_MS + dice.between(2 * WINDOW_MS, WEEK_MS)];
+    let from = 1;
+    let startMs = scheduler.nowMs + WEEK_MS + dice.between(2 * WINDOW_MS, WEEK_MS);
     repeat(world, 0, POLL_MS, () => {
       supervise(world);
       if (scheduler.nowMs >= startMs) world.hub.act('operator', (hub) => watch(world, hub, from, programs));

@@ -148,14 +148,16 @@ const assignmentsMatchPhase: Check = {
 
 /** A handover ends at its time, even if the hub has not left `planned` yet. */
 function setsAfterHandover({ hub }: World, snapshot: StoreSnapshot, secret: string): readonly ReferenceSets[] {
-  const [rotation, untilMs] = [runningOf(snapshot, secret), enabledOf(snapshot, secret)?.enabled_until ?? Infinity];
+  const rotation = runningOf(snapshot, secret);
+  const untilMs = enabledOf(snapshot, secret)?.enabled_until ?? Infinity;
   if (rotation?.phase !== 'planned' || hub.hub === undefined || hub.hub.clock.now() < untilMs) return [];
   return [{ accepts: [rotation.from_version], sends: [rotation.from_version] }];
 }
 
 /** In the rollback of a cutover, a host that has `sent` the new version may keep it until the step `returning`. */
 function setsBeforeReturn(snapshot: StoreSnapshot, secret: string, sent: number | undefined): readonly ReferenceSets[] {
-  const [rotation, step] = [runningOf(snapshot, secret), cutoverStepOf(snapshot, secret)];
+  const rotation = runningOf(snapshot, secret);
+  const step = cutoverStepOf(snapshot, secret);
   const awaitsReturn = step !== undefined && step !== 'returning' && step !== 'returned';
   if (rotation?.phase !== 'reverting' || !awaitsReturn || sent !== rotation.to_version) return [];
   return [{ accepts: [rotation.from_version, sent], sends: [sent] }];
@@ -189,7 +191,8 @@ interface Holding {
 /** The applied assignments of the running hosts that use the token, without clones. */
 function heldBy({ agents, snapshot }: World, secret: string): readonly Holding[] {
   return [...agents.values()].flatMap(({ name, host, state, listens, tokensToSend }) => {
-    const [held, sends] = [state?.durable.assignments.get(secret), tokensToSend.get(secret)];
+    const held = state?.durable.assignments.get(secret);
+    const sends = tokensToSend.get(secret);
     const status = snapshot.hosts.get(host)?.status;
     const takesPart = name === host && (status === 'active' || status === 'suspended') && holds(snapshot, secret, host);
     if (!takesPart || held === undefined || sends === undefined) return [];

@@ -27,7 +27,8 @@ const expiredTokensAreRefused: Check = {
   onAnswered: (world, handling, { status }) => {
     if (status !== 200) return;
     for (const text of handling.request.tokens) {
-      const [known, isOver] = [world.tokens?.ledger.values.get(text), isPastDeadline(world, handling, text)];
+      const known = world.tokens?.ledger.values.get(text);
+      const isOver = isPastDeadline(world, handling, text);
       assertThat(
         !isOver,
         'hub clock',

@@ -42,7 +42,8 @@ const hubTimeNeverGoesBack: Check = {
     );
   },
   onStep: (world, hub) => {
-    const [nowMs, { epoch }] = [hub.clock.now(), hub];
+    const nowMs = hub.clock.now();
+    const { epoch } = hub;
     const last = lastReading.get(hub) ?? { nowMs, epoch };
     const isFollowing = epoch > last.epoch && rewoundEpochs.get(world)?.includes(epoch) === true;
     const isAllowed = nowMs >= last.nowMs || accepting.delete(hub) || isFollowing;

@@ -25,7 +25,8 @@ const proofsAreAuthorized: Check = {
     const host = by?.name.startsWith('/v1/key-proof') === true ? by.host : undefined;
     if (host === undefined) return;
     const { ledger, coverage } = world;
-    const [was, is] = [pinOf(before, host), pinOf(after, host)];
+    const was = pinOf(before, host);
+    const is = pinOf(after, host);
     if (was === undefined || is === undefined) return;
     if (is.isFrozen && !was.isFrozen) {
       coverage.note('a copied disk was noticed');

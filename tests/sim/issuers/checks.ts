@@ -26,7 +26,8 @@ export function issuerChecks(site: Site): readonly Check[] {
 
 const notePhases: Check = {
   onCommit: (world, before, after) => {
-    const [former, rotation] = [before.tokenRotations.get(SECRET), after.tokenRotations.get(SECRET)];
+    const former = before.tokenRotations.get(SECRET);
+    const rotation = after.tokenRotations.get(SECRET);
     if (rotation === undefined || (former?.id === rotation.id && former.phase === rotation.phase)) return;
     const { reason, from_version, to_version, phase } = rotation;
     world.record(`rotation ${from_version} to ${to_version} (${reason}): ${phase}`);
@@ -64,7 +65,8 @@ function vendorAcceptsCallers(site: Site): Check {
 
 const lateValueLeavesTime: Check = {
   onCommit: ({ hub, knobs, coverage }, before, after) => {
-    const [former, rotation] = [before.tokenRotations.get(SECRET), after.tokenRotations.get(SECRET)];
+    const former = before.tokenRotations.get(SECRET);
+    const rotation = after.tokenRotations.get(SECRET);
     if (former === undefined || rotation?.id !== former.id || rotation.deadline === null) return;
     if (!lacksValue(before, former) || rotation.phase !== 'accept') return;
     const nowMs = hub.time?.now() ?? 0;
@@ -78,7 +80,8 @@ const lateValueLeavesTime: Check = {
 function endedVersionIsRefused({ vendor }: Site): Check {
   return {
     onCommit: (_world, before, after, by) => {
-      const [former, rotation] = [before.tokenRotations.get(SECRET), after.tokenRotations.get(SECRET)];
+      const former = before.tokenRotations.get(SECRET);
+      const rotation = after.tokenRotations.get(SECRET);
       if (former === undefined || rotation?.id !== former.id || isOver(former) || !isOver(rotation)) return;
       // These commands close a rotation from a backup. The end of the run judges what they leave behind.
       if (/(?:adopt|accept-restore)$/.test(by?.name ?? '')) return;

@@ -47,7 +47,8 @@ export function attend(site: Site): void {
 /** An adoption can leave one enabled. The operator first makes sure that every caller has the current one. */
 function disableSecondVersion(site: Site): void {
   const { snapshot } = site.world;
-  const [enabled, current] = [enabledOf(snapshot, SECRET), textOf(snapshot, snapshot.currentTokens.get(SECRET))];
+  const enabled = enabledOf(snapshot, SECRET);
+  const current = textOf(snapshot, snapshot.currentTokens.get(SECRET));
   const isProven = [...snapshot.tokenAssignments.values()].every((row) => row.acked_revision === row.revision);
   if (enabled === undefined || !isProven || listCallers(site).some(([, value]) => value !== current)) return;
   command(site.world, 'token disable', (hub) => endEnabledVersion(hub, SECRET, enabled.version, operator));

@@ -57,7 +57,8 @@ export class Schedules {
     },
     onCommit: (world, before, after, by) => {
       this.#runs = world.hub.sqlite.prepare('select * from rotations where secret = ?').all([SECRET]) as Run[];
-      const [former, run] = [before.tokenRotations.get(SECRET), after.tokenRotations.get(SECRET)];
+      const former = before.tokenRotations.get(SECRET);
+      const run = after.tokenRotations.get(SECRET);
       if (run === undefined || run.id === former?.id || by?.name !== 'jobs') return;
       if (former !== undefined && !isOver(former)) this.#fail(`a schedule superseded a running ${workOf(former)}`);
       const due = this.#dues.findLast(({ work, atMs }) => work === workOf(run) && atMs <= run.started_at);

@@ -53,7 +53,8 @@ export class Vendor {
 
   add(origin: string): Key {
     if (!this.hasRoom) throw new PlatformError('refused', 'the account has two keys already');
-    const [id, value] = [`key-${this.keys.length + 1}`, `vk_${encodeHex(this.#world.dice.bytes(24))}`];
+    const id = `key-${this.keys.length + 1}`;
+    const value = `vk_${encodeHex(this.#world.dice.bytes(24))}`;
     const key: Key = { id, value, origin, state: 'disabled', works: this.keys.length === 0, uses: new Map() };
     this.keys.push(key);
     this.set(key, 'enabled');
@@ -71,7 +72,8 @@ export class Vendor {
 
   /** Returns whether the vendor accepts the request. */
   use(value: string, caller: string): boolean {
-    const [key, atMs] = [this.find(value), this.#world.scheduler.nowMs];
+    const key = this.find(value);
+    const atMs = this.#world.scheduler.nowMs;
     if (key?.works !== true) return false;
     this.#later(() => key.uses.set(caller, Math.max(atMs, key.uses.get(caller) ?? 0)));
     return true;

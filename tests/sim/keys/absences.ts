@@ -222,7 +222,8 @@ async function rotateUntil(site: Site, phase: string): Promise<void> {
 /** Repeats a command while the hub refuses it. */
 async function insist(site: Site, name: string, act: (hub: Hub) => Promise<unknown>): Promise<void> {
   const { scheduler } = site.world;
-  let [isDone, refusal] = [false, ''];
+  let isDone = false;
+  let refusal = '';
   for (let round = 0; round < ATTEMPTS; round += 1) {
     command(site, name, async (hub) => {
       await act(hub).catch((error: unknown) => {

@@ -61,7 +61,8 @@ export class Guest {
 
   /** `service connect`, with the real choice of places and the real gate. Resolves to the version that made it refuse. */
   async connect(): Promise<number | undefined> {
-    const [assignment, content] = [this.#held() as Assignment, Buffer.from(this.#file.text)];
+    const assignment = this.#held() as Assignment;
+    const content = Buffer.from(this.#file.text);
     const versions = [...assignment.accept, ...(assignment.refuse ?? [])].flatMap(({ version, value }) =>
       value instanceof SecretBytes ? { version, token: decodeUtf8(value.reveal()) ?? '' } : [],
     );

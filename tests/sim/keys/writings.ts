@@ -130,7 +130,8 @@ export class Writings {
   #readFiles(): Holder[] {
     return this.#listHosts().flatMap((host) =>
       host.managed.map(({ config: { path, secret }, text }) => {
-        const [name, keys] = [`${path} on ${host.name}`, parseFile(text)];
+        const name = `${path} on ${host.name}`;
+        const keys = parseFile(text);
         if (text !== formatFile(keys)) this.#fail(`${name} has changed outside its keys`);
         return { name, host, secret, keys };
       }),

@@ -91,7 +91,8 @@ export class Cloud {
     const daemon = this.#daemonOf(machine);
     const reported = machine.state?.lease;
     if (reported !== undefined) {
-      const [before, now] = [daemon.lease?.fencingNumber ?? 0, reported.fencingNumber];
+      const before = daemon.lease?.fencingNumber ?? 0;
+      const now = reported.fencingNumber;
       assertThat(now >= before, 'one owner', () => `the number of ${machine.name} fell from ${before} to ${now}`);
       if (now > before && now === this.#reclaimed.get(machine.host))
         this.#world.coverage.note('a reclaimed host returned');

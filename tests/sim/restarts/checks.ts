@@ -110,7 +110,8 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
   }
 
   onRestart(instance: Instance): void {
-    const [world, notes] = [this.#world, this.#of(instance)];
+    const world = this.#world;
+    const notes = this.#of(instance);
     this.follow();
     const override = findDeadline(world, instance) ?? (isExcluded(world, instance) ? 'excluded' : undefined);
     const from = instance.wrapper?.processes[0]?.versions ?? [];

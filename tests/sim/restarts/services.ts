@@ -55,10 +55,8 @@ export function drawService(
     restartAfterMs: choices.hasInit === false ? undefined : dice.pick([undefined, 5_000, 20_000]),
     instances: [],
   };
-  const [first, count] = [
-    dice.below(hosts.length),
-    choices.instances ?? dice.between(2, Math.min(6, hosts.length + 2)),
-  ];
+  const first = dice.below(hosts.length);
+  const count = choices.instances ?? dice.between(2, Math.min(6, hosts.length + 2));
   for (let n = 0; n < count; n += 1) {
     const host = hosts[(first + n) % hosts.length] as Host;
     service.instances.push({

@@ -30,7 +30,8 @@ async function playCue<Stage>(world: World, cue: Cue<Stage>, stage: Stage): Prom
   const { until, act, when = (): boolean => true, everyMs = 1_000 } = cue;
   const { scheduler, coverage, knobs } = world;
   const giveUpAtMs = scheduler.nowMs + PATIENCE * knobs.heartbeatMs;
-  let [actAtMs, pauseMs] = [scheduler.nowMs, everyMs];
+  let actAtMs = scheduler.nowMs;
+  let pauseMs = everyMs;
   while (!(typeof until === 'string' ? coverage.counts.has(until) : until?.(stage))) {
     if (scheduler.nowMs >= giveUpAtMs) return false;
     if (scheduler.nowMs >= actAtMs && when(stage)) {

@@ -103,7 +103,8 @@ async function rotate(world: World, pool: Autoscaler, vanishing: number): Promis
     });
   every(REPLACE_EVERY_MS, 'the autoscaler', () => pool.replaceOldest(dice.chance(vanishing)));
   every(2_000, 'traffic', () => {
-    const [source, target] = [dice.pick(pool.serving), dice.pick(pool.serving)];
+    const source = dice.pick(pool.serving);
+    const target = dice.pick(pool.serving);
     if (target.service?.call(tokenToSend(source, SECRET) ?? '', '10.0.0.1', source.name) === 401)
       world.fail(new Violation('containment', `the service on ${target.name} refused ${source.name}`));
   });

@@ -96,13 +96,15 @@ export class FakeFront {
 
   follow(given: Order): FrontState | undefined {
     if (this.hasEnded) return undefined;
-    const [last, atMs] = [this.#order, this.#world.scheduler.nowMs];
+    const last = this.#order;
+    const atMs = this.#world.scheduler.nowMs;
     this.#heardAtMs = atMs;
     const sinceMs = last?.given.step === given.step ? last.sinceMs : atMs;
     if (replaces(given, this.#view().order)) this.#order = { given, atMs, sinceMs };
     if (this.hasEnded) return {};
     const view = this.#view();
-    const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(view)];
+    const served = this.#isTrial ? undefined : this.#served;
+    const action = nextAction(view);
     if (JSON.stringify(given) !== JSON.stringify(last?.given) || action !== 'keep') this.notice();
     return {
       secret: this.#secret,

@@ -40,7 +40,8 @@ export function runWakeups(seed: string, initialHub: InitialHub): Promise<RunRes
     await flood(world);
     const intervals = (await rotate(world)) / HEARTBEAT_MS;
     // Without wake-ups, the delivery and each of the five batches may wait for a heartbeat. That is the control.
-    const [fewest, most] = [wakeups.lost === 1 ? 1 : 0, wakeups.lost === 0 ? 1 : 8];
+    const fewest = wakeups.lost === 1 ? 1 : 0;
+    const most = wakeups.lost === 0 ? 1 : 8;
     if (intervals < fewest || intervals > most)
       throw new Violation('wake-ups', `they ${fate}, and the rotation took ${intervals} intervals`);
     world.coverage.note(`hosts switched while wake-ups ${fate}`);
@@ -64,7 +65,8 @@ async function flood(world: World): Promise<void> {
   const { scheduler, dice, agents } = world;
   // The first host still has to replace its key, which changes its assignments.
   const machine = dice.pick([...agents.values()].slice(1));
-  const [{ applied }, seq] = [machine, machine.state?.seq ?? 0];
+  const { applied } = machine;
+  const seq = machine.state?.seq ?? 0;
   for (let inMs = 0; inMs < FLOOD.forMs; inMs += FLOOD.everyMs)
     scheduler.after(inMs, 'a forged wake-up', () => machine.wake());
   const untilMs = scheduler.nowMs + FLOOD.forMs;

@@ -24,9 +24,11 @@ export interface AppHost {
 }
 
 export async function startAppHost(site: Site, joinToken: string, edge: EdgeHost, number: number): Promise<AppHost> {
-  const [host, hasJob] = [`app-${number}`, number === 1];
+  const host = `app-${number}`;
+  const hasJob = number === 1;
   const agent = new Agent(site, host, joinToken, {}, hasJob);
-  const [front, back] = [await freePort(), await freePort()];
+  const front = await freePort();
+  const back = await freePort();
   // For this path, the daemon calls nginx and PostgreSQL.
   const url = `http://127.0.0.1:${front}/relay`;
   const run = (name: string, ...args: readonly string[]): Child =>

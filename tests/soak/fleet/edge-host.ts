@@ -21,7 +21,8 @@ export async function startEdgeHost(site: Site, joinToken: string): Promise<Edge
   const { fleet, cleanup } = site;
   const backend = cleanup.use(createServer((_request, response) => response.end()));
   await once(backend.listen(0, '127.0.0.1'), 'listening');
-  const [dir, port] = [join(fleet.dir, 'nginx'), await freePort()];
+  const dir = join(fleet.dir, 'nginx');
+  const port = await freePort();
   const servicePort = (backend.address() as AddressInfo).port;
   const proxy = prepareProxy('nginx', 'nginx', { dir, port, servicePort, header: 'X-Node-Token' });
   // Workers reopen the log themselves, and its directory is private.

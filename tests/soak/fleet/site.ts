@@ -44,7 +44,8 @@ export async function startSite(cleanup: AsyncDisposableStack, say: Site['say'])
 
   const hubFlags = ['--heartbeat', '1s'];
   const fleet = cleanup.adopt(await createFleet({ hubFlags }), (one) => one.close());
-  const [url, key] = [fleet.write('webhook-url', receiver.url), fleet.write('webhook-secret', receiver.secret)];
+  const url = fleet.write('webhook-url', receiver.url);
+  const key = fleet.write('webhook-secret', receiver.secret);
   const restartHub: Site['restartHub'] = async (signal) => {
     await fleet.hub().kill(signal);
     await fleet.startHub('--webhook-url-file', url, '--webhook-secret-file', key);

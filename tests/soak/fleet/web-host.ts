@@ -19,7 +19,8 @@ export interface WebHost {
 
 export async function startWebHost(site: Site, poolToken: string, edge: EdgeHost, number: number): Promise<WebHost> {
   const host = `web-${number}`;
-  const [tokenFile, loginFile] = [join(site.fleet.dir, `${host}-shop`), join(site.fleet.dir, `${host}-db`)];
+  const tokenFile = join(site.fleet.dir, `${host}-shop`);
+  const loginFile = join(site.fleet.dir, `${host}-db`);
   const port = await freePort();
   const url = `http://127.0.0.1:${port}/`;
   const agent = new Agent(site, host, poolToken, {

@@ -72,7 +72,8 @@ export function createAdoptions(ports: AdoptionPorts, { namespaces, configured, 
         : `The agent takes at most ${share} Secrets from this namespace. Remove unused annotations.`;
     };
     for (const one of within(namespace)) {
-      const [secret, before] = [present.get(one.uri), asking([one])];
+      const secret = present.get(one.uri);
+      const before = asking([one]);
       one.see(secret && { secret, hasServer: (keys) => hasServer(secret, keys), obstacle: findObstacle(one) });
       room += before - asking([one]);
       if (one.adoption === undefined && one.notes().length === 0) all.delete(one.uri);

@@ -99,7 +99,8 @@ export class AnnotatedSecret {
 
   /** No token leaves the agent before the hub has said that the Secret is allowed. */
   ask(key: Uint8Array | undefined): Question | undefined {
-    const [secret, candidate] = [this.secret(), this.#candidate];
+    const secret = this.secret();
+    const candidate = this.#candidate;
     if (secret === undefined) return undefined;
     const store = { secret, uri: this.uri };
     const { clock, random } = this.#ports;

@@ -93,7 +93,8 @@ describe('the advice', { timeout: 120_000 }, () => {
   });
 
   it('separates two agents with one path, and no request is refused', async () => {
-    const [first, second] = [await startHost(), new Host()];
+    const first = await startHost();
+    const second = new Host();
     second.reload({ path: first.place.path });
     await second.untilHealthy();
     await first.untilReported('path_shared');

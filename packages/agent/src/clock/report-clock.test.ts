@@ -3,10 +3,8 @@ import type { AgentState, Moment } from '../state/agent-state.ts';
 import { reportClock } from './clock.ts';
 
 // The machine was paused for five minutes between these two.
-const [before, after] = [
-  { hubMs: 1_000, receivedMs: 0 },
-  { hubMs: 311_000, receivedMs: 10_000 },
-];
+const before = { hubMs: 1_000, receivedMs: 0 };
+const after = { hubMs: 311_000, receivedMs: 10_000 };
 
 it.each([
   [[], undefined],

@@ -67,7 +67,8 @@ describe('the number of placeholders', () => {
 });
 
 describe('the addresses of a service', () => {
-  const [web, proxy] = [container('shop/web', 3), container('edge/proxy', 4)];
+  const web = container('shop/web', 3);
+  const proxy = container('edge/proxy', 4);
   const list = (own: Container, ...others: Container[]) =>
     listKnownAddresses('compose:shop/web', [own], asListed(own, ...others));
   const [known = expect.unreachable()] = list(web, proxy);

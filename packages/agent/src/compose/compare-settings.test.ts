@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { compareSettings, versionsIn } from './compare-settings.ts';
 import { askForVariables, formatProject, wantedSettings, withSettings } from './compose-config.ts';
 
-const [OLD, NEW] = ['old+secret/0123456789abcdef', 'new+secret/0123456789abcdef'];
+const OLD = 'old+secret/0123456789abcdef';
+const NEW = 'new+secret/0123456789abcdef';
 const secretOf = (...values: [string, string][]) => ({
   values: new Map(values.map(([user, secret], at) => [at + 1, { user, secret }])),
   hasHash: false,

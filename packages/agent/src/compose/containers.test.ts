@@ -146,7 +146,8 @@ describe('the commands for Compose', () => {
 
   it('have the files of the project, and neither pull nor touch another service', () => {
     const plan = planReplacement(target, replacement);
-    const [create, start] = [plan.create?.join(' '), plan.start?.join(' ')];
+    const create = plan.create?.join(' ');
+    const start = plan.start?.join(' ');
     expect(create).toContain(
       '--env-file /etc/shop.env --file /srv/a.yaml --file /srv/my 100% shop/b.yaml up --no-start',
     );
@@ -249,7 +250,8 @@ describe('a new container', () => {
   });
 
   it("would get root's proxies, unless its settings choose one", () => {
-    const [none, own] = [new Map<string, string>(), new Map([['environment.HTTP_PROXY', 'http://a']])];
+    const none = new Map<string, string>();
+    const own = new Map([['environment.HTTP_PROXY', 'http://a']]);
     expect([
       findOtherProxy({ wanted: none, actual: own }, [], {}),
       findOtherProxy({ wanted: none, actual: none }, [], { httpProxy: 'http://a' }),

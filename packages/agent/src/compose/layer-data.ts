@@ -8,7 +8,8 @@ export interface Change {
   readonly Kind: number;
 }
 
-const [ADDED, DELETED] = [1, 2];
+const ADDED = 1;
+const DELETED = 2;
 /** No program may expect these to last. */
 const TEMPORARY = /^\/(?:tmp|run|dev|var\/(?:tmp|run|lock|cache))(?:\/|$)|\/(?:__pycache__|\.cache)(?:\/|$)|\.pid$/;
 const LOGS = '/var/log';

@@ -55,7 +55,8 @@ describe('a replacement', () => {
   }
 
   async function replace(meeting?: Meeting, more: Partial<Replacement> = {}, first: Containers = { old: true }) {
-    let [containers, intent] = [first, undefined as Intent | undefined];
+    let containers = first;
+    let intent = undefined as Intent | undefined;
     const ran: string[] = [];
     const effects: Record<string, () => Containers> = {
       stop: () => ({ old: false }),

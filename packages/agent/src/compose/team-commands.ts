@@ -56,7 +56,8 @@ export function followIntent(last: Intent | undefined, next: Intent | undefined)
 function isOfProject(options: readonly string[], directory: string, subject: Subject): boolean {
   const given = (...names: string[]): string | undefined =>
     options.find((_, at) => names.includes(options[at - 1] ?? ''));
-  const [name, file] = [given('-p', '--project-name'), given('-f', '--file')];
+  const name = given('-p', '--project-name');
+  const file = given('-f', '--file');
   if (name !== undefined) return name === subject.project;
   if (file !== undefined) return subject.composeFiles.includes(posix.resolve(directory, file));
   return posix.resolve(directory, given('--project-directory') ?? '') === subject.directory;

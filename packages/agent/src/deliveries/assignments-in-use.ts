@@ -17,7 +17,8 @@ export function narrowAfterWrite(
   const unstored = new Map(narrowed?.unstored);
   let isChanged = secrets.length > 0 && stored === next.assignments;
   for (const secret of secrets) {
-    const [delivered, known] = [next.assignments.get(secret), unstored.get(secret)];
+    const delivered = next.assignments.get(secret);
+    const known = unstored.get(secret);
     if (delivered === undefined || !stored.has(secret)) continue;
     if (known !== undefined && !isAheadOf(delivered, known)) continue;
     unstored.set(secret, delivered);

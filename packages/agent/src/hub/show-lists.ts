@@ -22,7 +22,8 @@ function keepList(durable: DurableState, kind: ListKind, signed: JsonValue | und
   try {
     const trusted = { hubRoot: durable.hubRoot, highestSerial: durable.hubKeySerial };
     const { epoch, sequence, hubKeySerial, content } = verifyList(kind, signed, trusted);
-    const [held, list] = [durable.signedLists?.[kind], { epoch, sequence, hubKeySerial, json: JSON.stringify(signed) }];
+    const held = durable.signedLists?.[kind];
+    const list = { epoch, sequence, hubKeySerial, json: JSON.stringify(signed) };
     const isNewer = held === undefined || (hubKeySerial - held.hubKeySerial || comparePositions(list, held)) > 0;
     // Until an operator accepts a restore, another one may need the list from before.
     if (!isNewer || content['isProvisional'] === true) return durable;

@@ -52,7 +52,8 @@ it('follows a busy log across a rotation of the hub key, with few writes and one
 it('raises the alarm once for a fork, keeps the evidence across a restart, and still applies deliveries', () => {
   const agent = awaitingHeartbeat();
   const { errors } = run(agent, 20, (at) => (at === 0 ? answerOf(agent, 5) : answerOf(agent, 9, { name: 'b' })));
-  const [kept, shown] = [expect.stringContaining('\n5\n'), expect.stringContaining('\n9\n')];
+  const kept = expect.stringContaining('\n5\n');
+  const shown = expect.stringContaining('\n9\n');
   expect(errors).toMatchObject([{ code: 'audit_log_rewritten', kept, shown }]);
 
   const restarted = new DrivenAgent(parseDurableState(encodeDurableState(agent.state.durable))).wake();

@@ -47,7 +47,8 @@ export function readStrings(framed: Uint8Array): ReadonlyMap<number, readonly st
   const strings = new Map<number, string[]>();
   while (at < framed.length) {
     const tag = varint();
-    const [number, wireType] = [Math.floor(tag / 8), tag % 8];
+    const number = Math.floor(tag / 8);
+    const wireType = tag % 8;
     if (wireType === 0 && !Number.isNaN(varint())) continue;
     const length = wireType === 2 ? varint() : (FIXED_BYTES.get(wireType) ?? Number.NaN);
     if (!(at + length <= framed.length)) return undefined;

@@ -25,7 +25,8 @@ function signed(
   signing: Partial<Parameters<typeof signStatement>[0]> = {},
 ) {
   const list = JSON.stringify({ sequence: 6, bundle: 'b1', issuers, revoked: [], ...changes });
-  const [body, time] = [{ sha256: hash('sha256', list, 'hex') }, new Date(START_MS).toISOString()];
+  const body = { sha256: hash('sha256', list, 'hex') };
+  const time = new Date(START_MS).toISOString();
   return { list, statement: signStatement({ kind: 'revocations', body, epoch: 2, time, hubKey, ...signing }) };
 }
 
@@ -81,7 +82,8 @@ it.each([
     ] as typeof issuers,
     revoked: listed.map((serial) => [serial, START_MS, serial === '8a'] as const),
   });
-  const [former, next] = [await listOf(['8a', 'bb']), await listOf(serials)];
+  const former = await listOf(['8a', 'bb']);
+  const next = await listOf(serials);
   const before = applyRevocations(held, signed(former)).next;
   const after = applyRevocations(before, signed({ ...next, sequence: 7 }, { epoch })).next;
   expect(after.revocations).toMatchObject({ sequence: 7, issuers: (isTaken ? next : former).issuers });

@@ -64,7 +64,9 @@ export function watchServedCertificates({ clock, state, tokenFiles, sockets, rea
     const { bundle } = state().durable;
     const held = findIdentity(state(), secret);
     if (bundle === undefined || typeof held !== 'object') return { name, ...PENDING };
-    const [key, nowMs, known] = [`${bundle.id} ${held.digest}`, clock.monotonic(), watches.get(probe)];
+    const key = `${bundle.id} ${held.digest}`;
+    const nowMs = clock.monotonic();
+    const known = watches.get(probe);
     const watch = known?.key === key ? known : { key, sinceMs: nowMs, dueAtMs: nowMs, finding: PENDING };
     watches.set(probe, watch);
     if (nowMs >= watch.dueAtMs) void run(watch, probe, held.id, bundle.issuer);

@@ -11,7 +11,8 @@ import { makeAuthority } from '../hub/tls-hub.fixture.ts';
 import { awaitingHeartbeat, DrivenAgent, heartbeatAnswer } from '../loop/driven.fixture.ts';
 import { encodeDurableState, parseDurableState } from '../state/durable-state.ts';
 
-const [first, second] = [makeAuthority(), makeAuthority()];
+const first = makeAuthority();
+const second = makeAuthority();
 
 function statement(
   id: string,

@@ -30,7 +30,8 @@ function follow() {
 }
 
 it('lets no counted test hide a caller at the same address', async () => {
-  const [read, counted] = [follow(), { version: 2, mayBeTest: true }];
+  const read = follow();
+  const counted = { version: 2, mayBeTest: true };
   await read(orderIn('accept'), { mayBeTest: true }, counted, { ...counted, refused: 1 });
   const { callers, refusals } = await read(orderIn('switch'), counted);
   expect([callers, refusals]).toMatchObject([[{ version: 1, isLatest: true }], undefined]);

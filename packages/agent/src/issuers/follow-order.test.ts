@@ -12,7 +12,9 @@ function createWorld(crashAt = 0) {
   const uses: Use[] = [];
   const contained: string[] = [];
   const random = seededRandom('issuer');
-  let [stored, effects, isDead] = [JSON.stringify(newJournal(random)), 0, false];
+  let stored = JSON.stringify(newJournal(random));
+  let effects = 0;
+  let isDead = false;
   const effect = async (act: () => unknown) => {
     if (!isDead) act();
     effects += 1;

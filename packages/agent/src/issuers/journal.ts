@@ -66,7 +66,8 @@ export function listHeldValues({ values, pending, leftovers = [] }: Journal): st
 }
 
 export function newJournal(random: Random): Journal {
-  const [mark, session] = [encodeHex(random(8)), encodeHex(random(8))];
+  const mark = encodeHex(random(8));
+  const session = encodeHex(random(8));
   return {
     mark,
     session,

@@ -8,7 +8,8 @@ import { newJournal } from './journal.ts';
 
 type Goals = Record<string, Goal>;
 
-const [LEAKED, OTHER] = ['leaked-0123456789', 'other-0123456789'];
+const LEAKED = 'leaked-0123456789';
+const OTHER = 'other-0123456789';
 const random = seededRandom('leftovers');
 /** The other system: whether each key is enabled. */
 let keys: Map<string, boolean>;
@@ -162,7 +163,8 @@ it('offers no credential that it may have destroyed, also after the journal was 
 
 it.each(['a', 'b'])('spares the new version if it has the login of the leftover: %s', async (user) => {
   system.newValue = (password) => encodeCredential({ user, password });
-  const [leaked, old] = [encodeCredential({ user: 'a', password: LEAKED }), system.newValue(OTHER)];
+  const leaked = encodeCredential({ user: 'a', password: LEAKED });
+  const old = system.newValue(OTHER);
   // With two logins, this system ignores the password of the credential to destroy.
   if (user === 'b') system.placeOf = (value) => fieldsOf(value)?.['user'];
   keys = new Map([old, leaked].map((value) => [value, true]));

@@ -59,7 +59,8 @@ function createWorld() {
     return followOrder(ports, { versions, rotation: null, phase: null, request: null, everyMs: 1, ...rest }, new Map());
   };
   const begin = async (from: number, ended: Goals = {}) => {
-    const [to, rotation] = [values.length, `r${values.length}`];
+    const to = values.length;
+    const rotation = `r${values.length}`;
     const { problem } = await follow(
       { ...ended, [from]: 'working' },
       { rotation, phase: 'planned', request: rotation },

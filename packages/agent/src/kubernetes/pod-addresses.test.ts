@@ -3,7 +3,9 @@ import { applyPodChanges, type PodDirectory, PodNames } from '@rollcall/core/int
 import { beforeEach, expect, it } from 'vitest';
 import { PodAddresses } from './pod-addresses.ts';
 
-const [START, MINUTE, IP] = [29_000_000, 60_000, '10.0.0.7'];
+const START = 29_000_000;
+const MINUTE = 60_000;
+const IP = '10.0.0.7';
 const HUB_AHEAD_MS = 3_600_000;
 const at = (minute: number): number => (START + minute) * MINUTE;
 

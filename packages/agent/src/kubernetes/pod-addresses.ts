@@ -69,10 +69,12 @@ export class PodAddresses {
 
   /** `isLost`: the hub has another directory than it confirmed. */
   report(isLost: boolean): PodsReport {
-    const [id, after] = [this.#idOf(this.#serial), isLost ? undefined : this.#reported];
+    const id = this.#idOf(this.#serial);
+    const after = isLost ? undefined : this.#reported;
     if (after === this.#serial) return id;
     const changed = [...this.#pods.values()].filter(({ serial }) => serial > (after ?? 0)).map(({ pod }) => pod);
-    const [running, ended] = [changed.filter(({ untilMs }) => untilMs === undefined), keepEnded(changed)];
+    const running = changed.filter(({ untilMs }) => untilMs === undefined);
+    const ended = keepEnded(changed);
     // Only a whole report can leave out pods that have ended.
     if (after !== undefined && running.length + ended.length < changed.length) return this.report(true);
     return {

@@ -71,7 +71,8 @@ export function confirmRecovered(
   before: ListenerInputs['assignments'],
   after: ListenerInputs['assignments'],
 ): Confirmation {
-  const [former, send] = [before.get(MASTER)?.send, after.get(MASTER)?.send];
+  const former = before.get(MASTER)?.send;
+  const send = after.get(MASTER)?.send;
   if (former === undefined || send === undefined || !confirmation.masterVersions.includes(former)) return confirmation;
   return send === former ? confirmation : { ...confirmation, masterVersions: [former, send] };
 }

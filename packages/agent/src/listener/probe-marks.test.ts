@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import { dropping, tokenRevision, tokenText } from './listener.fixture.ts';
 import { createProbeMarks } from './probe-marks.ts';
 
-const [OURS, THEIRS] = ['A'.repeat(22), 'B'.repeat(22)];
+const OURS = 'A'.repeat(22);
+const THEIRS = 'B'.repeat(22);
 const holds = (accept: readonly number[], ...disabled: number[]) => dropping(tokenRevision(1, accept), ...disabled);
 
 it.each([

@@ -120,7 +120,8 @@ describe('a place', () => {
   });
 
   it('is chosen together with the other files of its unit', () => {
-    const [token, key] = [`API_TOKEN=${OLD}`, `DISK_KEY=${OLD}`];
+    const token = `API_TOKEN=${OLD}`;
+    const key = `DISK_KEY=${OLD}`;
     const held = tokenAssignment({ accept: [versionOf(OLD, 0)] });
     const approve = (text: string, choices: Choices) => approvePlaces('/etc/app', utf8(text), held, choices).approval;
     expect([approve(key, {}).places.length, approve(key, { beside: [utf8(token)] }).places.length]).toEqual([1, 0]);

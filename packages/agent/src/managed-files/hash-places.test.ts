@@ -14,7 +14,8 @@ import { type Learned, listEditions } from './edit-file.ts';
 
 const [OLD, NEW, OTHER] = ['0a', '1b', '2c'].map((pair) => pair.repeat(16)) as [string, string, string];
 const FRESH: Learned = { earlier: [], escapes: [] };
-const [SALT, OTHER_SALT] = ['abcdefghijklmnopqrstuu', 'zyxwvutsrqponmlkjihgfe'];
+const SALT = 'abcdefghijklmnopqrstuu';
+const OTHER_SALT = 'zyxwvutsrqponmlkjihgfe';
 
 const bcrypt = (value: string, salt = SALT, start = '$2y$04$'): string => hashSync(value, start + salt);
 const sha256 = (value: string): string => hash('sha256', value);
@@ -74,7 +75,8 @@ describe('a hash', () => {
   });
 
   it('is no place of a file that was connected without it', () => {
-    const [plain, added] = [`TOKEN=${OLD}\n`, `A=${bcrypt(OLD)}\nB=${sha256(OLD)}\n`];
+    const plain = `TOKEN=${OLD}\n`;
+    const added = `A=${bcrypt(OLD)}\nB=${sha256(OLD)}\n`;
     for (const approval of [undefined, connect(plain).approval])
       expect(pass(plain + added, [NEW, OLD], approval).text).toBe(`TOKEN=${NEW}\n${added}`);
     expect(pass(plain + added, [OLD], connect(plain).approval).undecided).toEqual(['B (hash)']);

@@ -251,7 +251,8 @@ describe('a managed file', { timeout: 60_000 }, () => {
 
   it('gives the other version of a key to an empty list, and spells an odd key as before', async () => {
     const file = await manage();
-    const [odd, next] = ['django-insecure-a$b(c#d%e&f0123456789', tokenText(2)];
+    const odd = 'django-insecure-a$b(c#d%e&f0123456789';
+    const next = tokenText(2);
     const list = { variable: 'OLD_KEYS', format: 'json' } as const;
     const both: Assignment = { ...sending(1), isKey: true, list, accept: [versionOf(1, odd), versionOf(2, next)] };
     file.write(`KEY=${odd}\r\nOLD_KEYS='[]'\r\n`);

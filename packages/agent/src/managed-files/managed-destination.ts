@@ -98,7 +98,8 @@ const CHECK_MS = { usually: 1_000, beforeRestart: 100, whileWatched: limits.toke
 const AFTER_CHANGE_MS = 500;
 /** A disk can fill up while a program waits for its turn. */
 const PROOF_MS = 2_000;
-const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
+const HOUR_MS = 3_600_000;
+const DAY_MS = 86_400_000;
 
 export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, id: string): Destination {
   const { clock, log } = ports;

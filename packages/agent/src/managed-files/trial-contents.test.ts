@@ -45,7 +45,8 @@ it.each([
 it('finds a key with spaces, replaces it, and restores it in a rollback', () => {
   const old = 'x#K{ 9$v|Lq)7 +Zp;w<2@Rt^m8 ,Ye~4`Bn!c6&Hs=1[Dg';
   const fileWith = (key: string): string => `<?php\ndefine( 'AUTH_KEY', '${key}' );\n`;
-  const [content, both] = [utf8(fileWith(old)), holding(old, KEY)];
+  const content = utf8(fileWith(old));
+  const both = holding(old, KEY);
   expect(createWordSearch([Buffer.from(old)])(Buffer.from(`\n${fileWith(old)}`)).size).toBe(1);
   connect(fileWith(old), holding(old));
   const { approval } = approvePlaces('/etc/app', content, holding(old), {});

@@ -28,7 +28,8 @@ function rotate(
   choices: Choices = {},
   user = 'cms_a',
 ): Files {
-  const [first, both] = [holding(loginOf('cms', OLD)), holding(loginOf('cms', OLD), loginOf(user, NEW))];
+  const first = holding(loginOf('cms', OLD));
+  const both = holding(loginOf('cms', OLD), loginOf(user, NEW));
   const read = Object.entries(files).map(([path, text]) => ({
     path,
     content: utf8(text),

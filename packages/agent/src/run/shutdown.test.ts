@@ -14,7 +14,8 @@ beforeEach(() => {
 
 /** An agent with a wrapped program and a unit. An empty state means that the agent has not looked yet. */
 async function boot() {
-  const [clock, host] = [new FakeClock(), { isStopping: false, wrapped: 'up', unit: 'up' }];
+  const clock = new FakeClock();
+  const host = { isStopping: false, wrapped: 'up', unit: 'up' };
   const named = (id: string, state: string) => (state ? { programs: [{ id, state } as ProgramReport] } : {});
   const { reports, explainEnds, announce } = await watchShutdown({
     clock,
@@ -36,7 +37,8 @@ async function boot() {
 it('hurries a last heartbeat if the agent stops first, and waits only for that', async () => {
   const { host, reports, announce, heartbeat } = await boot();
   host.isStopping = true;
-  const [news, announced] = [reports.news(), announce()];
+  const news = reports.news();
+  const announced = announce();
   await expect.poll(() => news.aborted, { interval: 1 }).toBe(true);
   expect(await heartbeat()).toEqual(['run-1', 'restart-1']);
   await announced;

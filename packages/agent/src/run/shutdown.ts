@@ -38,7 +38,8 @@ export async function watchShutdown(ports: ShutdownPorts): Promise<Shutdown> {
     (_stored, changed) => changed,
   );
   await record.refresh();
-  const [changed, heard] = [createWakeup(), new AbortController()];
+  const changed = createWakeup();
+  const heard = new AbortController();
   /** From an earlier boot, until the hub has them. */
   let earlier = record.get().ids;
   /** The programs that this shutdown ends, and whether each has a wrapper. */

@@ -77,7 +77,8 @@ export function withRuns(
   initial: HeldAssignments,
 ): TokenFilesWithRuns {
   const { clock } = ports;
-  const [changed, reconfigured] = [createWakeup(), createWakeup()];
+  const changed = createWakeup();
+  const reconfigured = createWakeup();
   const variables = new Map<string, string | null>();
   const removed = new Map<string, TokenFileConfig>();
   let held = initial;
@@ -130,7 +131,8 @@ export function withRuns(
 
   /** Finds programs that have closed their inherited files, and names the children that a job has left behind. */
   async function findMarked(one: Watched, file: TokenFileState, mayBeOld: boolean): Promise<readonly Claim[]> {
-    const [{ marked }, { secret, path, version, revision }] = [one, file];
+    const { marked } = one;
+    const { secret, path, version, revision } = file;
     if (marked?.revision === revision && clock.monotonic() < marked.untilMs && (mayBeOld || marked.found.length > 0))
       return marked.found;
     const assignment = held.get(secret);
@@ -161,7 +163,8 @@ export function withRuns(
     const variable = variables.get(file.secret);
     if (one.prepared !== JSON.stringify({ variable })) await ports.prepare(one.config, variable);
     one.prepared = JSON.stringify({ variable });
-    const [assignment, managedBefore] = [held.get(file.secret), managedFor(file.secret)];
+    const assignment = held.get(file.secret);
+    const managedBefore = managedFor(file.secret);
     const isShared = await shareFiles(one).then(
       () => true,
       () => false,

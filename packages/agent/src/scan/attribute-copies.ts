@@ -59,7 +59,8 @@ export function attributeCopies(copies: readonly TokenCopy[], programs: readonly
 
 /** A wrapper replaces the variables and arguments of its program, and may give it a template with a hash. */
 function keepsCopy(program: Program, copy: TokenCopy, source: Source): boolean {
-  const [{ kind, daemon, addresses, wraps, clueOf }, { secret, fileKind, hash }] = [program, copy];
+  const { kind, daemon, addresses, wraps, clueOf } = program;
+  const { secret, fileKind, hash } = copy;
   if (daemon === undefined || (fileKind ?? 'runtime') !== 'runtime') return false;
   // It can get the new version only after the switch, and refuses no caller until then. A suspect has no copy that would block later.
   if (kind === 'container') return addresses !== undefined || clueOf?.(copy) !== undefined;

@@ -60,7 +60,8 @@ export function containersOfCgroup(text: string): string[] {
 export function describeDocker(container: Container, processes: readonly RunningProcess[]): SeenContainer | undefined {
   const { Id: id, Name, State, Config, Mounts } = container;
   if (Config.Labels?.['io.kubernetes.pod.uid'] !== undefined) return undefined;
-  const [name, service] = [Name.slice(1), composeUnitOf(container)];
+  const name = Name.slice(1);
+  const service = composeUnitOf(container);
   return {
     ...{ id, name, place: service ?? `docker:${name}`, image: Config.Image, directory: Config.WorkingDir },
     pid: isRunning(container) && State.Pid > 0 ? State.Pid : undefined,
@@ -74,7 +75,9 @@ export function describeDocker(container: Container, processes: readonly Running
 /** Podman has no daemon to ask, but runs `conmon` beside each container. CRI-O does too, without an exit command. */
 export function readMonitor({ name: program, args }: RunningProcess): Monitor | undefined {
   const after = (flag: string): string => (args.includes(flag) ? (args[args.indexOf(flag) + 1] ?? '') : '');
-  const [id, name, bundle] = [after('-c'), after('-n'), after('-b')];
+  const id = after('-c');
+  const name = after('-n');
+  const bundle = after('-b');
   const isPodman = program === 'conmon' && basename(after('--exit-command')) === 'podman';
   return isPodman && /^\w[\w.-]*$/.test(name) && !args.includes('--exec-attach') ? { id, name, bundle } : undefined;
 }

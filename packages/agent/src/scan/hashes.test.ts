@@ -8,7 +8,8 @@ import type { HeldToken, TokenCopy } from './search.ts';
 
 const text = 'old-token-0123456789-abcdefgh';
 const token: HeldToken = { secret: 'fleet', version: 1, text, use: 'outgoing' };
-const [SALTED, DIGEST] = [hashSync(text, 4), hash('sha256', text)];
+const SALTED = hashSync(text, 4);
+const DIGEST = hash('sha256', text);
 
 function search(content: string, place = '/etc/web.yml', tokens = [token]): { kinds: string[]; unchecked: number } {
   const hashes = createHashSearch(tokens);
@@ -44,7 +45,8 @@ it.each([
   [[DIGEST, DIGEST.toUpperCase()], 2],
   [[SALTED, SALTED, hashSync(text, 4), DIGEST], 4],
 ])('reports how many hashes of a version a file has, however often it is read: %#', (lines, times) => {
-  const [hashes, copies] = [createHashSearch([token]), [] as TokenCopy[]];
+  const hashes = createHashSearch([token]);
+  const copies = [] as TokenCopy[];
   for (let links = 0; links < 2; links += 1) hashes.add('/etc/users', Buffer.from(lines.join('\n')));
   createFindings([token], (copy) => copies.push(copy)).noteHashes(hashes.finish(() => false).found);
   expect(copies.map((copy) => copy.times)).toEqual([times]);

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { markData } from './mark-data.ts';
 
 const text = 'c3f1a9e07b5d4c2e8f6a1b3d5e7f9a0c';
-const [SETTING, RECORD] = [`token = ${text}\n`, `1001,alice,${text}\n`];
+const SETTING = `token = ${text}\n`;
+const RECORD = `1001,alice,${text}\n`;
 const opens = { kind: 'unit', name: 'web.service', source: 'file', clue: 'directory' };
 
 it.each([

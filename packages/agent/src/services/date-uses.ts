@@ -43,7 +43,8 @@ export class UseDates {
     this.noteListening();
     const nowMs = this.#clock.monotonic();
     if (sent === undefined || lastUs === undefined) return reportedBetween(this.#heardUntilMs(), nowMs);
-    const [lastMs, senderMs] = [lastUs / 1_000, sent.nowUs / 1_000];
+    const lastMs = lastUs / 1_000;
+    const senderMs = sent.nowUs / 1_000;
     const order = { source: sent.id, position: lastUs };
     // Both share the wall clock, which shows how long the report lay in the socket. It never makes a use older.
     const waitedMs = Math.abs(this.#clock.now() - sent.unixMs) + 1;

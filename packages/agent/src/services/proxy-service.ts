@@ -149,7 +149,8 @@ export function createProxyService(
 
   function reportUsage(body: Uint8Array): void {
     try {
-      const [report, wrapper] = [parseUsageReport(body), parseWrapper(body)];
+      const report = parseUsageReport(body);
+      const wrapper = parseWrapper(body);
       // A wrapper up to 0.5.0 states no times. But each of its whole reports has only calls since the one before.
       const isWhole = wrapper !== undefined && !wasPart;
       const inOrder = isWhole && { order: { source: `${nonce}.${wrapper.id}`, position: ++reports } };

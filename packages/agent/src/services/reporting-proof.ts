@@ -24,7 +24,9 @@ const OVERDUE_MS = 15_000;
 /** `now` must be monotonic. */
 export function createReportingProof(now: () => number): ReportingProof {
   const startedAtMs = now();
-  let [expected, accepted, seen] = [0, 0, 0];
+  let expected = 0;
+  let accepted = 0;
+  let seen = 0;
   let provenAtMs: number | undefined;
   let begunAtMs = startedAtMs;
   let missingSinceMs: number | undefined;

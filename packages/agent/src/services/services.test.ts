@@ -115,7 +115,8 @@ type Report = NonNullable<HeartbeatBody['services']>[number];
 
 /** Sends two heartbeats and merges their callers. Counts are stored after one heartbeat and reported in the next. */
 async function heartbeat(): Promise<Report> {
-  const [first, second] = [await sendHeartbeat(), await sendHeartbeat()];
+  const first = await sendHeartbeat();
+  const second = await sendHeartbeat();
   const samples = [first, second].flatMap(({ usage }) => usage?.samples ?? []);
   return second.usage === null ? second : { ...second, usage: { ...second.usage, samples } };
 }
@@ -403,7 +404,8 @@ it('reports a socket that another user could replace, until the directory is fix
 it('redacts tokens from callers before it truncates them', async () => {
   start();
   await heartbeat();
-  const [token, padding] = [tokenText(1), 'x'.repeat(limits.userAgentCharacters - 12)];
+  const token = tokenText(1);
+  const padding = 'x'.repeat(limits.userAgentCharacters - 12);
   await requests.check(['X-Node-Token', token, 'User-Agent', padding + token, 'X-Real-IP', tokenText(2)], 'unix');
   const samples = (await heartbeat()).usage?.samples;
   expect(samples).toMatchObject([{ userAgent: `${padding}[redacted]`, address: '[redacted]' }]);
@@ -485,7 +487,8 @@ it('an unreadable log is a gap until its uses are reported', async () => {
   use(1, 'web/3', { accessLog: ACCESS_LOG });
   await clock.advance(ACCESS_LOG_CHECK_MS);
   isLogUnreadable = false;
-  const [stale, current] = [await sendHeartbeat(), await sendHeartbeat()];
+  const stale = await sendHeartbeat();
+  const current = await sendHeartbeat();
   expect([countsOf(stale), stale.gaps]).toEqual([['1: 0', '2: 0'], [{ code: 'log_unreadable', place: ACCESS_LOG }]]);
   expect([countsOf(current), current.gaps]).toEqual([['1: 1', '2: 0'], undefined]);
 });

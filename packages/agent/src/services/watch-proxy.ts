@@ -80,7 +80,8 @@ export function createProxyWatch(
       isPortForwarded = LOOPBACK.test(url.hostname) && /[.:]/.test(address) && !LOOPBACK.test(address);
     },
     async look(isProven) {
-      const [startedAtMs, proven] = [clock.monotonic(), isProven ? accepted : undefined];
+      const startedAtMs = clock.monotonic();
+      const proven = isProven ? accepted : undefined;
       // No pause before the probe that ends a rotation, or that probe could arrive before a late connection is listed.
       if (open === undefined || (startedAtMs < lookAtMs && !(accepted.length > 0 && loaded.some(isRetired)))) return;
       const list = await listConnections(port, open.remotePorts()).catch(() => undefined);

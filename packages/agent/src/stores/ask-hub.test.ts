@@ -10,7 +10,9 @@ it.each([
   ['sends a malformed answer', [{ secret: 'fleet', isCurrent: true, key: 7 }], { isCurrent: false }],
   ['is of release 0.3.0', undefined, { isCurrent: true }],
 ])('counts only a heartbeat that left after the question, with a hub that %s', (_, stores, expected) => {
-  const [agent, { ask, reports, update }, onAnswer] = [awaitingHeartbeat(), createStoreQuestions(), vi.fn()];
+  const agent = awaitingHeartbeat();
+  const { ask, reports, update } = createStoreQuestions();
+  const onAnswer = vi.fn();
   const earlier = reports.take();
   ask('fleet', onAnswer);
   reports.taken(earlier);

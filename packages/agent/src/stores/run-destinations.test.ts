@@ -81,12 +81,10 @@ function configs(...items: object[]) {
 }
 
 function start(item: object, held: Assignment, isConfirmed = true) {
-  const [clock, processes, stopping, quiet] = [
-    new FakeClock(),
-    new FakeProcesses(),
-    new AbortController(),
-    () => undefined,
-  ];
+  const clock = new FakeClock();
+  const processes = new FakeProcesses();
+  const stopping = new AbortController();
+  const quiet = () => undefined;
   const all = createDestinations(
     {
       clock,

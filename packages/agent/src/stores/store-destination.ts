@@ -210,7 +210,8 @@ export function createStoreDestination(
 
   /** The record comes first, because the write can take effect although the agent crashes or gets no answer. */
   async function write(store: SecretStore, wanted: WantedContent, found: StoredSecret | undefined): Promise<void> {
-    const [before, over] = [record.get(), nameOf(found)];
+    const before = record.get();
+    const over = nameOf(found);
     const displaced = displacedVersion(before, found);
     const restored =
       displaced === undefined ? undefined : withDisplacedKeys(wanted.entries, await store.read(signal, displaced));

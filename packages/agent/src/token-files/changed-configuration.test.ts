@@ -46,7 +46,8 @@ async function settle(): Promise<void> {
 }
 
 it('writes no removed directory after `finishRemoved`, although a pass was under way', async () => {
-  const [begun, allowed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const begun = Promise.withResolvers<void>();
+  const allowed = Promise.withResolvers<void>();
   const { setPermissions } = files;
   files.setPermissions = async (...args) => {
     begun.resolve();
@@ -134,7 +135,9 @@ it.each([1, 2, 3, 4, 5, 6, 7, 8])('random changes leave only valid tokens (seed 
     await settle();
 
     for (const [index, path] of paths.entries()) {
-      const [tokens, previous, trace] = [tokensAt(path), before[index] ?? [], `${path} after ${history.join(' ')}`];
+      const tokens = tokensAt(path);
+      const previous = before[index] ?? [];
+      const trace = `${path} after ${history.join(' ')}`;
       expect(
         tokens.filter((token) => !isValid(token)),
         trace,

@@ -87,7 +87,8 @@ export function createDirectoryDestination(
     config: TokenFileConfig,
     holding: Holding,
   ): Promise<(Stored & { readonly isUntouched?: true }) | 'later'> {
-    const [held, record] = [holding.assignments.get(config.secret), records.get(config.path)];
+    const held = holding.assignments.get(config.secret);
+    const record = records.get(config.path);
     // A template and a certificate can change without the assignment.
     if (held === undefined || held.revision !== record?.written?.revision || config.template !== undefined) {
       verified.forget(config);

@@ -75,7 +75,8 @@ it('a new bundle counts only after the files are written and the program has rel
     return running.tokenFiles.states()[0]?.state;
   };
   const durable = stateWithIdentity();
-  const [first, second] = [svidOf(durable), svidOf(withAnotherRoot(durable))];
+  const first = svidOf(durable);
+  const second = svidOf(withAnotherRoot(durable));
   start({ reload: { by: 'command', command: ['/bin/reload'], timeoutMs: 1_000 } });
   await hold(first);
   expect(stale(first)).toBe(true);
@@ -159,7 +160,8 @@ it('writes a renewed certificate without reading other files, and still checks t
   const other = tokenFileConfig(`${place.directory}/other`, { name: 'other', secret: '/service/other' });
   running = runTokenFiles(place, [other, tokenFileConfig(place.path, { secret: IDENTITY })], []);
   const state = stateWithIdentity();
-  const [first, next] = [svidOf(state), svidOf(withAnotherRoot(state))];
+  const first = svidOf(state);
+  const next = svidOf(withAnotherRoot(state));
   const untilAsleep = () => expect.poll(() => running.clock.pending, { timeout: 10_000 }).toBeGreaterThan(0);
   await hold(first);
   await running.nextMinute();

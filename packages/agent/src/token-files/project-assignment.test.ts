@@ -175,7 +175,8 @@ describe('the content of a token directory', () => {
     const template = { name: 'app.conf', text: 'send {{send}} {{version}}\n  - "{{accept}}": {{version}}\n{{other}}' };
     const filled = (of: Assignment) =>
       decodeUtf8(projectAssignment(of, plain, template).content.get('app.conf') ?? utf8(''));
-    const [three, four] = [tokenText(3), tokenText(4)];
+    const three = tokenText(3);
+    const four = tokenText(4);
     expect(filled(tokenAssignment({ versions: [4, 3] }))).toBe(
       `send ${four} 4\n  - "${four}": 4\n  - "${three}": 3\n{{other}}`,
     );

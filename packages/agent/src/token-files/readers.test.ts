@@ -72,7 +72,8 @@ describe.skipIf(spawnSync('unshare', ['-Urm', 'true']).status !== 0)('a containe
     const processes = new FakeProcesses();
     const agent = await start({ reload, mode: 0o400 }, { processes });
     const mounted = realpathSync(place.path);
-    const [directory, file] = [await mount(place.path), await mount(`${place.path}/accept`)];
+    const directory = await mount(place.path);
+    const file = await mount(`${place.path}/accept`);
     let atReload: unknown;
     processes.outcome = () => {
       atReload = [contentAt(directory), readFileSync(file, 'utf8')];
@@ -92,7 +93,8 @@ describe.skipIf(spawnSync('unshare', ['-Urm', 'true']).status !== 0)('a containe
 
   it.each([{}, { sendOnly: true } as const])('loses an unassigned token, and gets the next one: %j', async (config) => {
     const agent = await start(config);
-    const [directory, file] = [await mount(place.path), await mount(`${place.path}/send`)];
+    const directory = await mount(place.path);
+    const file = await mount(`${place.path}/send`);
     await assign(agent, 2, []);
     expect(JSON.stringify(contentAt(directory))).not.toContain(tokenText(1));
     expect(readFileSync(file, 'utf8')).toMatch(/^withdrawn-[0-9a-f]{64}$/);

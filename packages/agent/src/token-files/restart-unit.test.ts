@@ -13,7 +13,8 @@ const CHECKED = { ConditionResult: 'no', ConditionTimestamp: 'Mon 2027-01-04 12:
 
 /** A systemd that shows `first` until the clock has moved, and then `later`. */
 function systemd(first: object, later = first, journal: object = {}) {
-  const [clock, processes] = [new FakeClock(), new FakeProcesses()];
+  const clock = new FakeClock();
+  const processes = new FakeProcesses();
   const startMs = clock.monotonic();
   processes.output = (command) => {
     const shown = clock.monotonic() - startMs < UNIT_STAYS_UP_MS ? first : later;

@@ -204,7 +204,8 @@ describe('a template', () => {
     const reload = { by: 'command', command: ['tell'], timeoutMs: 1_000 } as const;
 
     async function breakTemplate() {
-      const [template, processes] = [join(place.state, 'app.conf.tmpl'), new FakeProcesses()];
+      const template = join(place.state, 'app.conf.tmpl');
+      const processes = new FakeProcesses();
       const start = (held = one) => run([{ ...withTemplate(template), reload }], [held], { processes });
       const repair = () => writeFileSync(template, 'allow {{accept}}\n');
       repair();

@@ -28,7 +28,8 @@ export interface Place {
 
 export function makePlace(): Place {
   const root = mkdtempSync(join(tmpdir(), 'rollcall-token-files-'));
-  const [directory, state] = [join(root, 'etc'), join(root, 'state')];
+  const directory = join(root, 'etc');
+  const state = join(root, 'state');
   mkdirSync(directory, { mode: 0o755 });
   mkdirSync(state, { mode: 0o700 });
   return { directory, state, path: join(directory, 'web'), clear: () => rmSync(root, { recursive: true }) };

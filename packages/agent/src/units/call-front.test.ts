@@ -44,7 +44,8 @@ class Host {
   }
 
   #look(): void {
-    const [{ nowMs, hasTurn }, files] = [this, [this.file]];
+    const { nowMs, hasTurn } = this;
+    const files = [this.file];
     const facts: UnitFacts = {
       ...{ state: this.#run.version === this.failsWith ? 'failed' : 'running', invocation: `run-${this.#run.number}` },
       ...{ isJob: false, isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, stopMs: 90_000 },

@@ -130,7 +130,8 @@ describe('a connected daemon', () => {
   });
 
   it('counts a start by someone else only if the file had changed before', () => {
-    const [after, unclear] = [settled().switchTo(2), settled().switchTo(2)];
+    const after = settled().switchTo(2);
+    const unclear = settled().switchTo(2);
     after.write(2);
     after.pass(1).start();
     unclear.start();

@@ -36,7 +36,8 @@ const IDLE_MS = 3_600_000;
 
 export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssignments, edits: EditWatch): Units {
   const { clock, log } = ports;
-  const [changed, reconfigured] = [createWakeup(), createWakeup()];
+  const changed = createWakeup();
+  const reconfigured = createWakeup();
   let units: readonly WatchedUnit[] = [];
   let held = initial;
   let grants: { readonly turns: AgentState['turns']; readonly urgent: readonly string[] } = { turns: [], urgent: [] };
@@ -56,7 +57,8 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     // systemd or a command has yet to take the file in, as with `daemon-reload` for a unit file.
     const writes = state === 'unreloaded' ? undefined : inFile.writes;
     const isStuck = problem !== undefined && problem !== 'store_record_unusable';
-    const [accepted, isUrgent] = [acceptedOf(secret), grants.urgent.includes(name)];
+    const accepted = acceptedOf(secret);
+    const isUrgent = grants.urgent.includes(name);
     const isLost = problem === 'managed_file_no_copy';
     const isInCutover = cutoverOrders && cutoverOrders.cutovers?.includes(secret) === true;
     return { name, path, secret, holding, writes, wanted, accepted, isStuck, isLost, isUrgent, isInCutover };

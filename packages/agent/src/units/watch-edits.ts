@@ -56,7 +56,8 @@ export class EditWatch {
 
   /** Call often, after each look at the unit. `managed` has all managed files of the host. */
   async look(unit: Unit, managed: readonly TokenFileState[]): Promise<void> {
-    const [{ clock, systemd }, { config, memory, facts }] = [this.#ports, unit];
+    const { clock, systemd } = this.#ports;
+    const { config, memory, facts } = unit;
     if (facts?.hasContainers && facts.settings === undefined) return;
     if (facts?.state !== 'running' || facts.isJob || memory.run === undefined) return;
     const watch = this.#watchOf(config.unit);

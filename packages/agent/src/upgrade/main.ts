@@ -53,7 +53,8 @@ export async function runAgentProcess(given: AgentProcessOptions): Promise<void>
   deferHangUps();
   let options = upgradeStage() === 'start' ? given : withoutStandardInput(given);
   if (upgradeStage() === 'trial') return serveTrial(version, (orphaned) => connectOnce(options, orphaned));
-  const [clock, log] = [createSystemClock(), createLog(given.logLevel ?? 'info')];
+  const clock = createSystemClock();
+  const log = createLog(given.logLevel ?? 'info');
   const stateDir = await resolveDirectory(given.stateDir);
   const { current, tried } = await startNewest(stateDir, given.releaseKeyFile, log);
   saveMemoryWhileIdle();

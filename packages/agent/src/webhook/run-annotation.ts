@@ -28,7 +28,8 @@ export function refuse(cause: string): never {
 export function readRunWish(text: string, syntax: RunSyntax): RunWish {
   const words = syntax.split(text.trim().replace(/^true(?!\S)/i, ''));
   const ended = [...words, '--'];
-  const [flagsAt, dashesAt] = [ended.findIndex((word) => !/^[a-z_]\w*=/i.test(word)), ended.indexOf('--')];
+  const flagsAt = ended.findIndex((word) => !/^[a-z_]\w*=/i.test(word));
+  const dashesAt = ended.indexOf('--');
   const variables = words.slice(0, flagsAt).map((word) => {
     const [name = '', value = ''] = word.split(/=(.*)/s);
     return { name, value };

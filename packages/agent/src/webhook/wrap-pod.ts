@@ -78,7 +78,8 @@ export function wrapPod(
 function wrapContainer(use: TokenUse, wish: RunWish, listen: number, syntax: RunSyntax): Container {
   const { container, port } = use;
   const { env = [], ports = [], volumeMounts = [] } = container;
-  const [flags, args] = [flagsOf(use, wish, listen), programOf(use, wish)];
+  const flags = flagsOf(use, wish, listen);
+  const args = programOf(use, wish);
   syntax.check(flags, args);
   // An empty variable also overrides `envFrom`. A variable keeps its place, because later ones may refer to it.
   const variables = [...env, ...wish.variables, ...use.replaced.map((name) => ({ name }))];

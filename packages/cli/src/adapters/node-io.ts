@@ -84,7 +84,8 @@ export function createNodeIo(process: NodeJS.Process, parts: Parts): Io {
 
 function isSameFile(oneFd: number, otherFd: number): boolean {
   try {
-    const [one, other] = [fstatSync(oneFd, { bigint: true }), fstatSync(otherFd, { bigint: true })];
+    const one = fstatSync(oneFd, { bigint: true });
+    const other = fstatSync(otherFd, { bigint: true });
     // Some systems report the inode 0 for every pipe.
     return one.ino !== 0n && one.ino === other.ino && one.dev === other.dev;
   } catch {

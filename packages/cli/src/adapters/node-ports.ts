@@ -22,7 +22,8 @@ export async function inspectPort(controlGroup: string, port: number, pid?: stri
 }
 
 export async function listOwnConnections(controlGroup: string, port: number, pid?: string): Promise<string[]> {
-  const [sockets, holders] = [await readTcpSockets(port, new Set([port]), pid), await findHolders(controlGroup)];
+  const sockets = await readTcpSockets(port, new Set([port]), pid);
+  const holders = await findHolders(controlGroup);
   const own = sockets.filter(({ isListening, inode }) => !isListening && holders.has(`socket:[${inode}]`));
   const pairOf = (from: Endpoint, to: Endpoint): string => `${from.address} ${from.port} ${to.address} ${to.port}`;
   const pairs = new Set(own.map((one) => pairOf(one, one.remote)));

@@ -6,7 +6,8 @@ import { readSockets } from './unit-sockets.ts';
 
 it('lists the sockets of the given processes, and no others', async () => {
   const name = `rollcall test ${process.pid}`;
-  const [tcp, unix] = [createServer().listen(0, '127.0.0.1'), createServer().listen(`\0${name}`)];
+  const tcp = createServer().listen(0, '127.0.0.1');
+  const unix = createServer().listen(`\0${name}`);
   const udp = createSocket('udp4').bind(0, '127.0.0.1');
   onTestFinished(() => {
     for (const one of [tcp, unix, udp]) one.close();

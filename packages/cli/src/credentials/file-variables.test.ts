@@ -8,11 +8,9 @@ import { readFirstText } from '../proposal/first-value.ts';
 import { propose } from '../proposal/propose.ts';
 import { readFileVariables, valuesOf } from './file-variables.ts';
 
-const [PASSWORD, KEY, NEW] = [
-  'Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc',
-  'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6Mf1Jq0Ya',
-  'new0123456789abcdefghijk',
-];
+const PASSWORD = 'Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc';
+const KEY = 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6Mf1Jq0Ya';
+const NEW = 'new0123456789abcdefghijk';
 
 async function read(path: string, text: string): Promise<Record<string, string | null>> {
   return Object.fromEntries(valuesOf((await readFileVariables(path, utf8(text))).listed));
@@ -59,7 +57,8 @@ describe.each(Object.entries(applications))('%s', (path, template) => {
       dbname: 'shop',
     });
     const replace = (from: string, to: string): string => {
-      const [content, sought] = [Buffer.from(text), { values: [valueIn(from)], path }];
+      const content = Buffer.from(text);
+      const sought = { values: [valueIn(from)], path };
       return rewrite(content, findCopies(content, sought), sought, valueIn(to)).toString();
     };
     expect(replace(login, withLogin(login, { user: 'shop_b', password: NEW }))).toBe(fill(template, 'shop_b', NEW));

@@ -3,7 +3,8 @@ import { secret } from '../fixtures/answers.fixture.ts';
 import type { Answers } from '../fixtures/fake-operator.fixture.ts';
 import { type Given, transcript } from '../fixtures/transcript.fixture.ts';
 
-const [V, OTHER] = ['Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc', 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6'];
+const V = 'Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc';
+const OTHER = 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6';
 
 async function run(path: string, text: string, words: readonly string[], given: Given = {}) {
   const source = path === '' ? [] : ['--env-file', path];

@@ -146,7 +146,9 @@ function findInRecord(line: string): Found[] {
 /** `isQuoted`: the text stood in quotes, as a header does in the command line of curl. */
 function findInWords(line: string, syntax: Syntax, isQuoted: boolean): Found[] {
   const found: Found[] = [];
-  let [key, isFirstKey, isAssigned] = ['', false, false];
+  let key = '';
+  let isFirstKey = false;
+  let isAssigned = false;
   for (const match of line.matchAll(WORD)) {
     const [whole, double, single] = match;
     const quote = (double ?? single) === undefined ? '' : whole.charAt(0);

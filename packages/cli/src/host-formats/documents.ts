@@ -46,7 +46,8 @@ function readEntry(entry: unknown, place: string, list: HostList): void {
   }
   for (const other of columns.others) list.ignore(`field ${other}`);
   const values = Object.values(fields);
-  const [host, address] = [values[columns.host], values[columns.address] ?? ''];
+  const host = values[columns.host];
+  const address = values[columns.address] ?? '';
   if (typeof host !== 'string') list.problem(place, 'host must be a string');
   else if (typeof address !== 'string') list.problem(place, 'address must be a string');
   else list.add(place, host.trim(), address.trim());

@@ -113,7 +113,8 @@ export function findColumns(titles: readonly string[]): Columns | undefined {
   const names = titles.map((title) => title.toLowerCase().replaceAll(/[\s_-]/g, ''));
   const title = HOST_TITLES.find((each) => names.includes(each));
   if (title === undefined) return undefined;
-  const [host, address] = [names.indexOf(title), names.indexOf('address')];
+  const host = names.indexOf(title);
+  const address = names.indexOf('address');
   const hasDuplicate = host !== names.lastIndexOf(title) || address !== names.lastIndexOf('address');
   return {
     host,

@@ -143,7 +143,8 @@ function stepOfWrapped(uses: Uses): Step {
 function stepOfContainer(uses: Uses): Step {
   const [{ reader }] = uses;
   const { engine, name = '' } = parseContainerPlace(reader.name) ?? {};
-  const [tool, container] = [engine === 'podman' ? engine : 'docker', wordOf(name, /^\w[\w.-]*$/, 'NAME')];
+  const tool = engine === 'podman' ? engine : 'docker';
+  const container = wordOf(name, /^\w[\w.-]*$/, 'NAME');
   const hasSetting = uses.some((use) => use.reader.source !== 'file');
   if (reader.pid === undefined)
     return hasSetting

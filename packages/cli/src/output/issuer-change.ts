@@ -6,7 +6,8 @@ import { type View, wrap } from './page.ts';
 /** `undefined` unless programs must first leave the login of the enabled version. */
 export function formatWaitingVersion({ name, detour }: SecretRow, view: View): string[] | undefined {
   if (detour?.waitsFor === undefined) return undefined;
-  const [login, time] = [printable(detour.login), formatSpan(detour.waitsFor.forMs)];
+  const login = printable(detour.login);
+  const time = formatSpan(detour.waitsFor.forMs);
   return [
     ...wrap(
       `Version ${detour.version} does not work yet, because programs use ${login} with a newer password. They first move to a second login, which takes a quiet window. The version then works for ${time}. After that, programs return to ${login} with a new password.`,

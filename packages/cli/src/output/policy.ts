@@ -28,7 +28,8 @@ export function formatUnattendedHint(secret: string): string[] {
 /** For a running rotation: what its policy makes it wait for, or else the operator's next step. */
 export function formatOutlook(status: RotationStatus, view: View): string[] {
   const { rotation, advancesAutomatically, policy = {} } = status;
-  const [secret, phase] = [printable(rotation.secret), printable(rotation.phase)];
+  const secret = printable(rotation.secret);
+  const phase = printable(rotation.phase);
   if (policy.isUnreadable)
     return ['The policy of this secret is damaged. See:', `  ${formatCommand('secret policy', secret)}`];
   if (policy.heldUntil !== undefined) {

@@ -29,7 +29,8 @@ export function editsOf({ site, additions, proxied }: FittedPlan, proxy: ProxyNa
 export function formatProxySteps(plan: FittedPlan, proxy: ProxyName, hasSystemd: boolean, view: View): string[] {
   const { site, proxied, tokenFile } = plan;
   const say = (text: string): string[] => wrap(text, view.width);
-  const [conflicts, edits] = [conflictsOf(site), editsOf(plan, proxy)];
+  const conflicts = conflictsOf(site);
+  const edits = editsOf(plan, proxy);
   const refusal = [
     `${proxy} cannot check the token without changing this site:`,
     ...conflicts.flatMap((text) => indented(text, view, 2)),

@@ -135,7 +135,8 @@ export function formatScanOfAll(
 
 function formatAttached(rows: readonly Row[], view: View): string[] {
   const listed = (names: readonly string[]): string => formatNames([...new Set(names)]);
-  const [services, hosts] = [listed(rows.map(({ name }) => name)), listed(rows.map(({ host }) => host))];
+  const services = listed(rows.map(({ name }) => name));
+  const hosts = listed(rows.map(({ host }) => host));
   const text = `Rollcall cannot connect ${services} on ${hosts} yet, because an attached \`docker compose up\` runs the project.`;
   return rows.length > 0 ? indented(`${text} ${DETACH}`, view, 0) : [];
 }

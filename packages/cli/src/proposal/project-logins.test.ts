@@ -8,7 +8,8 @@ import { readFirstText } from './first-value.ts';
 import { completeLogins, type ProjectContainer } from './project-logins.ts';
 import { propose } from './propose.ts';
 
-const [A, B] = ['Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc1Fs5Gj0A', 'Zk4pT8nBv2Xc6Lm1Hq9Wd3Rs7Fy5Jg0E'];
+const A = 'Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc1Fs5Gj0A';
+const B = 'Zk4pT8nBv2Xc6Lm1Hq9Wd3Rs7Fy5Jg0E';
 
 function serviceOf(service: string, command: string, variables = ''): ProjectContainer {
   const labels = Object.entries({ project: 'blog', service, oneoff: 'False' });

@@ -22,7 +22,8 @@ export function findStoreReferences(text: string, uri: string): readonly string[
   const name = references.nameOf(address.name).replaceAll(/[.+]/g, '\\$&');
   const mention = new RegExp(`(?<![\\w.-])(?:${references.spellingsOf?.(name) ?? name})(?![\\w.-])`, 'g');
   const versionAfter = (start: string) => new RegExp(`${start}(latest|${references.version})(?![\\w-]|\\.\\d)`, 'i');
-  const [suffix, field] = [versionAfter(SUFFIX), versionAfter(FIELD)];
+  const suffix = versionAfter(SUFFIX);
+  const field = versionAfter(FIELD);
   return [...text.matchAll(mention)].flatMap(({ index, 0: found }) => {
     const before = text.slice(Math.max(0, index - NEARBY_CHARACTERS), index);
     const after = text.slice(index + found.length, index + found.length + NEARBY_CHARACTERS);

@@ -5,7 +5,8 @@ import type { Context } from '../verb.ts';
 import { TLS_SUFFIX } from './register.ts';
 
 export async function deleteTokenFiles(context: Context, setup: AgentSetup, grants: readonly string[]): Promise<void> {
-  const [{ io }, { home }] = [context, setup];
+  const { io } = context;
+  const { home } = setup;
   const inUse = tokenFilesOf(await reread(context, setup)).map(({ path }) => path);
   const names = grants
     .flatMap((name) => [name, name + TLS_SUFFIX])

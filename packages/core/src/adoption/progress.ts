@@ -97,7 +97,8 @@ export function describeProgress(
 }
 
 function concerns(uri: string, writers: readonly string[]): (item: HoldingItem) => boolean {
-  const [{ namespace }, name] = [splitUri(uri), tokenFileNameOf(uri)];
+  const { namespace } = splitUri(uri);
+  const name = tokenFileNameOf(uri);
   return ({ who, code, tokenFile, place, address }) => {
     if (address !== undefined) return address.startsWith(`${namespace}/`);
     if (code === 'copy_found') return place?.startsWith(`kubernetes://${namespace}/`) === true;

@@ -64,7 +64,9 @@ describe('the tree', () => {
   it('accepts every proof, and none with a changed, missing or added hash', async () => {
     for (let to = 1; to <= 18; to += 1) {
       for (let from = 1; from <= to; from += 1) {
-        const [old, next, proof] = [headOf(from), headOf(to), prove(from, to)];
+        const old = headOf(from);
+        const next = headOf(to);
+        const proof = prove(from, to);
         expect(verifyConsistency(old, next, proof)).toBe(next);
         const wrong = proof.flatMap((_, at) => [proof.with(at, random(32)), proof.toSpliced(at, 1)]);
         const attempts = [
@@ -129,7 +131,8 @@ describe('a host that has seen 10 records', () => {
     ['another origin', { checkpoint: signAuditCheckpoint(hubKey, 'x', headOf(10)) }, 10, undefined, 'withheld'],
     ['nothing', undefined, 10, undefined, 'withheld'],
   ])('is shown %s', (_what, json, size, atOnce, whenOverdue) => {
-    const [early, late] = [see(witness, json), see(witness, json, true)];
+    const early = see(witness, json);
+    const late = see(witness, json, true);
     expect([early.kept?.size, early.alarm?.reason, late.alarm?.reason]).toEqual([size, atOnce, whenOverdue]);
   });
 

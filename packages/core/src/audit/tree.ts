@@ -106,7 +106,8 @@ export function verifyConsistency<Head extends TreeHead>(
   const [first, ...siblings] = proofNodes(old.size, 0, next.size);
   const [seed, ...hashes] = first?.start === 0 ? [old.root, ...proof] : proof;
   if (seed === undefined || hashes.length !== siblings.length) throw differs();
-  let [oldRoot, nextRoot] = [seed, seed];
+  let oldRoot = seed;
+  let nextRoot = seed;
   for (const [at, sibling] of hashes.entries()) {
     const isInOld = (siblings[at] as ProofNode).end < old.size;
     if (isInOld) oldRoot = hashNode(sibling, oldRoot);

@@ -112,7 +112,9 @@ export function addSuspects(compromise: Compromise, joins: readonly Join[]): Com
  * `compromise_item_unknown` for a name that is not listed, so that a typing error evicts no healthy host.
  */
 export function planCompromise(before: Compromise, facts: Facts, decisions: Decisions = {}, by = 'hub'): Compromise {
-  const [trust, evict, done] = [new Set(decisions.trust), new Set(decisions.evict), new Set(decisions.done)];
+  const trust = new Set(decisions.trust);
+  const evict = new Set(decisions.evict);
+  const done = new Set(decisions.done);
   const byJwt = before.items.flatMap((item): Item[] =>
     item.kind === 'host' && item.join.method === 'jwt' && facts.evicted.has(item.name)
       ? [{ kind: 'platform', name: item.name }]

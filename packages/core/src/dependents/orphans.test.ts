@@ -46,7 +46,8 @@ it('keeps a service that vanished during a rotation if it may have the new versi
 });
 
 it('lists a store under its last host', () => {
-  const [first, last] = [toDependent('a', store(1)), toDependent('a', { ...store(2), uri: 'vault://secret/1' })];
+  const first = toDependent('a', store(1));
+  const last = toDependent('a', { ...store(2), uri: 'vault://secret/1' });
   expect([withoutTakenOver([first, last]), withoutTakenOver([last, first])]).toEqual([[last], [last]]);
 });
 

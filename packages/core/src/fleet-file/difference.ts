@@ -40,7 +40,8 @@ export interface Difference {
 }
 
 export function findDifference(wanted: FleetFile, hub: HubSetup, prune: boolean): Difference {
-  const [declared, present] = [byId(wanted), byId(hub.file)];
+  const declared = byId(wanted);
+  const present = byId(hub.file);
   const stays = (entry: Entry): boolean =>
     present.has(idOf(entry)) && (!prune || declared.has(idOf(entry)) || wanted[sectionOf(entry)] === undefined);
   const added = [...declared].flatMap(([id, entry]): Change | [] => {

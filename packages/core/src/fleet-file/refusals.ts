@@ -114,7 +114,8 @@ function findExcess({ hub, changes }: Attempt): FileProblem[] {
 
 /** What stands in the way now, and may pass. `rotating` has the secrets with a running rotation. */
 export function findObstacles({ hub, changes }: Attempt, rotating: readonly string[]): FileProblem[] {
-  const [has, willHave] = [foreseeHolders(hub, []), foreseeHolders(hub, changes)];
+  const has = foreseeHolders(hub, []);
+  const willHave = foreseeHolders(hub, changes);
   const moved = new Set(changes.filter(({ kind }) => kind === 'member').map(({ key }) => key));
   const disturbs = (change: Change, secret: string): boolean => {
     const { kind, action, name, key } = change;

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { limits } from '../limits.ts';
 import { decideIdentities, parseServiceIdentity, type ServiceIdentity } from './service-identity.ts';
 
-const [A, B] = ['/service/a', '/service/b'] as const;
+const A = '/service/a';
+const B = '/service/b';
 const full = Array.from({ length: limits.identitiesPerHost }, (_, at) => `/service/${at}` as const);
 const withCode = (code: string) => expect.objectContaining({ code });
 

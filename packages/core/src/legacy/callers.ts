@@ -15,7 +15,8 @@ export function callersNotSwitched(uses: Iterable<Caller>, rotation: Rotation, h
   const retiring = retiringVersion(rotation);
   const lagMs = reportLagMs(heartbeatMs);
   return [...Map.groupBy(uses, historyKey).values()].flatMap((same): Caller[] => {
-    const [old, latest] = [same.find(({ version }) => version === retiring), same.at(-1)];
+    const old = same.find(({ version }) => version === retiring);
+    const latest = same.at(-1);
     if (old === undefined || latest === undefined) return [];
     if (old === latest) return [old];
     if (old.atMs <= rotation.phaseStartedAtMs + lagMs) return [];

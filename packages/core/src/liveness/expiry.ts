@@ -65,11 +65,13 @@ function findSilentAtOnce(hosts: readonly PoolHost[], silent: readonly PoolHost[
   const ends = Float64Array.from(sorted, ({ lastSeenAtMs }) => lastSeenAtMs);
   const starts = Float64Array.from(hosts, ({ joinedAtMs }) => joinedAtMs).sort();
   const ranges: { from: number; to: number }[] = [];
-  let [ended, started] = [0, 0];
+  let ended = 0;
+  let started = 0;
   for (const [endedBefore, fromMs] of ends.entries()) {
     while ((ends[ended] ?? Infinity) <= fromMs + atOnceMs) ended += 1;
     while ((starts[started] ?? Infinity) <= (ends[ended - 1] ?? fromMs)) started += 1;
-    const [lost, alive] = [ended - endedBefore, started - endedBefore];
+    const lost = ended - endedBefore;
+    const alive = started - endedBefore;
     const isMany = lost >= PARTITION_MIN_HOSTS ? lost >= PARTITION_SHARE * alive : lost > 1 && lost >= alive;
     if (!isMany) continue;
     const last = ranges.at(-1);

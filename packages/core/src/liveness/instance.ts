@@ -92,7 +92,8 @@ export function isAhead(own: InstanceState, stored: InstanceState): boolean {
   if (own.current === null) return false;
   if (stored.current === null) return true;
   if (own.current.instance === stored.current.instance) return own.current.seq > stored.current.seq;
-  const [knownHere, knownThere] = [findReplaced(own, stored.current), findReplaced(stored, own.current)];
+  const knownHere = findReplaced(own, stored.current);
+  const knownThere = findReplaced(stored, own.current);
   if (knownHere === undefined) return false;
   // After a return, each instance has replaced the other. The later state knows the last heartbeat of both.
   return knownThere === undefined || (knownHere.seq >= stored.current.seq && own.current.seq > knownThere.seq);

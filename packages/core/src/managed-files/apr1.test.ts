@@ -1,9 +1,11 @@
 import { expect, it } from 'vitest';
 import { findHashes, renewHash } from './hashes.ts';
 
-const [OLD, NEW] = ['a-secret-of-more-than-16-bytes-and-32', 'another-secret-0123456789'];
+const OLD = 'a-secret-of-more-than-16-bytes-and-32';
+const NEW = 'another-secret-0123456789';
 /** From `openssl passwd -apr1`. */
-const [OF_OLD, OF_NEW] = ['$apr1$Zx9/qL.1$sdxZ4mgIY/5PvaTMYBLr30', '$apr1$Zx9/qL.1$TdH20ooqeor3qgOtg4Ism.'];
+const OF_OLD = '$apr1$Zx9/qL.1$sdxZ4mgIY/5PvaTMYBLr30';
+const OF_NEW = '$apr1$Zx9/qL.1$TdH20ooqeor3qgOtg4Ism.';
 const bcrypt = (): string => '';
 
 it.each(['$', '$$', '\\$'])('renews a hash of htpasswd that spells its dollars as %s', (dollar) => {

@@ -9,7 +9,9 @@ const ROUNDS = 1_000;
 /** The 22 characters after the salt. */
 export function apr1Checksum(secret: string, saltText: string): string {
   const md5 = (...parts: Buffer[]): Buffer => hash('md5', Buffer.concat(parts), 'buffer');
-  const [word, salt, nothing] = [Buffer.from(secret), Buffer.from(saltText), Buffer.alloc(0)];
+  const word = Buffer.from(secret);
+  const salt = Buffer.from(saltText);
+  const nothing = Buffer.alloc(0);
   const lengthBits = Array.from(word.length.toString(2), (bit) => (bit === '1' ? 0 : (word[0] ?? 0))).reverse();
   const filler = Buffer.alloc(word.length, md5(word, salt, word));
   let digest = md5(word, Buffer.from('$apr1$'), salt, filler, Buffer.from(lengthBits));

@@ -62,7 +62,8 @@ export function findCopies(content: Uint8Array, sought: Sought): Copy[] {
 function describeHash(layer: Layer, { kind, ...found }: FoundHash): Copy {
   const word = { ...found, escapes: {} };
   const copy = describe(layer.text, layer, { ...word, words: [word], user: undefined }, { values: [] });
-  const [name, context] = [nameOfHash(copy.name), nameOfHash(copy.context)];
+  const name = nameOfHash(copy.name);
+  const context = nameOfHash(copy.context);
   return { ...copy, name, context, hash: kind, digests: [earlierOfHash(layer.text.slice(word.from, word.to))] };
 }
 
@@ -72,7 +73,8 @@ function describeUser(layer: Layer, word: Word): Copy {
 }
 
 function describe(outer: string, layer: Layer, slot: Slot, { list }: Sought): Copy {
-  const [{ text, within }, { from, user }] = [layer, slot];
+  const { text, within } = layer;
+  const { from, user } = slot;
   // In USER:PASSWORD, the user changes too.
   const own = settingAt(text, user?.to === from - 1 ? user.from : from);
   const setting = within ? `${settingAt(outer, within.from)}.${own}`.replace(/\.value$/, '') : own;

@@ -51,7 +51,8 @@ function findMentions(text: string, password: Spelled, user: string): Mention[] 
     throw new RollcallError('managed_file_unsupported', { cause: `it names the user more than ${MAX_MENTIONS} times` });
   return all.flatMap((found) => {
     const { from, to } = found;
-    const [lead, name] = [leadOf(text, from), nameAt(text, from)];
+    const lead = leadOf(text, from);
+    const name = nameAt(text, from);
     const isWord = /(?:^|[^\w.-]|\s-[uU]|:-)$/.test(lead);
     const isApart = to <= password.from || from >= password.to;
     if (!isWord || !isApart || OF_SYSTEM.test(lead) || COMMENT.test(lead) !== isInComment(text, password.from))
@@ -66,7 +67,8 @@ export function isInComment(text: string, at: number): boolean {
 }
 
 function linesBetween(text: string, a: number, b: number): string[] {
-  const [from, to] = [Math.min(a, b), Math.max(a, b)];
+  const from = Math.min(a, b);
+  const to = Math.max(a, b);
   return (leadOf(text, from) + text.slice(from, to)).split(/[\r\n]+/);
 }
 

@@ -52,7 +52,8 @@ export function* findEarlier(bytes: Buffer, earlier: readonly Earlier[]): Genera
   )) {
     const users = new Map(alike.map(({ digest, user }) => [digest, user]));
     for (const word of wordsOfLength(bytes, length)) {
-      const [secret, from] = [word.toString('latin1'), word.byteOffset - bytes.byteOffset - 1];
+      const secret = word.toString('latin1');
+      const from = word.byteOffset - bytes.byteOffset - 1;
       const user = users.get(digestOf(secret));
       if (user !== undefined) yield { from, to: from + length, escapes: {}, value: { secret, user } };
     }
@@ -61,7 +62,8 @@ export function* findEarlier(bytes: Buffer, earlier: readonly Earlier[]): Genera
 
 /** Whether the syntax shows that the word is a whole password. */
 export function isPassword(text: string, { from, to, value }: Word): boolean {
-  const [name, lead] = [nameAt(text, from), leadOf(text, from)];
+  const name = nameAt(text, from);
+  const lead = leadOf(text, from);
   const isNamed = /^-[pa]$/.test(name) || (/\W$/.test(lead) && rankOf(name.replace(/^-+/, ''), value.secret) >= 0);
   const isInUrl = /:\/\/[^\s:/@]*:$/.test(lead) && text[to] === '@';
   const followsUser = value.user !== '' && lead.endsWith(`${value.user}:`);

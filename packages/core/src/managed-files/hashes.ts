@@ -33,7 +33,9 @@ export interface FoundHash extends Span {
 /** bcrypt repeats a password with a NUL after it, so a long value with NULs could stand for a short password. */
 const VISIBLE = /^[!-~]+$/;
 export const BCRYPT_MAX_BYTES = 72;
-const [SALT_CHARACTERS, CHECKSUM_CHARACTERS, APR1_CHARACTERS] = [22, 31, 22];
+const SALT_CHARACTERS = 22;
+const CHECKSUM_CHARACTERS = 31;
+const APR1_CHARACTERS = 22;
 /** Compose doubles each `$`, and shells escape it. In a shadow file, the fields of password aging follow. */
 export const BCRYPT: RegExp = /\$2[aby][$\\]?\$(0[4-9]|[12]\d)[$\\]?\$[./A-Za-z\d]{53}(?!:\d*:\d*:)/g;
 export const APR1: RegExp = /\$apr1[$\\]?\$([./A-Za-z\d]{1,8})[$\\]?\$[./A-Za-z\d]{22}(?![./A-Za-z\d]|:\d*:\d*:)/g;

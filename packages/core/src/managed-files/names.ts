@@ -49,7 +49,8 @@ export function sectionsAt(text: string, at: number): string[] {
   const sections: string[] = [];
   let depth = own.search(/[^\s-]|$/);
   for (const line of above.filter(({ length }) => length < MAX_LEAD)) {
-    const [heading, indent] = [HEADING.exec(line.trim())?.[1], line.search(/[^\s-]/)];
+    const heading = HEADING.exec(line.trim())?.[1];
+    const indent = line.search(/[^\s-]/);
     if (heading !== undefined && !heading.startsWith('"') && !heading.startsWith(' ')) return [heading, ...sections];
     if (indent < 0 || indent >= depth || /[#;/]/.test(line.charAt(indent))) continue;
     depth = indent;

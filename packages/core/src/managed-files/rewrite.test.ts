@@ -6,12 +6,11 @@ import { rewrite as rewriteCopies } from './rewrite.ts';
 import type { Sought } from './slots.ts';
 import { type Value, valueIn } from './value.ts';
 
-const [OLD, NEW] = ['old0123456789abcdefghij', 'rcf_New-0123456789abcdefghijklmn'];
+const OLD = 'old0123456789abcdefghij';
+const NEW = 'rcf_New-0123456789abcdefghijklmn';
 const token = (secret: string): Value => ({ secret, user: '' });
-const [app, appB] = [
-  { secret: OLD, user: 'app' },
-  { secret: NEW, user: 'app_b' },
-];
+const app = { secret: OLD, user: 'app' };
+const appB = { secret: NEW, user: 'app_b' };
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 
 const rewrite = (content: Buffer, sought: Sought, next: Value, other?: Value) =>
@@ -64,7 +63,8 @@ const fill = (text: string, { user, secret }: Value) =>
 describe('a login', () => {
   it.each(Object.entries(logins))('changes in %s, however the file is saved, and every other byte stays', (_, text) => {
     for (const [name, save] of Object.entries(savedAs)) {
-      const [before, after] = [save(fill(text, app)), save(fill(text, appB))];
+      const before = save(fill(text, app));
+      const after = save(fill(text, appB));
       expect(rewrite(before, { values: [app] }, appB).toString('latin1'), name).toBe(after.toString('latin1'));
       expect(rewrite(after, { values: [app, appB] }, app), name).toEqual(before);
     }
@@ -115,7 +115,8 @@ describe('a login', () => {
   it.each([`amqp://app:${OLD}@mq`, `postgres://admin:${OLD}@db/app`, `MAIL_PASSWORD=${OLD}`])(
     'is refused beside another login with its password: %s',
     (other) => {
-      const [text, next] = [`A=postgres://app:${OLD}@db/app`, { ...app, secret: NEW, system: 'postgres' } as const];
+      const text = `A=postgres://app:${OLD}@db/app`;
+      const next = { ...app, secret: NEW, system: 'postgres' } as const;
       expect(refusal(() => replace(`${text}\n${other}`, app, next))).toContain('line 2: another login');
       expect(replace(text, app, next)).toContain(NEW);
     },
@@ -127,13 +128,15 @@ describe('a login', () => {
         encodeCredential({ user, password, host: 'db', port: '5432', dbname: 'shop', parameters: '', [field]: name }),
       );
     const file = (user: string, password: string) => `${field} = app\nuser = ${user}\npassword = ${password}`;
-    const [text, from] = [file('app_a', OLD), login('app_a', OLD)];
+    const text = file('app_a', OLD);
+    const from = login('app_a', OLD);
     expect(replace(text, from, login('app', NEW))).toBe(file('app', NEW));
     expect(refusal(() => replace(text, from, login('app', NEW, 'other')))).toContain('a field besides');
   });
 
   it('is refused if another of its fields would stay behind', () => {
-    const [text, from] = [`SID=first\nTOKEN=${OLD}`, { ...token(OLD), rest: ['first'] }];
+    const text = `SID=first\nTOKEN=${OLD}`;
+    const from = { ...token(OLD), rest: ['first'] };
     expect(refusal(() => replace(text, from, { ...token(NEW), rest: ['second'] }))).toContain('a field besides');
     expect(replace(text, from, { ...token(NEW), rest: ['first'] })).toContain(NEW);
   });
@@ -152,7 +155,8 @@ describe('a token', () => {
     `Environment="A=pa$s'w/rd%%&0123456789ü"`,
   ])('gets its spelling back after a rollback: %s', (text) => {
     const copies = findCopies(Buffer.from(text), { values: [odd] });
-    const [escapes, earlier] = [copies.map((copy) => copy.escapes), copies.flatMap(({ digests }) => digests)];
+    const escapes = copies.map((copy) => copy.escapes);
+    const earlier = copies.flatMap(({ digests }) => digests);
     const rotated = replace(text, odd, token(NEW));
     expect(rotated).toBe(text.replace(/pa.*(?:ü|%BC)/, NEW));
     const now = findCopies(Buffer.from(rotated), { values: [token(NEW)] }).map((copy) => ({
@@ -176,7 +180,8 @@ describe('a token', () => {
   });
 
   it('may have its marks in another order only within single quotes', () => {
-    const [from, to] = [token(`(${OLD})$`), token(`$(${NEW})`)];
+    const from = token(`(${OLD})$`);
+    const to = token(`$(${NEW})`);
     expect(refusal(() => replace(`A="${from.secret}"`, from, to))).toContain('may need an escape');
     expect(replace(`A='${from.secret}'`, from, to)).toBe(`A='${to.secret}'`);
   });

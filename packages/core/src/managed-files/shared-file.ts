@@ -39,8 +39,10 @@ export function recognizeEarlier(name: string, value: string, { places, salt, ea
   const settings = places.flatMap((place) => (place.name.split(' ')[0] === name && place.between ? place.name : []));
   return [...Map.groupBy(earlier, ({ bytes }) => bytes)].flatMap(([bytes, alike]) =>
     [...(settings.length > 0 || bytes >= UNGUESSABLE_BYTES ? wordsOfLength(line, bytes) : [])].flatMap((word) => {
-      const [secret, from] = [word.toString('latin1'), word.byteOffset - line.byteOffset];
-      const [digest, found] = [digestOf(secret), { from, to: from + bytes, escapes: {}, value: { secret, user: '' } }];
+      const secret = word.toString('latin1');
+      const from = word.byteOffset - line.byteOffset;
+      const digest = digestOf(secret);
+      const found = { from, to: from + bytes, escapes: {}, value: { secret, user: '' } };
       const own = tagOf(digest, salt);
       return alike
         .filter(({ tag }) => (tag ? tag === own : settings.includes(settingAt(text, from)) && isPassword(text, found)))

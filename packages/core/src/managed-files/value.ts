@@ -14,7 +14,8 @@ export interface Value {
 }
 
 export function valueIn(token: string): Value {
-  const [secret, named] = [secretOf(token), namedOf(token)];
+  const secret = secretOf(token);
+  const named = namedOf(token);
   if (named === undefined) return { secret, user: '' };
   const [id = ''] = namesFor('id', named.members, named.secret);
   const user = loginIn(named).user || (named.members[id] ?? '');

@@ -17,7 +17,8 @@ export interface CallerFacts {
 }
 
 export function callerItems(facts: CallerFacts): MapItem[] {
-  const [unsettled, refused] = [new Set(facts.unsettled), new Set(facts.refused)];
+  const unsettled = new Set(facts.unsettled);
+  const refused = new Set(facts.refused);
   const uses = [...refused, ...facts.recent, ...unsettled]
     .filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE)
     .sort((a, b) => b.atMs - a.atMs);

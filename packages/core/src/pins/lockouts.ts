@@ -49,7 +49,8 @@ export function updateLockouts(
   const known = new Map(list.hosts.map((entry) => [entry.host, entry]));
   const changed = rows.flatMap((row): Lockout[] => {
     const { id: host, incarnation, reportedAtMs } = row;
-    const [before, state] = [known.get(host), row.hasDeparted ? 'returned' : stateOf(row)];
+    const before = known.get(host);
+    const state = row.hasDeparted ? 'returned' : stateOf(row);
     // An eviction increases the incarnation, and a removal does not.
     const ended = { suspended: 0, returned: 0, evicted: incarnation, banned: incarnation, removed: incarnation + 1 };
     const endedBelow = Math.max(before?.endedBelow ?? 0, ended[state]);

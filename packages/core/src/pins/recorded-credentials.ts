@@ -96,7 +96,8 @@ export function restorePolicy(record: RecordedCredentials, scope: string, stored
   const recorded = record.policies.get(scope);
   if (recorded === undefined) return stored;
   const rules = authMethods.flatMap((method) => {
-    const [own, later] = [stored[method], recorded[method]];
+    const own = stored[method];
+    const later = recorded[method];
     const isDenied = own === 'unreadable' || own?.isAccepted === false;
     const rule = isDenied || later === undefined || later?.isAccepted === true ? (own ?? later) : later;
     return rule === undefined || rule === null ? [] : [[method, rule] as const];

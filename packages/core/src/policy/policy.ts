@@ -92,7 +92,8 @@ export function normalizePolicy(policy: { readonly [Field in PolicyField]?: Poli
 }
 
 export function changedFields(before: Policy, after: Policy): PolicyField[] {
-  const [a, b] = [normalizePolicy(before), normalizePolicy(after)];
+  const a = normalizePolicy(before);
+  const b = normalizePolicy(after);
   return policyFields.filter((field) => !isSame(a[field], b[field]));
 }
 

@@ -13,7 +13,8 @@ import {
   verifyUpgrade,
 } from './release.ts';
 
-const [ours, other] = [createReleaseKey(seededRandom('ours')), createReleaseKey(seededRandom('other'))];
+const ours = createReleaseKey(seededRandom('ours'));
+const other = createReleaseKey(seededRandom('other'));
 const keys = parseReleaseKeys(ours.public);
 const running = { version: '1.2.3', platform: 'linux-x64' };
 const sign = (name = {}, key = ours.private) =>

@@ -17,7 +17,8 @@ export function deriveReport(
 ): RotationReport | undefined {
   const legs = selection.legs.map((leg) => leg.filter(({ seq }) => seq <= upTo));
   const all = legs.flat().sort((a, b) => a.seq - b.seq);
-  const [first, last] = [all[0], all.at(-1)];
+  const first = all[0];
+  const last = all.at(-1);
   if (first === undefined || last === undefined) return undefined;
   return {
     format: REPORT_FORMAT,

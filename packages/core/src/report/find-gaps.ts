@@ -93,7 +93,8 @@ function gap(applies: boolean, code: string, text: string): Gap[] {
 }
 
 function gapsOfStep({ kind }: Facts, step: LogRecord): Gap[] {
-  const [phase, because] = [textOf(step.details['out_of']), textOf(step.details['because'])];
+  const phase = textOf(step.details['out_of']);
+  const because = textOf(step.details['because']);
   const { items, refusals, search } = readEvidence(step) ?? {};
   const omitted = (items?.omitted ?? 0) + (refusals?.omitted ?? 0) + (search?.findings.omitted ?? 0);
   const isRegular = isRegularEnd(kind === 'master_key', phase, because);

@@ -129,7 +129,8 @@ it('keeps format 1', async () => {
 
 describe('verification', () => {
   const report = reportOf(eventful);
-  const [page, json] = [renderReport(report), JSON.stringify(report)];
+  const page = renderReport(report);
+  const json = JSON.stringify(report);
   const verify = (text: string, log = eventful): unknown => {
     try {
       const saved = parseReport(text);

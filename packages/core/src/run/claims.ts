@@ -90,7 +90,8 @@ export function encodeClaim({ kind, version, id, detail = 0 }: Claim): bigint {
 /** `undefined` for a kind that a later release has added. */
 export function decodeClaim(offset: bigint): Claim | undefined {
   const read = (from: bigint, bits: number): number => Number(BigInt.asUintN(bits, offset >> from));
-  const [slot, rest] = [read(58n, 4), read(23n, 9)];
+  const slot = read(58n, 4);
+  const rest = read(23n, 9);
   const [kind, detail] = slot < LAST_SLOT ? [kinds[slot], rest] : [kinds[slot + rest], 0];
   return kind && { kind, version: read(32n, 26), id: read(1n, 22), detail };
 }

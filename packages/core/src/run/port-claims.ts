@@ -15,7 +15,8 @@ export const portGaps = [
 ] as const;
 
 /** The 26 bits of a version hold the position of a piece, and three characters of ASCII. */
-const [PIECE, RADIX] = [3, 128];
+const PIECE = 3;
+const RADIX = 128;
 
 /** Where the wrapper on the port `id` has seen a misplaced token, such as `the header X-Key`. */
 export function toPlaceClaims(id: number, place: string): Claim[] {

@@ -56,11 +56,13 @@ function readProgram(id: number, claims: readonly Claim[]): WrappedProgram | und
   const whole = pieces.every(({ detail }, at) => detail === at) ? pieces.map(({ version }) => unpack(version)) : [];
   const [, service, budget = '', way] = /^([a-z0-9-]{1,64}) (\S+) (\w+)\.$/.exec(whole.join('')) ?? [];
   const handover = handovers.find((known) => known === way);
-  const [[numbers], [now]] = [measured, states];
+  const [numbers] = measured;
+  const [now] = states;
   const state = programStates[now?.detail ?? -1];
   if ([measured, reencrypts, states].some(({ length }) => length > 1) || !BUDGET_PATTERN.test(budget)) return undefined;
   if (!service || !handover || !numbers || !now || !state) return undefined;
-  const [restartMs, status] = [numbers.version || undefined, numbers.detail || undefined];
+  const restartMs = numbers.version || undefined;
+  const status = numbers.detail || undefined;
   const [reencryption] = reencrypts.map(({ version: order, detail = 0 }) => ({
     order,
     state: reencryptionStates[detail] ?? 'idle',

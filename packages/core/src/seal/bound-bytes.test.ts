@@ -39,7 +39,8 @@ test('a delivery', () => {
   };
   const envelope = sealDelivery({ host: 'agent-7', assignment, recipient, hubKey, random });
   const aad = Buffer.concat([Buffer.from('agent-7\0shared-token\x007\x009\x004\0'), fingerprint]);
-  const [enc, ct] = [bytes(envelope.enc), bytes(envelope.ct)];
+  const enc = bytes(envelope.enc);
+  const ct = bytes(envelope.ct);
   const opened = openBase({ hostKey, enc, info: utf8('rollcall/delivery/v1'), aad, ct });
   expect(Buffer.from(opened).toString()).toBe(
     '{"accept":[{"value":"a token","version":4}],"epoch":7,"issuedAt":"2026-11-29T12:00:00Z","revision":9,"secret":"shared-token","send":4}',
@@ -62,7 +63,8 @@ test('a statement', () => {
 });
 
 test('a challenge', () => {
-  const [id, nonce] = [random(40), random(32)];
+  const id = random(40);
+  const nonce = random(32);
   const sealed = sealChallenge({ host: 'agent-7', purpose: 'recovery', recipient, id, nonce, random });
   const aad = Buffer.concat([Buffer.from('agent-7\0recovery\0'), fingerprint, Buffer.from('\0'), hash(id)]);
   const info = utf8('rollcall/challenge/v1');

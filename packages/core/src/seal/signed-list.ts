@@ -25,7 +25,8 @@ export function signList(
   { hubKey, epoch, nowMs }: { readonly hubKey: HubKey; readonly epoch: number; readonly nowMs: number },
 ): string {
   const list = JSON.stringify(content);
-  const [body, time] = [{ sha256: hash('sha256', list, 'hex') }, new Date(nowMs).toISOString()];
+  const body = { sha256: hash('sha256', list, 'hex') };
+  const time = new Date(nowMs).toISOString();
   return JSON.stringify({ statement: signStatement({ kind, body, epoch, time, hubKey }), list });
 }
 

@@ -15,7 +15,8 @@ function search(content: Content, token: string): readonly [onHost: boolean, inR
   const key = new Uint8Array(16);
   const findWords = createWordSearch(spellingsOf(token).map((text) => Buffer.from(text)));
   const findDigests = createDigestSearch(digestWords(token, key), key);
-  let [onHost, inRepository] = [false, false];
+  let onHost = false;
+  let inRepository = false;
   visitLayers(Buffer.from(content), (piece) => {
     onHost ||= findWords(piece).size > 0;
     inRepository ||= findDigests(piece).length > 0;

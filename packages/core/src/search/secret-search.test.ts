@@ -26,7 +26,8 @@ it.each([[['aba']], [['ab', 'ba', 'abba']], [['a b', 'bb']], [['a']], [[]]])(
 
 it('passes no token to a search of the runtime unless the text contains all of it', () => {
   const token = 'rcf_p7Zq8sLwV0cR5tYhB2p7Zq8sLwV0cR5tYhB2';
-  const [findWords, redact] = [createWordSearch([Buffer.from(token)]), createRedactor([token])];
+  const findWords = createWordSearch([Buffer.from(token)]);
+  const redact = createRedactor([token]);
   const spies = [
     ...(['indexOf', 'includes'] as const).map((name) => vi.spyOn(Buffer.prototype, name)),
     ...(['indexOf', 'includes', 'replaceAll', 'replace', 'split'] as const).map((name) =>

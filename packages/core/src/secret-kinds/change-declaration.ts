@@ -39,7 +39,8 @@ export function assertDeclaration(declared: Declaration): void {
 }
 
 function assertLifetime(declared: Declaration): void {
-  const [{ lifetime }, needsOne] = [declared, takes(declared, 'lifetime')];
+  const { lifetime } = declared;
+  const needsOne = takes(declared, 'lifetime');
   const hint =
     'Set the lifetime to how long a session or anything else made with the secret stays valid, such as `--lifetime 14d`.';
   if (lifetime === undefined) {

@@ -4,7 +4,9 @@ import { FakeClock } from './fake-clock.ts';
 import { seededRandom } from './seeded-random.ts';
 
 test('seededRandom gives one sequence for each seed', () => {
-  const [a, b, c] = [seededRandom(1), seededRandom(1), seededRandom(2)];
+  const a = seededRandom(1);
+  const b = seededRandom(1);
+  const c = seededRandom(2);
   const whole = a(100);
   expect(concatBytes(b(1), b(31), b(33), b(35))).toEqual(whole);
   expect(c(100)).not.toEqual(whole);

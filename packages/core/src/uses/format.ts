@@ -52,7 +52,8 @@ function parseKind(text: string): Format | undefined {
 /** Drops repeated characters, which would be more likely than the others. */
 function expandRanges(alphabet: string): string {
   const expanded = alphabet.replaceAll(/[a-z]-[a-z]|[A-Z]-[A-Z]|\d-\d/g, (range) => {
-    const [first, last] = [ALPHANUMERIC.indexOf(range.charAt(0)), ALPHANUMERIC.indexOf(range.charAt(2))];
+    const first = ALPHANUMERIC.indexOf(range.charAt(0));
+    const last = ALPHANUMERIC.indexOf(range.charAt(2));
     return ALPHANUMERIC.slice(first, last + 1) || range;
   });
   return [...new Set(expanded)].join('');
@@ -72,7 +73,8 @@ export function lastOfBase64(length: number): string | undefined {
 }
 
 function base64(bytes: number, symbols: string): Format {
-  const [length, alphabet] = [Math.ceil((bytes * 4) / 3), ALPHANUMERIC + symbols];
+  const length = Math.ceil((bytes * 4) / 3);
+  const alphabet = ALPHANUMERIC + symbols;
   return [...repeat(alphabet, length - 1), lastOfBase64(length) ?? alphabet];
 }
 

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { fillIn } from '../legacy/wording.ts';
 import { createGrouping, type Groupable, groupBlockers } from './group-blockers.ts';
 
-const [early, late] = ['2026-11-29T11:59:20.000Z', '2026-11-29T11:59:50.000Z'];
+const early = '2026-11-29T11:59:20.000Z';
+const late = '2026-11-29T11:59:50.000Z';
 const nowMs = Date.UTC(2026, 10, 29, 12);
 const CRON = '/etc/cron.d/report';
 

@@ -4,7 +4,10 @@ import { spreadLabels, valueTicks } from './axes.ts';
 import type { ChartData, Series } from './chart-data.ts';
 
 const HEIGHT = 184;
-const [LEFT, RIGHT, TOP, BOTTOM] = [40, 104, 10, HEIGHT - 24];
+const LEFT = 40;
+const RIGHT = 104;
+const TOP = 10;
+const BOTTOM = HEIGHT - 24;
 const LABEL_HEIGHT = 36;
 
 /** Returns the function from an `x` of the data to pixels. */

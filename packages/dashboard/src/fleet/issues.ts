@@ -90,7 +90,8 @@ function dependentIssues({ name, faults = [] }: SecretRow): Issue[] {
 
 function issuerIssues({ name, issuer }: SecretRow): Issue[] {
   if (issuer?.problem === undefined) return [];
-  const [title, text] = [`The issuer of ${name} has a problem`, 'Rotations of this secret wait until it is fixed.'];
+  const title = `The issuer of ${name} has a problem`;
+  const text = 'Rotations of this secret wait until it is fixed.';
   return [
     { id: `issuer:${name}`, tone: 'warn', title, text, link: { label: 'Show issuers', href: links.rotations() } },
   ];

@@ -46,7 +46,8 @@ export function newOf(rotation: RotationRow): string {
 
 /** The four phases, or the two of a rollback. */
 export function stepsOf(rotation: RotationRow): readonly Step[] {
-  const [old, next] = [oldOf(rotation), newOf(rotation)];
+  const old = oldOf(rotation);
+  const next = newOf(rotation);
   if (isRollback(rotation)) {
     return [
       { phase: 'reverting', name: 'Revert', meaning: `Callers return to ${old}.` },

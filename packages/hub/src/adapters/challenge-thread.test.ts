@@ -8,7 +8,8 @@ const key = generateHostKey(systemRandom);
 const subject = { purpose: 'jwt', use: 'caller', audience: 'api' } as const;
 
 function setUp() {
-  const [random, warn] = [vi.fn(systemRandom), vi.fn()];
+  const random = vi.fn(systemRandom);
+  const warn = vi.fn();
   const { runChallengeJob: run, verifyCsr } = createChallengeThread(random, { warn });
   const prove = async (host: string, recipient = key.public.bytes) => {
     const nonce = systemRandom(32);
@@ -42,7 +43,8 @@ it('answers the other hosts if one job ends the thread', async () => {
 it('gives each certificate request its own key, and refuses a forged one without ending the thread', async () => {
   const { warn, verifyCsr } = setUp();
   const create = () => createCertificateRequest(generateP256KeyPair().privateKey, 'web');
-  const [csr, valid] = [create(), Array.from({ length: CHALLENGE_BATCH }, create)];
+  const csr = create();
+  const valid = Array.from({ length: CHALLENGE_BATCH }, create);
   const forged = verifyCsr(csr.with(-1, Number(csr.at(-1)) ^ 1)).catch((error: unknown) => error);
   expect(await Promise.all(valid.map(verifyCsr))).toEqual(valid.map(verifyCertificateRequest));
   expect(await forged).toMatchObject({ code: 'malformed_certificate_request' });

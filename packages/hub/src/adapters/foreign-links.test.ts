@@ -11,7 +11,8 @@ it.each([
 ])('refuses %s only in the directory of another user', (_what, link, target) => {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-links-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  const [file, owner] = [join(dir, 'hub.db'), statSync(dir).uid];
+  const file = join(dir, 'hub.db');
+  const owner = statSync(dir).uid;
   writeFileSync(join(dir, 'target'), '');
   assertNoForeignLinks([file, join(dir, 'target')], owner + 1);
   link(join(dir, target), file);
@@ -23,7 +24,9 @@ it.each([
 it.runIf(process.getuid?.() === 0).each([symlinkSync, linkSync])('gives away no file through a link (%#)', (link) => {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-links-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  const [file, target, owner] = [join(dir, 'hub.db'), join(dir, 'target'), { uid: 4242, gid: 4242 }];
+  const file = join(dir, 'hub.db');
+  const target = join(dir, 'target');
+  const owner = { uid: 4242, gid: 4242 };
   writeFileSync(target, '');
   link(target, file);
   expect(() => giveFile(file, owner)).toThrow();

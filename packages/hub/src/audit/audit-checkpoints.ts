@@ -104,7 +104,9 @@ export class AuditCheckpoints {
       this.#signed = undefined;
       return;
     }
-    const [tree, hubKey, before] = [toTree(auditTree), this.#deps.hubKey(), this.#signed];
+    const tree = toTree(auditTree);
+    const hubKey = this.#deps.hubKey();
+    const before = this.#signed;
     const hasSameKey = before?.checkpoint.hubKey === hubKey.record;
     if (hasSameKey && equalBytes(before.tree.root, tree.root)) return;
     const stored = await awaitOrUnreadable(findMeta(db, vault, 'audit_reset'));
@@ -117,7 +119,9 @@ export class AuditCheckpoints {
   /** One query for each size, however many hosts have it. */
   async #prove(): Promise<void> {
     const { db, clock } = this.#deps;
-    const [asked, signed, atMs] = [this.#asked, this.#signed, clock.monotonic()];
+    const asked = this.#asked;
+    const signed = this.#signed;
+    const atMs = clock.monotonic();
     this.#asked = new Set();
     this.#askers.clear();
     for (const [size, answer] of this.#answers) {

@@ -31,7 +31,8 @@ export function openOnce<Stored extends object, Opened extends object>(
 function isSameRow(a: Row, b: Row): boolean {
   let columns = 0;
   for (const column in b) {
-    const [x, y] = [a[column], b[column]];
+    const x = a[column];
+    const y = b[column];
     const isSame = x instanceof Uint8Array && y instanceof Uint8Array ? Buffer.compare(x, y) === 0 : x === y;
     if (!isSame) return false;
     columns += 1;

@@ -21,7 +21,8 @@ const unchanged: KyselyPlugin = { transformQuery: ({ node }) => node, transformR
 export function* readAhead(db: Db, secrets: readonly string[], hosts: number): Generator<[secret: string, db: Db]> {
   const size = Math.min(limits.requestsPerTransaction, Math.ceil(ROWS_PER_PAGE / hosts));
   for (let at = 0; at < secrets.length; at += size) {
-    const [page, handle] = [secrets.slice(at, at + size), db.withPlugin(unchanged)];
+    const page = secrets.slice(at, at + size);
+    const handle = db.withPlugin(unchanged);
     pages.set(handle, page);
     for (const secret of page) yield [secret, handle];
   }

@@ -59,7 +59,8 @@ export class SqliteDatabase {
   }
 
   #withKeptRows(sql: string, statement: SqliteStatement): SqliteStatement {
-    const [kept, changed] = [keptTableOf(sql), listChangedTables(sql)];
+    const kept = keptTableOf(sql);
+    const changed = listChangedTables(sql);
     const execute = <Result>(act: () => Result): Result => {
       this.#kept.forget(changed);
       try {

@@ -9,7 +9,8 @@ import { changeParticipants } from '../operations/manage-secrets/create-secret.t
 it('hands an agent of 0.3 only what it can write', async () => {
   const hub = await createTestHub();
   onTestFinished(() => hub.close());
-  const [db, web] = [await joinNew(hub, 'db'), await joinNew(hub, 'web')];
+  const db = await joinNew(hub, 'db');
+  const web = await joinNew(hub, 'web');
   const runs = (version: string, host = web): Promise<unknown> => host.heartbeat(hub, { body: { agent: { version } } });
   const add = (name: string, url: string, usedBy = ['all']): Promise<unknown> =>
     setIssuer(hub, name, { host: db.id, value: parseCredential(url), usedBy }, operator);

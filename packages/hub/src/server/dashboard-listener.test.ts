@@ -43,7 +43,8 @@ async function codeFor(token: string): Promise<string> {
 
 describe('the page', () => {
   it('is served with a strict policy, as are errors', async () => {
-    const [page, refusal] = [await app.inject('/'), await app.inject('/v1/hosts')];
+    const page = await app.inject('/');
+    const refusal = await app.inject('/v1/hosts');
     expect([page.body, refusal.statusCode]).toEqual(['<!doctype html>', 401]);
     for (const { headers } of [page, refusal]) {
       expect(headers).toMatchObject({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
@@ -76,7 +77,8 @@ describe('a link', () => {
   });
 
   it('expires', async () => {
-    const [early, late] = [await createCode(hub), await createCode(hub)];
+    const early = await createCode(hub);
+    const late = await createCode(hub);
     await hub.wall.advance(limits.signInLinkMs - 1);
     expect((await redeem(app, early)).statusCode).toBe(200);
     await hub.wall.advance(1);
@@ -84,7 +86,8 @@ describe('a link', () => {
   });
 
   it('does not replace the session of another person', async () => {
-    const [session, { token }] = [await signIn(), await addOperator(hub, 'eve', 'viewer', operator)];
+    const session = await signIn();
+    const { token } = await addOperator(hub, 'eve', 'viewer', operator);
     const code = await codeFor(token);
     expect((await redeem(app, code, session)).json()).toMatchObject({ code: 'already_signed_in' });
     expect((await redeem(app, await createCode(hub), session)).statusCode).toBe(200);
@@ -112,7 +115,9 @@ describe('a link', () => {
 
 describe('a session', () => {
   it('needs its cookie and its own CSRF token, also for reading', async () => {
-    const [own, other, code] = [await signIn(), await signIn(), await createCode(hub)];
+    const own = await signIn();
+    const other = await signIn();
+    const code = await createCode(hub);
     const { token } = await addOperator(hub, 'eve', 'admin', operator);
     const attempts = [
       own,
@@ -160,7 +165,9 @@ describe('a session', () => {
   });
 
   it('cannot approve a key that was rejected while its dialog was open', async () => {
-    const [web, key, headers] = [await joinNew(hub, 'web-1'), createHostKey(), await signIn()];
+    const web = await joinNew(hub, 'web-1');
+    const key = createHostKey();
+    const headers = await signIn();
     await web.heartbeat(hub, { key });
     const payload = { fingerprint: (await showPin(hub, 'web-1')).pending[0]?.new };
     const approve = () => app.inject({ method: 'POST', url: '/v1/pins/web-1/approve', headers, payload });
@@ -233,7 +240,8 @@ describe('a session', () => {
   });
 
   it('does not return with a restored database, and neither does a used link', async () => {
-    const [session, code] = [await signIn(), await createCode(hub)];
+    const session = await signIn();
+    const code = await createCode(hub);
     const restore = async () => {
       await hub.close();
       for (const journal of ['-wal', '-shm']) rmSync(`${hub.file}${journal}`, { force: true });

@@ -87,7 +87,8 @@ function dump(file = database()): string {
 
 // Skipped for other users than root, who cannot give files away.
 it.skipIf(process.getuid?.() !== 0)('refuses a data directory of another user, and writes nothing there', async () => {
-  const [dir, fresh] = [join(work, 'hub'), join(work, 'fresh')];
+  const dir = join(work, 'hub');
+  const fresh = join(work, 'fresh');
   const before = dump();
   chownSync(dir, 4242, 0);
   expect(await start()).toMatchObject({ code: 'data_dir_wrong_owner', details: { dir, owner: 4242, user: 0 } });

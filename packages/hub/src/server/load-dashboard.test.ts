@@ -14,7 +14,9 @@ it('serves the operator’s certificate, and replaces it only with a usable one'
   const dir = mkdtempSync(join(tmpdir(), 'rc-dashboard-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const config = { dashboardCertFile: join(dir, 'crt'), dashboardKeyFile: join(dir, 'key') };
-  const [first, second, hub] = [createTestTls(), createTestTls(), await createTestHub()];
+  const first = createTestTls();
+  const second = createTestTls();
+  const hub = await createTestHub();
   writeFileSync(config.dashboardCertFile, first.certificate);
   writeFileSync(config.dashboardKeyFile, first.key, { mode: 0o600 });
   const app = createTestDashboard(hub, await loadDashboard(config, hub.log));

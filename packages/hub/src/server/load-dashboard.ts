@@ -32,7 +32,8 @@ export function reloadDashboardTls(app: FastifyInstance, config: DashboardConfig
 
 function readTls({ dashboardCertFile, dashboardKeyFile }: DashboardConfig): ServerTls | undefined {
   if (dashboardCertFile === undefined || dashboardKeyFile === undefined) return undefined;
-  const [certificate, key] = [readPublicText(dashboardCertFile), readPrivateText(dashboardKeyFile)];
+  const certificate = readPublicText(dashboardCertFile);
+  const key = readPrivateText(dashboardKeyFile);
   try {
     createSecureContext({ cert: certificate, key });
   } catch {

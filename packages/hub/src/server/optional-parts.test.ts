@@ -21,7 +21,8 @@ async function listen(): Promise<{ server: Server; address: string }> {
 it('serves hosts without its optional parts, names each, and starts it once it is fixed', {
   timeout: 60_000,
 }, async () => {
-  const [root, umask] = [mkdtempSync(join(tmpdir(), 'rc-optional-')), process.umask()];
+  const root = mkdtempSync(join(tmpdir(), 'rc-optional-'));
+  const umask = process.umask();
   onTestFinished(() => {
     process.umask(umask);
     rmSync(root, { recursive: true });

@@ -33,7 +33,8 @@ export async function readAwsSettings(environment: Environment): Promise<AwsSett
   } as const;
   const profileName = named || 'default';
   const { configFile, credentialsFile } = await loadSharedConfigFiles(files);
-  const [inConfig, inCredentials] = [configFile[profileName], credentialsFile[profileName]];
+  const inConfig = configFile[profileName];
+  const inCredentials = credentialsFile[profileName];
   const profile = (inConfig ?? inCredentials) && { ...inConfig, ...inCredentials };
   const setting = (name: string) => environment[`AWS_${name.toUpperCase()}`] || profile?.[name];
   const isOn = (name: string) => setting(name)?.toLowerCase() === 'true';

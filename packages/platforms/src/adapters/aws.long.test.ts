@@ -52,7 +52,8 @@ describe('a call', () => {
     const json = { Plaintext: 'AAEC', CreationDate: 1.5, Tags: [{ Unknown: 'é' }] };
     replies = [[200, json]];
     expect(await createAwsClient(service, env()).call('FutureAction', json)).toEqual(json);
-    const [headers, body] = [seen[0]?.headers ?? {}, seen[0]?.body ?? ''];
+    const headers = seen[0]?.headers ?? {};
+    const body = seen[0]?.body ?? '';
     expect([headers['x-amz-target'], JSON.parse(body)]).toEqual([expect.stringMatching(/\.FutureAction$/), json]);
     const names = /SignedHeaders=([^,]+)/.exec(signer() ?? '')?.[1]?.split(';') ?? [];
     const independent = new AwsV4Signer({

@@ -35,7 +35,9 @@ async function serve(name: string) {
   return { pair, target, url: `https://127.0.0.1:${target.port}` };
 }
 
-const [system, extra, unknown] = [await serve('system'), await serve('extra'), await serve('unknown')];
+const system = await serve('system');
+const extra = await serve('extra');
+const unknown = await serve('unknown');
 const proxy = await listen(createPlainServer());
 
 // Node reads the trust store once, so this needs a new process.

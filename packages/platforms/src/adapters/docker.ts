@@ -139,7 +139,8 @@ export async function isContainerData({ Id }: Container, path: string): Promise<
 export async function readContainerFile({ Id }: Container, path: string): Promise<Buffer | undefined> {
   const tar = await readEngine(`/containers/${Id}/archive?path=${encodeURIComponent(path)}`);
   for (let at = 0; tar !== undefined && at + TAR_BLOCK <= tar.length; ) {
-    const [size, type] = [Number.parseInt(tar.toString('latin1', at + 124, at + 136), 8), tar[at + 156]];
+    const size = Number.parseInt(tar.toString('latin1', at + 124, at + 136), 8);
+    const type = tar[at + 156];
     at += TAR_BLOCK;
     if (type === '0'.charCodeAt(0)) return tar.subarray(at, at + size);
     // Only a header with further attributes may come first.

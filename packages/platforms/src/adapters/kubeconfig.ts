@@ -147,7 +147,8 @@ async function readYaml(path: string): Promise<Section> {
 }
 
 function isTooComplex(text: string): boolean {
-  let [tokens, depth] = [0, 0];
+  let tokens = 0;
+  let depth = 0;
   for (const token of new Lexer().lex(text)) {
     tokens += 1;
     if (token === '[' || token === '{') depth += 1;

@@ -32,9 +32,11 @@ function serve() {
 
 it('shares a list, but not one that began before the question', async () => {
   const { server, names } = serve();
-  const [gate, impatient] = [Promise.withResolvers<void>(), new AbortController()];
+  const gate = Promise.withResolvers<void>();
+  const impatient = new AbortController();
   server.gate = gate.promise;
-  const [early, canceled] = [names(), names(0, impatient.signal)];
+  const early = names();
+  const canceled = names(0, impatient.signal);
   impatient.abort();
   await expect(canceled).rejects.toMatchObject({ kind: 'unreachable' });
   server.names = ['b'];

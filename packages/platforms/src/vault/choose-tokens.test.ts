@@ -15,7 +15,9 @@ function setUp(environment: Environment, isCommand = false) {
   const vault = { maxMs: Infinity, isSealed: false, isLocked: false, mayRenew: true, isProxy: false, failures: 0 };
   const secretIds = new Set(['first', 'second']);
   const tokens = new Map<string, { sinceMs: number; untilMs: number }>();
-  const [files, refused, warnings] = [new Map([['id', 'first']]), new Set<string>(), [] as string[]];
+  const files = new Map([['id', 'first']]);
+  const refused = new Set<string>();
+  const warnings = [] as string[];
   function grant(token: string, sinceMs = clock.monotonic()): object {
     const untilMs = Math.min(clock.monotonic() + 30 * MINUTE_MS, sinceMs + vault.maxMs);
     tokens.set(token, { sinceMs, untilMs });
@@ -159,7 +161,8 @@ describe('a given token', () => {
   });
 
   it('comes from `vault login` only for a command, and gives way to a proxy', async () => {
-    const [command, daemon] = [setUp({ HOME: 'home' }, true), setUp({ HOME: 'home' })];
+    const command = setUp({ HOME: 'home' }, true);
+    const daemon = setUp({ HOME: 'home' });
     await expect(command.call()).rejects.toThrow(/sent no token.*vault login/);
     for (const { files, grant } of [command, daemon]) {
       files.set('home/.vault-token', 'operator');

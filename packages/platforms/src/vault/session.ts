@@ -41,7 +41,8 @@ export function createSession(ports: VaultPorts, login: Login): TokenSource {
 
   /** Also tries to renew a token that seems expired, because the response to its last renewal may have been lost. */
   async function renewOrLogIn(): Promise<Lease> {
-    const [before, sentAtMs] = [lease, now()];
+    const before = lease;
+    const sentAtMs = now();
     if (before === undefined) return logIn();
     const ttlSeconds = before.isRenewable ? await renewToken(ports, before.token).catch(throwWhileLive) : undefined;
     const after = ttlSeconds === undefined ? before : { ...before, ...timesOf(ttlSeconds, sentAtMs) };

@@ -36,7 +36,8 @@ export function fitHeapToLoad(): void {
   let before = process.cpuUsage();
   let wasBusy = false;
   let flags = '';
-  let [quietSamples, shrunkBytes] = [0, 0];
+  let quietSamples = 0;
+  let shrunkBytes = 0;
   setInterval(() => {
     const spaces = new Map(getHeapSpaceStatistics().map((space) => [space.space_name, space]));
     // Not its size, which halves whenever V8 releases the unused half, and would allow another doubling.

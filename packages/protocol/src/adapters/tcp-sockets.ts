@@ -47,7 +47,8 @@ export async function readTcpListeners(port: number, isIPv6: boolean): Promise<r
   const table = openSync(isIPv6 ? '/proc/net/tcp6' : '/proc/net/tcp', 'r');
   try {
     const buffer = Buffer.alloc(4_096);
-    let [text, part] = ['', ''];
+    let text = '';
+    let part = '';
     do {
       part = buffer.toString('latin1', 0, (await readPart(table, buffer, 0, buffer.length, null)).bytesRead);
       text += part;

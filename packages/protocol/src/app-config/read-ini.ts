@@ -14,7 +14,8 @@ export function readIni(text: string): Setting[] | Unreadable {
   const settings: Setting[] = [];
   let section: string[] = [];
   for (let at = 0; at < lines.length; at += 1) {
-    const [written, line] = [(lines[at] ?? '').trim(), at + 1];
+    const written = (lines[at] ?? '').trim();
+    const line = at + 1;
     const heading = HEADING.exec(written)?.[1];
     if (heading !== undefined) section = [heading];
     // The settings below it would count for the section above it.

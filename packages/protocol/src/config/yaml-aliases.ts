@@ -14,7 +14,8 @@ const VALUE_BYTES = 8;
  */
 export function createAliasResolver(report: Report): (top: Node | null) => void {
   const anchors = new Map<string, { readonly node: Node; readonly bytes: number }>();
-  let [writtenBytes, addedBytes] = [0, 0];
+  let writtenBytes = 0;
+  let addedBytes = 0;
 
   function resolve(node: Node | null): Node | null {
     if (!isNode(node)) return null;

@@ -154,7 +154,8 @@ it('frees the slot of a connection whose port the client has reused', async () =
 });
 
 it('protects only the share of one owner, and frees it when a connection closes', async () => {
-  const [first, second] = [await open(KNOWN), await open(KNOWN)];
+  const first = await open(KNOWN);
+  const second = await open(KNOWN);
   for (const { accepted } of [first, second]) limit.keep(accepted, 'web-1');
   const [third] = (await openEach(KNOWN, KNOWN, KNOWN)) as [Client];
   expect(await areOpen(first, second)).toEqual([true, false]);

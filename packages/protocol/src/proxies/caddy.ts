@@ -17,7 +17,8 @@ import {
 export function configureCaddy(service: ProxiedService): ProxyConfiguration {
   const { directory } = service;
   const shared = dirname(directory);
-  const [global, site] = [`${shared}/caddy-global.conf`, `${directory}/caddy-site.conf`];
+  const global = `${shared}/caddy-global.conf`;
+  const site = `${directory}/caddy-site.conf`;
   const isSecret = service.innerToken !== undefined;
   const defaultLog = logFilter(['request>headers delete', WITHOUT_QUERY]);
   return {

@@ -15,7 +15,8 @@ const PROGRAM = `process.on('SIGWINCH', () => process.exit(7));
   http.createServer((_, response) => response.end()).listen(process.argv[1], process.argv[2]);`;
 
 it('answers only its own probes, and drains before the program gets the stop signal of its image', async () => {
-  const [mount, port] = [createFolder(), await reservePort()];
+  const mount = createFolder();
+  const port = await reservePort();
   const path = join(mount, 'token');
   writeFileSync(path, OLD.token);
   const holds = { holdLimit: 9, holdTimeoutMs: START_MS };

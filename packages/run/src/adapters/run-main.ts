@@ -42,7 +42,8 @@ async function main(): Promise<void> {
     plan.template === undefined
       ? undefined
       : await (await import('./files/process-template.ts')).readTemplate(plan.template);
-  const [front, forwarded] = [await createFront(plan), listForwarded()];
+  const front = await createFront(plan);
+  const forwarded = listForwarded();
   const unit = new SystemdUnit();
   const stops = forwarded.filter((name) => STOP_SIGNALS.includes(name) || unit.settings?.endings.includes(name));
   const others = forwarded.filter((name) => !stops.includes(name)).map((name) => constants.signals[name]);

@@ -172,7 +172,8 @@ export class Wrapper {
   }
 
   #claim(claims: HeldClaims, at: number): void {
-    const [state, front] = [this.#state, at === 0 ? this.#front : undefined];
+    const state = this.#state;
+    const front = at === 0 ? this.#front : undefined;
     const all = [...(front?.claims() ?? []), ...versionClaimsOf(state, at, process.pid)];
     if (front?.log !== undefined) front.log.claims = all;
     const program = { ...programOf(state, at), reencryption: this.#keyCommands?.reportOf(at) };
@@ -308,7 +309,8 @@ export class Wrapper {
   }
 
   async #awaitReady(run: number): Promise<void> {
-    const [front, backend] = [this.#front, this.#backends.get(run)];
+    const front = this.#front;
+    const backend = this.#backends.get(run);
     if (front === undefined || backend === undefined) return;
     while (this.#state.run.id === run && this.#state.step.name === 'starting') {
       const { startedAtMs, startTimeoutMs } = this.#state;

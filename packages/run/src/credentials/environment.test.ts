@@ -14,7 +14,8 @@ const credential = (token: string, variable?: string): Credential => ({
 const login = (url: string): string => encodeCredential(parsePostgresLogin(url));
 
 it('sets the variables of a token, two logins and a credential with fields', () => {
-  const [first, second] = ['postgresql://app:one@db:5432/shop', 'postgresql://bi:two@db:5432/stats'];
+  const first = 'postgresql://app:one@db:5432/shop';
+  const second = 'postgresql://bi:two@db:5432/stats';
   const all = [
     credential('t$"k'),
     credential(login(first)),

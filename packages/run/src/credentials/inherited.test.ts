@@ -6,7 +6,8 @@ import { findOmitted, seenBy, type Variables, withStandIns, withVersions } from 
 
 const loginOf = (user: string, password: string) =>
   encodeCredential({ user, password, host: 'primary', port: '5432', dbname: 'shop', parameters: '' });
-const [first, second] = [loginOf('app', 'first/password-0123'), loginOf('app_b', 'second-password-0123')];
+const first = loginOf('app', 'first/password-0123');
+const second = loginOf('app_b', 'second-password-0123');
 const sought = { values: [first, second].map(valueIn) };
 const AT_REPLICA = 'postgres://app:first%2Fpassword-0123@replica/shop';
 
@@ -36,7 +37,8 @@ it('replaces a variable whose version is unknown', () => {
   expect(started['DATABASE_URL']).toContain('app_b:second');
 });
 
-const [LONG, NEXT] = ['0a'.repeat(16), '1b'.repeat(16)];
+const LONG = '0a'.repeat(16);
+const NEXT = '1b'.repeat(16);
 
 function managedWith(values: string[], places: string[], left: string[] = []): SharedFile {
   const earlier = values.map((value) => ({ bytes: value.length, digest: digestOf(value), user: '' }));

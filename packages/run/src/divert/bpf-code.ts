@@ -80,7 +80,8 @@ export function exit(result: Operand): Code {
 }
 
 export function assemble(code: Code): Buffer {
-  const [instructions, labels] = [[] as Instruction[], new Map<string, number>()];
+  const instructions = [] as Instruction[];
+  const labels = new Map<string, number>();
   for (const one of code)
     if (typeof one === 'string') labels.set(one, instructions.length);
     else instructions.push(one);

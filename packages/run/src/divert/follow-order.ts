@@ -74,7 +74,8 @@ export function isAnswerCurrent(asked: View, now: View): boolean {
 
 /** The version that the server has refused although it should have it. The front then gives it the one that it took. */
 export function findRefused(view: View): number | undefined {
-  const [{ served, order, invocation }, told] = [view, toldVersion(view)];
+  const { served, order, invocation } = view;
+  const told = toldVersion(view);
   const isSettled = served?.invocation === invocation && served.isProven && order?.step !== 'reload';
   const hasChosenOther = served?.told === told && served?.invocation === invocation;
   return (isSettled || hasChosenOther) && served?.version !== told ? told : undefined;

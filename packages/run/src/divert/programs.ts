@@ -31,7 +31,9 @@ export interface Maps {
   readonly sockets: number;
 }
 
-const [AF_INET, AF_INET6, TCP] = [2, 10, 6];
+const AF_INET = 2;
+const AF_INET6 = 10;
+const TCP = 6;
 /** Offsets in `bpf_sk_lookup`, `bpf_sock_addr` and `bpf_sock`, from linux/bpf.h. */
 const LOOKUP = { family: 8, protocol: 12, remote4: 16, remote6: 20, remotePort: 36, local4: 40, local6: 44, port: 60 };
 const PEER = { address4: 4, address6: 8, port: 24, socket: 64 };
@@ -126,7 +128,8 @@ export function peerProgram(isIPv6: boolean, slots: number): Code {
 }
 
 function matchRoute({ address, port, listener }: Route, otherwise: string): Code {
-  const [isAll, words] = [address === '0.0.0.0' || address === '::', wordsOf(address)];
+  const isAll = address === '0.0.0.0' || address === '::';
+  const words = wordsOf(address);
   const parts = isIPv4(address) ? [[LOOKUP.local4, words[3]]] : words.map((word, at) => [LOOKUP.local6 + 4 * at, word]);
   const fields = [[LOOKUP.port, port], [LOOKUP.family, isIPv4(address) ? AF_INET : AF_INET6], ...(isAll ? [] : parts)];
   return [

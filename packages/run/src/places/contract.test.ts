@@ -38,7 +38,8 @@ function jwt(key: string | Buffer, alg = 'HS256', signed = { sub: 'a' }): string
 const escaped = encodeURIComponent;
 const field = (name: string, value: string) =>
   `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`;
-const [bearer, signed] = [{ header: ['Authorization'], jwt: true }, { hmacHeader: ['X-Sig'] }];
+const bearer = { header: ['Authorization'], jwt: true };
+const signed = { hmacHeader: ['X-Sig'] };
 
 // Most requests also have the old version as data, which must stay: the program could store it, and show it later.
 describe.each<[string, Places, (token: string) => RequestText]>([
@@ -171,7 +172,8 @@ it('makes no request of its own with a key that signs', () => {
 });
 
 it.each(['utf8', 'base64', 'hex'] as const)('signs with a key of hex digits as the caller did, in %s', (encoding) => {
-  const [token, next] = [hash('sha256', 'old'), hash('sha256', 'new')];
+  const token = hash('sha256', 'old');
+  const next = hash('sha256', 'new');
   const requestWith = (key: string) => get('/', 'Authorization', jwt(Buffer.from(key, encoding)));
   const { findings } = new Search(bearer).find(requestWith(token), new KnownTokens([{ version: 1, token }], []));
   expect(replaceSecret(requestWith(token), findings, () => ({ token: next, isNewer: true }))).toMatchObject(

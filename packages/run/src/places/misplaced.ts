@@ -19,7 +19,8 @@ export function findMisplaced(request: RequestText, tokens: KnownTokens, form: F
     ['the path', path.split('/', MAX_WORDS)],
   ];
   for (let at = 0; at < headers.length; at += 2) {
-    const [name, value] = [headers[at] as string, headers[at + 1] as string];
+    const name = headers[at] as string;
+    const value = headers[at + 1] as string;
     // A browser repeats the address of its page, which is no use of a token there.
     if (/^referer$/i.test(name)) continue;
     if (/^basic /i.test(value)) {

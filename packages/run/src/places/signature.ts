@@ -20,7 +20,8 @@ export function verifySignature(
   { algorithm, content, presented, spell }: Signature,
   tokens: KnownTokens,
 ): Proof | undefined {
-  const [bytes, given] = [Buffer.from(content, 'latin1'), Buffer.from(presented)];
+  const bytes = Buffer.from(content, 'latin1');
+  const given = Buffer.from(presented);
   for (const encoding of KEY_ENCODINGS) {
     const withToken = (token: string): string =>
       spell(createHmac(algorithm, decodeKey(token, encoding)).update(bytes).digest());

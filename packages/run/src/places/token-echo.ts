@@ -54,7 +54,8 @@ export class TokenEcho {
     const isText = headers !== undefined && isPlainText(headers);
     const tokens = [...this.#swaps.keys()];
     const longest = Math.max(...tokens.map(({ length }) => length));
-    let [passed, waiting] = ['', ''];
+    let passed = '';
+    let waiting = '';
     const pass = (text: string, until: number): Buffer => {
       passed = (passed + text.slice(Math.max(0, until - longest), until)).slice(-longest);
       waiting = text.slice(until);

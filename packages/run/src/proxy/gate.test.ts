@@ -126,7 +126,9 @@ it('empties a full queue in order under 500 slow requests a second, and then del
 
 it('slows down for a program with one thread and a backlog of 5', async () => {
   const { clock, gate, call } = closedGate();
-  let [backlog, dropped, thread] = [0, 0, Promise.resolve()];
+  let backlog = 0;
+  let dropped = 0;
+  let thread = Promise.resolve();
   const connect = async (): Promise<void> => {
     for (; backlog > 5; dropped += 1) await clock.sleep(1_000);
     backlog += 1;

@@ -92,7 +92,8 @@ export class HttpExchanges {
 
   #takeResponse(response: Head): number | 'chunked' {
     const request = this.#unanswered[0] as Head;
-    const [method, status] = [request.start.groups?.['method'], Number(response.start.groups?.['status'])];
+    const method = request.start.groups?.['method'];
+    const status = Number(response.start.groups?.['status']);
     const isOnly = this.#unanswered.length === 1;
     this.#isHeadComplete = true;
     if (status === 100) request.expectsContinue = false;

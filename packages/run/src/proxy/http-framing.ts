@@ -122,7 +122,8 @@ function takeField(head: Head, line: string): boolean {
   const field = FIELD.exec(line);
   if (field === null) return !/^\s/.test(line);
   const [, name = '', gap, text = ''] = field;
-  const [value, earlier] = [text.trim().toLowerCase(), head.length];
+  const value = text.trim().toLowerCase();
+  const earlier = head.length;
   switch (name.toLowerCase()) {
     case 'content-length':
       head.length = Number(value);

@@ -6,7 +6,8 @@ it('has the members of a Set, in the same order, across its copies', () => {
   const steps = fc.array(fc.tuple(fc.boolean(), fc.nat(20)), { minLength: 400, maxLength: 600 });
   fc.assert(
     fc.property(steps, (all) => {
-      const [own, model] = [new InFlight<number>(), new Set<number>()];
+      const own = new InFlight<number>();
+      const model = new Set<number>();
       for (const [adds, item] of all) {
         if (adds) for (const set of [own, model]) set.add(item);
         else expect(own.delete(item)).toBe(model.delete(item));

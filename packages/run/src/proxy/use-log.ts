@@ -58,7 +58,8 @@ export class UseLog {
 
   /** `reported`: when another process saw these requests. */
   count(version: number, address: string, agent: string, times = 1, reported?: CallSpan): void {
-    const [source, userAgent] = [address.slice(0, SOURCE_CHARACTERS), agent.slice(0, limits.userAgentCharacters)];
+    const source = address.slice(0, SOURCE_CHARACTERS);
+    const userAgent = agent.slice(0, limits.userAgentCharacters);
     const key = `${version} ${source} ${userAgent}`;
     const known = this.#waiting.get(key);
     const count = times + (known?.count ?? 0);

@@ -34,7 +34,8 @@ class Bench {
 
   /** Such as `up 1 7`. */
   get told(): string {
-    const [a, b] = [programOf(this.state, 0), programOf(this.state, 1)];
+    const a = programOf(this.state, 0);
+    const b = programOf(this.state, 1);
     return `${a.state} ${a.version} ${b.version}${a.status === undefined ? '' : ` status ${a.status}`}`;
   }
 

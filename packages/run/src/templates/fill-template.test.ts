@@ -82,7 +82,8 @@ it('knows whether a template lists the accepted tokens', () => {
 });
 
 it('never leaves the others empty', () => {
-  const [text, alone] = ['{{send}} {{accept | others | list}}', [{ version: 1, token: 'abc' }]] as const;
+  const text = '{{send}} {{accept | others | list}}';
+  const alone = [{ version: 1, token: 'abc' }];
   expect([fillTemplate(text, alone), listsAcceptedTokens(text)]).toEqual(['abc ["abc"]', true]);
 });
 

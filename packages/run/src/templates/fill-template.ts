@@ -193,7 +193,8 @@ function meantBy(word: string): string | undefined {
 function isWithinOneSlip(word: string, name: string): boolean {
   let same = 0;
   while (same < name.length && word[same] === name[same]) same += 1;
-  const [a, b] = [word.slice(same), name.slice(same)];
+  const a = word.slice(same);
+  const b = name.slice(same);
   return a.slice(1) === b.slice(1) || a.slice(1) === b || a === b.slice(1) || a === b.replace(/^(.)(.)/, '$2$1');
 }
 

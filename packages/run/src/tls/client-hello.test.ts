@@ -25,7 +25,8 @@ it('reads the highest version of a caller that lists none', async () => {
 });
 
 it('knows each cipher and group by the name that OpenSSL has for its number', async () => {
-  const [ciphers, groups] = [[...CIPHERS.values()], [...GROUPS.values()]];
+  const ciphers = [...CIPHERS.values()];
+  const groups = [...GROUPS.values()];
   expect(readHello(await helloOf({ ciphers: ciphers.join(':'), ecdhCurve: groups.join(':') }))).toMatchObject({
     ciphers,
     groups,

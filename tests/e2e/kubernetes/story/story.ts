@@ -128,7 +128,8 @@ async function runReport({ kubectl }: Story, name: string): Promise<void> {
 }
 
 async function rotateAcrossDeletions(story: Story): Promise<void> {
-  const [ours, theirs] = [podsOf(story, 'rollcall'), podsOf(story, 'shop')];
+  const ours = podsOf(story, 'rollcall');
+  const theirs = podsOf(story, 'shop');
   await untilStarted(story);
   expect(await ours.delete(await ours.ready('rollcall-agent'))).toBe(0);
   await untilSwitched(story);

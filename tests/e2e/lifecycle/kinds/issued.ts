@@ -30,7 +30,8 @@ export const issuedByCommand: Kind = {
   name: 'key from a command',
   declaredAs: 'issued',
   open(world) {
-    const [dir, first] = [join(world.fleet.dir, 'vendor'), newKey()];
+    const dir = join(world.fleet.dir, 'vendor');
+    const first = newKey();
     mkdirSync(dir);
     writeFileSync(join(dir, first), '1\n');
     const isEnabled = (key: string) => Boolean(statSync(join(dir, key), { throwIfNoEntry: false })?.size);

@@ -49,7 +49,8 @@ export const encryptionKey: Kind = {
   declaredAs: 'encryption_key',
   open(world) {
     const { fleet } = world;
-    const [plain, data] = [declared(world, 'data', { use: 'encrypts', list: 'comma' }), join(fleet.dir, 'encrypted')];
+    const plain = declared(world, 'data', { use: 'encrypts', list: 'comma' });
+    const data = join(fleet.dir, 'encrypted');
     const readData = (): string => readFileSync(data, 'utf8').slice(0, 64);
     const isReadable = (host: string): boolean => {
       const needed = readData();

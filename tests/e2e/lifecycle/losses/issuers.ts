@@ -49,7 +49,8 @@ async function continuesLeakRotation(scene: Scene): Promise<void> {
 /** The intruder could create keys with the issuer's login. */
 async function waitsForNewLogin(scene: Scene): Promise<void> {
   const { credential, lost } = scene;
-  const [leaked, rotations] = [await credential.outgoing(), await credential.rotations()];
+  const leaked = await credential.outgoing();
+  const rotations = await credential.rotations();
   const printed = await scene.lose();
   await scene.follow(printed, 'secret issuer storage HOST', { HOST: await scene.replace() });
   expect(await credential.rotations()).toEqual(rotations);

@@ -70,7 +70,8 @@ async function isRetiredAndRepaired(scene: Scene): Promise<void> {
 /** The intruder could read a new version in Vault. */
 async function waitsForNewLogin(scene: Scene): Promise<void> {
   const { credential, lost } = scene;
-  const [leaked, rotations] = [await credential.outgoing(), await credential.rotations()];
+  const leaked = await credential.outgoing();
+  const rotations = await credential.rotations();
   const printed = await scene.lose();
   expect(printed).toContain(URI);
   await scene.replace();

@@ -92,7 +92,8 @@ describe.skipIf(!canBootMachines).each(releasesSince('0.5.0').slice(0, 1))(
     });
 
     it('gives the new tokens to each program, and changes nothing else in their files', async () => {
-      const [first, last] = [await firstOf('api.env', 'NODE_TOKEN'), await get(8000, 'variable/NODE_TOKEN')];
+      const first = await firstOf('api.env', 'NODE_TOKEN');
+      const last = await get(8000, 'variable/NODE_TOKEN');
       for (const file of ['api.env', 'report.cron', 'gateway.conf']) expectOnlyReplaced(file, first, last);
       expectOnlyReplaced('client.json', first, last, 'utf16le');
       expect(await host.run('systemctl start job; cut -d " " -f 7- /srv/report.cron | sh')).toBe('west');
@@ -105,7 +106,8 @@ describe.skipIf(!canBootMachines).each(releasesSince('0.5.0').slice(0, 1))(
     it('drops the old keys, and keeps the data, the new signatures and the fixed key', async () => {
       expect(await verified()).toEqual(['False', 'True']);
       expect(await get(8003, 'read')).toBe('first second');
-      const [oldKey, key] = [await firstOf('notes.env', 'DATA_KEY'), await get(8003, 'variable/DATA_KEY')];
+      const oldKey = await firstOf('notes.env', 'DATA_KEY');
+      const key = await get(8003, 'variable/DATA_KEY');
       expect(key).not.toContain(oldKey);
       expectOnlyReplaced('notes.env', oldKey, key);
       expect(await get(8003, 'variable/PEPPER')).toBe(await firstOf('notes.env', 'PEPPER'));

@@ -64,7 +64,8 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
     adoptions
       .adopted()
       .map((one) => toTokenFile(one, `${ports.directory}/${hash('sha256', one.uri).slice(0, 16)}.sock`));
-  let [applied, saved] = [JSON.stringify(tokenFiles()), JSON.stringify(remembered)];
+  let applied = JSON.stringify(tokenFiles());
+  let saved = JSON.stringify(remembered);
   let lastAnswer: unknown;
   /** By namespace, if a Secret in it has a list. */
   const pods = new Map<string, readonly Pod['spec'][] | undefined>();
@@ -171,7 +172,8 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
       });
     },
     async openStore(config, ...rest) {
-      const [opened, spelling] = [await ports.openStore(config, ...rest), config.store?.spelling];
+      const opened = await ports.openStore(config, ...rest);
+      const spelling = config.store?.spelling;
       return spelling === undefined ? opened : { ...opened, store: confineStore(opened.store, Object.keys(spelling)) };
     },
     update(state) {

@@ -41,7 +41,8 @@ const CHECK_LASTS_MS = { beforeRestart: 2_000, otherwise: 30_000 } as const;
 const ONE_FRONT: Obstacle = { problem: 'compose_unusable', cause: 'its front serves only one of its containers' };
 
 export async function findTarget(unit: string): Promise<Target | undefined> {
-  const [service, [newest, ...rest]] = [parseComposeUnit(unit), await listContainersOf(unit)];
+  const service = parseComposeUnit(unit);
+  const [newest, ...rest] = await listContainersOf(unit);
   return service && newest && { ...service, containers: [newest, ...rest] };
 }
 
@@ -143,7 +144,8 @@ export class Compose implements Supervisor {
     const { config, files, memory, mayRestart } = question;
     const { directory, composeFiles, envFiles } = composeFilesOf(target.containers[0]);
     this.#projectFiles.set(config.unit, [...composeFiles, ...envFiles, `${directory}/.env`]);
-    const [last, atMs] = [this.#checked.get(config.unit), this.#clock.monotonic()];
+    const last = this.#checked.get(config.unit);
+    const atMs = this.#clock.monotonic();
     // Compose must not be asked about containers that it is changing.
     if (isQueued) return { occasion: '', atMs, reading: undefined, obstacle: undefined };
     const isRestarting = isBeingReplaced(memory);

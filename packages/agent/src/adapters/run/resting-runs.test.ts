@@ -25,7 +25,9 @@ async function start(typeOf = systemWatchCalls.typeOf) {
     run: 'environment',
     mode: 0o400,
   } as TokenFileConfig;
-  const [clock, stopping, system] = [new FakeClock(), new AbortController(), createSystemRuns(() => 'none')];
+  const clock = new FakeClock();
+  const stopping = new AbortController();
+  const system = createSystemRuns(() => 'none');
   const idle = tokenAssignment({ versions: [2] });
   const written = { ...config, state: 'reloaded', version: 2, revision: idle.revision };
   const files = {

@@ -83,7 +83,8 @@ async function prepare(
     tracking.set(path, claims);
 
     const content: RunFile = { secret, agentPath: path, hasProxy: run === 'proxy', variable };
-    const [text, before] = [JSON.stringify(content), await readStart(path + RUN_FILE_SUFFIX, flags)];
+    const text = JSON.stringify(content);
+    const before = await readStart(path + RUN_FILE_SUFFIX, flags);
     // Without its closing brace, a text with no variable also matches a file that has one.
     if (before.startsWith(text.slice(0, -1))) return;
     await file.write(`${text.padEnd(RUN_FILE_BYTES - 1)}\n`, 0);

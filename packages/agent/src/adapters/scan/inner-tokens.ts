@@ -83,7 +83,8 @@ export class InnerTokens {
   }
 
   #list(): readonly Known[] {
-    const [configured, assignments] = [this.#sources.configured(), this.#assignments()];
+    const configured = this.#sources.configured();
+    const assignments = this.#assignments();
     if (configured.every((file) => proxyDirectoryOf(file) === undefined)) return [];
     const atMs = this.#sources.clock.monotonic();
     const before = this.#known ?? this.#load();

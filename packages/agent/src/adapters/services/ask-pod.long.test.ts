@@ -13,8 +13,10 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Asked, askPod } from './ask-pod.ts';
 import { probeAt } from './probe-service.ts';
 
-const [CURRENT, OUTDATED] = ['127.0.8.1', '127.0.8.2'];
-const [agent, stranger] = [generateKeyPairSync('ed25519').privateKey, generateKeyPairSync('ed25519').privateKey];
+const CURRENT = '127.0.8.1';
+const OUTDATED = '127.0.8.2';
+const agent = generateKeyPairSync('ed25519').privateKey;
+const stranger = generateKeyPairSync('ed25519').privateKey;
 const question = { proofs: [], versions: [], run: '', after: 0, mayRestart: true };
 const service = { probeUrl: 'http://api.shop.svc/', header: 'X-Token' } as ServiceConfig;
 const NO_USES = { until: 0, uses: [], accepts: [], holds: 0, flags: [] };

@@ -39,7 +39,8 @@ const ANSWER_BYTES = 2_097_152;
 const ATTEMPTS = 3;
 
 export async function askPod(pod: AskedPod, key: KeyObject, asked: PodQuestion, lastNonce = ''): Promise<Asked> {
-  const [question, signal] = [JSON.stringify(asked), AbortSignal.timeout(ASK_MS)];
+  const question = JSON.stringify(asked);
+  const signal = AbortSignal.timeout(ASK_MS);
   for (let [count, signed] = [0, lastNonce]; count < ATTEMPTS; count += 1) {
     const signature = signQuestion(key, { address: pod.address, nonce: signed, question });
     const { status, headers, body } = await reachPod(pod, {

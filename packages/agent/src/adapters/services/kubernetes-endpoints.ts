@@ -16,7 +16,8 @@ export async function probeEndpoints(
   isConfined = false,
 ): Promise<ProbeResult> {
   const [namespace = '', name, portName] = service.split(/[/:]/);
-  const [view, signal] = [viewOf(namespace, process.env), AbortSignal.timeout(limits.probeTimeoutMs)];
+  const view = viewOf(namespace, process.env);
+  const signal = AbortSignal.timeout(limits.probeTimeoutMs);
   try {
     const slices = await view.list('endpointslices', signal, LIST_AGE_MS);
     const own = slices.filter(({ metadata }) => metadata.labels?.['kubernetes.io/service-name'] === name);

@@ -11,7 +11,8 @@ const FIELD_MANAGER = 'rollcall-pods';
 export async function publishKey(secret: string, key: string, pods: readonly string[]): Promise<void> {
   const [namespace = '', name] = secret.split('/');
   const { cluster } = viewOf(namespace, process.env);
-  const [path, signal] = [pathOf(namespace, 'secrets', name), AbortSignal.timeout(limits.probeTimeoutMs)];
+  const path = pathOf(namespace, 'secrets', name);
+  const signal = AbortSignal.timeout(limits.probeTimeoutMs);
   const { metadata, data } = await cluster.get<Secret>(path, signal);
   const text = atob(data?.[AGENT_KEYS] ?? '');
   if (parseKeys(text).includes(key)) return;

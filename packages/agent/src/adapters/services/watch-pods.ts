@@ -44,7 +44,8 @@ async function watch(namespace: string, addresses: PodAddresses, clock: Clock, s
   view.follow(
     'pods',
     ({ object: pod, isDeleted }) => {
-      const [nowMs, seenAtMs] = [clock.now(), performance.now()];
+      const nowMs = clock.now();
+      const seenAtMs = performance.now();
       inOrder = inOrder.then(async () => {
         const job = await findJob(pod, seenAtMs);
         addresses.see({ namespace, pod, isDeleted, job, nowMs, clockAheadMs: view.cluster.clockAheadMs() });

@@ -21,8 +21,11 @@ async function accept(server: Server): Promise<Socket> {
 }
 
 it('lists a connection to a second port of the proxy, but not one to another program', async () => {
-  const [probed, second, other] = [await listen(), await listen(), await listen()];
-  const [own, foreign] = [await accept(second), await accept(other)];
+  const probed = await listen();
+  const second = await listen();
+  const other = await listen();
+  const own = await accept(second);
+  const foreign = await accept(other);
   const remotePorts = new Set([own.remotePort ?? 0, foreign.remotePort ?? 0]);
   const program = spawn('sleep', ['60'], { stdio: [foreign, 'ignore', 'ignore'] });
   onTestFinished(() => void program.kill());

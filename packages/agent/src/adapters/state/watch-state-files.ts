@@ -4,7 +4,8 @@ import { slotPath } from '../../state/files-on-disk.ts';
 
 /** Returns a function that says whether a file has disappeared. It answers from its previous call, and never waits for the disk. */
 export function watchStateFiles(directory: string): () => boolean {
-  const [seen, lost] = [new Set<string>(), new Set<string>()];
+  const seen = new Set<string>();
+  const lost = new Set<string>();
   let isChecking = false;
   const check = async () => {
     isChecking = true;

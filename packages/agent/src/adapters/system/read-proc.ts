@@ -72,7 +72,8 @@ export function readVariables(pid: number): string[] {
 /** `undefined` for a process with another root, as in a container, whose paths mean other files. */
 export function workingDirectory(pid: number): string | undefined {
   return attempt(() => {
-    const [own, its] = [statSync('/'), statSync(`/proc/${pid}/root`)];
+    const own = statSync('/');
+    const its = statSync(`/proc/${pid}/root`);
     return own.dev === its.dev && own.ino === its.ino ? readlinkSync(`/proc/${pid}/cwd`) : undefined;
   }, undefined);
 }

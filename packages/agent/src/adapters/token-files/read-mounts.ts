@@ -32,7 +32,8 @@ async function readTable(): Promise<MountTable> {
       return '';
     });
   const candidates: MountTable['candidates'][number][] = [];
-  const [views, texts] = [new Set<string>(), new Set<string>()];
+  const views = new Set<string>();
+  const texts = new Set<string>();
   for (const pid of pids) {
     const view = viewOf(pid);
     if (views.has(view)) continue;

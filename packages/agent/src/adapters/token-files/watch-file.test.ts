@@ -8,7 +8,8 @@ import { createFileWatches, MOST_EVENTS, systemWatchCalls, type WatchCalls } fro
 
 function prepare(calls: Partial<WatchCalls> = {}) {
   const root = fs.realpathSync(fs.mkdtempSync(`${tmpdir()}/rollcall-watch-`));
-  const [clock, ending] = [new FakeClock(), new AbortController()];
+  const clock = new FakeClock();
+  const ending = new AbortController();
   onTestFinished(() => {
     ending.abort();
     fs.rmSync(root, { recursive: true });
@@ -70,7 +71,8 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
 
   it('reports neither a read nor a change of its neighbor', async () => {
     const { add } = prepare();
-    const [file, neighbor] = [add('app/.env'), add('app/other')];
+    const file = add('app/.env');
+    const neighbor = add('app/other');
     expect([await file.start(), await neighbor.start()]).toEqual([true, true]);
     fs.readFileSync(file.path);
     fs.appendFileSync(neighbor.path, 'more');
@@ -82,7 +84,8 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
 
   it('reports a change that a full queue has lost', async () => {
     const { root, add } = prepare();
-    const [file, noisy] = [add('app/.env'), add('logs/.env')];
+    const file = add('app/.env');
+    const noisy = add('logs/.env');
     expect([await file.start(), await noisy.start()]).toEqual([true, true]);
     const room = Number(fs.readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'));
     // The kernel merges equal events that follow each other.

@@ -51,7 +51,8 @@ interface Parts {
 export async function serve({ initial, persist, listen, ...given }: Start, control: AgentControl): Promise<void> {
   const { options, place, lock, log } = given;
   const { directory } = place;
-  const [clock, ended] = [createSystemClock(), new AbortController()];
+  const clock = createSystemClock();
+  const ended = new AbortController();
   let state: AgentState = { ...initial, leaseHolder: leaseHolderOf(readBootId() ?? initial.instance, directory) };
   const context: Context = { ...given, clock, state: () => state, ending: ended.signal };
   const dependents = await openDependents(context);

@@ -20,7 +20,8 @@ export async function connectSeveral(
   options: ConnectOptions,
 ): Promise<Result> {
   const isAllowed = (plan: Plan): boolean => !riskOf(plan) || options.dryRun || mayAsk(context, options);
-  const [prepared, risky] = [all.filter(isAllowed), all.filter((one) => !isAllowed(one))];
+  const prepared = all.filter(isAllowed);
+  const risky = all.filter((one) => !isAllowed(one));
   const left = [
     ...refused,
     ...risky.flatMap((plan) => {

@@ -138,7 +138,9 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     if (options.grant !== undefined) return grant(context, options, options.grant);
     if (program === undefined)
       throw usageError('the program is missing', 'Put it after two dashes: `rollcall run --secret NAME -- PROGRAM`.');
-    const [wanted, proxy, hold] = [readSecrets(options), readProxy(options, args), readHold(options, args)];
+    const wanted = readSecrets(options);
+    const proxy = readProxy(options, args);
+    const hold = readHold(options, args);
     const service = readService(options, program);
     const keyCommands = readKeyCommands(options);
     const templatePath = readTemplatePath(options, args);

@@ -136,7 +136,8 @@ const add = defineVerb<AddOptions>({
       Checked,
     ];
     const { path, owner, group } = plan.tokenFile;
-    const [edits, conflicts] = [editsOf(plan, proxy), conflictsOf(plan.site)];
+    const edits = editsOf(plan, proxy);
+    const conflicts = conflictsOf(plan.site);
     const hasSteps =
       conflicts.length > 0 ||
       (plan.site?.unread === undefined && plan.site?.edits.some(({ state }) => state === 'missing') === true);

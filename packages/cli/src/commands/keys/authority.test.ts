@@ -3,7 +3,8 @@ import * as given from '../../fixtures/answers.fixture.ts';
 import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
 const block = (label: string) => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----`;
-const [certificate, key] = [block('CERTIFICATE'), block('PRIVATE KEY')];
+const certificate = block('CERTIFICATE');
+const key = block('PRIVATE KEY');
 const leaked = { ...given.leaked, rotation: { ...given.leaked.rotation, secret: 'authority' }, asleep: ['edge-3'] };
 const rotate = (text: string) =>
   transcript(['authority', 'rotate', '/chain'], {

@@ -74,7 +74,8 @@ async function readArchives(
   selection: RecordSelection,
 ): Promise<number> {
   const archives = paths.map((path) => streamFile(context, path));
-  const [first, last] = [paths[0], archives.pop()];
+  const first = paths[0];
+  const last = archives.pop();
   if (first === undefined || last === undefined) return 0;
   const after = await readExportStart(streamFile(context, first));
   const onRecord = (line: Uint8Array): void => selection.addLine(line);

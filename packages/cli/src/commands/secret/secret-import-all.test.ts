@@ -3,7 +3,8 @@ import { host } from '../../fixtures/answers.fixture.ts';
 import type { Answers } from '../../fixtures/fake-operator.fixture.ts';
 import { type Transcript, transcript } from '../../fixtures/transcript.fixture.ts';
 
-const [PASSWORD, KEY] = ['Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc', 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6Mf1Jq0Ya'];
+const PASSWORD = 'Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc';
+const KEY = 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6Mf1Jq0Ya';
 const URL = `postgres://shop:${PASSWORD}@db/shop`;
 const plan = { changes: [], kept: [], mistakes: [], obstacles: [], needsValue: [], dependents: [] };
 const hub: Answers = {

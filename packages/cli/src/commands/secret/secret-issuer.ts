@@ -28,7 +28,8 @@ export const issuer = defineVerb<YesOptions>({
   examples: ['rollcall secret issuer app-db db-2'],
   options: [yesOption],
   run: async (context, [name, id], options) => {
-    const [secret, host] = [parseSecretName(name), parseHostId(id)];
+    const secret = parseSecretName(name);
+    const host = parseHostId(id);
     await confirmChange(context, { setIssuer: { secret, host } }, options);
     return setIssuer(context, secret, host);
   },

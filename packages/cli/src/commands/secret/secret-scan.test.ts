@@ -108,10 +108,8 @@ describe('rollcall secret scan', () => {
   it('ends with the findings on a terminal, and adds their code for a script', async () => {
     const found = answer([{ copies: [cron] }]);
     const answers = { scanHosts: found, showScan: found };
-    const [person, script] = [
-      await transcript(['secret', 'scan', 'fleet'], { answers, terminal: [] }),
-      await scan(found),
-    ];
+    const person = await transcript(['secret', 'scan', 'fleet'], { answers, terminal: [] });
+    const script = await scan(found);
     expect([person.exit, person.stderr.includes('copies_found')]).toEqual([3, false]);
     expect([script.exit, script.stderr.includes('copies_found')]).toEqual([3, true]);
   });

@@ -67,7 +67,8 @@ export const dismiss = defineVerb<{ readonly reason: string }>({
 
 async function scanHosts(context: Context, name: string, { verbose: isVerbose = false }: ScanOptions): Promise<Result> {
   const [answer] = (await searchHosts(context, [name])) as [ScanAnswer];
-  const [hasCopies, isComplete] = [hasOpenCopies(answer), isCompleteScan(answer)];
+  const hasCopies = hasOpenCopies(answer);
+  const isComplete = isCompleteScan(answer);
   return {
     json: { ...answer, fixes: listScanFixes(answer), isComplete },
     text: [...formatScan(answer, context.view), ...formatCoverage(answer, context.view, { isVerbose, hasCopies })],
@@ -83,7 +84,8 @@ async function scanAll(context: Context): Promise<Result> {
     throw new RollcallError('scan_incomplete', {
       hint: 'No host has a secret to search for. Run `rollcall secret import` first.',
     });
-  const [hosts, isComplete] = [groupByHost(answers), answers.every(isCompleteScan)];
+  const hosts = groupByHost(answers);
+  const isComplete = answers.every(isCompleteScan);
   // The secrets of an application that has been rotated need no rotation because another one is being added.
   const isNew = (name: string): boolean =>
     secrets.some(

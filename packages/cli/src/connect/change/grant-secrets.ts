@@ -68,7 +68,8 @@ async function readCredentials(context: Context, setup: AgentSetup, { wanted }: 
   while (wanted.some(({ secret }) => !fileOf(secret)) && clock.monotonic() < endMs) await clock.sleep(100);
   const held = await readHeldSecrets(context, setup);
   return wanted.flatMap(({ secret, variable }) => {
-    const [file, token] = [fileOf(secret), held.find((one) => one.secret === secret)?.versions[0]];
+    const file = fileOf(secret);
+    const token = held.find((one) => one.secret === secret)?.versions[0];
     return file && token ? { ...file, ...token, variable: variable ?? file.variable ?? undefined } : [];
   });
 }

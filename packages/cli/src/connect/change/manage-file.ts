@@ -30,7 +30,8 @@ export async function manageFiles(
 /** Resolves to whether the file was not managed before. After a failure, the former settings return. */
 export async function manageFile(context: Context, given: AgentSetup, plan: ManagedFilePlan): Promise<boolean> {
   const { configFiles } = context.io;
-  const [setup, agent] = [await reread(context, given), await loadAgent(context.io)];
+  const setup = await reread(context, given);
+  const agent = await loadAgent(context.io);
   const isNew = entriesOf(setup, plan.path).length === 0;
   // Fails before any change if the agent is not running.
   await readStatus(context, setup.stateDir);

@@ -9,7 +9,8 @@ import type { Connection } from '../records/connection.ts';
 /** Gives the agent a unit. After a failure, its former entry returns. */
 export async function putConnection(context: Context, setup: AgentSetup, to: Connection): Promise<void> {
   const { configFiles } = context.io;
-  const [former, agent] = [await configFiles.read(to.path), await loadAgent(context.io)];
+  const former = await configFiles.read(to.path);
+  const agent = await loadAgent(context.io);
   try {
     await configFiles.put({ path: to.path, text: to.text });
     await agent.reloadAgent(setup.stateDir);

@@ -197,7 +197,8 @@ describe('secret scan without a name', () => {
   });
 
   it('reports no copies only after a complete search', async () => {
-    const [complete, offline] = [await scan([]), await scan([], { isOnline: false, isPending: true })];
+    const complete = await scan([]);
+    const offline = await scan([], { isOnline: false, isPending: true });
     expect([complete.exit, offline.exit]).toEqual([0, 3]);
     expect(complete.stdout).toContain('No copies to fix.');
     expect(offline.stdout).toMatch(/There may be copies.*rollcall secret scan api\n {2}rollcall secret scan db/s);

@@ -18,7 +18,8 @@ export async function readProperties({ io }: Context, id: string): Promise<Prope
   const { hasEngine, listContainersOf, readControlGroup } = await import('@rollcall/platforms/internal/docker');
   const running = hasEngine() ? (await listContainersOf(id)).find(isRunning) : undefined;
   if (running === undefined) return { Id: id, ActiveState: 'inactive' };
-  const [ControlGroup, ContainerPID] = [await readControlGroup(running), String(running.State.Pid)];
+  const ControlGroup = await readControlGroup(running);
+  const ContainerPID = String(running.State.Pid);
   const addresses = Object.values(running.NetworkSettings.Networks ?? {}).map(({ IPAddress }) => IPAddress);
   const ContainerAddress = running.HostConfig.NetworkMode === 'host' ? '127.0.0.1' : (addresses.find(Boolean) ?? '');
   return { Id: id, ActiveState: 'active', ControlGroup, ContainerPID, ContainerAddress };

@@ -9,7 +9,8 @@ import type { Context } from '../../verb.ts';
 import type { Unit } from '../find/read-unit.ts';
 import { guardUnitKey, type KeyOptions, type UnitKey } from './guard-keys.ts';
 
-const [OLD, NEW] = ['q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=', 'Zm9vYmFyYmF6cXV4MTIzNDU2Nzg5MGFiY2RlZmdoaWo='];
+const OLD = 'q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=';
+const NEW = 'Zm9vYmFyYmF6cXV4MTIzNDU2Nzg5MGFiY2RlZmdoaWo=';
 const runAs = async ({ script, variables }: UnitCommand) =>
   spawnSync('/bin/sh', ['-c', script], { env: { PATH: '/usr/bin:/bin', ...variables } }).status;
 const context = { io: { machine: { runAs }, random: randomBytes }, progress: () => undefined } as unknown as Context;

@@ -177,7 +177,8 @@ export async function guardPlainKeys(
   const verified: string[] = [];
   for (const key of options.verify === undefined ? [] : held) {
     const own = files.filter(({ secrets, dropIns }) => secrets.includes(key.secret) && dropIns.length > 0);
-    const [places, list] = [placesOf(own, key.secret), key.assignment.list?.variable];
+    const places = placesOf(own, key.secret);
+    const list = key.assignment.list?.variable;
     const variable = [...unit.variables.keys()].find((name) => name !== list && isVariable(unit, places, name));
     if (variable === undefined || (list !== undefined && own.some(({ withList }) => !withList.includes(key.secret))))
       continue;

@@ -21,7 +21,8 @@ const DOTENV = /(?:^|\.)env(?:\.|$)/;
 const ASSIGNMENT = /^\s*(?:export )?\w+=('[^']+'|"[^"]+"|[^\s'"\\]+)(?:\s+#.*|\s*)$/;
 
 export async function planListLines(context: Context, survey: Survey): Promise<ListLine[]> {
-  const [{ unit, held, files }, { configFiles }] = [survey, context.io];
+  const { unit, held, files } = survey;
+  const { configFiles } = context.io;
   if (held.every(({ assignment }) => assignment.list?.variable === undefined)) return [];
   // Many programs load such files by themselves.
   const folder = workingDirectoryOf(unit.properties) ?? '/';

@@ -16,7 +16,8 @@ export async function recover(
   undoAndRestart: () => Promise<string | undefined>,
 ): Promise<RollcallError> {
   context.progress(`That failed. Restoring ${unit}.`);
-  const [now, log] = [await undoAndRestart(), logOf(unit)];
+  const now = await undoAndRestart();
+  const log = logOf(unit);
   return now === undefined
     ? new RollcallError('unit_change_undone', { cause, log })
     : new RollcallError('unit_down', { cause, now, log });

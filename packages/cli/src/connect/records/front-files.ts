@@ -41,7 +41,8 @@ const AT_BOOT = '\n[Install]\nWantedBy=multi-user.target\n';
 const ON_DEMAND = { ordering: 'CollectMode=inactive-or-failed', restart: 'Restart=no', install: '' } as const;
 
 export function namesOf(unit: string): Pick<FrontPlan, 'unit' | 'front' | 'user'> {
-  const [base, id] = [unit.replace(/\.service$/, ''), hash('sha256', unit).slice(0, 8)];
+  const base = unit.replace(/\.service$/, '');
+  const id = hash('sha256', unit).slice(0, 8);
   const plain = toServiceName(base).slice(0, 40);
   return { unit, front: `rollcall-front-${plain === base ? base : `${plain}-${id}`}.service`, user: `rollcall-${id}` };
 }

@@ -135,7 +135,8 @@ function isReplaced(caller: OldCaller, terms: CallerTerms): boolean {
   if (call.pod !== undefined && isLastingName(call.address)) return false;
   // The hub does not know the rhythm of a program that calls only the hub.
   if (history.reports.length === 0) return false;
-  const [wasLate, isNameless] = [lateRuns.length > 0, hasOnlyDefaultName(caller)];
+  const wasLate = lateRuns.length > 0;
+  const isNameless = hasOnlyDefaultName(caller);
   // A `curl` elsewhere says nothing about a forgotten job.
   if (wasLate && isNameless && !isSteady(caller, terms)) return false;
   // With either doubt, a caller that ran beside this one is probably another program.

@@ -271,7 +271,8 @@ describe('a forgotten weekly job', () => {
 
 describe('with the default window,', () => {
   const world = { timing: DEFAULT };
-  const [waits, asks] = [`${job} waits`, `${job} asks`];
+  const waits = `${job} waits`;
+  const asks = `${job} asks`;
   const stays = (name: string): Call[] => calls('127.0.0.2', name, [-8, 20, 0.2]);
   const stops = (name: string): Call[] => calls(job, name, [-8, 0, 0.2]);
 

@@ -30,7 +30,8 @@ describe('callers behind', () => {
 
 describe('the latest callers', () => {
   it('have their last use only, newest first', () => {
-    const [last, other] = [caller('10.1', 2, 9), caller('10.2', 1, 7)];
+    const last = caller('10.1', 2, 9);
+    const other = caller('10.2', 1, 7);
     expect(latestCallers([other, last, caller('10.1', 1, 5)], 3)).toEqual([last, other]);
   });
 

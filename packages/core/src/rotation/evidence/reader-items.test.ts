@@ -5,7 +5,8 @@ import type { Rotation } from '../model/phases.ts';
 import { everyReaderKnown } from '../requirements/token-requirements.ts';
 import { findReaderItems } from './reader-items.ts';
 
-const [NOW_MS, MINUTE_MS] = [1_000_000_000, 60_000];
+const NOW_MS = 1_000_000_000;
+const MINUTE_MS = 60_000;
 const startedBefore = (minutes: number): Partial<Rotation> => ({ startedAtMs: NOW_MS - minutes * MINUTE_MS });
 const wayBack: Partial<Rotation> = { id: 'first-back', reason: 'planned' };
 

@@ -113,7 +113,8 @@ function findNothingConnected(
   );
   const warning = hasOldSetup ? OLD_SETUP : undefined;
   if (connected.length === 0) return [{ who: secret, code: 'no_program', warning }];
-  const [left, users] = [new Set(excluded), new Set(connected.map(({ id }) => hostOfParticipant(id)))];
+  const left = new Set(excluded);
+  const users = new Set(connected.map(({ id }) => hostOfParticipant(id)));
   // What a search has found has its own item or blocker.
   const isExplained = ({ id, scan }: Participant): boolean =>
     users.has(id) || issuer?.id === `issuer:${id}` || Boolean(scan?.copies.length || scan?.unconnected?.length);

@@ -42,7 +42,8 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
   const isFull = (instances: number): boolean =>
     own.state !== 'failed' &&
     listAhead().length >= Math.max(batch, Math.min(...[...budgets].map((one) => sizeOfBudget(one, instances))));
-  let [count, healthy] = [1, 0];
+  let count = 1;
+  let healthy = 0;
   let unproven: Instance | undefined;
   for (const other of others) {
     // An excluded instance still waits for the others, or two of them would restart together.

@@ -31,7 +31,8 @@ export function recordedPhase(
   revoked: readonly number[],
   hasLostVersion: boolean,
 ): RecordedPhase | null {
-  const [isOldRevoked, isNewRevoked] = [revoked.includes(rotation.from), revoked.includes(rotation.to)];
+  const isOldRevoked = revoked.includes(rotation.from);
+  const isNewRevoked = revoked.includes(rotation.to);
   // The database has no new version to finish with.
   if (rotation.lacksValue) return isOldRevoked || hasLostVersion ? 'rolled_back' : null;
   if (!isOldRevoked && !isNewRevoked) return null;

@@ -89,7 +89,8 @@ function hasFinished(one: OnHost, progress: EndingProgress | undefined): boolean
 }
 
 function whyUnfinished(one: OnHost, progress: EndingProgress | undefined): Reason {
-  const [place, result] = [one.service, resultOf(one, progress)];
+  const place = one.service;
+  const result = resultOf(one, progress);
   if (one.program === undefined) return { code: 'reencryption_stopped', place };
   if (result === 'failed') return { code: 'reencryption_failed', place };
   if (result === 'incomplete') return { code: 'old_key_needed', place };

@@ -16,7 +16,9 @@ interface IssuerTest {
 /** Whether the issuer has seen the retiring version refused in this phase, for the rotation's report. Empty without an issuer. */
 export function listIssuerTests(rotation: Rotation, issuer: TestingIssuer | undefined): IssuerTest[] {
   if (issuer === undefined) return [];
-  const [who, { evidence }, version] = [issuerId(issuer.host), issuer, retiringVersion(rotation)];
+  const who = issuerId(issuer.host);
+  const { evidence } = issuer;
+  const version = retiringVersion(rotation);
   return evidence?.rotation === rotation.id && evidence.phase === rotation.phase && evidence.refuses.includes(version)
     ? [{ who, result: 'refused', refusedAtMs: evidence.refusedAtMs?.[version] }]
     : [{ who, result: 'unknown' }];

@@ -103,7 +103,8 @@ export type DetourStep = 'move' | 'enable' | 'return' | 'forget';
 
 export function findDetourStep(facts: LoginFacts, nowMs: number): DetourStep | undefined {
   const { issuer, newest, versions } = facts;
-  const [detour, { evidence }] = [findDetour(facts), issuer];
+  const detour = findDetour(facts);
+  const { evidence } = issuer;
   if (detour === undefined) return issuer.oldPasswords?.detour && 'forget';
   if (newest === undefined || isRunning(newest)) return undefined;
   if (evidence?.original === undefined || versions.some((one) => isEnabled(one, nowMs))) return undefined;

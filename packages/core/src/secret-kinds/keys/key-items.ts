@@ -41,7 +41,8 @@ export function findKeyItems(
   const unseen = findTokenItems('unused', rotation, { ...evidence, callersBehind }).filter(
     (item) => concernsKey(item) || watching.has(item.who),
   );
-  const [files, left] = [listFiles(evidence.participants), new Set(rotation.excluded)];
+  const files = listFiles(evidence.participants);
+  const left = new Set(rotation.excluded);
   if (files.length === 0) return [...unseen, { who: rotation.secret, code: 'no_program' }];
   return [...unseen, ...judgeFiles(files.filter(({ who }) => !isExcluded(who, left)))];
 }

@@ -172,7 +172,8 @@ describe('a client certificate', () => {
   it('gets challenges during an anonymous flood, also after it has expired', async () => {
     const challenge = async (client: ReturnType<typeof connect>, id = 'web-1') =>
       (await client.ask({}, { host: id, purpose: 'certificate' }, '/v1/challenge')).status;
-    const [anonymous, own] = [connect({}), connect(await issued())];
+    const anonymous = connect({});
+    const own = connect(await issued());
     await hub.wall.advance(2 * DAY_MS);
     for (let n = 0; n < limits.challengesPerHostBurst; n += 1) {
       for (const id of ['web-1', 'web-2']) await challenge(anonymous, id);

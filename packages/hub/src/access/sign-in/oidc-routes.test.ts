@@ -128,7 +128,8 @@ it('a person without a mapped group is refused, and the audit log says so', asyn
 });
 
 it('the callback works only in the browser that began the sign-in, and only once', async () => {
-  const [own, other] = [await authorize('ada'), await authorize('ada')];
+  const own = await authorize('ada');
+  const other = await authorize('ada');
   for (const cookie of ['', other.cookie, `${own.cookie.slice(0, -8)}AAAAAAAA`]) {
     expect(await finish({ ...own, cookie })).toBe(FAILED);
   }

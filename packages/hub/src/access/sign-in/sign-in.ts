@@ -69,7 +69,8 @@ export async function signIn(hub: Caches, code: string, from: string, held?: Ses
   // Any site can send the browser to a link, which must not swap one person's session for another's.
   const current = held && (await findSession(hub, hub.db, held));
   if (current !== undefined && current.name !== offered.name) throw new RollcallError('already_signed_in');
-  const [cookie, csrfToken] = [createSecret(hub), createSecret(hub)];
+  const cookie = createSecret(hub);
+  const csrfToken = createSecret(hub);
   return commitChange(hub, async (tx) => {
     const link = await findSession(hub, tx, ['link', code]);
     if (link === undefined) throw new RollcallError('sign_in_refused');

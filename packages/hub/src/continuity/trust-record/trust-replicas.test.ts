@@ -164,7 +164,8 @@ describe('a failover brings back no replaced credential', () => {
   });
 
   it.each(['dropped', 'replaced'])('rejects a random host token that was %s', async (how) => {
-    const [old, next] = [await issueHostToken(a, 'good', operator), await issueHostToken(a, 'good', operator)];
+    const old = await issueHostToken(a, 'good', operator);
+    const next = await issueHostToken(a, 'good', operator);
     expect(await answers(good, { bearer: old.token })).toEqual(ACCEPTED);
     copyToStandby();
     await (how === 'dropped'

@@ -183,7 +183,8 @@ async function readAuditMark(db: Db, seq?: number): Promise<TrustRecord['lastAud
 
 /** `isBehind`: the record has seen changes or audit records that the database lacks. */
 export async function compareDatabase(tx: Tx, vault: Vault, record: TrustRecord) {
-  const [newest, auditTree] = [await readLastChange(tx), await readTree(tx, vault)];
+  const newest = await readLastChange(tx);
+  const auditTree = await readTree(tx, vault);
   const isRewritten = record.auditTree && !(await extendsTree(tx, toTree(record.auditTree), toTree(auditTree)));
   return {
     newest,

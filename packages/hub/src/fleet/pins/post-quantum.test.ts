@@ -41,7 +41,8 @@ it('an X25519 pin gets deliveries, and the hub offers X-Wing until the host has 
 
 it('names the suite in the answer to a replayed heartbeat too, because an agent may rotate its key after any answer', async () => {
   const same = { body: { seq: 100 } };
-  const [first, replayed] = [await old.heartbeat(hub, same), await old.heartbeat(hub, same)];
+  const first = await old.heartbeat(hub, same);
+  const replayed = await old.heartbeat(hub, same);
   expect([first.pin.nextSuite, replayed.pin.nextSuite]).toEqual(['x-wing', 'x-wing']);
   await host.heartbeat(hub, same);
   expect((await host.heartbeat(hub, same)).pin.nextSuite).toBeUndefined();

@@ -53,7 +53,8 @@ async function grantsOf(host: TestHost): Promise<string[]> {
 
 describe('membership', () => {
   it('decides who has the secrets and identities of the pool', async () => {
-    const [member, other] = [await join('web-k7f2q'), await joinNew(hub, 'web-by-name')];
+    const member = await join('web-k7f2q');
+    const other = await joinNew(hub, 'web-by-name');
     expect([await grantsOf(member), await grantsOf(other)]).toEqual([['api', '/service/web'], []]);
     await setPool(hub, 'web', { addHosts: [other.id], removeHosts: [member.id] }, operator);
     expect([await grantsOf(member), await grantsOf(other)]).toEqual([[], ['api', '/service/web']]);
@@ -162,7 +163,8 @@ it.each([true, false])('a restore undoes no revocation in a pool (revoked: %s)',
 
 describe('an ephemeral host', () => {
   it('leaves for good, but only if its pool opts in', async () => {
-    const [first, second] = [await join('web-1'), await join('web-2')];
+    const first = await join('web-1');
+    const second = await join('web-2');
     await leave(hub, first);
     expect(await auditOf(hub)).toContain('host.left web-1 done');
     expect([await codeOf(first.heartbeat(hub)), await codeOf(recover(hub, first))]).toEqual([

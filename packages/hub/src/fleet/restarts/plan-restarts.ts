@@ -83,7 +83,8 @@ export function predictDownInstances(
         }),
       );
     });
-  const [down, shutDown] = [listDown('crashed'), listDown('stopped')];
+  const down = listDown('crashed');
+  const shutDown = listDown('stopped');
   return planned.flatMap(({ service, atOnce, instances, handover }) => {
     const own = down.filter(({ place }) => place === service);
     if (own.length >= atOnce) return own;

@@ -225,7 +225,8 @@ export class RestartTurns {
     if (!own.isBehind || !(own.hasTurn || own.isReportCurrent)) return false;
     // The hub may have lost the turn of a program that such an agent does not report.
     if (own.isInferred && !own.hasTurn && this.#sources.isHubNew()) return false;
-    const [nowMs, { heartbeatMs }] = [this.#deps.clock.now(), this.#deps.settings];
+    const nowMs = this.#deps.clock.now();
+    const { heartbeatMs } = this.#deps.settings;
     if (isLastMoment(own, own.secrets, nowMs, heartbeatMs)) return !this.#hasFailedPeer(own);
     if (own.cutover === 'withheld') return false;
     if (!own.hasTurn && awaitsOtherSecret(own.secrets, nowMs, heartbeatMs)) return false;

@@ -145,8 +145,10 @@ export class LiveRevocations {
   async #tryUpdate(): Promise<boolean> {
     const { db, clock, trust, authorities } = this.#deps;
     await this.#load();
-    const [list, stamp] = [this.list, this.#stamp];
-    const [version, isFrozen] = [await readLastChange(db), trust.problem !== null];
+    const list = this.list;
+    const stamp = this.#stamp;
+    const version = await readLastChange(db);
+    const isFrozen = trust.problem !== null;
     const isRoutineDue = clock.monotonic() >= this.#routineAtMs;
     const since = isRoutineDue || isFrozen !== this.#wasFrozen ? undefined : this.#readUpTo;
     const issuers = list.recovery && stepLostIssuers(this.#deps, list.recovery);

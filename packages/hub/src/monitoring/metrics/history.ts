@@ -64,7 +64,8 @@ async function takeSample({ clock, counts, registry, evidence }: Sources): Promi
   const oldUses = new Map<string, number>();
   await inSlices(clock, evidence.uses(), ([secret, uses]) => add(oldUses, secret, uses));
   const heartbeats = counts.read('heartbeats');
-  const [accepted, refused] = [heartbeats.get('ok') ?? 0, heartbeats.get('refused') ?? 0];
+  const accepted = heartbeats.get('ok') ?? 0;
+  const refused = heartbeats.get('refused') ?? 0;
   return { atMs: clock.monotonic(), accepted, refused, authMethods, oldUses };
 }
 

@@ -153,7 +153,8 @@ interface TokenReading extends ReadRotation {
 }
 
 export async function viewTokens(hub: Using<'evidence' | 'replicas'>): Promise<readonly TokenReading[]> {
-  const [running, unproven] = [await listRunning(hub.db, hub.vault), await countUnproven(hub)];
+  const running = await listRunning(hub.db, hub.vault);
+  const unproven = await countUnproven(hub);
   const readings: TokenReading[] = [];
   for (const secret of await listTokenNames(hub.db)) {
     const rotation = running.get(secret);

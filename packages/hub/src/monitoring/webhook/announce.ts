@@ -17,7 +17,8 @@ const KEYS_PER_NOTICE = 100;
 export type Announce = (notices: readonly Notice[], announced: Map<string, number>, atMs: number) => Notice[];
 
 export function createAnnounce(hub: Pick<Basics, 'clock' | 'settings'>): Announce {
-  const [present, absent] = [createStopwatch(hub.clock), createStopwatch(hub.clock)];
+  const present = createStopwatch(hub.clock);
+  const absent = createStopwatch(hub.clock);
   return (notices, announced, atMs) => {
     const { heartbeatMs } = hub.settings;
     const listed = notices.map((notice) => ({ notice, causes: listCauses(notice, heartbeatMs) }));

@@ -31,7 +31,8 @@ export function createFillOutbox(
   hub: Using<'evidence' | 'keys' | 'replicas'>,
   dashboardUrl: string | undefined,
 ): FillOutbox {
-  const [readFaults, announce] = [watchFaults(hub), createAnnounce(hub)];
+  const readFaults = watchFaults(hub);
+  const announce = createAnnounce(hub);
   const isUnattended = (secret: string): boolean => policyOf(hub, secret).unattended === true;
   return async (fence, receivers, isFailing) => {
     const atMs = Math.floor(hub.clock.now());

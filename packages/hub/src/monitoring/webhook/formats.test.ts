@@ -45,7 +45,8 @@ beforeEach(async () => {
 });
 
 function open(lines: string, canSign = false): WebhookPort {
-  const [webhookUrlFile, webhookSecretFile] = [`${hub.file}.url`, `${hub.file}.secret`];
+  const webhookUrlFile = `${hub.file}.url`;
+  const webhookSecretFile = `${hub.file}.secret`;
   writeFileSync(webhookUrlFile, lines, { mode: 0o600 });
   writeFileSync(webhookSecretFile, keys.join('\n'), { mode: 0o600 });
   return openWebhook({ webhookUrlFile, ...(canSign && { webhookSecretFile }) }) ?? expect.fail();

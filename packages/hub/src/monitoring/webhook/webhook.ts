@@ -68,7 +68,8 @@ export function createWebhook(
 
   return {
     async round() {
-      const [fence, file] = [hub.replicas.lead(), port.read()];
+      const fence = hub.replicas.lead();
+      const file = port.read();
       const found = describeFiles(file);
       for (const problem of found.filter((one) => !problems.includes(one)))
         hub.log.warn('a file of the webhook has a problem; fix it, and run `rollcall hub test-webhook`', { problem });

@@ -63,7 +63,8 @@ async function answerAll(
   const judge = await readPermissions(hub, entry.id, pool);
   const writers = pool === null ? [entry.id] : [entry.id, POOL_PREFIX + pool];
   const stores: Answer[] = [];
-  let [offers, needsKey] = [0, false];
+  let offers = 0;
+  let needsKey = false;
   for (const question of questions) {
     const { secret, uri, offer, wantsKey } = question;
     const answer: Answer = { secret, uri, verdict: judge(question) };
@@ -169,7 +170,8 @@ async function auditRefusal(
   { secret, uri }: Question,
   code: string,
 ): Promise<void> {
-  const [last, nowMs] = [audited.get(heartbeat.sender.entry), hub.clock.monotonic()];
+  const last = audited.get(heartbeat.sender.entry);
+  const nowMs = hub.clock.monotonic();
   const day = last !== undefined && nowMs - last.sinceMs < DAY_MS ? last : { sinceMs: nowMs, keys: new Set<string>() };
   audited.set(heartbeat.sender.entry, day);
   const key = `${secret} ${uri} ${code}`;

@@ -18,7 +18,8 @@ export async function readProgress(hub: Deps, secret: string): Promise<Progress 
   if (rotation === undefined) return undefined;
   if (!isRunning(rotation))
     return hub.clock.now() - rotation.phaseStartedAtMs < END_SHOWN_MS ? { rotation } : undefined;
-  const [last, atMs] = [views.get(rotation), hub.clock.monotonic()];
+  const last = views.get(rotation);
+  const atMs = hub.clock.monotonic();
   if (last !== undefined && atMs - last.atMs < hub.settings.heartbeatMs) return last.progress;
   const progress = judge(hub, rotation);
   views.set(rotation, { atMs, progress });

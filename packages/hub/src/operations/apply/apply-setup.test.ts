@@ -146,7 +146,8 @@ it('says that a pruned name is not free, and that new users get the earlier valu
   };
   const value = () => hub.secrets.versions('api').map(textOf);
   const reused = { api: { generate: true, used_by: ['007', 'db-1'] } };
-  const [host, earlier] = [await joinWeb(), value()];
+  const host = await joinWeb();
+  const earlier = value();
   expect(await notes(reused)).toEqual([]);
   expect(await notes({}, { prune: true })).toContainEqual(expect.stringContaining('The name is not free'));
   await prune({ secrets: {} });

@@ -154,7 +154,8 @@ it('survives a restore from a backup and a later checkpoint', async () => {
   await writeMeta(hub.db, hub.vault, 'kek_fingerprint', hub.vault.fingerprint);
   const paths = hubPaths(dirname(hub.file));
   const storage = { paths, vault: hub.vault, random: hub.random, clock: hub.wall };
-  const [file, database] = [join(paths.dir, 'night.backup'), join(paths.dir, 'restored.db')];
+  const file = join(paths.dir, 'night.backup');
+  const database = join(paths.dir, 'restored.db');
   await append(600);
   await archive();
   await append(500);

@@ -41,7 +41,8 @@ export async function planArchive(
         [tree],
       )
     )?.map(encodeBase64url);
-  const [subtrees, atEnd] = [await read(after), await read(size)];
+  const subtrees = await read(after);
+  const atEnd = await read(size);
   const head = atEnd && toTree({ size, subtrees: atEnd });
   // Stored hashes have no MAC, so the hub signs them only if they lead to the tree in its trust record.
   if (subtrees === undefined || head === undefined || !(await extendsTree(db, head, tree))) {
@@ -86,7 +87,8 @@ function assertOldEnough({ clock }: Basics, atMs: number, { authMethod }: Actor)
 
 /** A binary search, because times have no index. Returns `after` if no later record is that old. */
 async function findLastBefore(db: Db, beforeMs: number, after: number, last: number): Promise<number> {
-  let [low, high] = [after, last];
+  let low = after;
+  let high = last;
   while (low < high) {
     const middle = Math.ceil((low + high) / 2);
     if ((await timeOf(db, middle)) < beforeMs) low = middle;

@@ -97,7 +97,8 @@ export async function searchAudit(
   const records: AuditRecord[] = [];
   for (let [low, high] = [first, end]; low < high && records.length < limit; ) {
     if (high - low < end - first) await clock.sleep(0);
-    let [from, beforeSeq] = [low, high];
+    let from = low;
+    let beforeSeq = high;
     // Few records up to `swept` remain, so they are one part.
     if (query.order === 'newest') from = high = high <= swept + 1 ? low : Math.max(low, high - size);
     else beforeSeq = low = Math.min(high, Math.max(low + size, swept + 1));

@@ -71,7 +71,8 @@ async function copy({ vault, clock }: Storage, source: Tx, target: Tx): Promise<
   if (position.schema > schemaVersion)
     throw new RollcallError('schema_newer', { found: position.schema, known: schemaVersion });
   await insertAll(target, { position, pages: () => readTables(source) });
-  const [expected, found] = [await digestTables(source), await digestTables(target)];
+  const expected = await digestTables(source);
+  const found = await digestTables(target);
   const table = (await listTables(target)).find((name) => expected.get(name) !== found.get(name));
   if (table !== undefined) throw new RollcallError('database_copy_differs', { table });
   keepAuditTree(target, vault);

@@ -41,7 +41,8 @@ it('issues a JWT that another library verifies', async () => {
 
 it('accepts a proof once, for its host, identity and audience, and only from an active host', async () => {
   await joinNew(hub, 'web-7');
-  const [body, late] = [prove(), prove()];
+  const body = prove();
+  const late = prove();
   for (const change of [{ audience: 'vault' }, { use: 'service/api' }, { host: 'web-7' }, { answer: late.answer }])
     expect(await codeOf(issue({ ...body, ...change }))).toBe('unauthenticated');
   expect([await codeOf(issue(body)), await codeOf(issue(body))]).toEqual(['done', 'unauthenticated']);

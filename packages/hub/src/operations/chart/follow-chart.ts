@@ -131,7 +131,8 @@ function remindOfKeys(paths: HubPaths): string[] {
  * the root of another hub, because new agents would trust this hub instead.
  */
 async function publishRoot(cluster: OwnCluster, trust: HubRootFile): Promise<string[]> {
-  const [name, text] = [rootMapOf(cluster.chart), encodeHubRootFile(trust)];
+  const name = rootMapOf(cluster.chart);
+  const text = encodeHubRootFile(trust);
   const problems: string[] = [];
   for (const namespace of cluster.chart.rootNamespaces) {
     try {

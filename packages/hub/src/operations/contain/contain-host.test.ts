@@ -84,7 +84,8 @@ it('closes the way in and rotates, as the dry run says, and changes nothing when
 });
 
 it('rotates nothing until each host that joined since is trusted or evicted, also across a restart', async () => {
-  const [healthy, intruder] = [await join('web-3'), await join('web-4')];
+  const healthy = await join('web-3');
+  const intruder = await join('web-4');
   await createSecret(hub, { name: 'extra', usedBy: ['web-1', 'web-4'] }, operator);
   const { items } = await report();
   expect(items.filter(({ join }) => join?.address !== undefined).map(({ name }) => name)).toEqual(['web-3', 'web-4']);
@@ -129,7 +130,8 @@ it('rotates again when a trusted host turns out to be the intruder', async () =>
 });
 
 it('lists an expired host, and takes its way back unless it is trusted', async () => {
-  const [healthy, intruder] = [await join('web-3'), await join('web-4')];
+  const healthy = await join('web-3');
+  const intruder = await join('web-4');
   await runFor(hub, 2 * EXPIRE_AFTER_MS, () => Promise.all([older.heartbeat(hub), stolen.heartbeat(hub)]));
   expect((await report()).items.flatMap((item) => item.join?.status ?? [])).toEqual(['gone', 'gone']);
   await report({ trust: ['web-3'], evict: ['web-4'] });

@@ -14,7 +14,8 @@ const ELSEWHERE = '198.51.100.1';
 const MINUTE_MS = 60_000;
 
 describe('the heartbeats of a host', () => {
-  const [x, y] = [{}, {}];
+  const x = {};
+  const y = {};
 
   it('are limited for each running agent, independently of other hosts', () => {
     const limit = createHeartbeatLimit();

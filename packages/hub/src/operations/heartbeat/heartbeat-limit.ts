@@ -32,7 +32,8 @@ type SenderLimit = (sender: Sender, instance: string, from: string, nowMs: numbe
 export function createSenderLimit(registry: Pick<Registry, 'get'>): SenderLimit {
   const certificate = createHeartbeatLimit(inEntries('certificateBudget'));
   const derived = createHeartbeatLimit(inEntries('tokenBudget'));
-  const [random, shared] = [createHeartbeatLimit(), createHeartbeatLimit()];
+  const random = createHeartbeatLimit();
+  const shared = createHeartbeatLimit();
   const unlisted = createUnlistedHeartbeatLimit();
   return (sender, instance, from, nowMs) => {
     if (sender.authMethod !== 'shared-token') {

@@ -174,7 +174,8 @@ const stories: Record<string, (stage: Stage) => Promise<void>> = {
 };
 
 it.each(Object.entries(stories))('skipping settled secrets changes nothing across %s', async (_, story) => {
-  const [short, full] = [await play(story, true), await play(story, false)];
+  const short = await play(story, true);
+  const full = await play(story, false);
   expect(short.trace).toEqual(full.trace);
   expect([short.skipped.at(-1), full.skipped.includes(true)]).toEqual([true, false]);
 });

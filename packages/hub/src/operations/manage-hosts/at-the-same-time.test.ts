@@ -151,7 +151,8 @@ describe('two new keys', () => {
     for (let lead = 0; lead < 40; lead += 4) {
       const id = `agent-9-${lead}`;
       const one = await joinNew(hub, id);
-      const [right, junk] = [createHostKey(), createHostKey()];
+      const right = createHostKey();
+      const junk = createHostKey();
       const former = one.bearer();
       await one.heartbeat(hub, { key: right });
       const approving = approvePin(hub, id, right.public.fingerprint, operator);

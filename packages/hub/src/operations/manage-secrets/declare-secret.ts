@@ -99,7 +99,9 @@ export async function declareNewSecret(
   body: Omit<CreateSecretBody, 'name'>,
 ): Promise<Declaration> {
   const { secret } = first;
-  const [after, value, isImported] = [mergeDeclaration({}, body), textOf(first) ?? '', body.value !== undefined];
+  const after = mergeDeclaration({}, body);
+  const value = textOf(first) ?? '';
+  const isImported = body.value !== undefined;
   if (!isImported && after.expires !== undefined) {
     const hint = 'Import the vendor’s key with `rollcall secret import`, or remove the date.';
     throw new RollcallError('declaration_invalid', {

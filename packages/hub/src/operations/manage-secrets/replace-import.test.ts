@@ -6,7 +6,9 @@ import { auditOf, codeOf, createTestHub, operator, type TestHub } from '../../hu
 import { probeHub } from '../rotate/rotation.fixture.ts';
 import { createSecret } from './create-secret.ts';
 
-const [WRONG, RIGHT, KNOWN] = ['Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc', 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6', 'Hb4Jn7Xc2Vf9Qs5Wd8Ty3Mk6'];
+const WRONG = 'Qm7xW2pLr9Tz4Kd8Hn3Vb6Yc';
+const RIGHT = 'Zt5Rk8Nw2Bd7Hx4Lp9Cs3Gv6';
+const KNOWN = 'Hb4Jn7Xc2Vf9Qs5Wd8Ty3Mk6';
 const encode = (text: string): string => encodeBase64url(utf8(text));
 
 let hub: TestHub;

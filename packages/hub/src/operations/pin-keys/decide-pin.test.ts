@@ -136,7 +136,8 @@ describe('confirming a pinned key', () => {
 
 describe('rejecting a pending key', () => {
   it('deletes only that key, and its approval', async () => {
-    const [one, two] = [createHostKey(), createHostKey()];
+    const one = createHostKey();
+    const two = createHostKey();
     await host.heartbeat(hub, { key: one });
     await host.heartbeat(hub, { key: two });
     await rejectPin(hub, 'agent-7', one.public.fingerprint, operator);

@@ -67,7 +67,8 @@ export async function rekeyTables(tx: Tx, keys: KeyChange): Promise<number> {
   let count = 0;
   for (const [name, { key }] of Object.entries(sealedTables)) {
     // Kysely cannot type a table that is chosen at run time, so `meta` stands for all of them.
-    const [table, columns] = [name as 'meta', key as readonly 'key'[]];
+    const table = name as 'meta';
+    const columns = key as readonly 'key'[];
     const rows = await readPages(tx.selectFrom(table).selectAll(), columns, (row) => rekeyRow(keys, table, row));
     await upsertRows(tx, table, columns, rows as never);
     count += rows.length;

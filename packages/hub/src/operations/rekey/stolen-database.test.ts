@@ -38,7 +38,8 @@ async function rotate(reason: 'planned' | 'leak'): Promise<void> {
 
 describe('a forged row', () => {
   it('of a pending change cannot put another key under the fingerprint that an operator approves', async () => {
-    const [reinstalled, attacker] = [createHostKey(), createHostKey()];
+    const reinstalled = createHostKey();
+    const attacker = createHostKey();
     const { fingerprint } = reinstalled.public;
     await host.heartbeat(hub, { key: reinstalled });
     hub.tamper(`update host_keys set public = ? where state = 'pending'`, Buffer.from(attacker.public.bytes));
@@ -111,7 +112,8 @@ describe('a forged row', () => {
       const other = await joinNew(hub, 'agent-8');
       hub.tamper(`update ${column} = 1.5 where ${column.startsWith('hosts') ? 'id' : 'host'} = 'agent-7'`);
       await hub.registry.reloadAll();
-      const [entry, good] = [hub.registry.get('agent-7'), hub.registry.get('agent-8')];
+      const entry = hub.registry.get('agent-7');
+      const good = hub.registry.get('agent-8');
       expect([entry, good].map((of) => of !== undefined && isUnreadable(of))).toEqual([true, false]);
       await other.heartbeat(hub);
     },

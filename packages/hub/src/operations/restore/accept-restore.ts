@@ -98,7 +98,8 @@ export async function acceptRestore(hub: Deps, actor: Actor): Promise<RestoreAns
 async function describeLoss(hub: Using<'evidence'>): Promise<Pick<RestoreAnswer, 'period' | 'shown'>> {
   await hub.revocations.update();
   const { lockouts = [], certificates = [], issuers = [], revokedAgain = [] } = hub.revocations.recovery() ?? {};
-  let [hosts, reported] = [0, 0];
+  let hosts = 0;
+  let reported = 0;
   await hub.registry.visitAll(hub.db, ({ status, seenMonotonic }) => {
     if (status !== 'active') return;
     hosts += 1;

@@ -55,7 +55,8 @@ const repairs: Record<
       return [{ host: id, status, incarnation, lowestIncarnation: lowestIncarnation(id), action }];
     });
     const hostsTo = (wanted: string) => hosts.filter(({ action }) => action === wanted).map(({ host }) => host);
-    const [evicted, suspended] = [hostsTo('evict'), hostsTo('suspend')];
+    const evicted = hostsTo('evict');
+    const suspended = hostsTo('suspend');
     return {
       shown: { hosts },
       async beforeEpoch(actor) {
@@ -189,7 +190,8 @@ async function listLostWithdrawals({ db, vault }: Basics, removed: ReadonlySet<s
 /** Call before the trust record is accepted, because a running rotation then blocks these commands. */
 async function repeatRemovals(hub: Using<'evidence'>, lost: readonly RemovedGrant[], actor: Actor): Promise<void> {
   for (const rows of Map.groupBy(lost, ({ kind, of }) => `${kind} ${of}`).values()) {
-    const [{ kind, of }, holders] = [rows[0] as RemovedGrant, rows.map(({ holder }) => holder)];
+    const { kind, of } = rows[0] as RemovedGrant;
+    const holders = rows.map(({ holder }) => holder);
     if (kind === 'token') await changeParticipants(hub, of, { remove: holders }, actor);
     else if (kind === 'adoption')
       await transact(hub.db, (tx) => changePermission(hub, tx, of, { added: [], removed: holders }, actor));

@@ -93,7 +93,8 @@ async function repeat(
 ): Promise<boolean> {
   const { host: id, state, reportedAtMs } = lockout;
   if (reportedAtMs !== undefined) await commitChange(hub, (tx) => askForReport(hub, tx, id, 'lost', reportedAtMs));
-  const [stored, member] = [await findHost(hub.db, hub.vault, id), await findMember(hub.db, hub.vault, id)];
+  const stored = await findHost(hub.db, hub.vault, id);
+  const member = await findMember(hub.db, hub.vault, id);
   const hasDeparted = stored?.status === 'removed' && member !== undefined;
   const row = hasDeparted ? ({ ...stored, status: 'active' } as const) : stored;
   const action = decideLockout(lockout, { ...facts, row, isSelfJoined: typeof member?.joined_by === 'string' });

@@ -24,7 +24,8 @@ export async function resumeKeyRotation(
       await writeVersion(tx, hub.vault, { ...stored, state: 'next', disabledAtMs: null, enabledUntilMs: null });
   }
   const switched = holders.filter(({ sends }) => sends === to).map(({ host }) => host);
-  const [running, nowMs] = [await findRunning(tx, hub.vault, secret), hub.clock.now()];
+  const running = await findRunning(tx, hub.vault, secret);
+  const nowMs = hub.clock.now();
   const rotation: Rotation = {
     ...{ id: `r-${encodeHex(hub.random(6))}`, secret, from, to, reason: 'planned', startedAtMs: nowMs },
     ...{ excluded: [], pausedBecause: null, terms: { auto: 'to_disable', batch: GROWING_BATCH, deadlineMs: null } },

@@ -79,7 +79,8 @@ it.each([true, false])('revokes what a host has shown; after the acceptance: %s'
 });
 
 it.each(['listener', 'caller', 'service/api'])('lets no host claim the %s certificate of another', async (use) => {
-  const [ofA, ofB] = [await issue(a, use), await issue(b, use)];
+  const ofA = await issue(a, use);
+  const ofB = await issue(b, use);
   await restore();
   await show(a, ofB, ofA);
   await show(b, ofB);
@@ -90,7 +91,9 @@ it.each(['listener', 'caller', 'service/api'])('lets no host claim the %s certif
 });
 
 it('ignores a changed, mislabeled or client certificate, and keeps the valid one', async () => {
-  const [client, caller, service] = [await issue(a, 'client'), await issue(a, 'caller'), await issue(a, 'service/api')];
+  const client = await issue(a, 'client');
+  const caller = await issue(a, 'caller');
+  const service = await issue(a, 'service/api');
   const changed = Buffer.from(service.certificate, 'base64url');
   changed.writeUInt8((changed.at(-1) ?? 0) ^ 1, changed.length - 1);
   const damaged = [changed.toString('base64url'), 'AAAA'].map((certificate) => ({ ...service, certificate }));

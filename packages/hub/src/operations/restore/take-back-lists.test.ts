@@ -152,7 +152,8 @@ it('keeps out evicted pool hosts that the backup lacks, but not one that has lef
     await evictHost(hub, id, false, operator);
   }
   await leave(hub, await joinWith(hub, poolToken, 'web-4'));
-  const [removed, healthy] = [await joinWith(hub, poolToken, 'web-5'), await joinWith(hub, poolToken, 'web-6')];
+  const removed = await joinWith(hub, poolToken, 'web-5');
+  const healthy = await joinWith(hub, poolToken, 'web-6');
   await removeHost(hub, 'web-5', operator);
   const held = await beat(a);
   await restore();
@@ -270,7 +271,8 @@ it('suspends and names hosts that joined with a revoked pool token before any ho
   await evictHost(hub, 'c', false, operator);
   const later = await beat(a);
   await restore();
-  const [own, intruder] = [await joinWith(hub, poolToken, 'web-1'), await joinWith(hub, poolToken, 'web-2')];
+  const own = await joinWith(hub, poolToken, 'web-1');
+  const intruder = await joinWith(hub, poolToken, 'web-2');
   await leave(hub, intruder, { keepsKey: true });
   const healthy = await joinWith(hub, (await issuePoolToken(hub, 'web', { overlapMs: 0 }, operator)).token, 'web-3');
   await beat(a, held);

@@ -215,7 +215,8 @@ async function viewAuthority(hub: Caches, db: Db, rotation: Rotation): Promise<A
       throw new RollcallError('store_unreadable', { table: 'authorities', row: String(wanted) });
     return record;
   };
-  const [from, to] = [versionOf(rotation.from), versionOf(rotation.to)];
+  const from = versionOf(rotation.from);
+  const to = versionOf(rotation.to);
   const { nowMs, monotonicMs } = hub.clock.read();
   const outgoing = keyIdOf(versionOf(outgoingVersion(rotation)).certificate);
   const { expiries, servers } = await listHolders(db, outgoing, nowMs, hub.registry.only);

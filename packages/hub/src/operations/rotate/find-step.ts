@@ -37,7 +37,8 @@ export async function findStep(
   view: ObservedRotation,
 ): Promise<DueStep | undefined> {
   const { rotation } = view;
-  const [nowMs, { heartbeatMs }] = [hub.clock.now(), hub.settings];
+  const nowMs = hub.clock.now();
+  const { heartbeatMs } = hub.settings;
   const enter = (after: Rotation, because: string): Promise<void> =>
     enterPhase(hub, tx, { rotator, view, after, actor: hubActor, because });
 

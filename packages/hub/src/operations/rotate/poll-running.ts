@@ -21,7 +21,8 @@ const lastPolls = new WeakMap<Basics['clock'], Poll>();
  * `limits.storePollMs`, so read a rotation again before acting on it.
  */
 export async function pollRunning({ db, vault, clock }: Basics): Promise<Poll> {
-  const [atMs, change] = [clock.monotonic(), await readLastChange(db, EVERY_HOST)];
+  const atMs = clock.monotonic();
+  const change = await readLastChange(db, EVERY_HOST);
   const last = lastPolls.get(clock);
   if (last?.change === change && atMs - last.atMs < limits.storePollMs) return last;
   const poll = { running: await listRunning(db, vault), secrets: await listSecretNames(db), change, atMs };

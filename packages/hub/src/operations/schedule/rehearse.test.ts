@@ -261,7 +261,8 @@ it('a planned rotation waits for a program that still sends the version of the r
 it('a restored rehearsal rolls back at once if its version has been disabled since', async () => {
   await rehearse();
   await runUntil('observe');
-  const [backup, database] = [`${hub.file}.backup`, hub.file];
+  const backup = `${hub.file}.backup`;
+  const database = hub.file;
   hub.tamper(`vacuum into '${backup}'`);
   await expectPutBack();
   await hub.close();

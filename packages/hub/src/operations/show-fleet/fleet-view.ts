@@ -34,7 +34,8 @@ export class FleetView {
     const search = query.search?.toLowerCase() ?? '';
     const mask = maskOf(query);
     const shown: HostEntry[] = [];
-    let [at, matching] = [0, 0];
+    let at = 0;
+    let matching = 0;
     await inSlices(hub.clock, entries, (entry) => {
       if (((states[at++] ?? 0) & mask) !== mask) return;
       if (query.pool !== undefined && entry.pool !== query.pool) return;

@@ -49,7 +49,8 @@ export async function surveyFleet(hub: Deps, pools?: readonly string[]): Promise
   const states = new Int32Array(entries.length);
   const hostsInState = new Map<number, number>();
   const certificates = startCertificates(hub.settings.certificateLifetimeMs);
-  let [at, checksum] = [0, 0];
+  let at = 0;
+  let checksum = 0;
   const visit = (entry: HostEntry) => {
     const state = stateOf(hub, entry, time);
     states[at++] = state;

@@ -59,7 +59,8 @@ export async function countHosts(
     const scan = hub.scans.of(entry);
     for (const item of scanItems(host, scan && withoutDismissed(scan, entry.id, secret, dismissed), arriving))
       census.add(item);
-    const [report, isReachable] = [hub.reports.of(entry.id, entry.incarnation), entry.reachableAt !== null];
+    const report = hub.reports.of(entry.id, entry.incarnation);
+    const isReachable = entry.reachableAt !== null;
     if (isCheckedElsewhere || (report.listener === null && !isReachable)) return;
     const wanted = assignmentOf(entry, secret)?.wanted;
     census.add(listenerItem(host, wanted === undefined ? null : probeOf(hub, report, wanted, isReachable)));

@@ -22,7 +22,9 @@ beforeEach(async () => {
 /** `shop` follows its host, and `nightly` always sends version 1. */
 function api(): ServiceReport {
   const { revision = 0, accept = [], send } = web.tokens.get('fleet') ?? {};
-  const [secret, at, accepts] = ['fleet', new Date(hub.wall.now()).toISOString(), accept.map(({ version }) => version)];
+  const secret = 'fleet';
+  const at = new Date(hub.wall.now()).toISOString();
+  const accepts = accept.map(({ version }) => version);
   const samples = Object.entries({ shop: send ?? 1, nightly: 1 }).map(([userAgent, version]) => ({
     at,
     address: '10.0.0.7',
@@ -63,7 +65,8 @@ it('follows a rotation with the same nodes, and marks the forgotten job', async 
   const ids = async () => (await showMap(hub, 'fleet')).nodes.map(({ id }) => id);
   web.copies = [{ secret: 'fleet', version: 1, place: '/etc/cron.d/nightly' }];
   await rounds(2);
-  const [before, copy] = [await ids(), '/etc/cron.d/nightly [1] warn'];
+  const before = await ids();
+  const copy = '/etc/cron.d/nightly [1] warn';
   expect(await lines()).toEqual(['nightly [1] ordinary > api', 'shop [1] ordinary > api', 'api [1] ordinary', copy]);
   await rotateSecret(hub, { secret: 'fleet', auto: 'to_disable' });
   for (let round = 0; round < 8; round += 1) {

@@ -35,7 +35,8 @@ export async function showMap(hub: Using<'evidence'>, secret: string): Promise<M
 
 async function readMap(hub: Using<'evidence'>, secret: string): Promise<MapAnswer> {
   await hub.registry.catchUp();
-  const [rotation, accepted] = [hub.secrets.rotation(secret), hub.secrets.accepts(secret)];
+  const rotation = hub.secrets.rotation(secret);
+  const accepted = hub.secrets.accepts(secret);
   const running = rotation !== undefined && isRunning(rotation) ? rotation : undefined;
   const census = new Census();
   let hasMoreCallers = false;

@@ -235,7 +235,8 @@ it('names a pool token that has ended', async () => {
 });
 
 it('records a copied state once, and only with the ticket of that host', async () => {
-  const [host, other] = [await byToken('a'), await byToken('b')];
+  const host = await byToken('a');
+  const other = await byToken('b');
   const report = async (ticket = '') => {
     await challengeAnyHost(hub, { host: host.id, purpose: 'recovery', ticket, isCopy: true });
     return (await auditOf(hub)).filter((line) => line.startsWith('host.cloned')).length;

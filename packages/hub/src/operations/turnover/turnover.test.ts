@@ -47,7 +47,8 @@ async function launch(id = `web-${++launched}`): Promise<TestHost> {
 /** A service that accepts what its host accepts. */
 function reportOf(host: TestHost, oldUses = 0): Partial<HeartbeatBody> {
   const { revision = 0, accept = [], refuse = [] } = host.tokens.get('fleet') ?? {};
-  const [accepts, refuses] = [accept.map(({ version }) => version), refuse.map(({ version }) => version)];
+  const accepts = accept.map(({ version }) => version);
+  const refuses = refuse.map(({ version }) => version);
   const probe = { secret: 'fleet', revision, accepts, refuses, randomRefused: true, at: new Date(0).toISOString() };
   const usage = { secret: 'fleet', counter: host.instance, uses: [{ version: 1, count: oldUses }], samples: [] };
   return { services: [{ name: 'api', secret: 'fleet', probe, usage }] };

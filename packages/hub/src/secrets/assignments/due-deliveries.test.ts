@@ -82,7 +82,8 @@ describe('a due delivery', () => {
 describe('a new host key', () => {
   it('opens deliveries only once it is approved, and then the old key no longer does', async () => {
     const host = await joinNew(hub, 'agent-7');
-    const [a, b] = [host.key, createHostKey()];
+    const a = host.key;
+    const b = createHostKey();
     const opensWith = async (envelope: unknown) => [
       await codeOf(() => open(hub, host, envelope, a)),
       await codeOf(() => open(hub, host, envelope, b)),

@@ -77,7 +77,8 @@ function hasDeadline(running: Rotation | null): boolean {
 function mayBeOutdated(hub: WithholdingHub, secret: string): boolean {
   const bySecret = searches.get(hub) ?? new Map<string, { atMs: number; hostAhead: HostEntry | undefined }>();
   searches.set(hub, bySecret);
-  const [last, atMs] = [bySecret.get(secret), hub.clock.monotonic()];
+  const last = bySecret.get(secret);
+  const atMs = hub.clock.monotonic();
   if (last !== undefined && atMs - last.atMs < SEARCH_KEPT_MS) {
     if (last.hostAhead === undefined) return false;
     if (gapOf(hub, last.hostAhead, secret) !== null) return true;

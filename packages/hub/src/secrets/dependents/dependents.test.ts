@@ -67,7 +67,8 @@ function reportOf(host: TestHost, role: Role): Partial<HeartbeatBody> {
     const file = { name: 'ci', secret, version, revision, digest, checksTokens: false, store };
     return { tokenFiles: [{ ...file, state: 'reloaded' }] };
   }
-  const [accepts, refuses] = [accept.map((one) => one.version), refuse.map((one) => one.version)];
+  const accepts = accept.map((one) => one.version);
+  const refuses = refuse.map((one) => one.version);
   const probe = { secret, revision, accepts, refuses, randomRefused: true, at: new Date(0).toISOString() };
   const usage = {
     secret,

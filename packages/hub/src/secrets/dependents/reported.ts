@@ -67,7 +67,8 @@ function listPrograms(
   const found: Dependent[] = [];
   for (const { secret, name, probe, problem, isGone } of services) {
     if (isGone) continue;
-    const [file, wanted] = [files.get(name), assignmentOf(entry, secret)?.wanted];
+    const file = files.get(name);
+    const wanted = assignmentOf(entry, secret)?.wanted;
     files.delete(name);
     const seen = {
       probe: probe?.revision === wanted?.revision ? probe : null,

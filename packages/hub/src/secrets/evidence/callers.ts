@@ -98,7 +98,8 @@ export async function createCallers(deps: Deps): Promise<Callers> {
     records.write(tx, vault, secret, { ...loss, rhythms: histories });
 
   const keep = (secret: string, histories: readonly History[]): History[] => {
-    const [rotation, nowMs] = [secrets.rotation(secret), clock.now()];
+    const rotation = secrets.rotation(secret);
+    const nowMs = clock.now();
     return histories.filter((one) => {
       if (wasBehindIn(rotation, one)) return true;
       // The hub notes its own callers only during a rotation. One that supersedes another still waits for them.
@@ -133,7 +134,8 @@ export async function createCallers(deps: Deps): Promise<Callers> {
     flushIfDue: () => flush((secret) => clock.monotonic() >= (dueAt.get(secret) ?? -Infinity)),
 
     note(secret, call) {
-      const [timing, retiring] = [timingOf(secret), secrets.retiring(secret)];
+      const timing = timingOf(secret);
+      const retiring = secrets.retiring(secret);
       // An issuer says itself which callers are behind, because the connections of one program can have both versions.
       const rotation = call.verifier.startsWith('issuer:') ? undefined : secrets.rotation(secret);
       const time = call.time ?? seenAt(call.atMs, { source, position: ++position });

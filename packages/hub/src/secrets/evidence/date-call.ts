@@ -36,7 +36,8 @@ export function dateCall(verifier: string, sample: Sample, arrival: Arrival): Da
       ...(order.first !== undefined && { first: order.first }),
     },
   };
-  const [latestMs, firstMs] = [Math.max(0, bounds.latestMs), Math.max(0, bounds.firstMs)];
+  const latestMs = Math.max(0, bounds.latestMs);
+  const firstMs = Math.max(0, bounds.firstMs);
   return { atMs: latestMs, statedMs: latestMs, time: { ...bounds, latestMs, firstMs, ...ownOrder } };
 }
 

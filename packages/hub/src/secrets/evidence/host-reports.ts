@@ -171,7 +171,8 @@ export async function createHostReports({
   // A rotation changes the reports of all hosts within one interval. A transaction for each would fill the connection.
   const store = shareTransactions(db, async (tx, writes: readonly { row: HostReportsTable; after: HostReport }[]) => {
     for (const { row, after } of writes) {
-      const [entry, before] = [registry?.get?.(row.host), held.get(row.host)?.report];
+      const entry = registry?.get?.(row.host);
+      const before = held.get(row.host)?.report;
       if (entry !== undefined && before?.tokenFiles.some((file) => file.store !== undefined))
         await keepUnreportedStores(tx, vault, entry, { before, after, sinceMs: clock?.now() ?? 0 });
     }
@@ -194,7 +195,8 @@ export async function createHostReports({
     podNames: (secret) =>
       new PodNames(
         (namesPods() ? [...withPods] : []).flatMap((host) => {
-          const [entry, directory] = [registry?.get?.(host), held.get(host)?.report.pods];
+          const entry = registry?.get?.(host);
+          const directory = held.get(host)?.report.pods;
           if (entry?.status !== 'active' || directory === undefined || !hasToken(entry, secret)) return [];
           const files = held.get(host)?.report.tokenFiles ?? [];
           const stores = files.flatMap((file) => (file.secret === secret ? (file.store?.uri ?? []) : []));

@@ -113,7 +113,8 @@ function callersAtIssuer({ host, evidence }: IssuerRecord, wanted: number): Call
 
 /** An issuer lists the new version as refused only after it has seen the old one work. */
 function answerOfIssuer(hub: Caches, issuer: IssuerRecord, rotation: Rotation): Answer {
-  const [who, { evidence }] = [issuerId(issuer.host), issuer];
+  const who = issuerId(issuer.host);
+  const { evidence } = issuer;
   if (evidence?.rotation !== rotation.id || isSilent(evidence, hub.clock.now()) || isIssuerGone(hub, issuer))
     return { who, probe: null };
   return { who, probe: { accepts: [...evidence.accepts, rotation.from], refuses: evidence.refuses } };
@@ -171,7 +172,8 @@ function planLegs(issuer: IssuerRecord, current: number): PlanAnswer['originalLo
 }
 
 function predictIssuerBlockers(hub: Caches, issuer: IssuerRecord, sinceMs: number): Blocker[] {
-  const [who, place] = [issuerId(issuer.host), issuer.evidence?.problem ?? issuer.evidence?.obstacle];
+  const who = issuerId(issuer.host);
+  const place = issuer.evidence?.problem ?? issuer.evidence?.obstacle;
   if (isIssuerGone(hub, issuer)) return [{ who, code: 'issuer_gone', sinceMs }];
   if (isSilent(issuer.evidence, sinceMs) || isOffline(hub, issuer)) return [{ who, code: 'issuer_silent', sinceMs }];
   if (!hasAnsweredCheck(issuer)) return [{ who, code: 'issuer_report_pending', sinceMs }];
@@ -180,6 +182,7 @@ function predictIssuerBlockers(hub: Caches, issuer: IssuerRecord, sinceMs: numbe
 
 /** A slow step can delay a report for minutes, but not the heartbeats. */
 function isOffline({ registry, clock }: Caches, { host }: IssuerRecord): boolean {
-  const [entry, nowMs] = [registry.get(host), clock.monotonic()];
+  const entry = registry.get(host);
+  const nowMs = clock.monotonic();
   return entry !== undefined && hasMissedHeartbeats(entry, nowMs) && !isHostFresh(entry, nowMs);
 }

@@ -20,8 +20,10 @@ export async function showDetour(
 ): Promise<Partial<SecretRow>> {
   const mayHaveOne =
     hub.secrets.isIssued(name) && versions.some(({ state }) => state === 'disabled' || state === 'enabled');
-  const [logins, nowMs] = [mayHaveOne ? await findLogins(hub, db, name) : undefined, hub.clock.now()];
-  const [version, login] = [logins && findDetourVersion(logins, nowMs), logins?.issuer.evidence?.original?.login];
+  const logins = mayHaveOne ? await findLogins(hub, db, name) : undefined;
+  const nowMs = hub.clock.now();
+  const version = logins && findDetourVersion(logins, nowMs);
+  const login = logins?.issuer.evidence?.original?.login;
   if (logins === undefined || version === undefined || login === undefined) return {};
   const waiting = findWaiting(logins);
   if (waiting === undefined) return { detour: { version, login } };

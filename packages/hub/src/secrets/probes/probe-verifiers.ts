@@ -170,7 +170,8 @@ async function hostTargets(hub: Using<'evidence'>, rotation: Rotation): Promise<
     if (assignment === undefined) return;
     // Until the host has proven this revision, its listener may still be on the previous one.
     if (assignment.ackedRevision !== assignment.revision && lostSwitchOf(hub, entry, rotation) === undefined) return;
-    const [target, state] = [{ host: id, address: reachableAt }, probedRevisionOf(assignment)];
+    const target = { host: id, address: reachableAt };
+    const state = probedRevisionOf(assignment);
     if (isDrop(assignment) || !isDue(hub, rotation, id, state)) return;
     targets.push({ participant: id, state, ask: (token) => hub.ask.host(target, token) });
   });

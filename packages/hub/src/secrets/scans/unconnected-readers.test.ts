@@ -113,7 +113,8 @@ it.each<[string, Partial<ScanReport>, Setup, boolean]>([
 });
 
 it('waits in accept for the search of a host with systemd, except after a leak', async () => {
-  const [planned, leaked] = [await start({}, { isOld: true }), await start(known)];
+  const planned = await start({}, { isOld: true });
+  const leaked = await start(known);
   planned.answers = false;
   await planned.rotate();
   expect(await planned.status()).toEqual(['accept', 'scan_pending', '(no_program)']);

@@ -56,7 +56,8 @@ async function rounds(times: number, callsOf: (sent: number) => readonly Call[] 
         version,
       };
     });
-    const [accepts, refuses] = [accept.map(({ version }) => version), refuse.map(({ version }) => version)];
+    const accepts = accept.map(({ version }) => version);
+    const refuses = refuse.map(({ version }) => version);
     const probe = { secret: 'fleet', revision, accepts, refuses, randomRefused: true, at: new Date(0).toISOString() };
     const uses = counts.map((count, at) => ({ version: at + 1, count }));
     const usage = { secret: 'fleet', counter: api.instance, uses, samples };

@@ -14,7 +14,8 @@ import type { IssuerRecord } from '../issued-login/issuer-record.ts';
 /** More rounds than a quiet window and the phases before it take. */
 const LONG = 12;
 const heartbeatMs = 10_000;
-const [WORKER, JOB] = ['shop/deployment/worker', 'shop/cronjob/report'];
+const WORKER = 'shop/deployment/worker';
+const JOB = 'shop/cronjob/report';
 
 let hub: TestHub;
 let api: TestHost;
@@ -41,7 +42,8 @@ async function rounds(times: number, calls: Record<string, number> = {}): Promis
       counts[version - 1] = (counts[version - 1] ?? 0) + 1;
       return { at, address, userAgent: 'curl/8', route: '', host: null, version };
     });
-    const [accepts, refuses] = [accept.map(({ version }) => version), refuse.map(({ version }) => version)];
+    const accepts = accept.map(({ version }) => version);
+    const refuses = refuse.map(({ version }) => version);
     const probe = { secret: 'fleet', revision, accepts, refuses, randomRefused: true, at };
     const uses = counts.map((count, index) => ({ version: index + 1, count }));
     const usage = { secret: 'fleet', counter: api.instance, uses, samples };

@@ -243,7 +243,8 @@ async function endRecall({ vault, clock }: Basics, tx: Tx, { secret }: Rotation)
 /** Keeps one version in use and disables the other, or destroys it after a leak unless data may need it. */
 export async function endVersions(hub: Using<'evidence'>, tx: Tx, rotation: Rotation): Promise<void> {
   const { secret, to } = rotation;
-  const [kept, ended] = [stayingVersion(rotation), retiringVersion(rotation)];
+  const kept = stayingVersion(rotation);
+  const ended = retiringVersion(rotation);
   const versions = await listVersions(tx, hub.vault, secret);
   const mayDestroy = mayLoseKey(dataNeedOf(hub, secret), { by: 'leak' });
   for (const version of versions) {

@@ -28,7 +28,8 @@ const judged = new WeakMap<object, { readonly variable: Variable; readonly use: 
 
 function likelyUseOf({ secrets }: Pick<Hub, 'secrets'>, secret: string): LikelyUse | undefined {
   if (!isUndeclared(secrets, secret)) return undefined;
-  const [{ variable }, versions] = [secrets.declaration(secret), secrets.versions(secret)];
+  const { variable } = secrets.declaration(secret);
+  const versions = secrets.versions(secret);
   const known = judged.get(versions);
   if (known !== undefined && known.variable === variable) return known.use;
   const use = judge(secret, variable, versions);

@@ -32,7 +32,8 @@ const states = async (db: Db) => (await listVersions(db, vault, 'api')).map(({ s
 
 it('gives the same rows until their table changes', async () => {
   const { db } = await open();
-  const [all, own] = [await readVersionRows(db), await readVersionRows(db, ['api'])];
+  const all = await readVersionRows(db);
+  const own = await readVersionRows(db, ['api']);
   await transact(db, (tx) => writeSecret(tx, vault, { name: 'other', weak: false, createdAtMs: 1 }));
   expect(await readVersionRows(db)).toBe(all);
   expect(await readVersionRows(db, ['api'])).toBe(own);
@@ -61,7 +62,8 @@ it.each([
   ['mac', sql`digest`],
 ])('notices at once that another connection has changed %s of a destroyed version', async (column, value) => {
   const database = await open();
-  const [{ db }, other] = [database, await database.openSecondConnection()];
+  const { db } = database;
+  const other = await database.openSecondConnection();
   const before = await readRowMarks(db);
   expect(await states(db)).toBe('destroyed,current');
   await sql`update secret_versions set ${sql.ref(column)} = ${value} where secret = 'api' and version = 1`.execute(
@@ -74,7 +76,8 @@ it.each([
 
 it('notices that another connection has deleted a row, or put back an earlier one', async () => {
   const database = await open();
-  const [{ db }, other] = [database, await database.openSecondConnection()];
+  const { db } = database;
+  const other = await database.openSecondConnection();
   const [, earlier = expect.fail('there is no version')] = await readVersionRows(db, ['api']);
   await transact(db, (tx) => destroyVersion(tx, vault, versionOf('api', 2)));
   expect(await states(db)).toBe('destroyed,destroyed');

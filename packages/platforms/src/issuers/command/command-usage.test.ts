@@ -31,7 +31,8 @@ it.each([
 });
 
 it('follows counters across restarts of the agent, and subtracts its own tests', async () => {
-  const [cursor, address] = [{}, '192.0.2.7'];
+  const cursor = {};
+  const address = '192.0.2.7';
   const next = (counter: object, epoch?: string) => observe(open(counted([{ address, ...counter }], epoch)), cursor);
   expect(await next({ count: 4 })).toMatchObject({ uses: [], hasMissed: true });
   expect(await next({ count: 5 })).toMatchObject({ uses: [{ address }], hasMissed: false });

@@ -93,7 +93,8 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
 }
 
 function parseCredential(one: Answer | null): ListedCredential {
-  const [id, isKnown] = [one?.['id'], one?.['known']];
+  const id = one?.['id'];
+  const isKnown = one?.['known'];
   if (typeof id !== 'string' || typeof isKnown !== 'boolean')
     throw new Error('each credential needs a string in "id", and "known": true or false');
   return { id, isKnown };

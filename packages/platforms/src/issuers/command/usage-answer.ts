@@ -72,7 +72,8 @@ function parseUse(use: Answer | null): ListedUse {
 }
 
 function parseCaller(caller: Answer | null): Caller {
-  const [address, userAgent] = [caller?.['address'] ?? 'unknown', caller?.['program'] ?? ''];
+  const address = caller?.['address'] ?? 'unknown';
+  const userAgent = caller?.['program'] ?? '';
   if (typeof address !== 'string' || typeof userAgent !== 'string')
     throw new Error('"address" and "program" must be strings');
   return { address, userAgent };

@@ -122,7 +122,8 @@ function ofMysql(user: string, row: Columns, roles: readonly string[]): Account 
   const host = textOf(row, 'Host');
   const attributes: Attributes = JSON.parse(textOf(row, 'User_attributes') || '{}');
   const { Password_locking: locking = {}, multi_factor_authentication: factors = [] } = attributes;
-  const [attempts, days] = [numberOf(locking, 'failed_login_attempts'), numberOf(locking, 'password_lock_time_days')];
+  const attempts = numberOf(locking, 'failed_login_attempts');
+  const days = numberOf(locking, 'password_lock_time_days');
   const orDefault = (column: string, unit = ''): string =>
     row[column] === null ? 'DEFAULT' : `${numberOf(row, column)}${unit}`;
   const current = { Y: '', N: 'OPTIONAL' }[textOf(row, 'Password_require_current')] ?? 'DEFAULT';

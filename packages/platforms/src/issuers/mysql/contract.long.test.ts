@@ -111,7 +111,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       const { issuer: unaware, current } = await adopt('spread');
       const replica = await server.startReplica(['--performance-schema=ON']);
       onTestFinished(() => replica.stop());
-      const [issuer, cursor] = [await open('spread', { replicas: [`127.0.0.1:${replica.port}`] }), {}];
+      const issuer = await open('spread', { replicas: [`127.0.0.1:${replica.port}`] });
+      const cursor = {};
       await expect.poll(() => failureOf(queryMysql(as(current, replica.port), 'do 1')), WAIT).toBe('');
       expect(await observe(unaware, current, {})).toContainEqual(expect.stringMatching(/^standby_unseen.*127.0.0.1/));
       const ignoring = await open('spread', { ignoreReplicas: ['copier'] });
@@ -260,7 +261,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
     });
 
     it('changes neither root nor a user outside of logins', async () => {
-      const [issuer, { current }] = [await open('root'), await adopt('outside')];
+      const issuer = await open('root');
+      const { current } = await adopt('outside');
       const root = parseCredential(`mysql://root:${passwordOf(current)}@127.0.0.1:${server.port}/app`);
       await expect(issuer.check?.(root)).rejects.toThrow('a user of their own');
       await expect(disable(issuer, current)).rejects.toThrow('not in the setting logins');
@@ -288,7 +290,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
     });
 
     it('keeps the views, triggers and events of the old definer running, and counts them as no use', async () => {
-      const [{ issuer, current }, cursor] = [await adopt('maker'), {}];
+      const { issuer, current } = await adopt('maker');
+      const cursor = {};
       await server.query('set global event_scheduler = 1, global log_bin_trust_function_creators = 1');
       await queryMysql(
         as(current),
@@ -309,7 +312,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
     });
 
     it('counts short logins across restarts of the agent, but not its own', async () => {
-      const [{ issuer, current }, cursor] = [await adopt('job'), {}];
+      const { issuer, current } = await adopt('job');
+      const cursor = {};
       const next = await create(issuer, current);
       expect(await observe(issuer, next, cursor)).toEqual(['missed']);
       await issuer.assertUsable?.(next, current);
@@ -353,7 +357,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
     });
 
     it('notices a reset, counters that are off or full, and a restart', async () => {
-      const [{ issuer, current }, cursor] = [await adopt('reset'), {}];
+      const { issuer, current } = await adopt('reset');
+      const cursor = {};
       for (const logins of [1, 1, 3]) {
         await server.query(isMysql ? 'truncate performance_schema.accounts' : 'flush user_statistics');
         for (let login = 0; login < logins; login++) await queryMysql(as(current), 'do 1');

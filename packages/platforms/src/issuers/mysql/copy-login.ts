@@ -13,7 +13,8 @@ export interface Pair extends Difference {
 }
 
 export async function pairAccounts(session: Session, from: string, user: string): Promise<Pair[]> {
-  const [sources, targets] = [await readAccounts(session, from), await readAccounts(session, user)];
+  const sources = await readAccounts(session, from);
+  const targets = await readAccounts(session, user);
   if (sources.length === 0) throw new Error(`the user ${from} does not exist`);
   // The server picks the most specific host, so even a locked account would refuse callers.
   const stray = targets.find(({ host }) => !sources.some((source) => source.host === host));
@@ -23,11 +24,10 @@ export async function pairAccounts(session: Session, from: string, user: string)
     );
   const pairs: Pair[] = [];
   for (const source of sources) {
-    const [name, target] = [
-      quoteAccount({ user, host: source.host }),
-      targets.find(({ host }) => host === source.host),
-    ];
-    const [wanted, held] = [await readGrants(session, source.name), target ? await readGrants(session, name) : []];
+    const name = quoteAccount({ user, host: source.host });
+    const target = targets.find(({ host }) => host === source.host);
+    const wanted = await readGrants(session, source.name);
+    const held = target ? await readGrants(session, name) : [];
     pairs.push({ source, name, target, wanted, missing: without(wanted, held), extra: without(held, wanted) });
   }
   return pairs;
@@ -83,10 +83,8 @@ export async function assertCanCopy(session: Session, pairs: readonly Pair[]): P
 /** Never drops an account or revokes what stays, because views and events may run as that account. Leaves it locked. */
 export async function copyAccount(session: Session, pair: Pair): Promise<void> {
   const { source, name, target, wanted, extra } = pair;
-  const [own, account] = [
-    await readGrants(session),
-    identified({ ...source, name }, unusableHash(source.plugin, 'operator')),
-  ];
+  const own = await readGrants(session);
+  const account = identified({ ...source, name }, unusableHash(source.plugin, 'operator'));
   const locked = `${account} ${source.options} ACCOUNT LOCK`;
   const isEqual = pair.missing.length + extra.length + defaultRoleOf(session, pair).length === 0;
   await runAll(session, [

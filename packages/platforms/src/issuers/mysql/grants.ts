@@ -128,7 +128,8 @@ export function namesIn(text: string): string[] {
 /** In a grant on a whole database, the name is a LIKE pattern. This knows escapes, and `%` at the end. */
 function covers(held: string, wanted: string): boolean {
   if (held === '*.*' || held === wanted) return true;
-  const [[pattern], [database]] = [namesIn(held), namesIn(wanted)];
+  const [pattern] = namesIn(held);
+  const [database] = namesIn(wanted);
   if (!held.endsWith('.*') || pattern === undefined || database === undefined) return false;
   const literal = wanted.endsWith('.*') ? pattern : pattern.replaceAll(/\\(.)/g, '$1');
   // The official images escape each underscore in the name of their database.

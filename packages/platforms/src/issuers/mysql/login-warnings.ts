@@ -88,7 +88,8 @@ export async function warnOfSecondPassword(
     );
   const warnOfLog = async (session: Session, { name }: Pick<Server, 'name'>): Promise<string[]> => {
     if (!(await canLogIn(session, user))) return [];
-    const [counters, remedy] = [await readLogins(session, [user]), await findLogRemedy(session)];
+    const counters = await readLogins(session, [user]);
+    const remedy = await findLogRemedy(session);
     const cause = typeof counters === 'string' ? counters : remedy && `does not show it; ${remedy}`;
     return cause === undefined ? [] : [`The issuer cannot tell who uses the old password, because ${name} ${cause};`];
   };

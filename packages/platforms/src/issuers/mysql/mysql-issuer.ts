@@ -27,7 +27,8 @@ export function createMysqlIssuer(
   addressTest: AddressTest,
   context: Pick<IssuerContext, 'random' | 'clock'>,
 ): Omit<Issuer, 'usage'> {
-  const [{ primary, replicas }, { clock }] = [servers, context];
+  const { primary, replicas } = servers;
+  const { clock } = context;
   const [original = ''] = logins;
   const isSingle = logins.length === 1;
   const method = isSingle ? createTwoPasswords(servers, original, context) : createTwoUsers(servers, logins, context);
@@ -122,7 +123,8 @@ export function createMysqlIssuer(
 
     async assertUsable(value, before, { isLeak = false } = {}) {
       if (before === undefined) return;
-      const [login, old] = [read(value), read(before)];
+      const login = read(value);
+      const old = read(before);
       // After a leak, an operator may take the grants of the old login away.
       if (!isLeak && !isSingle)
         await primary.connect(async (session) =>

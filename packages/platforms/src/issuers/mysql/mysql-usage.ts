@@ -100,7 +100,8 @@ async function look(
   { logins, versions, nowMs }: Subject,
   cursor: UsageCursor,
 ): Promise<Sight> {
-  const [refusalsName, logName] = [`refusals at ${name}`, `log at ${name}`];
+  const refusalsName = `refusals at ${name}`;
+  const logName = `log at ${name}`;
   const { [name]: before, [refusalsName]: refusedBefore, [logName]: logBefore } = cursor.counters ?? {};
   const [single] = logins.length === 1 ? logins : [];
   const { reading, refusals, log, all, variables } = await connect(async (session) => ({
@@ -113,7 +114,8 @@ async function look(
     refusals: await readRefusals(session, logins),
     variables: await show(session, 'variables', ['server_id', ...CLUSTERS]),
   }));
-  const [own, tests] = [ownLogins.splice(0), ownRefusals.splice(0)];
+  const own = ownLogins.splice(0);
+  const tests = ownRefusals.splice(0);
   const sight = {
     // The server lists a session for a moment after it has ended.
     threads: all.filter((thread) => !own.some(({ id, user }) => id === thread.id && user === thread.user)),

@@ -59,11 +59,9 @@ function shaCrypt(password: Buffer, salt: Buffer, rounds: number): string {
   const start = [password, salt, Buffer.alloc(password.length, alternate)];
   for (let bits = password.length; bits > 0; bits >>= 1) start.push(bits & 1 ? alternate : password);
   let state = digest(start);
-  const [key, pepper, none] = [
-    stretch(password, password.length),
-    stretch(salt, 16 + state.readUInt8(0)),
-    Buffer.alloc(0),
-  ];
+  const key = stretch(password, password.length);
+  const pepper = stretch(salt, 16 + state.readUInt8(0));
+  const none = Buffer.alloc(0);
   for (let round = 0; round < rounds; round++)
     state = digest([
       round % 2 ? key : state,

@@ -25,7 +25,8 @@ export function parseServerUrl(text: string): ServerUrl | undefined {
   if ([socket, caFile].some((path) => path?.startsWith('/') === false)) return undefined;
   // Without a CA of its own, any public certificate would pass.
   if (caFile === undefined ? tlsMode === 'VERIFY_CA' : !tlsMode.startsWith('VERIFY')) return undefined;
-  const [host, port] = [url.hostname.replaceAll(/[[\]]/g, ''), Number(url.port || 3306)];
+  const host = url.hostname.replaceAll(/[[\]]/g, '');
+  const port = Number(url.port || 3306);
   return port === 0 ? undefined : { host, port, user, database, socket, tlsMode, caFile };
 }
 

@@ -127,7 +127,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         const stolen = await connect(current);
         await replica.query('stop replica sql_thread');
         expect(await tryDisable(issuer, current, [next], true)).toMatch(/still accepts.*replication is stopped/);
-        const [healthy, late] = [await connect(next), await connect(current, replica.port)];
+        const healthy = await connect(next);
+        const late = await connect(current, replica.port);
         await replica.query('start replica');
         await disable(issuer, current, [next], true);
         await disable(await open(['leaky']), current, [next], true);
@@ -141,7 +142,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       it('names the grant for rds_kill, and a new agent finishes the ending of sessions', async () => {
         const { issuer, current } = await adopt('stuck');
         expect(await issuer.warn?.(current, {})).toEqual([]);
-        const [stolen, next] = [await connect(current), await create(issuer, current)];
+        const stolen = await connect(current);
+        const next = await create(issuer, current);
         await server.query('revoke execute on procedure mysql.rds_kill from rollcall');
         const [warning = ''] = (await issuer.warn?.(current, {})) ?? [];
         expect(await tryDisable(issuer, current, [next], true)).toContain('GRANT EXECUTE ON PROCEDURE mysql.rds_kill');
@@ -166,7 +168,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
 
       it('ends sessions once although an operator has removed the leaked password', async () => {
         const { issuer, current } = await adopt('early');
-        const [stolen, next] = [await connect(current), await create(issuer, current, true)];
+        const stolen = await connect(current);
+        const next = await create(issuer, current, true);
         await server.query(
           `alter user early ${isMysql ? 'discard old password' : `identified by '${accountOf(next).password}'`}`,
         );
@@ -197,7 +200,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
 
       it('takes over from two users, and leaves the other name alone', async () => {
         const { issuer: before, current } = await adopt('moved', 'moved_b');
-        const [other, issuer] = [await create(before, current), await open(['moved'])];
+        const other = await create(before, current);
+        const issuer = await open(['moved']);
         expect(await tryDisable(issuer, other, [current])).toContain('not in the setting logins');
         await disable(before, other, [current]);
         await issuer.changes?.destroy(other, { keep: [current], isUrgent: false });
@@ -356,7 +360,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       const atReplica = (url: string): string => parseCredential(url.replace(`:${server.port}/`, `:${replica.port}/`));
 
       it('has not refused a password while it is full, which holds no rollback', async () => {
-        const [current, issuer] = [atReplica((await adopt('busy')).url), await open(['busy'], [])];
+        const current = atReplica((await adopt('busy')).url);
+        const issuer = await open(['busy'], []);
         await replica.query('stop replica sql_thread; alter user busy with max_user_connections 1');
         const session = await connect(current, replica.port);
         await expect.poll(() => tryDisable(issuer, current, []), WAIT).toMatch(/does not say.*max_user_connections/);

@@ -86,7 +86,8 @@ function matches(word: string, name: string): boolean {
 /** Whether the line matches every address of another one. Host names are not resolved. */
 function coverOf({ address, netmask }: HbaRule): (other: HbaRule) => boolean {
   if (address === null || netmask === null) return (other) => address === 'all' || other.address === address;
-  const [network, prefix] = [new BlockList(), prefixOf(netmask)];
+  const network = new BlockList();
+  const prefix = prefixOf(netmask);
   const family = isIP(address) === 6 ? 'ipv6' : 'ipv4';
   network.addSubnet(address, prefix, family);
   return (other) =>

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { Passages } from './hba-passages.ts';
 import { findClosedLines, type HbaRule } from './hba-rules.ts';
 
-const [WIDE, NARROW] = ['10.0.0.0 255.0.0.0', '10.1.0.0 255.255.0.0'];
+const WIDE = '10.0.0.0 255.0.0.0';
+const NARROW = '10.1.0.0 255.255.0.0';
 
 it.each<[string[], number[]]>([
   [[`host all all md5 ${WIDE}`], []],

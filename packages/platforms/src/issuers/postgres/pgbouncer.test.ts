@@ -9,7 +9,8 @@ it('names auth_file if the console does not answer a login, and pauses before th
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
   const url = `postgresql://rollcall@127.0.0.1:${(server.address() as AddressInfo).port}/pgbouncer`;
-  let [nowMs, logins] = [0, 0];
+  let nowMs = 0;
+  let logins = 0;
   const context = {
     timeoutMs: 2_000,
     signal: new AbortController().signal,

@@ -168,7 +168,8 @@ function createSessionSorter(): (sessions: readonly Session[], pools: readonly P
     const open = [...direct.open, ...clients];
     const brief = pooled.filter(({ hasWorked }) => hasWorked);
     // A connection that was closed before its idle timeout may have served one last client.
-    const [present, inUse] = [new Set(sessions.map(keyOf)), new Set([...open, ...brief].map(({ user }) => user))];
+    const present = new Set(sessions.map(keyOf));
+    const inUse = new Set([...open, ...brief].map(({ user }) => user));
     const hasMissed = before.some((one) => !present.has(keyOf(one)) && !inUse.has(one.user) && one.expiresMs > nowMs);
     before = pooled.map((one) => ({ ...one, expiresMs: nowMs - (one.idleMs ?? 0) + (timeouts.get(keyOf(one)) ?? 0) }));
     // A client that is still there is known by its own address.

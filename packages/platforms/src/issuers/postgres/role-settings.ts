@@ -74,7 +74,8 @@ export async function copySettings(query: Query, copy: Copy): Promise<string | u
 }
 
 async function listChanges(query: Query, copy: Copy): Promise<Change[]> {
-  const [source, target] = [await findRole(query, copy.from), await findRole(query, copy.to)];
+  const source = await findRole(query, copy.from);
+  const target = await findRole(query, copy.to);
   const issuer = quoteName((await findRole(query))?.name ?? '');
   const present = await readSettings(query, copy.to);
   // After a leak, an operator may have dropped the old login.

@@ -38,11 +38,13 @@ async function warnOfLeavingOwner(query: Query, { to, owner }: Copy, { returns }
 }
 
 async function warnOfOwnerSettings(query: Query, { from, to, owner }: Copy): Promise<string | undefined> {
-  const [current, owners] = [await readSettings(query, from), await readSettings(query, owner)];
+  const current = await readSettings(query, from);
+  const owners = await readSettings(query, owner);
   const differing = [...missingFrom(current, owners), ...(to === owner ? missingFrom(owners, current) : [])];
   const names = new Set(differing.filter((one) => !isRoleSetting(one)).map(({ name }) => name));
   if (to === owner) {
-    const [source, target] = [await findRole(query, from), await findRole(query, to)];
+    const source = await findRole(query, from);
+    const target = await findRole(query, to);
     if (source?.connectionLimit !== target?.connectionLimit) names.add('CONNECTION LIMIT');
     if (source?.hasReplication !== target?.hasReplication) names.add('REPLICATION');
   }

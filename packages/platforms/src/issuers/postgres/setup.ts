@@ -15,7 +15,8 @@ export function setupOf({ postgres = '', owner = '', logins = [] }: Settings): s
   const url = new URL(postgres);
   const user = decode(url.username);
   const database = decode(url.pathname.slice(1)) || user;
-  const [name, text] = [quoteName(user), quoteText(user)];
+  const name = quoteName(user);
+  const text = quoteText(user);
   const roles = [...new Set([owner, ...logins])].map(quoteText).join(', ');
   const script = String.raw`-- Run this with psql as an administrator. You can repeat it.
 \set ON_ERROR_STOP on

@@ -45,7 +45,8 @@ it.skipIf(!findPostgres(15))(
       expect(code, stderr).toBe(0);
       return JSON.parse(stdout.toString());
     };
-    const [weak, untrusted] = ['sslrootcert=system needs sslmode=verify-full', 'DEPTH_ZERO_SELF_SIGNED_CERT'];
+    const weak = 'sslrootcert=system needs sslmode=verify-full';
+    const untrusted = 'DEPTH_ZERO_SELF_SIGNED_CERT';
     expect(await resultsWith({ SSL_CERT_FILE: join(cwd, 'server.crt') })).toEqual(['works', 'works', 'works', weak]);
     expect(await resultsWith({})).toEqual([untrusted, untrusted, untrusted, weak]);
   },

@@ -119,7 +119,8 @@ for (const version of [15, 18] as const) {
 
     it('waits for a standby, listed or not, unless it is ignored or the login has leaked', async () => {
       const open = await adopt('lag');
-      const [plain, listed] = [await open(), await open({ replicas })];
+      const plain = await open();
+      const listed = await open({ replicas });
       await pause();
       const next = await plain.create();
       expect(await plain.accept(next)).toMatch(/^waits: the standby second lacks.* add second to/);
@@ -306,10 +307,8 @@ for (const version of [15, 18] as const) {
     }
 
     it('disables without a synchronous standby, and finds the primary after a failover', async () => {
-      const [first, { create, accept, look }] = [
-        await (await adopt('stuck'))(),
-        await (await adopt('moved', standby.port))({ replicas }),
-      ];
+      const first = await (await adopt('stuck'))();
+      const { create, accept, look } = await (await adopt('moved', standby.port))({ replicas });
       await primary.psql(`alter system set synchronous_standby_names = gone; select pg_reload_conf()`);
       await expect
         .poll(() => primary.query(`select where current_setting('synchronous_standby_names') = 'gone'`), WAIT)

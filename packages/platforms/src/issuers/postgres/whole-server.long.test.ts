@@ -69,10 +69,8 @@ describe.skipIf(!findPostgres(15) || !findPostgres(18) || !hasPgBouncer)('Postgr
   it('does not call a password disabled while a pooler accepts it', async () => {
     const shop = await deployPostgres(15, { pooler: { authFile: ['app'] } });
     const current = parseCredential(shop.url);
-    const [withConsole, without] = [
-      await openIssuer(shop.settings()),
-      await openIssuer({ ...shop.settings(), pgbouncer: [] }),
-    ];
+    const withConsole = await openIssuer(shop.settings());
+    const without = await openIssuer({ ...shop.settings(), pgbouncer: [] });
     const ending = { keep: [], isUrgent: false };
     for (const { changes } of [without, withConsole])
       await expect
@@ -97,7 +95,8 @@ describe.skipIf(!findPostgres(15) || !findPostgres(18) || !hasPgBouncer)('Postgr
     chmodSync(dir, 0o755);
     const programs = join(dir, 'bin');
     symlinkSync(join(old, 'bin'), programs);
-    const [ignoring, heeding] = [await deployPostgres(15, { programs }), await deployPostgres(15, { programs })];
+    const ignoring = await deployPostgres(15, { programs });
+    const heeding = await deployPostgres(15, { programs });
     const says = /DISCARD ALL.*latest minor release/;
     await expect(wholeServerContract({ ...ignoring, findings: [{ says }, ownQueries(ignoring)] })).rejects.toThrow(
       'permission denied for schema shop',

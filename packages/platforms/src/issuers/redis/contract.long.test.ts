@@ -95,7 +95,8 @@ for (const flavor of ['redis', 'valkey'] as const) {
         '+publish',
         '(+set ~job(1) &jobs)',
       ];
-      const [issuer, old] = [await open(server), parseCredential(await server.addLogin('app', rules))];
+      const issuer = await open(server);
+      const old = parseCredential(await server.addLogin('app', rules));
       await server.send('ACL', 'SETUSER', 'app_b', 'off', '>stale', '+@all', '(+del ~*)');
       const next = await create(issuer, old);
       await issuer.assertUsable?.(next, old);
@@ -113,7 +114,8 @@ for (const flavor of ['redis', 'valkey'] as const) {
 
     it('names each obstacle until it is removed', async () => {
       const server = await start();
-      const [issuer, current] = [await open(server), parseCredential(await server.addLogin('app'))];
+      const issuer = await open(server);
+      const current = parseCredential(await server.addLogin('app'));
       for (const [fault, cause, repair] of [
         ['app_b on >theirs', 'app_b can log in', 'app_b off'],
         ['app >second', 'has another password', 'app <second'],
@@ -136,7 +138,8 @@ for (const flavor of ['redis', 'valkey'] as const) {
       async (saves) => {
         const server = await start({ saves });
         const issuer = await open(server, { logins: ['default', 'app_b'] });
-        const [old, oldFile] = [parseCredential(server.urlOf('default')), readFileSync(server.file)];
+        const old = parseCredential(server.urlOf('default'));
+        const oldFile = readFileSync(server.file);
         const urls = [server.urlOf(''), server.urlOf('app_b', NEW), server.urlOf('', `${NEW}3`)];
         const afterRestart = (): Promise<boolean[]> =>
           server
@@ -170,8 +173,10 @@ for (const flavor of ['redis', 'valkey'] as const) {
     );
 
     it('stops if the server cannot save its users', async () => {
-      const [without, server] = [await start({ saves: 'nowhere' }), await start()];
-      const [issuer, old] = [await open(server, {}), parseCredential(server.urlOf(''))];
+      const without = await start({ saves: 'nowhere' });
+      const server = await start();
+      const issuer = await open(server, {});
+      const old = parseCredential(server.urlOf(''));
       const unsaved = await open(without, {});
       await expect(unsaved.check?.(old)).rejects.toThrow('start it with an aclfile');
       const next = await create(unsaved, old);
@@ -187,10 +192,13 @@ for (const flavor of ['redis', 'valkey'] as const) {
 
     it('names open connections, and each refusal once, but none of its own tests', async () => {
       const server = await start();
-      const [issuer, url, cursor] = [await open(server), await server.addLogin('app'), {}];
+      const issuer = await open(server);
+      const url = await server.addLogin('app');
+      const cursor = {};
       const old = parseCredential(url);
       await accepted(server.urlOf('app', 'before-the-issuer'));
-      const [next, worker] = [await create(issuer, old), await connectRedis(url, 'worker')];
+      const next = await create(issuer, old);
+      const worker = await connectRedis(url, 'worker');
       expect(await observe(issuer, [old, next], cursor)).toEqual({
         uses: [{ version: 1, address: '127.0.0.1', userAgent: 'worker', open: 1 }],
         gaps: ['logins_unseen'],
@@ -211,7 +219,8 @@ for (const flavor of ['redis', 'valkey'] as const) {
     it('protects replication with requirepass, and ends leaked connections at both servers', async () => {
       const [primary, replica] = await startPair();
       const both = [primary, replica];
-      const [alone, issuer] = [await open(primary, {}), await open(primary, { replicas: [addressOf(replica)] })];
+      const alone = await open(primary, {});
+      const issuer = await open(primary, { replicas: [addressOf(replica)] });
       const old = parseCredential(primary.urlOf(''));
       await expect(alone.check?.(old)).rejects.toThrow('the replica at 127.0.0.1 logs in as default');
       await expect((await open(replica, {})).check?.(old)).rejects.toThrow('with masterauth');
@@ -239,8 +248,10 @@ for (const flavor of ['redis', 'valkey'] as const) {
 
     it('does not wait for a replica after a leak, and updates it when it is back', async () => {
       const [primary, replica] = await startPair();
-      const [url, atReplica] = [await primary.addLogin('app'), await replica.addLogin('app')];
-      const [issuer, old] = [await open(primary, { logins, replicas: [addressOf(replica)] }), parseCredential(url)];
+      const url = await primary.addLogin('app');
+      const atReplica = await replica.addLogin('app');
+      const issuer = await open(primary, { logins, replicas: [addressOf(replica)] });
+      const old = parseCredential(url);
       await replica.kill();
       await expect(issuer.check?.(old)).rejects.toThrow(addressOf(replica));
       const next = await create(issuer, old);
@@ -257,8 +268,10 @@ for (const flavor of ['redis', 'valkey'] as const) {
     });
 
     it('tests a disabled password at the address in the credential', async () => {
-      const [server, other] = [await start(), await start()];
-      const [issuer, old] = [await open(server, {}), parseCredential(other.urlOf(''))];
+      const server = await start();
+      const other = await start();
+      const issuer = await open(server, {});
+      const old = parseCredential(other.urlOf(''));
       const next = await create(issuer, old);
       await expect(disable(issuer, old, next, true)).rejects.toThrow(`still works at ${addressOf(other)}`);
       expect(await accepted(server.urlOf(''))).toEqual([false]);
@@ -274,9 +287,11 @@ for (const flavor of ['redis', 'valkey'] as const) {
       const node = (bus: number): Promise<RedisServer> =>
         start({ lines: ['cluster-enabled yes', `cluster-port ${bus}`] });
       const bus = await freePort();
-      const [one, other] = [await node(await freePort()), await node(bus)];
+      const one = await node(await freePort());
+      const other = await node(bus);
       await one.send('CLUSTER', 'MEET', '127.0.0.1', String(other.port), String(bus));
-      const [alone, old] = [await open(one, {}), parseCredential(one.urlOf(''))];
+      const alone = await open(one, {});
+      const old = parseCredential(one.urlOf(''));
       await expect
         .poll(() => alone.check?.(old).then(String, String), WAIT)
         .toContain(`cluster node ${addressOf(other)}`);
@@ -287,13 +302,15 @@ for (const flavor of ['redis', 'valkey'] as const) {
     });
 
     it('stops for a Sentinel with the same user, and warns of one with its own', async () => {
-      const [server, port] = [await start(), await freePort()];
+      const server = await start();
+      const port = await freePort();
       const config = join(dirname(server.settings.password_file), 'sentinel.conf');
       const lines = [`sentinel monitor NAME 127.0.0.1 ${server.port} 2`, `sentinel auth-pass NAME ${REDIS_PASSWORD}`];
       writeFileSync(config, ['bind 127.0.0.1', `port ${port}`, ...lines].join('\n'));
       const sentinel = spawn(findRedis(flavor) ?? flavor, [config, '--sentinel'], { stdio: 'ignore' });
       onTestFinished(() => void sentinel.kill('SIGKILL'));
-      const [issuer, old] = [await open(server, {}), parseCredential(server.urlOf(''))];
+      const issuer = await open(server, {});
+      const old = parseCredential(server.urlOf(''));
       const check = (): Promise<string> | undefined => issuer.check?.(old).then(() => 'passes', String);
       await expect.poll(check, WAIT).toContain('the sentinel at 127.0.0.1 logs in as default');
       await follow(server, /^ACL SETUSER sentinel /);
@@ -303,8 +320,10 @@ for (const flavor of ['redis', 'valkey'] as const) {
     });
 
     it('verifies the certificate of the server, and presents its own', async () => {
-      const [server, port] = [await start(), await freePort()];
-      const [cert, key] = [`${server.settings.password_file}.crt`, `${server.settings.password_file}.key`];
+      const server = await start();
+      const port = await freePort();
+      const cert = `${server.settings.password_file}.crt`;
+      const key = `${server.settings.password_file}.key`;
       const request = 'req -x509 -newkey ed25519 -nodes -subj /CN=cache -addext subjectAltName=IP:127.0.0.1';
       await runTool('openssl', [...request.split(' '), '-out', cert, '-keyout', key]);
       await server.send(
@@ -319,10 +338,8 @@ for (const flavor of ['redis', 'valkey'] as const) {
         'tls-port',
         String(port),
       );
-      const [redis, old] = [
-        `rediss://rollcall@127.0.0.1:${port}?cert=${cert}&key=${key}`,
-        parseCredential(server.urlOf('')),
-      ];
+      const redis = `rediss://rollcall@127.0.0.1:${port}?cert=${cert}&key=${key}`;
+      const old = parseCredential(server.urlOf(''));
       await expect((await open(server, { redis })).test(old)).rejects.toThrow('self-signed');
       expect(await (await open(server, { redis: `${redis}&cacert=${cert}` })).test(old)).toBe(true);
 

@@ -20,7 +20,9 @@ import { findWarnings } from './warnings.ts';
 
 export function openRedisIssuer(settings: RedisSettings, context: IssuerContext): Issuer {
   const files = new UserFiles(settings, context);
-  const [visit, changes, logins] = [createVisit(settings, context), new UserChanges(files), usersOf(settings)];
+  const visit = createVisit(settings, context);
+  const changes = new UserChanges(files);
+  const logins = usersOf(settings);
   const hasTwoUsers = logins.length > 1;
   const leavesDefault = hasTwoUsers && logins.includes(DEFAULT_USER);
 

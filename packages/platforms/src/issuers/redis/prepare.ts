@@ -33,7 +33,8 @@ export async function prepare(request: Request, context: IssuerContext): Promise
     ...(inside && { container: inside.unit }),
     passwordFile,
   };
-  const [user, login] = [issuerUserOf(settings), loginOf(request.credential, 'redis')];
+  const user = issuerUserOf(settings);
+  const login = loginOf(request.credential, 'redis');
   const { user: adminUser = DEFAULT_USER } = admin;
   const tls = await readTls(new URL(settings.redis ?? ''), context);
   const addresses = targetsOf(settings);
@@ -70,7 +71,8 @@ export async function prepare(request: Request, context: IssuerContext): Promise
     async run(password) {
       for (const server of servers)
         await server.send(...commandWith(server.setsPassword && hashOf({ user, password })).split(' '));
-      const [files, visit] = [new UserFiles(settings, context), createVisit(settings, context)];
+      const files = new UserFiles(settings, context);
+      const visit = createVisit(settings, context);
       const steps = await visit((all) =>
         atEach(all, async (server) =>
           (await files.save(server)) ? [] : ((await files.inspect(server)).obstacle ?? []),

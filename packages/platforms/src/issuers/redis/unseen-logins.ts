@@ -44,7 +44,8 @@ function countUnseen(before: LoginReading, { clients, reading }: Sight): number 
   const { all, own } = reading;
   const ofOthers = (what: 'connections' | 'logins'): number =>
     all[what] - before.all[what] - (own[what] - (own.epoch === before.own.epoch ? before.own[what] : 0));
-  const [connections, logins] = [ofOthers('connections'), ofOthers('logins')];
+  const connections = ofOthers('connections');
+  const logins = ofOthers('logins');
   if (all.epoch !== before.all.epoch || !(connections >= 0 && logins >= 0)) return undefined;
   const fresh = clients.filter(({ id }) => Number(id) > before.lastId || before.waiting.includes(id));
   const closed = connections + before.waiting.length - fresh.length;

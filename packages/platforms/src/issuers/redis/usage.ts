@@ -77,7 +77,8 @@ async function readLog({ send, name, info }: Server): Promise<LogEntry[]> {
   return entries
     .filter(({ reason, object }) => reason === 'auth' && object !== OWN_AUTH)
     .map(({ username: user = '', object, count, 'client-info': line = '' }) => {
-      const [client, group] = [parseClient(line), `${name} ${info['run_id']?.slice(0, 8)} ${user} ${object} `];
+      const client = parseClient(line);
+      const group = `${name} ${info['run_id']?.slice(0, 8)} ${user} ${object} `;
       return { user, client, group, count: Number(count), mark: `${group}${client.id} ${count}` };
     });
 }

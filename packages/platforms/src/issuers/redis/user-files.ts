@@ -74,7 +74,8 @@ export class UserFiles {
 
   /** A user or module that a rewrite may be the first to copy into the main file. */
   async #findCopied(server: Server): Promise<string | undefined> {
-    const [info, users] = [await readInfo(server), await readUsers(server)];
+    const info = await readInfo(server);
+    const users = await readUsers(server);
     const modules = Object.keys(info).filter((name) => name.startsWith('module ') && !BUILT_IN.includes(name));
     const loaded = [...modules, ...[...users.keys()].map((name) => `user ${name}`)];
     const isRewritten = countCalls(info, 'config|rewrite').succeeded > 0;

@@ -48,7 +48,9 @@ function parseUser(line: string): [string, User] {
 
 /** The arguments of `ACL SETUSER` that make `next` work like the user `from`. Throws if that could lock someone out. */
 export function planAccount(users: Users, from: string, next: Account): string[] {
-  const [source, target, hash] = [users.get(from), users.get(next.user), hashOf(next)];
+  const source = users.get(from);
+  const target = users.get(next.user);
+  const hash = hashOf(next);
   if (source === undefined) throw new Error(`the user ${from} does not exist; create it with ACL SETUSER`);
   if (source.acceptsAny) throw new Error(`the user ${from} accepts any password; give it one with ACL SETUSER`);
   if (from === next.user) return switchOn(users, next);

@@ -104,7 +104,8 @@ for (const flavor of ['redis', 'valkey'] as const) {
         const node = await startNode(flavor, { ...plain, conf: [...plain.conf, '# A comment\n'.repeat(10_000)] });
         await node.restart();
         const current = parseCredential(node.urlOf(''));
-        const [fresh, upgraded] = [await openIssuer(node.settings), await openIssuer(node.settings, undefined, {})];
+        const fresh = await openIssuer(node.settings);
+        const upgraded = await openIssuer(node.settings, undefined, {});
         await fresh.check?.(current);
         // The issuer cannot read the file of a server on another host.
         const path = /config_file:(\S+)/.exec(await node.send<string>('INFO'))?.[1] ?? '';

@@ -16,7 +16,8 @@ describe.skipIf(!hasKubernetes)('with kube-apiserver', () => {
   storeContract(kubernetes, { open, openFailing: () => open('any', server.kubeconfigWith('wrong')) });
 
   it('names the permissions that a role lacks', async () => {
-    const [metadata, rbac] = [{ name: 'agent' }, '/apis/rbac.authorization.k8s.io/v1/namespaces/default'];
+    const metadata = { name: 'agent' };
+    const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/default';
     await server.api('POST', '/api/v1/namespaces/default/serviceaccounts', { metadata });
     const rules = [
       { apiGroups: [''], resources: ['secrets'], resourceNames: ['token'], verbs: ['get', 'create'] },

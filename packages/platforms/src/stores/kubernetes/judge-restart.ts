@@ -69,7 +69,8 @@ export function lastChangeMs({ pods, secret }: Restartable): number {
 function needsProof(one: Restartable): boolean {
   const { progress, pods, secret, checksFromMs } = one;
   if (progress === 'open') return true;
-  const [changedMs, forMs] = [lastChangeMs(one), restartedFor(one)];
+  const changedMs = lastChangeMs(one);
+  const forMs = restartedFor(one);
   if (progress === changedMs) return false;
   if (forMs > checksFromMs && isCurrentChange(forMs, secret)) return true;
   // A person has replaced the pods, or a rollback has removed the annotation.

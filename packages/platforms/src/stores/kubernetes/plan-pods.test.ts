@@ -72,8 +72,10 @@ function plan(pods: Pod[], workloads: [string, Workload][] = [], more: Partial<P
   });
 }
 
-const [A, B] = ['deployment/a', 'deployment/b'];
-const [a, b] = [pod('ReplicaSet/a-x'), pod('ReplicaSet/b-x')];
+const A = 'deployment/a';
+const B = 'deployment/b';
+const a = pod('ReplicaSet/a-x');
+const b = pod('ReplicaSet/b-x');
 const failed = {
   replicas: 2,
   conditions: [{ type: 'Progressing', status: 'False', reason: 'ProgressDeadlineExceeded' }],
@@ -95,7 +97,9 @@ const exits = (restartCount: number) => ({
   restartCount,
   lastState: { terminated: { exitCode: 3, finishedAt: at(110_000) } },
 });
-const [S, s, unready] = ['statefulset/s', pod('StatefulSet/s'), replaced('StatefulSet/s')];
+const S = 'statefulset/s';
+const s = pod('StatefulSet/s');
+const unready = replaced('StatefulSet/s');
 const crashing = replaced('ReplicaSet/a-x', 111_000, exits(2));
 const CRASH = 'rollout_failed deployment/a exits with status 3; run `kubectl logs -n shop pod/new-1 -c app`';
 const UNREADY = 'rollout_failed statefulset/s has a pod that is not ready; run `kubectl describe -n shop pod/new-1`';

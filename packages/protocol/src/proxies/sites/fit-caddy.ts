@@ -20,7 +20,8 @@ import {
 
 export function fitCaddy(service: ProxiedService, url: URL, root: Directive): SiteFit {
   const shared = dirname(service.directory);
-  const [options, token] = [`${shared}/caddy-options.conf`, `${service.directory}/caddy-token.conf`];
+  const options = `${shared}/caddy-options.conf`;
+  const token = `${service.directory}/caddy-token.conf`;
   const importsOf = (path: string): Directive[] =>
     descendants(root).filter(({ name, args }) => name === 'import' && args[0] === path);
   const [global] = named(root, '');

@@ -34,7 +34,8 @@ export async function readCaddy([main = '']: readonly string[], read: ReadFiles,
   };
   const expandImport = async (directive: Directive, into: Directive, depth: number): Promise<void> => {
     const [target = '', ...given] = directive.args;
-    const [snippet, path] = [snippets.get(target), resolve(dirname(directive.file), target)];
+    const snippet = snippets.get(target);
+    const path = resolve(dirname(directive.file), target);
     if (snippet !== undefined) await expand(snippet, into, given, depth);
     else if (isGenerated(path, shared)) into.children.push({ ...directive, args: [path] });
     else for (const file of await read(path)) await expand(parse(file), into, given, depth);

@@ -53,7 +53,9 @@ export async function readNginx([main = '']: readonly string[], read: ReadFiles,
 /** Empties blocks such as `content_by_lua_block`, and keeps the line numbers. */
 function withoutLua(text: string): string {
   const words = new RegExp(WORD);
-  let [result, copied, name] = ['', 0, ''];
+  let result = '';
+  let copied = 0;
+  let name = '';
   for (let word = words.exec(text); word !== null; word = words.exec(text)) {
     const [raw] = word;
     if (raw === '{' && name.endsWith('_by_lua_block')) {

@@ -112,7 +112,8 @@ export interface Word extends Place {
 
 /** Splits a file by a global pattern, and drops comments. */
 export function wordsOf({ path, text }: SourceFile, pattern: RegExp): Word[] {
-  let [line, counted] = [1, 0];
+  let line = 1;
+  let counted = 0;
   return [...text.matchAll(pattern)].flatMap(({ 0: raw, index }) => {
     for (; counted < index; counted += 1) if (text[counted] === '\n') line += 1;
     return raw.startsWith('#') ? [] : [{ raw, file: path, line }];

@@ -88,13 +88,15 @@ export class Beside {
     if (this.#isEnding()) return {};
     this.#heardAtMs = performance.now();
     for (const port of this.#parts.ports) port.ownConnections = given.ownConnections ?? port.ownConnections;
-    const [last, atMs] = [this.#order, performance.now()];
+    const last = this.#order;
+    const atMs = performance.now();
     const sinceMs = last?.given.step === given.step ? last.sinceMs : atMs;
     if (replaces(given, this.#view().order)) this.#order = { given, atMs, sinceMs };
     this.#setFates();
     if (this.#isEnding()) return {};
     const view = this.#view();
-    const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(view)];
+    const served = this.#isTrial ? undefined : this.#served;
+    const action = nextAction(view);
     const isRejected = served === undefined && this.#rejected === view.invocation;
     const pathFault = this.findPathFault();
     return {
@@ -259,7 +261,9 @@ export class Beside {
   }
 
   async #find(view: View): Promise<void> {
-    const [{ front, check, to }, { startTimeoutMs, ports }, { invocation }] = [this.#parts, this.#plan, view];
+    const { front, check, to } = this.#parts;
+    const { startTimeoutMs, ports } = this.#plan;
+    const { invocation } = view;
     const hasProvenPaths = this.#parts.ports.every(({ path }) => path.isTested) && this.findPathFault() === undefined;
     if (this.#isTrial && !hasProvenPaths) return;
     this.#findingSinceMs ??= performance.now();

@@ -7,8 +7,14 @@ import { findMemoryLimitKib } from './memory-limit.ts';
 const COMMANDS = { MAP_CREATE: 0, MAP_UPDATE_ELEM: 2, PROG_LOAD: 5, OBJ_PIN: 6, OBJ_GET: 7, LINK_CREATE: 28 } as const;
 /** The type of each program, and of its attachment. */
 const HOOKS = { divert: [30, 36], peer4: [18, 29], peer6: [18, 30] } as const;
-const [ARRAY, SOCKMAP, MMAPABLE] = [2, 15, 1_024];
-const [READ_WRITE, SHARED, PRIVATE, FIXED, ANONYMOUS] = [3, 1, 2, 0x10, 0x20];
+const ARRAY = 2;
+const SOCKMAP = 15;
+const MMAPABLE = 1_024;
+const READ_WRITE = 3;
+const SHARED = 1;
+const PRIVATE = 2;
+const FIXED = 0x10;
+const ANONYMOUS = 0x20;
 const ATTRIBUTE_BYTES = 72;
 
 export type Hook = keyof typeof HOOKS;
@@ -38,7 +44,8 @@ export function createSocketMap(sockets: readonly number[]): number {
 }
 
 export function loadProgram(hook: Hook, code: Code): number {
-  const [[type, attachment], bytes] = [HOOKS[hook], assemble(code)];
+  const [type, attachment] = HOOKS[hook];
+  const bytes = assemble(code);
   return bpf('PROG_LOAD', { 0: type, 4: bytes.length / 8, 8: bytes, 16: textOf('Apache-2.0'), 68: attachment });
 }
 

@@ -20,7 +20,8 @@ import { raiseMemoryLimit } from './memory-limit.ts';
 
 const BPF_MOUNT = '/sys/fs/bpf';
 const CGROUP_MOUNTS = ['/sys/fs/cgroup', '/sys/fs/cgroup/unified'];
-const [BPF_MAGIC, CGROUP2_MAGIC] = [0xcafe4a11, 0x63677270];
+const BPF_MAGIC = 0xcafe4a11;
+const CGROUP2_MAGIC = 0x63677270;
 
 export interface Installation {
   readonly routes: readonly Route[];

@@ -5,11 +5,25 @@ import { RollcallError } from '@rollcall/core/errors';
 import { bytesOf, type Endpoint } from '../../divert/slots.ts';
 import { lastError, libc } from '../system/libc.ts';
 
-const [AF_INET, AF_INET6, SOCK_STREAM, SOCK_NONBLOCK, SOCK_CLOEXEC] = [2, 10, 1, 0x800, 0x80000];
-const [SOL_SOCKET, SO_REUSEADDR, SO_BINDTODEVICE, SOL_IPV6, IPV6_V6ONLY] = [1, 2, 25, 41, 26];
-const [SOCK_DGRAM, SO_ERROR, SO_LINGER, SOL_TCP, TCP_DEFER_ACCEPT] = [2, 4, 13, 6, 9];
-const [PIDFD_OPEN, PIDFD_GETFD] = [434n, 438n];
-const [ON, OFF] = [Buffer.from([1, 0, 0, 0]), Buffer.alloc(4)];
+const AF_INET = 2;
+const AF_INET6 = 10;
+const SOCK_STREAM = 1;
+const SOCK_NONBLOCK = 0x800;
+const SOCK_CLOEXEC = 0x80000;
+const SOL_SOCKET = 1;
+const SO_REUSEADDR = 2;
+const SO_BINDTODEVICE = 25;
+const SOL_IPV6 = 41;
+const IPV6_V6ONLY = 26;
+const SOCK_DGRAM = 2;
+const SO_ERROR = 4;
+const SO_LINGER = 13;
+const SOL_TCP = 6;
+const TCP_DEFER_ACCEPT = 9;
+const PIDFD_OPEN = 434n;
+const PIDFD_GETFD = 438n;
+const ON = Buffer.from([1, 0, 0, 0]);
+const OFF = Buffer.alloc(4);
 const BACKLOG = 4_096;
 
 export interface Listener {
@@ -37,7 +51,8 @@ export function openListener(): Listener {
  * If the caller closes it in that time, the listening program never learns of the connection.
  */
 export function connectFrom(source: Endpoint, target: Endpoint, isHalfOpen = false): number | string {
-  const [fd, name] = [bindSocket(source), nameOf(target)];
+  const fd = bindSocket(source);
+  const name = nameOf(target);
   if (typeof fd === 'number' && isHalfOpen) {
     libc().setsockopt(fd, SOL_TCP, TCP_DEFER_ACCEPT, ON, 4);
     libc().setsockopt(fd, SOL_SOCKET, SO_LINGER, Buffer.concat([ON, OFF]), 8);

@@ -33,8 +33,10 @@ export async function tryDiversion(): Promise<DiversionFailure | undefined> {
     return unmapped(own(accepted).remoteAddress ?? '');
   };
   try {
-    const [server, front] = [openListener(), openListener()];
-    const [atServer, atFront] = [serve(server.fd), serve(front.fd)];
+    const server = openListener();
+    const front = openListener();
+    const atServer = serve(server.fd);
+    const atFront = serve(front.fd);
     const target = { address: '127.0.0.1', port: server.port };
     const { table, close } = install({
       routes: [{ ...target, listener: 0 }],

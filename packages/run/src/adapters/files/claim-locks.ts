@@ -5,7 +5,9 @@ import { CLAIMS_END, type Claim, decodeClaim, encodeClaim } from '@rollcall/core
 import { RUN_FILE_SUFFIX, type RunSecret } from '../../plan.ts';
 import { F_DUPFD, F_OFD_GETLK, F_OFD_SETLK, F_SETFD, FIRST_OWN_FD, libc } from '../system/libc.ts';
 
-const [READ_LOCK, WRITE_LOCK, NO_LOCK] = [0, 1, 2];
+const READ_LOCK = 0;
+const WRITE_LOCK = 1;
+const NO_LOCK = 2;
 const MAX_CLAIMS = 2_000;
 
 export class Claims {

@@ -8,10 +8,8 @@ import type { Variables } from '../../credentials/inherited.ts';
 import { markOf } from '../../credentials/marks.ts';
 import { keepListedKeys, listHiddenVariables } from './keep-listed-keys.ts';
 
-const [v2, v3] = [
-  { version: 2, token: 'v2' },
-  { version: 3, token: 'v3' },
-];
+const v2 = { version: 2, token: 'v2' };
+const v3 = { version: 3, token: 'v3' };
 
 it.each<[string, string, Variables, string, string]>([
   ['nothing', 'OLD_KEYS=comma', {}, '', 'v2'],

@@ -35,7 +35,8 @@ it.skipIf(process.platform !== 'linux')(
 it('refuses a missing file, a mistake, and a template that drops a key of the list', async () => {
   for (const path of [directory, join(directory, 'missing')])
     await expect(readTemplate(path)).rejects.toEqual(unusable);
-  const [misspelled, single] = [await templateOf('{{sned}}'), await templateOf('{{send}}')];
+  const misspelled = await templateOf('{{sned}}');
+  const single = await templateOf('{{send}}');
   expect(single.render(old)).toBe('old');
   expect(() => misspelled.render(old)).toThrow(unusable);
   expect(() => single.render(both)).toThrow(unusable);

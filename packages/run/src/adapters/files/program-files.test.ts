@@ -10,7 +10,8 @@ import { ProgramFiles } from './program-files.ts';
 it('keeps a program from restarting until an agent manages its file, and then waits for the write', async () => {
   const directory = realpathSync(mkdtempSync(`${tmpdir()}/rollcall-files-`));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const [path, env] = [`${directory}/token`, `${directory}/env`];
+  const path = `${directory}/token`;
+  const env = `${directory}/env`;
   const old = { version: 1, token: 'the-first-token-of-the-fleet' };
   const next = { version: 2, token: 'the-second-token-of-the-fleet' };
   mkdirSync(path);
@@ -33,7 +34,8 @@ it('keeps a program from restarting until an agent manages its file, and then wa
 it('waits for an agent that is missing during a restart, but not for one that cannot write the file', async () => {
   const directory = realpathSync(mkdtempSync(`${tmpdir()}/rollcall-files-`));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const [path, env] = [`${directory}/token`, `${directory}/env`];
+  const path = `${directory}/token`;
+  const env = `${directory}/env`;
   const old = { version: 1, token: 'the-first-token-of-the-fleet' };
   const next = { version: 2, token: 'the-second-token-of-the-fleet' };
   mkdirSync(path);
@@ -57,7 +59,8 @@ it('waits for an agent that is missing during a restart, but not for one that ca
 it('waits until the agent says that it has written a hash, and does not pass on an old one', async () => {
   const directory = realpathSync(mkdtempSync(`${tmpdir()}/rollcall-files-`));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const [path, users] = [`${directory}/token`, `${directory}/users`];
+  const path = `${directory}/token`;
+  const users = `${directory}/users`;
   const [old, next] = [1, 2].map((version) => ({ version, token: `token-${version}` })) as [Token, Token];
   mkdirSync(path);
   writeFileSync(`${path}/tokens.json`, JSON.stringify({ secret: 'fleet', send: 2, accept: [next, old], disabled: [] }));

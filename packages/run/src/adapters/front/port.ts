@@ -51,7 +51,8 @@ async function openPort(server: Server, { fd, ...address }: Port['listen']): Pro
 
 /** Waits for no input or output, so no signal or timer comes between the call and its result. */
 export async function pickAddress(): Promise<Address> {
-  const [server, host] = [createServer(), '127.0.0.1'];
+  const server = createServer();
+  const host = '127.0.0.1';
   await openPort(server, { host, port: 0 });
   const { port } = server.address() as AddressInfo;
   server.close();

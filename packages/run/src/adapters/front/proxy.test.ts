@@ -52,10 +52,8 @@ async function start(settings: Partial<ProxyPlan> = {}) {
   const reserved = createServer().listen(0, '127.0.0.1');
   await once(reserved, 'listening');
   const { port } = reserved.address() as AddressInfo;
-  const [listen, to] = [
-    { host: '127.0.9.1', port },
-    { host: '127.0.9.2', port, text: `127.0.9.2:${port}` },
-  ];
+  const listen = { host: '127.0.9.1', port };
+  const to = { host: '127.0.9.2', port, text: `127.0.9.2:${port}` };
   const proxy = new TokenProxy({
     ports: [{ listen, to: undefined, readyPath: '/' }],
     places: { header: ['X-Node-Token'] },
@@ -300,7 +298,8 @@ it('moves an open connection to the next process, while the previous one finishe
   const at = { host: '127.0.9.3', port: to.port, text: `127.0.9.3:${to.port}` };
   await once(next.listen(at), 'listening');
   onTestFinished(() => next.close().closeAllConnections());
-  const [open, slow] = [send(valid('GET /')), send(valid('POST /wait'))];
+  const open = send(valid('GET /'));
+  const slow = send(valid('POST /wait'));
   await open.gets('done');
   await expect.poll(() => waiting.length, WAIT).toBe(1);
   serve('new', 200, undefined, at);

@@ -48,7 +48,8 @@ it('passes a greeting, a half-close and more bytes than any buffer holds', async
   const { front, backend, run, call } = await start();
   await run(greeter());
   front.serve(backend);
-  const [socket, sent] = [call(), randomBytes(20_000_000)];
+  const socket = call();
+  const sent = randomBytes(20_000_000);
   await once(socket, 'readable');
   const received = await buffer(socket.end(sent));
   expect(received.equals(Buffer.concat([Buffer.from('hello '), sent]))).toBe(true);

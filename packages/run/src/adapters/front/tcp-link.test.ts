@@ -65,7 +65,8 @@ async function start() {
 
 /** Sends requests on one connection until `isLast`. Rejects if one fails, and resolves to the count of connections. */
 async function keepCalling(to: object, isLast: (body: string, response: IncomingMessage) => boolean): Promise<number> {
-  const [agent, sockets] = [new Agent({ keepAlive: true, maxSockets: 1 }), new Set()];
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const sockets = new Set();
   onTestFinished(() => agent.destroy());
   for (const untilMs = performance.now() + WAIT.timeout; performance.now() < untilMs; ) {
     const sent = request({ ...to, agent, method: 'POST' });
@@ -79,7 +80,8 @@ async function keepCalling(to: object, isLast: (body: string, response: Incoming
 
 it.each(['drain', 'awaitEnd'] as const)('moves busy, idle and unused connections in %s', async (way) => {
   const { listen, call, handovers } = await start();
-  const [idle, unused] = [call(), way === 'drain' ? call() : undefined];
+  const idle = call();
+  const unused = way === 'drain' ? call() : undefined;
   await get(idle.socket);
   const seen = new Set<string>();
   const calling = Promise.all(
@@ -117,7 +119,8 @@ it('keeps requests that were sent ahead for the next process, also with the end 
 
 it('closes a parked connection when its caller or the front ends', async () => {
   const { front, call } = await start();
-  const [first, second] = [call().socket, call().socket];
+  const first = call().socket;
+  const second = call().socket;
   await Promise.all([first, second].map(get));
   await front.drain(limit);
   await once(first.end(), 'end');
@@ -127,7 +130,8 @@ it('closes a parked connection when its caller or the front ends', async () => {
 
 it('lingers until each HTTP connection has had a last response, or stayed idle', async () => {
   const { front, listen, old, call } = await start();
-  const [idle, slow] = [call(), call()];
+  const idle = call();
+  const slow = call();
   await get(idle.socket);
   slow.socket.write(GET.replace('/', '/slow'));
   const [answer] = (await once(old.server, 'slow')) as [() => void];

@@ -153,7 +153,9 @@ export class TcpLink implements Link, LingeringLink {
   }
 
   #hearCaller(bytes: Buffer): void {
-    const [caller, program, { http }] = [this.#caller, this.#program, this.conversation];
+    const caller = this.#caller;
+    const program = this.#program;
+    const { http } = this.conversation;
     if (this.#isParked) {
       caller.pause().unshift(bytes);
       this.#wake();
@@ -175,7 +177,8 @@ export class TcpLink implements Link, LingeringLink {
   }
 
   #hearProgram(program: Socket, bytes: Buffer): void {
-    const [caller, { http }] = [this.#caller, this.conversation];
+    const caller = this.#caller;
+    const { http } = this.conversation;
     this.conversation.hearProgram(this.#owner.now());
     http.saysClose = this.#saysClose;
     if (!writeCopy(http.hearProgram(bytes), (copy, done) => caller.write(copy, done))) {

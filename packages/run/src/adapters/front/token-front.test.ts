@@ -53,7 +53,8 @@ async function start(plan: Partial<ProxyPlan> = { sharesPort: true }) {
 }
 
 it('refuses another key unless the port is shared, and says that the program might have accepted it', async () => {
-  const [own, shared] = [await start({}), await start()];
+  const own = await start({});
+  const shared = await start();
   expect(await ask(own.at, {})).toMatchObject({
     status: 401,
     headers: { 'www-authenticate': 'Bearer realm="service"' },
@@ -185,7 +186,8 @@ it('refuses a body beyond the limit before it is sent, unless the port is shared
 });
 
 it('waits for every port of a program, and reaches one on a Unix socket', async () => {
-  const [first, reserved] = [await reservePort(), await reservePort()];
+  const first = await reservePort();
+  const reserved = await reservePort();
   const path = `${tmpdir()}/rc-front-${process.pid}-${reserved.to.port}.sock`;
   const second = { ...reserved, to: { host: 'localhost', port: 0, text: path, path } };
   const { serve } = await startFront({ ports: [first, second] });

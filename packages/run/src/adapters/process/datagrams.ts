@@ -10,12 +10,20 @@ export interface Datagram {
   readonly files: readonly number[];
 }
 
-const [AF_UNIX, SOCK_DGRAM, SOCK_NONBLOCK, SOCK_CLOEXEC] = [1, 2, 0x800, 0x80000];
-const [SOL_SOCKET, SO_PASSCRED, SCM_RIGHTS, MSG_CMSG_CLOEXEC] = [1, 16, 1, 0x40000000];
+const AF_UNIX = 1;
+const SOCK_DGRAM = 2;
+const SOCK_NONBLOCK = 0x800;
+const SOCK_CLOEXEC = 0x80000;
+const SOL_SOCKET = 1;
+const SO_PASSCRED = 16;
+const SCM_RIGHTS = 1;
+const MSG_CMSG_CLOEXEC = 0x40000000;
 const PATH_BYTES = 108;
 const MESSAGE_BYTES = 4_096;
 /** The sizes of `msghdr` followed by one `iovec`, of `cmsghdr`, and of the control message with the sender. */
-const [HEADER_BYTES, CONTROL_HEADER_BYTES, SENDER_BYTES] = [72, 16, 32];
+const HEADER_BYTES = 72;
+const CONTROL_HEADER_BYTES = 16;
+const SENDER_BYTES = 32;
 const MAX_FILES = 253;
 
 /** Returns a socket that never blocks, or `undefined` if it cannot bind the path. `@NAME` is in the abstract namespace. */

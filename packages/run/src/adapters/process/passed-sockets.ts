@@ -5,7 +5,10 @@ import type { Port } from '../../plan.ts';
 import { F_DUPFD_CLOEXEC, libc } from '../system/libc.ts';
 
 const FIRST_FD = 3;
-const [AF_INET, AF_INET6, SOL_SOCKET, SO_ACCEPTCONN] = [2, 10, 1, 30];
+const AF_INET = 2;
+const AF_INET6 = 10;
+const SOL_SOCKET = 1;
+const SO_ACCEPTCONN = 30;
 const ALL_ADDRESSES = [undefined, '0.0.0.0', '::'];
 
 /**
@@ -38,10 +41,12 @@ function occupies(fd: number, { host, port }: Port['listen']): boolean {
 
 /** `undefined` for anything but a socket that accepts IP connections. */
 function readListener(fd: number): SocketAddress | undefined {
-  const [accepts, name] = [Buffer.alloc(4), Buffer.alloc(128)];
+  const accepts = Buffer.alloc(4);
+  const name = Buffer.alloc(128);
   libc().getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, accepts, Buffer.from([accepts.length, 0, 0, 0]));
   if (accepts[0] !== 1 || libc().getsockname(fd, name, Buffer.from([name.length, 0, 0, 0])) !== 0) return undefined;
-  const [family, port] = [name.readUInt16LE(0), name.readUInt16BE(2)];
+  const family = name.readUInt16LE(0);
+  const port = name.readUInt16BE(2);
   if (family === AF_INET) return new SocketAddress({ address: name.subarray(4, 8).join('.'), port });
   if (family !== AF_INET6) return undefined;
   const address = name.toString('hex', 8, 24).replaceAll(/.{4}(?!$)/g, '$&:');

@@ -5,9 +5,13 @@ import type { Ending } from '../../supervisor/state.ts';
 import { attempt } from '../files/usable-files.ts';
 import { libc, SIG_DFL } from '../system/libc.ts';
 
-const [PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER] = [4, 36];
-const [P_ALL, P_PID] = [0, 1];
-const [WNOHANG, WEXITED, WNOWAIT] = [1, 4, 0x1000000];
+const PR_SET_DUMPABLE = 4;
+const PR_SET_CHILD_SUBREAPER = 36;
+const P_ALL = 0;
+const P_PID = 1;
+const WNOHANG = 1;
+const WEXITED = 4;
+const WNOWAIT = 0x1000000;
 const PF_FORKNOEXEC = 0x40;
 
 /** Keeps the program's workers among the descendants when their parent ends. */

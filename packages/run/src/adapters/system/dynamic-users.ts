@@ -2,7 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 
-const [FIRST_DYNAMIC_ID, LAST_DYNAMIC_ID] = [61_184, 65_519];
+const FIRST_DYNAMIC_ID = 61_184;
+const LAST_DYNAMIC_ID = 65_519;
 const ASK_MS = 5_000;
 
 /** Whether systemd has given this user or group id to a running unit. */

@@ -2,8 +2,10 @@
 import { constants } from 'node:os';
 import { libc } from './libc.ts';
 
-const [F_SETSIG, F_SETLEASE] = [10, 1_024];
-const [READ_LEASE, NO_LEASE] = [0n, 2n];
+const F_SETSIG = 10;
+const F_SETLEASE = 1_024;
+const READ_LEASE = 0n;
+const NO_LEASE = 2n;
 /** The limit of Linux for one value, and for the list of names. */
 const MAX_BYTES = 65_536;
 /** The kernel computes these from the content. */

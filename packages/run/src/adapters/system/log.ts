@@ -30,7 +30,8 @@ export function describeError(thrown: unknown): WrapperError {
 /** For an error that the wrapper survives, and may meet several times a second. */
 export function warnAbout(thrown: unknown): void {
   const { code, cause } = describeError(thrown);
-  const [key, nowMs] = [`${code} ${cause}`, performance.now()];
+  const key = `${code} ${cause}`;
+  const nowMs = performance.now();
   if (nowMs - (warnedAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS) return;
   warnedAtMs.set(key, nowMs);
   warn(code, cause);

@@ -4,7 +4,8 @@ import { shrinkHeap } from '@rollcall/protocol/internal/heap';
 import { hasSpareHeap, NEW_WATCH, noteSample, SAMPLE_MS } from '../../proxy/spare-heap.ts';
 
 export function shrinkWhenQuiet(): void {
-  let [watch, before] = [NEW_WATCH, process.cpuUsage()];
+  let watch = NEW_WATCH;
+  let before = process.cpuUsage();
   setInterval(() => {
     watch = noteSample(watch, process.cpuUsage(before).user / 1_000);
     if (hasSpareHeap(watch, getHeapStatistics().total_heap_size)) {

@@ -7,9 +7,15 @@ export interface OpenWatch extends Disposable {
   read(): { readonly path: string; readonly pid: number }[];
 }
 
-const [FAN_CLOEXEC, FAN_NONBLOCK, FAN_MARK_ADD, FAN_OPEN, AT_FDCWD] = [1, 2, 1, 0x20n, -100];
+const FAN_CLOEXEC = 1;
+const FAN_NONBLOCK = 2;
+const FAN_MARK_ADD = 1;
+const FAN_OPEN = 0x20n;
+const AT_FDCWD = -100;
 /** Of `struct fanotify_event_metadata`. */
-const [EVENT_BYTES, FD_AT, PID_AT] = [24, 16, 20];
+const EVENT_BYTES = 24;
+const FD_AT = 16;
+const PID_AT = 20;
 
 /** `undefined` if the kernel refuses. A file that is replaced meanwhile is no longer watched. */
 export function watchOpens(paths: readonly string[]): OpenWatch | undefined {

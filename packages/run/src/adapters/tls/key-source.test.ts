@@ -9,7 +9,8 @@ import { openKeySource } from './key-source.ts';
 import { createPair, type Pair } from './tls.fixture.ts';
 
 function open(folder: string) {
-  const [path, clock] = [`${folder}/the $key`, { nowMs: 0 }];
+  const path = `${folder}/the $key`;
+  const clock = { nowMs: 0 };
   const source = openKeySource(path, `${folder}/saved`, () => expect.unreachable());
   onTestFinished(() => source[Symbol.dispose]());
   const keys = new ServerKeys(source, () => clock.nowMs);
@@ -18,7 +19,8 @@ function open(folder: string) {
 }
 
 it('reads only the private key of a regular file, through a link', () => {
-  const [folder, { cert, key }] = [createFolder(), createPair()];
+  const folder = createFolder();
+  const { cert, key } = createPair();
   const { path, source } = open(folder);
   expect(source.read()).toBe('');
   symlinkSync('target', path);
@@ -33,7 +35,8 @@ it('reads only the private key of a regular file, through a link', () => {
 });
 
 it('trusts the previous key only for a minute after a renewal', () => {
-  const [first, renewed] = [createPair(), createPair()];
+  const first = createPair();
+  const renewed = createPair();
   const { path, clock, knows } = open(createFolder());
   writeFileSync(path, first.key);
   expect(knows(first, renewed)).toEqual([true, false]);
@@ -46,7 +49,9 @@ it('trusts the previous key only for a minute after a renewal', () => {
 });
 
 it('keeps the key in use for the next process, in a private file', () => {
-  const [folder, first, used] = [createFolder(), createPair('rsa'), createPair()];
+  const folder = createFolder();
+  const first = createPair('rsa');
+  const used = createPair();
   const { path, knows } = open(folder);
   for (const pair of [first, used]) {
     writeFileSync(path, pair.key);

@@ -120,7 +120,8 @@ it.each([true, false])(
 );
 
 it('changes its certificate when the server does, whatever the key file contains before and afterwards', async () => {
-  const [first, renewed] = [createPair(), createPair('rsa')];
+  const first = createPair();
+  const renewed = createPair('rsa');
   const { listen, server, keyFile, claimed } = await start(first);
   const open = connectTo(listen);
   const expectWithBrokenFiles = async (pair: Pair): Promise<void> => {
@@ -200,7 +201,8 @@ it.each(['http/1.1', 'h2'])('sends no byte of %s to a server with another key', 
 });
 
 it('leaves a name with another key to the server and reports it, or refuses it if no caller may bypass the front', async () => {
-  const [pair, other] = [createPair(), createPair()];
+  const pair = createPair();
+  const other = createPair();
   const contexts = new Map([['other.test', createSecureContext(other)]]);
   const SNICallback: ServerOptions['SNICallback'] = (name, done) => done(null, contexts.get(name));
   const { listen, claimed, bypass } = await start({ ...pair, SNICallback });
@@ -227,7 +229,8 @@ it.each<[string, ServerOptions]>([
   ['requires one with TLS 1.2', { rejectUnauthorized: true, maxVersion: 'TLSv1.2' }],
   ['only asks for one', { rejectUnauthorized: false }],
 ])('lets a client certificate reach a server that later %s, and reports that', async (_what, own) => {
-  const [pair, client] = [createPair(), createPair()];
+  const pair = createPair();
+  const client = createPair();
   const { to, listen, stop, claimed } = await start(pair);
   expect(claimed()).toEqual([]);
   await stop();
@@ -240,7 +243,8 @@ it.each<[string, ServerOptions]>([
 });
 
 it('passes an ACME challenge to the server, and nothing else with that protocol', async () => {
-  const [pair, challenge] = [createPair(), createPair()];
+  const pair = createPair();
+  const challenge = createPair();
   const { listen, claimed, bypass } = await start({
     ...pair,
     ALPNProtocols: ['acme-tls/1', 'http/1.1', 'h2'],

@@ -38,7 +38,9 @@ export function createPair(kind: 'ec' | 'rsa' = 'ec', issuer?: Pair): Pair {
 
 /** Starts a front whose key file contains `key`. Its server has yet to listen. */
 export async function startTlsFront(key: string): Promise<TlsFront> {
-  const [{ listen, to, readyPath }, folder, bypass] = [await reservePort(), createFolder(), { isAllowed: true }];
+  const { listen, to, readyPath } = await reservePort();
+  const folder = createFolder();
+  const bypass = { isAllowed: true };
   const keyFile = `${folder}/key`;
   writeFileSync(keyFile, key);
   const source = openKeySource(keyFile, `${folder}/saved`, () => undefined);

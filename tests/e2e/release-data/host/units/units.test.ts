@@ -59,7 +59,8 @@ describe.skipIf(!canBootMachines).each(sampleReleases(releasesSince('0.6.0'), 0)
     const propertyOf = (unit: string, name: string): Promise<string> =>
       host.run(`systemctl show --value -p ${name} ${unit}`);
     const expectOnlyReplaced = async (file: string, from: string, to: string): Promise<void> => {
-      const [before, after] = [await host.run(`cat /run/first/${file}`), await host.run(`cat /srv/${file}`)];
+      const before = await host.run(`cat /run/first/${file}`);
+      const after = await host.run(`cat /srv/${file}`);
       expect(after, file).toBe(before.replace(from, () => to));
       expect(to).not.toBe(from);
     };
@@ -147,7 +148,8 @@ describe.skipIf(!canBootMachines).each(sampleReleases(releasesSince('0.6.0'), 0)
     });
 
     it('gives the new token or its hash to each program, and changes nothing else in their files', async () => {
-      const [first, last] = [await firstOf('api.env', 'NODE_TOKEN'), await loaded('api', 'NODE_TOKEN')];
+      const first = await firstOf('api.env', 'NODE_TOKEN');
+      const last = await loaded('api', 'NODE_TOKEN');
       expect(await host.run('rollcall run --secret token@3 -- printenv NODE_TOKEN')).toBe(last);
       expect(await loaded('shop', 'NODE_TOKEN')).toBe(last);
       for (const file of ['api.env', 'shop.conf', 'report.cron']) await expectOnlyReplaced(file, first, last);
@@ -161,14 +163,16 @@ describe.skipIf(!canBootMachines).each(sampleReleases(releasesSince('0.6.0'), 0)
     });
 
     it('changes the approved place of a file, and not the skipped copy', async () => {
-      const [first, last] = [await firstOf('worker.conf', 'ROUTING_KEY'), await loaded('worker', 'ROUTING_KEY')];
+      const first = await firstOf('worker.conf', 'ROUTING_KEY');
+      const last = await loaded('worker', 'ROUTING_KEY');
       expect(await host.run('rollcall run --secret QUEUE=queue@3 -- printenv QUEUE')).toBe(last);
       expect(await loaded('worker', 'ARCHIVE_TOKEN')).toBe(first);
       await expectOnlyReplaced('worker.conf', first, last);
     });
 
     it('gives the new token to each Compose service', async () => {
-      const [first, last] = [await firstOf('store/.env', 'NODE_TOKEN'), await loaded('store', 'NODE_TOKEN')];
+      const first = await firstOf('store/.env', 'NODE_TOKEN');
+      const last = await loaded('store', 'NODE_TOKEN');
       expect(await loaded('sender', 'STORE_TOKEN')).toBe(last);
       for (const file of ['store/.env', 'store/sender.conf']) await expectOnlyReplaced(file, first, last);
       expect([await statusAt('store', first), await statusAt('store', last)]).toEqual(['401', '200']);
@@ -177,13 +181,15 @@ describe.skipIf(!canBootMachines).each(sampleReleases(releasesSince('0.6.0'), 0)
     it('drops the old keys, and keeps the data and the new signatures', async () => {
       expect(await verified()).toEqual(['False', 'True']);
       expect(await get('notes', 'read')).toBe('first second');
-      const [oldKey, key] = [await firstOf('notes.env', 'DATA_KEY'), await loaded('notes', 'DATA_KEY')];
+      const oldKey = await firstOf('notes.env', 'DATA_KEY');
+      const key = await loaded('notes', 'DATA_KEY');
       expect(key).not.toContain(oldKey);
       await expectOnlyReplaced('notes.env', oldKey, key);
     });
 
     it('removes each front of the release, and leaves the servers with the new token', async () => {
-      const [first, last] = [await firstOf('api.env', 'NODE_TOKEN'), await loaded('api', 'NODE_TOKEN')];
+      const first = await firstOf('api.env', 'NODE_TOKEN');
+      const last = await loaded('api', 'NODE_TOKEN');
       for (const unit of [...CHECKING_TOKEN, 'web', 'notes', 'compose:store/web'])
         await host.run(`rollcall service remove ${unit}`);
       expect(await host.run("find /etc/systemd/system /etc/rollcall /sys/fs/bpf -name 'rollcall-front*'")).toBe('');

@@ -7,7 +7,8 @@ import { describe, expect, it, type TestContext } from 'vitest';
 import { askPort } from '../../../adapters/ask-port.ts';
 import { findCheck, type Get, USUAL_PATHS } from './find-check.ts';
 
-const [TOKEN, OTHER] = ['0a'.repeat(16), '1b'.repeat(16)];
+const TOKEN = '0a'.repeat(16);
+const OTHER = '1b'.repeat(16);
 const candidates = [
   { secret: 'mail', token: OTHER, wrong: 'wrong' },
   { secret: 'api', token: TOKEN, wrong: 'wrong' },

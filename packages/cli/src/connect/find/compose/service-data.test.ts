@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import { mayBeServiceData } from './service-data.ts';
 
 const SECRET = 'c3f1a9e07b5d4c2e8f6a1b3d5e7f9a0c';
-const [SETTING, RECORD] = [`{"token": "${SECRET}"}`, `1001,alice,${SECRET}\n`];
+const SETTING = `{"token": "${SECRET}"}`;
+const RECORD = `1001,alice,${SECRET}\n`;
 const mount = (Source: string, Destination: string, RW: boolean) => ({ Type: 'bind', Source, Destination, RW });
 const layout = {
   loaded: ['/srv/shop/tokens'],

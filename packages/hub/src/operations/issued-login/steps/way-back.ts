@@ -49,8 +49,10 @@ export async function startNextLeg(hub: Using<'evidence'>, tx: Tx, { issuer }: V
 
 /** Takes the step of a detour that is due, and returns whether there was one. Call it last in its transaction. */
 export async function continueDetour(hub: Using<'evidence'>, tx: Tx, secret: string): Promise<boolean> {
-  const [logins, nowMs] = [await findLogins(hub, tx, secret), hub.clock.now()];
-  const [detour, step] = [logins?.issuer.oldPasswords?.detour, logins && findDetourStep(logins, nowMs)];
+  const logins = await findLogins(hub, tx, secret);
+  const nowMs = hub.clock.now();
+  const detour = logins?.issuer.oldPasswords?.detour;
+  const step = logins && findDetourStep(logins, nowMs);
   if (logins?.newest === undefined || detour === undefined || step === undefined) return false;
   const { newest, versions } = logins;
   const move = (id: string): Rotation => decideMove(id, newest, highestOf(versions), nowMs);

@@ -17,7 +17,8 @@ async function makeKey() {
   const jwt = await new SignJWT({ iss: rule.issuer }).setProtectedHeader({ alg: 'ES384' }).sign(privateKey);
   return { jwt, jwk: publicKey.export({ format: 'jwk' }), secret: privateKey.export({ format: 'jwk' }) };
 }
-const [old, next] = [await makeKey(), await makeKey()];
+const old = await makeKey();
+const next = await makeKey();
 
 function setUp(discovery: object = {}) {
   const issuer = { nowMs: 0, keys: [old.jwk], isDown: false, fetches: 0 };

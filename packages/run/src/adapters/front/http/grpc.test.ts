@@ -106,7 +106,8 @@ it('notices a program that has not taken its new token', async () => {
 
 it('ends only the streams of a version that has ended, and the others for a restart', async () => {
   const { open, front, stop } = await start();
-  const [old, current] = [open(OLD.token), open(NEW.token)];
+  const old = open(OLD.token);
+  const current = open(NEW.token);
   await Promise.all([old.say('the'), current.say('the')]);
   const looking = setInterval(() => front.look({ accept: [NEW], disabled: [] }), 50);
   onTestFinished(() => clearInterval(looking));
@@ -118,7 +119,8 @@ it('ends only the streams of a version that has ended, and the others for a rest
 
 it('passes a cancellation to the program, and a crash to the caller', async () => {
   const { open, served, server } = await start();
-  const [staying, leaving] = [open(OLD.token), open(OLD.token)];
+  const staying = open(OLD.token);
+  const leaving = open(OLD.token);
   await Promise.all([staying.say('a'), leaving.say('b')]);
   leaving.call.cancel();
   await expect.poll(() => served.slice(-2).map(({ cancelled }) => cancelled), WAIT).toEqual([false, true]);

@@ -45,7 +45,8 @@ export class HalfClose {
     const check = (): void => void (socket.writable && isReset(socket) && socket.destroy());
     // Nothing can be added to a body, so the program decides what the FIN means, as it would without the proxy.
     const isLate = !first.isBeforeHead;
-    let [checks, nextByteAt] = [0, 0];
+    let checks = 0;
+    let nextByteAt = 0;
     const look = (): void => {
       const [current] = this.#unanswered;
       if (isLate && current === first && this.#unanswered.size === 1) first.passEnd();

@@ -41,7 +41,8 @@ export class Reply {
     const filter = hasBody ? this.#echo?.filterFor(raw) : undefined;
     this.#filter = filter && unstalled(filter, (rest) => response.destroyed || response.write(rest));
     const keepsLength = this.#filter?.keepsLength !== false;
-    const [headers, reason] = [this.#readHeaders(raw, hasBody, keepsLength), message && this.#restore(message)];
+    const headers = this.#readHeaders(raw, hasBody, keepsLength);
+    const reason = message && this.#restore(message);
     this.hasBegun = true;
     response.sendDate = false;
     if (keepsLength || Number.isNaN(this.#length)) response.writeHead(status, reason, headers);
@@ -57,7 +58,8 @@ export class Reply {
 
   /** Returns false if the next chunk should wait for the response's `drain`. It keeps no reference to `chunk`. */
   write(chunk: Buffer): boolean {
-    const [response, filter] = [this.#response, this.#filter];
+    const response = this.#response;
+    const filter = this.#filter;
     const free = filter === undefined ? chunk : filter.push(chunk);
     if (free === undefined) breakOff(response);
     // Most responses arrive whole, and then need only one write.

@@ -11,7 +11,8 @@ import { WAIT } from '../front.fixture.ts';
 import { compare, type Route, standBefore } from './http.fixture.ts';
 
 const head = (status: string, ...lines: string[]): string => [`HTTP/1.1 ${status}`, ...lines, '', ''].join('\r\n');
-const [CHUNKED, CLOSE] = ['Transfer-Encoding: chunked', 'Connection: close'];
+const CHUNKED = 'Transfer-Encoding: chunked';
+const CLOSE = 'Connection: close';
 const OK = `${head('200 OK', 'Content-Length: 2', CLOSE)}ok`;
 const HINTS = head('103 Early Hints', 'Link: </a.css>');
 const CONTINUE = head('100 Continue');
@@ -62,7 +63,8 @@ describe.each([
     const [got] = (await once(sent, 'response')) as [IncomingMessage];
     let body = '';
     for await (const chunk of got.setEncoding('latin1')) body += await nextTurn(chunk as string);
-    const [status, headers] = [`${got.statusCode} ${got.statusMessage}`, linesOf(got.rawHeaders)];
+    const status = `${got.statusCode} ${got.statusMessage}`;
+    const headers = linesOf(got.rawHeaders);
     return { hints, status, headers, body: body.length > 99 ? hash('sha1', body) : body, trailers: got.rawTrailers };
   };
   const read = (route: Route) =>

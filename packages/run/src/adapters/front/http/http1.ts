@@ -55,7 +55,8 @@ export class Http1Exchange implements Exchange, Answering {
 
   forward(sent: Replaced, uplink: Uplink, watcher: Watcher): void {
     const { response } = this;
-    const [reply, hasBody] = [new Reply(response, sent.echo), this.body !== undefined];
+    const reply = new Reply(response, sent.echo);
+    const hasBody = this.body !== undefined;
     this.#forwarding = {
       request: response.req,
       response,

@@ -309,7 +309,8 @@ it('makes the daemon wait for a slow reader, and serves the other streams', asyn
 it.each(['reads on', 'loses its version'])('outlasts the daemon for a slow reader that %s', async (then) => {
   const { begin, proxied, sockets, front, untilIdle } = await start();
   const { caller, served } = await begin(proxied[0]);
-  const [body, { session }] = [LARGE.slice(0, 250_000), served];
+  const body = LARGE.slice(0, 250_000);
+  const { session } = served;
   await read(served.end(body));
   await settle({ session });
   sockets.at(-1)?.destroy();
@@ -342,7 +343,8 @@ it.each([
 ])('passes the trailer %s as %j', async (name, heads) => {
   const { begin, proxied, sockets } = await start();
   const { caller, served, socket } = await begin(proxied[0], POST);
-  const [seen, got] = [read(served), read(caller)];
+  const seen = read(served);
+  const got = read(caller);
   served.respond();
   await once(caller, 'response');
   socket.write(frameOf(caller, name, '1'));

@@ -127,7 +127,9 @@ it.each<[string, () => Client, ('h2c' | 'unix' | 'tls' | 'upgrade')[]]>([
 ])(
   'answers $0 as nginx does: $2',
   async (_, createClient, setup) => {
-    const [folder, port, client] = [createFolder(), await reservePort('/text'), createClient()];
+    const folder = createFolder();
+    const port = await reservePort('/text');
+    const client = createClient();
     if (setup.includes('unix'))
       port.to = { host: '', port: 0, path: `${folder}/socket`, text: `unix:${folder}/socket` };
     writeFileSync(`${folder}/text`, 'some text');

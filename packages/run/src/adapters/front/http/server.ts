@@ -122,7 +122,8 @@ function serveHttp2(socket: Socket, handler: Handler): void {
 
 function createRenewingServer(paths: NonNullable<ProxyPlan['tls']>, handler: Handler): Server {
   const read = (): { cert: string; key: string } => {
-    const [cert, key] = [readFileSync(paths.cert, 'utf8'), readFileSync(paths.key, 'utf8')];
+    const cert = readFileSync(paths.cert, 'utf8');
+    const key = readFileSync(paths.key, 'utf8');
     if (cert === '' || key === '') throw new Error('a file is empty');
     return { cert, key };
   };
