@@ -14,6 +14,6 @@ export const commandLineRows = {
   file_unwritable: [400, 2, 'The file cannot be written.', 'Choose a path that does not exist yet, in a writable directory.'],
   host_file_invalid: [400, 2, 'Invalid list of hosts.', 'Fix these errors. Nothing was sent to the hub.'],
   import_refused: [409, 1, 'No host was added, because some rows were refused.', 'Fix the marked rows, then import the file again.'],
-  operator_refused: [401, 1, 'The hub does not know this operator token.', 'It was replaced or removed, or belongs to another hub. An admin can see who did that with `rollcall audit list --action operator`, and issue a new one: `rollcall operator rotate-token NAME`, or `rollcall operator add NAME --role ROLE` after a removal.'],
+  operator_refused: [401, 1, 'The hub does not know this operator token.', 'The token was replaced or removed, or belongs to another hub. An admin can see who did that with `rollcall audit list --action operator`, and issue a new one: `rollcall operator rotate-token NAME`, or `rollcall operator add NAME --role ROLE` after a removal.'],
   watch_ended: [409, 3, 'The rotation stopped before the requested phase.', decide`See ${ROTATION_STATUS}.` as Remedy],
 } as const;
