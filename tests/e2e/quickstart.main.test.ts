@@ -1,7 +1,7 @@
 /**
  * Follows README.md and docs/tutorial.md with an existing fleet under constant traffic: a Python control plane and Perl
  * daemons that know one token, and a forgotten cron job. All share this machine, without systemd.
- * package/debian.main.test.ts runs the commands unchanged.
+ * package/debian.main.test.ts runs the commands under systemd.
  */
 
 import { spawn } from 'node:child_process';
@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { version } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
 import { root } from './harness/child.ts';
-import { importAsToken, readFirstSteps } from './harness/first-steps.ts';
+import { forThreeWebHosts, importAsToken, onLoopback, readFirstSteps } from './harness/first-steps.ts';
 import { freePort } from './harness/fleet.ts';
 import { openShell, type Shell } from './harness/shell.ts';
 import { findTerms, INTERNAL_TERMS } from './harness/terms.ts';
@@ -28,6 +28,11 @@ let shell: Shell;
 it('installs this version, and starts the demo with the command that CI runs', () => {
   expect(step('npm pack')).toContain(`rollcall-${version}.tgz`);
   expect(readFileSync(join(root, '.ci/run'), 'utf8').split('\n')).toContain(step('npm start'));
+});
+
+it('runs the same commands on the second machine', () => {
+  expect(step('ssh root@web-1')).toBe(`ssh root@web-1 ${step('agent join')}`);
+  expect(step('ssh -t')).toBe(`ssh -t root@web-1 ${readFirstSteps().step('service connect')}`);
 });
 
 it('rotates the token of daemons in Python and Perl, and finds the forgotten job', { timeout: 400_000 }, async () => {
@@ -53,8 +58,8 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   );
   writeFileSync(cronFile, `NODE_TOKEN=${OLD_TOKEN} ./nightly-report\n`);
 
-  await run(step('hub init').replace('7443', String(await freePort())));
-  await run(step('host join-token'));
+  await run(onLoopback(step('hub init'), await freePort()));
+  await run(forThreeWebHosts(step('host join-token')));
   for (const machine of machines)
     await run(
       `ROLLCALL_SCAN_PATHS=${dir}/${machine}.home/cron.d ${step('agent join')} --host ${machine} --state ${machine}`,

@@ -26,6 +26,18 @@ export function readFirstSteps(): { readonly step: (start: string) => string; re
   };
 }
 
+/** Makes the printed `hub init` listen on this loopback port, instead of the machine's first address. */
+export function onLoopback(hubInit: string, port: number): string {
+  const printedAddress = /"\$\(hostname -I.*?\):7443"/;
+  if (!printedAddress.test(hubInit)) throw new Error(`this command has another address: ${hubInit}`);
+  return hubInit.replace(printedAddress, `127.0.0.1:${port}`);
+}
+
+/** Makes the printed `host join-token` admit three web hosts instead of one. */
+export function forThreeWebHosts(joinToken: string): string {
+  return joinToken.replace('web-1', 'web-[1-3]');
+}
+
 /** Returns a script that runs the import on a terminal, and says that our own servers check the one secret. */
 export function importAsToken(command: string): string {
   const answer = (question: string, text: string): string =>

@@ -9,7 +9,7 @@ import { version } from '@rollcall/protocol';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { root } from '../harness/child.ts';
 import { readBlocks } from '../harness/documents.ts';
-import { declining, importAsToken, readFirstSteps } from '../harness/first-steps.ts';
+import { declining, forThreeWebHosts, importAsToken, onLoopback, readFirstSteps } from '../harness/first-steps.ts';
 import { sweepsAll } from '../harness/sweep.ts';
 import { type WaitOptions, waitUntil, whileUnproven } from '../harness/wait-until.ts';
 import { bootMachine, bootRoot, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
@@ -91,7 +91,9 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
   it('starts the hub as an unprivileged user, ready when the command returns', async () => {
     await expect(control.run('systemctl start rollcall-hub')).rejects.toThrow('Assertion failed');
     control.write('/root/node.env', `NODE_TOKEN=${OLD_TOKEN}\n`);
-    await control.run(`${step('hub init')}; systemctl is-enabled rollcall-hub; test -S /run/rollcall/operator.sock`);
+    await control.run(
+      `${onLoopback(step('hub init'), 7443)}; systemctl is-enabled rollcall-hub; test -S /run/rollcall/operator.sock`,
+    );
     await control.run(`${importAsToken(step('secret import'))}; rm node.env /var/lib/rollcall.offline-root-key*`);
     expect(await control.run('stat -Lc %U /run/rollcall/operator.sock /etc/rollcall/kek')).toBe('rollcall\nroot');
     await control.run('rollcall doctor --dir /var/lib/rollcall --kek-file /etc/rollcall/kek');
@@ -104,7 +106,9 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
   });
 
   it('joins the agents, which write token files and sockets for other users', async () => {
-    const joinToken = await control.run(`${step('host join-token')} > /dev/null 2>&1; cat join-token`);
+    const joinToken = await control.run(
+      `${forThreeWebHosts(step('host join-token'))} > /dev/null 2>&1; cat join-token`,
+    );
     for (const machine of machines) {
       machine.write('/root/join-token', joinToken);
       // Nothing listens there, so the agent warns and connects directly.
