@@ -83,7 +83,7 @@ it('knows whether a template lists the accepted tokens', () => {
 
 it('never leaves the others empty', () => {
   const text = '{{send}} {{accept | others | list}}';
-  const alone = [{ version: 1, token: 'abc' }];
+  const alone = [{ version: 1, token: 'abc' }] as const;
   expect([fillTemplate(text, alone), listsAcceptedTokens(text)]).toEqual(['abc ["abc"]', true]);
 });
 

@@ -45,9 +45,9 @@ function readMessage(message: Reader): Offer | 'unusable' {
 function readOffer(body: Reader): Offer | undefined {
   const legacyVersion = Math.min(body.number(2), TLS_1_2);
   body.take(RANDOM_BYTES);
-  const _session = body.vector(1);
+  body.vector(1); // Skips the session id.
   const suites = body.vector(2);
-  const _compressions = body.vector(1);
+  body.vector(1); // Skips the compression methods.
   const extensions = new Map(body.isEmpty ? [] : body.vector(2).list((one) => [one.number(2), one.vector(2)] as const));
   const listed = extensions.get(EXTENSION.versions)?.vector(1).numbers();
   const versions = VERSIONS.filter((_, at) => listed?.includes(TLS_1_0 + at) ?? TLS_1_0 + at <= legacyVersion);
