@@ -16,7 +16,7 @@ interface VersionAnswer extends UsageAnswer {
 }
 
 const UNSTATED =
-  'The command does not say whether it sees short connections, and Rollcall assumes that it does. Add "coverage": "all" or "open" to its answer to `usage`: see docs/reference/issuers.md.';
+  'The command does not state whether its usage data includes short connections, so Rollcall assumes that it does. In the response to `usage`, add "coverage": "all" if it does, or "coverage": "open" if it includes only open connections. See docs/reference/issuers.md.';
 
 export function createCommandUsage(ask: (value: string) => Promise<Answer>, requiresCoverage: boolean): CommandUsage {
   const tests = new Map<string, string[]>();
@@ -52,8 +52,8 @@ export function createCommandUsage(ask: (value: string) => Promise<Answer>, requ
       const partial = answers.find(({ isComplete = !requiresCoverage }) => !isComplete);
       if (partial === undefined) return { delayMs, gaps: [] };
       const place = isUnstated(partial)
-        ? 'the command does not answer "coverage": "all"'
-        : 'the command answers "coverage": "open"';
+        ? 'the command does not report "coverage": "all"'
+        : 'the command reports "coverage": "open"';
       return { delayMs, gaps: [{ code: 'logins_unseen', place }] };
     },
   };

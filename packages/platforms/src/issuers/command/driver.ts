@@ -35,7 +35,7 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
     );
     const answer = decode.foreignObject(decodeText(output) ?? '');
     if (typeof answer?.['error'] === 'string') throw new Error(answer['error']);
-    if (status !== 0) throw new Error(`the command ended with ${status}`);
+    if (status !== 0) throw new Error(`the command exited with status ${status}`);
     // The output may contain a credential, so no error quotes it.
     if (answer === undefined) throw new Error('the command did not print one JSON object');
     return answer;
@@ -51,7 +51,7 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
   let supported: readonly unknown[] | undefined;
   const test = async (value: string): Promise<boolean> => {
     const { accepted, supports, countedAs } = await call('test', value);
-    if (typeof accepted !== 'boolean') throw new Error('the answer needs "accepted": true or false');
+    if (typeof accepted !== 'boolean') throw new Error('the response must contain "accepted": true or false');
     supported = Array.isArray(supports) ? supports : [];
     if (accepted) noteTest(value, countedAs);
     return accepted;
@@ -83,7 +83,7 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
       if (supported === undefined) await test(current);
       if (!supported?.includes('list')) return undefined;
       const { credentials } = await call('list', current, { known: known.map(commandInputOf) });
-      if (!Array.isArray(credentials)) throw new Error('the answer needs a list in "credentials"');
+      if (!Array.isArray(credentials)) throw new Error('the response must contain a list in "credentials"');
       return credentials.map(parseCredential);
     },
 

@@ -5,7 +5,7 @@ const settings = {
   command: {
     key: 'command',
     kind: commandKind,
-    about: 'A program that manages the credential. Test it with `rollcall agent test-issuer`.',
+    about: 'Your own program that creates and disables the credential. Test it with `rollcall agent test-issuer`.',
     example: '[/usr/local/bin/storage-keys]',
     isAlternative: true,
   },
@@ -13,7 +13,7 @@ const settings = {
     key: 'require_coverage',
     kind: trueOrFalse,
     about:
-      'Treat the usage data of `command` as unverified unless it states that it covers all uses; false by default.',
+      'If true, the usage data from `command` counts as unverified unless the command states that the data covers all uses; false by default.',
     example: 'true',
     isAlternative: true,
   },

@@ -30,9 +30,9 @@ export function parseUsageAnswer(answer: Answer): UsageAnswer | undefined {
   const { coverage, counters, epoch, delaySeconds, uses = counters && [] } = answer;
   if (uses === null) return undefined;
   if (!Array.isArray(uses) || typeof delaySeconds !== 'number' || !(delaySeconds >= 0 && delaySeconds < 2 ** 31))
-    throw new Error('the answer needs "uses" and "delaySeconds", or "uses": null');
+    throw new Error('the response must contain "uses" and "delaySeconds", or "uses": null');
   if (coverage !== 'all' && coverage !== 'open' && (coverage !== undefined || counters !== undefined))
-    throw new Error('the answer needs "coverage": "all" or "open"');
+    throw new Error('the response must contain "coverage": "all" or "open"');
   return {
     delayMs: Math.ceil(delaySeconds * 1_000),
     isComplete: coverage === undefined ? undefined : coverage === 'all',
@@ -47,7 +47,9 @@ export function counterKeyOf(caller: Answer | null): string {
 
 function parseReading(counters: unknown, epoch: unknown): Reading<CallerCounter> {
   if (!Array.isArray(counters) || typeof epoch !== 'string')
-    throw new Error('the answer needs a list in "counters", and a string in "epoch" that changes with each reset');
+    throw new Error(
+      'the response must contain a list in "counters", and a string in "epoch" that changes with each reset',
+    );
   const rows = counters.map((one: Answer | null) => ({
     key: counterKeyOf(one),
     ...parseCaller(one),
@@ -62,12 +64,12 @@ function parseReading(counters: unknown, epoch: unknown): Reading<CallerCounter>
 
 function parseCount(count: unknown): number {
   if (typeof count === 'number' && Number.isSafeInteger(count) && count >= 0) return count;
-  throw new Error('each counter needs "count", and its "count", "open" and "refused" must be whole numbers from 0');
+  throw new Error('each counter needs "count", and its "count", "open" and "refused" must be integers of 0 or more');
 }
 
 function parseUse(use: Answer | null): ListedUse {
   const atMs = typeof use?.['at'] === 'string' ? Date.parse(use['at']) : Number.NaN;
-  if (Number.isNaN(atMs)) throw new Error('each use needs a time in "at"');
+  if (Number.isNaN(atMs)) throw new Error('each entry in "uses" needs a timestamp in "at"');
   return { atMs, ...parseCaller(use) };
 }
 

@@ -11,7 +11,7 @@ export function openManualIssuer(testUrl: string, header: string, { timeoutMs, s
     async test(value) {
       const headers = { [header]: `${header.toLowerCase() === 'authorization' ? 'Bearer ' : ''}${secretOf(value)}` };
       const { ok, status } = await outboundFetch(testUrl, { headers, timeoutMs, signal });
-      if (!ok && status !== 401 && status !== 403) throw new Error(`test_url answered with ${status}`);
+      if (!ok && status !== 401 && status !== 403) throw new Error(`test_url returned HTTP status ${status}`);
       return ok;
     },
   };

@@ -100,12 +100,12 @@ export function isSupported({ plugin }: Account): boolean {
 export function assertSupported(account: Account): void {
   if (!isSupported(account))
     throw new Error(
-      `${account.name} logs in with ${account.plugin}, which the issuer cannot set; give that account only a password with ALTER USER, or another name with RENAME USER`,
+      `${account.name} authenticates with ${account.plugin}, which the issuer does not support; switch the account to password-only authentication with ALTER USER, or rename it with RENAME USER`,
     );
   const format = unknownFormatOf(account.plugin, account.hash) ?? unknownFormatOf(account.plugin, account.secondHash);
   if (format !== undefined && !account.isLocked)
     throw new Error(
-      `${account.name} has a hash in the format ${format}, and the issuer knows only $A$; return the server to its default format, and set the password again`,
+      `${account.name} has a password hash in the format ${format}, but the issuer supports only $A$; reset the server to its default hash format, and set the password again`,
     );
 }
 

@@ -49,7 +49,7 @@ export function createAddressTest(
       if (answer instanceof NotYet && !isRollback) throw answer;
       if (answer === 'accepted')
         throw new Error(
-          `${other.name} still accepts the old password of ${login.user}; remove it from the users of that proxy or server, and end its sessions there`,
+          `${other.name} still accepts the old password of ${login.user}; remove that password from the user list of that proxy or server, and close the sessions that used it there`,
         );
       if (answer !== 'refused') return;
       refused = value;
@@ -59,9 +59,9 @@ export function createAddressTest(
       const other = otherAddressOf(value, login);
       if (other === undefined) return [];
       const untried = (cause: string): string[] => [
-        `The issuer does not try the disabled password at ${other.name}, because ${cause}. If a proxy there has its own list of users, remove the password yourself.`,
+        `The issuer will not test whether ${other.name} rejects the disabled password, because ${cause}. If a proxy at that address has its own list of users, remove the old password from that list yourself.`,
       ];
-      if (await couldBlock(login)) return untried(`wrong passwords can block ${login.user}`);
+      if (await couldBlock(login)) return untried(`failed logins can lock out ${login.user}`);
       if (seen?.value !== value || seen.answer instanceof NotYet) {
         let isForeign = false;
         const answer = await ask(other, async (id) => {
@@ -73,7 +73,7 @@ export function createAddressTest(
         return untried('the setting `mysql` has no `ssl-ca` that verifies this address');
       if (!isSingle || !seen.isForeign) return [];
       return [
-        `${other.name} is a proxy that handles logins itself, or a server that is not in \`replicas\`. A proxy that knows one password for each user can lock out programs once ${login.user} has two. Add a second name to \`logins\`, or list the server.`,
+        `${other.name} is a proxy that handles logins itself, or a server that is not in \`replicas\`. A proxy that stores only one password per user can lock out programs while ${login.user} has two passwords. If it is a proxy, add a second user name to \`logins\`. If it is a server, add it to \`replicas\`.`,
       ];
     },
   };
@@ -92,7 +92,9 @@ async function ask({ name, ways }: OtherAddress, act?: (id: number) => Promise<v
     if (REFUSALS.includes(errno)) return 'refused';
     // Only the errors of a server have positive numbers.
     if (errno <= 0 || EXCLUSIONS.includes(errno)) return 'unreachable';
-    return new NotYet(`${name} does not say whether it refuses the old password: ${describeError(failure)}`);
+    return new NotYet(
+      `${name} returned an error that does not show whether it rejects the old password: ${describeError(failure)}`,
+    );
   }
   return 'unverified';
 }

@@ -20,7 +20,7 @@ export async function pairAccounts(session: Session, from: string, user: string)
   const stray = targets.find(({ host }) => !sources.some((source) => source.host === host));
   if (stray !== undefined)
     throw new Error(
-      `${from} has no account for the host ${stray.host}; if no view, routine, trigger or event has it as definer, run DROP USER ${stray.name}`,
+      `${from} has no account for the host ${stray.host}, but the other login has one; run DROP USER ${stray.name}, unless it is the definer of a view, routine, trigger or event`,
     );
   const pairs: Pair[] = [];
   for (const source of sources) {
@@ -47,13 +47,17 @@ export function chooseOpen(pairs: readonly Pair[], password: string): Pair[] {
 export function assertEqual(session: Session, pairs: readonly Pair[]): void {
   for (const pair of pairs) {
     const { source, name, target, missing, extra } = pair;
-    if (target === undefined) throw new Error(`${source.name} has no counterpart; drop it, or create ${name} like it`);
+    if (target === undefined)
+      throw new Error(
+        `${source.name} has no matching account in the other login; drop it, or create ${name} with the same grants and options`,
+      );
     const [step] = [
       ...statementsOf('take', extra, name),
       ...statementsOf('give', missing, name),
       ...defaultRoleOf(session, pair),
     ];
-    if (step !== undefined) throw new Error(`${name} differs from ${source.name}; if the latter is right, run ${step}`);
+    if (step !== undefined)
+      throw new Error(`${name} differs from ${source.name}; if the second account is correct, run ${step}`);
     if (target.options !== source.options || target.plugin !== source.plugin)
       throw new Error(`${name} differs from ${source.name} in SHOW CREATE USER; make them equal with ALTER USER`);
   }
@@ -120,6 +124,6 @@ async function assertObjectsExist(session: Session, { source, missing }: Pair): 
   const stale = await findAbsent(session, missing.filter(isOnTable));
   if (stale.length > 0)
     throw new Error(
-      `a grant names a table or column that is gone; run ${fitting(statementsOf('take', stale, source.name))}`,
+      `a grant refers to a table or column that no longer exists; run ${fitting(statementsOf('take', stale, source.name))}`,
     );
 }

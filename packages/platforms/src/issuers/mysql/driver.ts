@@ -41,7 +41,7 @@ export const TLS_MODES = {
 export function openMysqlIssuer(settings: Settings, context: IssuerContext): Issuer {
   const { mysql = '', container, passwordFile, logins = [], ignoreReplicas = [] } = settings;
   const url = parseServerUrl(mysql);
-  if (url === undefined) throw new TypeError('issuers: the setting mysql is no valid URL');
+  if (url === undefined) throw new TypeError('issuers: the setting mysql is not a valid URL');
   const primary = createServer('the server', { ...url, container }, passwordFile, context);
   const hurried = { ...context, timeoutMs: Math.min(context.timeoutMs, REPLICA_TIMEOUT_MS) };
   const replicas = (settings.replicas ?? []).map((address): Server => {
@@ -124,9 +124,12 @@ function createConnector(
     const verifyIdentity = tlsMode === 'VERIFY_IDENTITY';
     // The driver would compare the certificate with the name localhost.
     if (verifyIdentity && isIP(url.host) !== 0)
-      throw Object.assign(new Error(`ssl-mode=VERIFY_IDENTITY needs a host name in place of ${url.host}`), {
-        code: 'HANDSHAKE_SSL_ERROR',
-      });
+      throw Object.assign(
+        new Error(`ssl-mode=VERIFY_IDENTITY requires a host name instead of the IP address ${url.host}`),
+        {
+          code: 'HANDSHAKE_SSL_ERROR',
+        },
+      );
     if (!lacksTls) {
       const ca = caFile === undefined ? verifyIdentity && { ca: systemRoots() } : { ca: await readText(caFile) };
       try {
@@ -187,7 +190,7 @@ async function beginSession(connection: Connection, ownLogins: OwnLogin[], timeo
   const [self] = await query<{ id: number; login: string; account: string; version: string }>(
     'select connection_id() as id, user() as login, current_user() as account, version() as version',
   );
-  if (self === undefined) throw new Error('the server does not say who has logged in');
+  if (self === undefined) throw new Error('the server did not report the current user');
   const { user, host: address } = splitAccount(self.login);
   ownLogins.push({ id: self.id, user, address });
   const isMariadb = self.version.includes('MariaDB');

@@ -68,10 +68,10 @@ async function readByAddress(session: Session): Promise<(Caller & { count: numbe
       coalesce(host, '') as address, total_connections as count from performance_schema.accounts where user is not null`);
     const hasLost = [...(await show(session, 'status', LOSSES)).values()].some((count) => count !== '0');
     if (rows.length > 0 && !hasLost) return rows;
-    return 'has no room to count all logins; restart it with performance_schema_accounts_size=-1 and performance_schema_max_thread_instances=-1';
+    return 'cannot count all logins within its performance_schema limits; restart it with performance_schema_accounts_size=-1 and performance_schema_max_thread_instances=-1';
   } catch (error) {
     if (errnoOf(error) !== TABLE_DENIED) throw error;
-    return `hides its counters; run GRANT SELECT ON performance_schema.accounts TO ${session.account}`;
+    return `denies access to its login counters; run GRANT SELECT ON performance_schema.accounts TO ${session.account}`;
   }
 }
 

@@ -21,7 +21,7 @@ const DEFINED = { views: 'table', routines: 'routine', triggers: 'trigger', even
 /** Such as allowPublicKeyRetrieval and get-server-public-key. */
 const USES_KEY = /pub(?:lic)?[_-]?key[\w-]*=(?!false|0)/i;
 const LOCKOUT =
-  'The server blocks this login after wrong passwords, so a job with the old password could lock out all programs.';
+  'The server locks this account after repeated failed logins, so one job that still uses the old password could lock out all programs.';
 
 export async function warnOfSecondUser(session: Session, move: Move, { returns }: Course): Promise<string[]> {
   const { user, next, pairs, dangers } = move;
@@ -36,7 +36,7 @@ export async function warnOfSecondUser(session: Session, move: Move, { returns }
   const danger = dangers.find(({ isCertain }) => !isCertain);
   if (danger !== undefined)
     warnings.push(
-      `A rotation copies grants on single objects, which stops a replica that lacks one. Set \`logins: [${user}]\`, or check that objects such as ${danger.object} exist at ${danger.replica}.`,
+      `A rotation copies grants on individual database objects to the other login. If a replica lacks one of those objects, its replication stops. Set \`logins: [${user}]\` so that only the password changes, or check that objects such as ${danger.object} exist at ${danger.replica}.`,
     );
   return warnings;
 }
@@ -59,7 +59,7 @@ async function warnOfDefiner({ query }: Session, { user, next, pairs }: Move): P
   ];
   if (examples.size === 0 || failing.length === 0) return [];
   return [
-    `${user} is the definer of ${[...examples.keys()].join(', ')} such as ${[...examples.values()].join(', ')}. They keep working, but programs that use ${next} cannot ${failing.join(', or ')}. Set \`logins: [${user}]\`, so that only the password changes.`,
+    `${user} is the definer of ${[...examples.keys()].join(', ')} such as ${[...examples.values()].join(', ')}. These objects keep working, but programs that use ${next} cannot ${failing.join(', or ')}. Set \`logins: [${user}]\`, so that only the password changes.`,
   ];
 }
 
@@ -68,7 +68,7 @@ export async function warnOfCache(primary: Server, value: string, { user, parame
   const accounts = await primary.connect((session) => readAccounts(session, user));
   if (!accounts.some(({ plugin, isLocked }) => !isLocked && plugin === 'caching_sha2_password')) return [];
   return [
-    `The credential turns TLS off, and each change of a password empties the cache of caching_sha2_password. Clients that do not fetch the server's public key are refused until it is filled again. Turn TLS on, let them fetch the key, or add a second name to \`logins\`.`,
+    `The credential disables TLS, and each password change clears the cache of caching_sha2_password. Until the cache is filled again, the server rejects clients that do not fetch its public key. Enable TLS, let the clients fetch the public key, or add a second user name to \`logins\`.`,
   ];
 }
 
@@ -78,19 +78,20 @@ export async function warnOfSecondPassword(
   user: string,
 ): Promise<string[]> {
   const warnings = (await blocksAfterFailures(primary, user))
-    ? [`${LOCKOUT} Add a second name to \`logins\`, and set \`alternate: true\`.`]
+    ? [`${LOCKOUT} Add a second user name to \`logins\`, and set \`alternate: true\`.`]
     : [];
   if (primary.isMariadb) return warnings;
   const [xSessions = '0'] = (await show(primary, 'status', ['Mysqlx_sessions_accepted'])).values();
   if (xSessions !== '0')
     warnings.push(
-      `The server has clients of the X Protocol, which accepts only the newer of two passwords. If they log in as ${user}, add a second name to \`logins\`.`,
+      `Some clients connect through the X Protocol, which accepts only the newer of an account's two passwords. If those clients log in as ${user}, add a second user name to \`logins\`.`,
     );
   const warnOfLog = async (session: Session, { name }: Pick<Server, 'name'>): Promise<string[]> => {
     if (!(await canLogIn(session, user))) return [];
     const counters = await readLogins(session, [user]);
     const remedy = await findLogRemedy(session);
-    const cause = typeof counters === 'string' ? counters : remedy && `does not show it; ${remedy}`;
+    const cause =
+      typeof counters === 'string' ? counters : remedy && `does not report which password a login used; ${remedy}`;
     return cause === undefined ? [] : [`The issuer cannot tell who uses the old password, because ${name} ${cause};`];
   };
   const others = await atReplicas(

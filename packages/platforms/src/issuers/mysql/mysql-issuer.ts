@@ -14,9 +14,9 @@ import { createTwoPasswords } from './two-passwords.ts';
 import { createTwoUsers } from './two-users.ts';
 
 const NO_LOGIN =
-  'the secret is no MySQL login; unassign it from its hosts, delete it, and import the URL with --issuer: see docs/reference/credential-shapes.md';
+  'the secret is not a MySQL login; unassign it from its hosts, delete it, and import the URL with --issuer: see docs/reference/credential-shapes.md';
 const ROOT =
-  'a rotation would lock root; give the programs a user of their own, and import that one: see docs/reference/mysql.md';
+  'a rotation would lock the root account; create a separate user for the programs, and import that login instead: see docs/reference/mysql.md';
 /** The most that CHANGE REPLICATION SOURCE takes. */
 const PASSWORD_CHARACTERS = 32;
 const LEAK_WAIT_MS = 10_000;
@@ -36,7 +36,7 @@ export function createMysqlIssuer(
   /** Values come from the hub, which must not choose the user that the issuer changes. */
   const read = (value: string): Login => {
     const login = parse(value);
-    if (!logins.includes(login.user)) throw new Error(`the user ${login.user} is not in the setting logins`);
+    if (!logins.includes(login.user)) throw new Error(`the user ${login.user} is not listed in the setting logins`);
     return login;
   };
 
@@ -84,7 +84,9 @@ export function createMysqlIssuer(
       const login = read(current);
       const grant = await primary.connect(findGrantToKill);
       return [
-        ...(grant === undefined ? [] : [`After a leak, the issuer cannot end open sessions. Run ${grant};`]),
+        ...(grant === undefined
+          ? []
+          : [`The issuer lacks the privilege to close open sessions, which it needs after a leak. Run ${grant};`]),
         ...(await primary.connect((session) => method.warn(session, login, course))),
         ...(isSingle ? await warnOfCache(primary, current, login) : []),
         ...(await addressTest.warn(current, login, isSingle)),

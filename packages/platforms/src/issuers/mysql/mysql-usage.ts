@@ -57,7 +57,7 @@ export function createMysqlUsage(
             uses: [],
             open: [],
             threads: [],
-            gaps: unseen(replica.name, `gives no answer (${describeError(error)})`),
+            gaps: unseen(replica.name, `does not respond (${describeError(error)})`),
           }),
         ),
       ),
@@ -83,12 +83,12 @@ export function createMysqlUsage(
       ({ replicaId }, at) => replicaId !== undefined && replicas[at]?.isIgnored,
     ).length;
     if (used.length > listed - Math.min(listedAndIgnored, fed.length - used.length))
-      gaps.push(...unseen(nameReplica(used), 'is not in the setting replicas'));
+      gaps.push(...unseen(nameReplica(used), 'is not listed in the setting replicas'));
     // An attacker also uses a replica that no program uses.
     else if (fed.length > listed)
       gaps.push(gapOf('sessions_unseen', nameReplica(fed.filter((one) => !used.includes(one)))));
     if (first.isCluster && replicas.length === 0)
-      gaps.push(...unseen('the rest of the cluster', 'is not in the setting replicas'));
+      gaps.push(...unseen('the rest of the cluster', 'is not listed in the setting replicas'));
     // One of each kind, so that many replicas cannot overfill a report.
     return { delayMs: 0, gaps: gaps.filter((gap) => gap === gaps.find(({ code }) => code === gap.code)) };
   };

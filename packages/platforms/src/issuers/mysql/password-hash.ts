@@ -33,7 +33,7 @@ export function roundsOf(plugin: string, stored: string): number {
   const rounds = (plugin === CACHING && Number.parseInt(stored.slice(3, 6), 16) * 1_000) || ROUNDS;
   if (rounds > MOST_ROUNDS)
     throw new Error(
-      `the password has over ${MOST_ROUNDS} rounds; lower caching_sha2_password_digest_rounds, and set it again`,
+      `the password hash uses more than ${MOST_ROUNDS} rounds; lower caching_sha2_password_digest_rounds, and set the password again`,
     );
   return rounds;
 }

@@ -73,8 +73,10 @@ export async function findLogRemedy(session: Session): Promise<string | undefine
     return `remove ${CODES.join(', ')} from log_error_suppression_list`;
   // Other filters can drop any entry, and other sinks do not fill the table.
   if (/log_filter_(?!internal)/i.test(services) || !/log_sink_(?:internal|json)/i.test(services))
-    return 'use log_sink_internal in log_error_services, and no filter but log_filter_internal';
-  return verbosity === '3' ? undefined : 'change its parameters, or run SET PERSIST log_error_verbosity = 3';
+    return 'use log_sink_internal in log_error_services, and no filter other than log_filter_internal';
+  return verbosity === '3'
+    ? undefined
+    : 'raise log_error_verbosity in its configuration, or run SET PERSIST log_error_verbosity = 3';
 }
 
 /** `undefined` if the server cannot tell the passwords apart. */

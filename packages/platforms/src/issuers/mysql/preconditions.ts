@@ -8,13 +8,13 @@ export function assertOnePassword(accounts: readonly Account[], password: string
   const unlocked = accounts.filter(({ isLocked }) => !isLocked);
   if (unlocked.length === 0)
     throw new Error(
-      'all accounts of the login are locked; give those that programs need any new password, and ACCOUNT UNLOCK',
+      'all accounts of the login are locked; for each account that programs need, run ALTER USER with any new password and ACCOUNT UNLOCK',
     );
   const others = unlocked.filter((account) => !hasPassword(account, password));
   if (others.length === 0 || others.length === unlocked.length) return;
   const name = others[0]?.name;
   throw new Error(
-    `${name} has another password; give it the same one, rename it, or run ${ALTER_USER} ${name} ACCOUNT LOCK`,
+    `${name} has a different password from the other accounts of this login; set the same password, rename the account, or run ${ALTER_USER} ${name} ACCOUNT LOCK`,
   );
 }
 
@@ -29,7 +29,9 @@ export async function assertCanAlter(
     throw new Error('the server is read-only; point the setting mysql at the primary');
   const validators = `select 1 from information_schema.plugins where plugin_type = 'PASSWORD VALIDATION' and plugin_status = 'ACTIVE'`;
   if (variables.get('strict_password_validation') === 'ON' && (await session.query(validators)).length > 0)
-    throw new Error('the server refuses hashed passwords, and would log others; set strict_password_validation=OFF');
+    throw new Error(
+      'the server rejects hashed passwords, and would log plaintext passwords; set strict_password_validation=OFF',
+    );
   const own = await readGrants(session);
   const isSystem = grants.some(({ what }) => what === 'SYSTEM_USER');
   const basics = ['CREATE USER', 'PROCESS', ...(isSystem ? ['SYSTEM_USER'] : [])].filter((one) => !hasGlobal(own, one));

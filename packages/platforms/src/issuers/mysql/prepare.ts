@@ -29,7 +29,7 @@ type AsAdmin = <T>(act: (session: Session) => Promise<T>) => Promise<T>;
 /** Of Debian and of Red Hat. */
 const SOCKETS = ['/run/mysqld/mysqld.sock', '/var/lib/mysql/mysql.sock'];
 const KEEP_COUNTING =
-  'MariaDB counts logins only until it restarts. Add `performance_schema=ON` below [mysqld] in its configuration.';
+  'MariaDB will stop counting logins when it restarts. To keep it counting, add `performance_schema=ON` to the [mysqld] section of its configuration.';
 
 export async function prepare(request: SetupRequest<Settings>, context: IssuerContext): Promise<Preparation> {
   const { settings, credential, ownUser } = request;
@@ -67,7 +67,9 @@ export async function prepare(request: SetupRequest<Settings>, context: IssuerCo
         for (const text of optional)
           await session
             .query(text)
-            .catch((error: unknown) => warnings.push(`The server refused this (${describeError(error)}):\n${text};`));
+            .catch((error: unknown) =>
+              warnings.push(`The server rejected this statement (${describeError(error)}):\n${text};`),
+            );
         return { steps: [], warnings };
       }),
   };

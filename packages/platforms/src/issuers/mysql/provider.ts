@@ -23,7 +23,8 @@ const settings = {
       'must be mysql://USER@HOST:PORT/DATABASE, with the password in password_file; docs/reference/mysql.md lists its parameters',
       (url) => parseServerUrl(url) !== undefined,
     ),
-    about: 'URL of the primary MySQL or MariaDB server, with the user that `rollcall agent issuer-setup` creates.',
+    about:
+      'URL of the primary MySQL or MariaDB server, including the issuer’s own database user, which `rollcall agent issuer-setup` creates.',
     example: 'mysql://rollcall@db.example.com:3306/app',
     isAlternative: true,
   },
@@ -43,14 +44,19 @@ export const mysql: IssuerProvider<typeof settings> = {
     if (names.some((name) => [...name].length > LONGEST_NAME))
       return [{ name: 'logins', problem: `must have names of at most ${LONGEST_NAME} characters` }];
     return names.includes(parseServerUrl(url)?.user ?? '')
-      ? [{ name: 'logins', problem: 'must not include the user in mysql, because the issuer would lock itself out' }]
+      ? [
+          {
+            name: 'logins',
+            problem: 'must not include the user from the mysql URL, because the issuer would lock itself out',
+          },
+        ]
       : [];
   },
   conflictOf: (one, other) =>
     placeOf(one.mysql) === placeOf(other.mysql) &&
     one.container === other.container &&
     one.logins?.some((name) => other.logins?.includes(name))
-      ? { name: 'logins', problem: 'belongs to another issuer' }
+      ? { name: 'logins', problem: 'includes a login that another issuer already manages' }
       : undefined,
   setupOf: async (given) => (await import('./setup.ts')).setupOf(given.mysql ?? '', given.logins?.length !== 1),
   prepare: async (request, context) => (await import('./prepare.ts')).prepare(request, context),

@@ -80,7 +80,9 @@ export async function assertCanRetain(
     for (const { name, plugin, hash } of await readAccounts(session, user)) {
       const wanted = accounts.find((one) => one.name === name)?.plugin;
       if (wanted !== undefined && (plugin !== wanted || hash === ''))
-        throw new Error(`a second password would stop ${replica.name}; there, give ${name} a password with ${wanted}`);
+        throw new Error(
+          `adding a second password would stop replication at ${replica.name}; on that replica, set a password for ${name} with the plugin ${wanted}`,
+        );
     }
   });
 }
@@ -93,7 +95,9 @@ export async function assertChangesArrive(primary: Session, replicas: readonly S
   await atReplicas(awaited, async (session, { name }) => {
     const filter = await findFilter(session, log);
     if (filter !== undefined && (await readAccounts(session, user)).length > 0)
-      throw new Error(`${name} would get no new password: ${filter}. If no program uses it, add it to ignore_replicas`);
+      throw new Error(
+        `${name} would not receive the new password: ${filter}. If no program uses this replica, add it to ignore_replicas`,
+      );
   });
 }
 
@@ -102,7 +106,7 @@ export async function warnOfBlockages(replicas: readonly Server[], user: string)
   const found = await atReplicas(awaited, async (session, { name }) => {
     const blockage = (await canLogIn(session, user)) && (await findBlockage(session));
     return blockage
-      ? `A rotation would wait for ${name}, because ${blockage}. If no program uses it, add it to \`ignore_replicas\`.`
+      ? `A rotation would wait for ${name}, because ${blockage}. If no program uses this replica, add it to \`ignore_replicas\`.`
       : [];
   });
   return found.flat();
@@ -121,12 +125,17 @@ export async function findLag(
     if (await accepts(session, login))
       return refillCache(session, replica, old.user === login.user ? [old, login] : [login]).then(() => undefined);
     for (const user of established) if ((await readAccounts(session, user)).length === 0) return undefined;
-    return explainLag(session, primary, `${replica.name} lacks the new login`, 'then roll back and rotate again');
+    return explainLag(
+      session,
+      primary,
+      `${replica.name} does not accept the new login yet`,
+      'then roll back and rotate again',
+    );
   };
   return replica
     .connect(look)
     .catch(
       (error: unknown) =>
-        `${replica.name} gives no answer (${describeError(error)}); start it, or add it to the setting ignore_replicas`,
+        `${replica.name} does not respond (${describeError(error)}); start it, or add it to the setting ignore_replicas`,
     );
 }

@@ -12,7 +12,7 @@ export interface BinaryLog {
 }
 
 const OMITTED = 'binlog_do_db at the primary omits changes to accounts; replace it with binlog_ignore_db';
-const SKIPPED = 'its filters skip changes to accounts; let mysql.% through, without replicate-do-db';
+const SKIPPED = 'its replication filters skip changes to accounts; replicate mysql.%, and do not use replicate-do-db';
 const FILTERS = ['do_db', 'do_table', 'ignore_table', 'wild_do_table', 'wild_ignore_table'];
 /** Leaves room for the rest of a report. */
 const ERROR_CHARACTERS = 170;
@@ -109,14 +109,14 @@ export async function explainLag(session: Session, primary: Server, lag: string,
   const delay = describeDelay((await readChannels(session)) ?? []);
   if (delay !== undefined) return `${lag}: ${delay}, or add it to ignore_replicas if no program uses it`;
   if (log?.missingGrant !== undefined) return `${lag}; to see why, run ${log.missingGrant} at the primary`;
-  return `${lag}: it reports no delay, so the change is under way or was skipped; if this lasts, check the filters of its sources, and ${redo}`;
+  return `${lag}: it reports no delay, so the change is in transit or was skipped; if this persists, check the filters of its sources, and ${redo}`;
 }
 
 function describeDelay(channels: readonly Channel[]): string | undefined {
   if (channels.length === 0) return 'it has no replication source; connect it to the primary or its cluster';
   const most = (...names: string[]): number =>
     Math.max(...channels.flatMap((one) => names.map((name) => Number(one[name] ?? 0))));
-  if (most('sql_delay') > 0) return `it is set to apply changes ${most('sql_delay')} s late; wait`;
+  if (most('sql_delay') > 0) return `it is configured to delay changes by ${most('sql_delay')} s; wait`;
   const seconds = most('seconds_behind_master', 'seconds_behind_source');
   return seconds > 0 ? `it is ${seconds} s behind; wait` : undefined;
 }

@@ -67,11 +67,11 @@ export async function endSessions(
       if (await kill(session, Number(id))) continue;
       const grant = await findGrantToKill(session);
       throw new Error(
-        `the issuer may not end session ${id} of ${user}; end it yourself${grant ? `, or run ${grant}` : ''}`,
+        `the issuer lacks the privilege to kill session ${id} of ${user}; kill it yourself${grant ? `, or run ${grant}` : ''}`,
       );
     }
   }
-  throw new NotYet(`${user} still opens sessions`);
+  throw new NotYet(`${user} is still opening new sessions`);
 }
 
 /** `false` if the issuer lacks the right. Amazon RDS offers a procedure in place of the privilege. */

@@ -78,7 +78,7 @@ export function createTwoPasswords(
 function assertRoom({ isMariadb }: Session, account: Account, added: readonly string[]): void {
   if (otherHashes(account, added).length < 2) return;
   const remedy = isMariadb
-    ? 'set only the other with ALTER USER'
+    ? 'use ALTER USER to set only the newer one'
     : `run ${ALTER_USER} ${account.name} DISCARD OLD PASSWORD`;
   throw new Error(`${account.name} already has two passwords; once nothing uses the older one, ${remedy}`);
 }

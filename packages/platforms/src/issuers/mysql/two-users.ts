@@ -53,7 +53,7 @@ export function createTwoUsers(
     const danger = course.isLeak ? undefined : (await dangersOf(session, pairs)).find(({ isCertain }) => isCertain);
     if (danger !== undefined)
       throw new Error(
-        `a grant would stop ${danger.replica}; set logins: [${before.user}], or give that replica the missing ${danger.object}`,
+        `copying a grant would stop replication at ${danger.replica}; set logins: [${before.user}], or create the missing ${danger.object} on that replica`,
       );
     return { pairs, open };
   };
