@@ -48,5 +48,5 @@ export async function assertChangeable(query: Query, owner: string, login: strin
   const raise = `run \`ALTER ROLE ${quoteName(role.issuer)} SUPERUSER\``;
   const lower = `\`ALTER ROLE ${quoteName(role.name)} ${role.isSuperuser ? 'NOSUPERUSER' : 'NOREPLICATION'}\``;
   const cause = `${role.name} ${role.isSuperuser ? 'is a superuser' : 'has REPLICATION'}, so only a superuser can change it`;
-  throw new Error(`${cause}; ${raise}${role.isFirst ? '' : `, or ${lower} if programs do not need that right`}`);
+  throw new Error(`${cause}; ${raise}${role.isFirst ? '' : `, or ${lower} if programs do not need that privilege`}`);
 }

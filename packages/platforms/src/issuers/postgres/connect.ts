@@ -36,7 +36,7 @@ const CONSOLE_LOGIN_MS = 5_000;
 /** With `auth_user`, PgBouncer 1.18 never answers a console user that its `auth_file` lacks. */
 export class SilentConsole extends Error {
   constructor() {
-    super('no answer; check that its auth_file has the console’s user');
+    super('no response; check that PgBouncer’s auth_file lists the console user');
   }
 }
 

@@ -39,6 +39,6 @@ export function createSessionEnder({
       begun.set(user, left);
       await clock.sleep(POLL_MS, signal);
     }
-    throw new NotYet(`a login that began before ${user} was disabled has not ended yet`);
+    throw new NotYet(`a login attempt that began before ${user} was disabled is still in progress`);
   };
 }

@@ -61,7 +61,8 @@ export function createFetchedLog(server: string, setting: string, fetchLines: Fe
 
       if (state.seen !== undefined && state.seen.atMs >= oldestMs && failures <= TOLERATED_FAILURES)
         return { delayMs: Math.max(0, marker.atMs - state.seen.atMs) };
-      const cause = typeof lines === 'string' ? `failed: ${lines}` : 'has not shown a recent login of the issuer yet';
+      const cause =
+        typeof lines === 'string' ? `failed: ${lines}` : 'does not show a recent login by the issuer itself yet';
       return { delayMs: 0, cause: `${setting} ${cause}` };
     },
   };

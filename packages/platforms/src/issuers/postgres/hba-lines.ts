@@ -48,7 +48,7 @@ export async function linesForLogins(
 
 export function stepOf({ settings }: Survey, { above, text }: HbaLine): string {
   const place = above === undefined ? 'at the top' : `above line ${above}`;
-  return `Add this ${place} of ${settings['hba_file'] ?? 'pg_hba.conf'}, and reload the server:\n${text}`;
+  return `Add this line ${place} of ${settings['hba_file'] ?? 'pg_hba.conf'}, and reload the server:\n${text}`;
 }
 
 function listOf(names: readonly string[]): string {

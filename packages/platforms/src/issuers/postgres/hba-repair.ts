@@ -25,15 +25,16 @@ export async function planHbaRepair(
   if (before === undefined || before.errors > 0 || /^\s*include/m.test(before.text)) return undefined;
   const text = insertLines(before.text, lines);
   return {
-    reason: `${path} must admit the issuer, and the other logins of the application. These lines do that:`,
+    reason: `${path} must allow connections from the issuer and from the application's other logins. These lines allow them:`,
     lines: lines.map((line) => line.text),
-    question: 'Add them, and reload the server?',
+    question: 'Add these lines and reload the server?',
     async run() {
-      if (!(await replaceFile(path, before.text, text))) throw new SetupRefusal(`${path} is not what the server reads`);
+      if (!(await replaceFile(path, before.text, text)))
+        throw new SetupRefusal(`${path} does not match the file that the server reads`);
       const after = await read();
       if (after?.text !== text || after.errors > 0) {
         await replaceFile(path, text, before.text);
-        throw new SetupRefusal(`the server would not load ${path} with those lines, so it is as before`);
+        throw new SetupRefusal(`the server would not load ${path} with those lines, so the original file was restored`);
       }
       await asAdmin((query) => query('select pg_reload_conf(), pg_sleep(0.5)'));
     },

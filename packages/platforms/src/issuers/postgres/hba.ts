@@ -42,7 +42,7 @@ export function watchHba(
 ): HbaWatch {
   let passages = new Passages([], 0);
   let server: Server | undefined;
-  const remedy = `admit ${logins.join(',')} there, and reload the server`;
+  const remedy = `allow ${logins.join(',')} in pg_hba.conf, and reload the server`;
 
   const readServer = async (query: Query): Promise<Server> => {
     const [row] = await query<{ loadedAt: string; database: string; mayRead: boolean }>(SERVER);
@@ -101,7 +101,10 @@ export function watchHba(
         if (refused !== undefined) return { refused: `pg_hba.conf refuses ${to} from ${refused}; ${remedy}` };
         if (server?.rules !== undefined) return { unproven: await describeClosed(before, [to]) };
         const callers = describeCallers(passages.findUnproven(from, to));
-        return { unproven: callers && `pg_hba.conf admits ${from} from ${callers}, and ${to} has never come that way` };
+        return {
+          unproven:
+            callers && `pg_hba.conf allows ${from} from ${callers}, but ${to} has not been seen to connect from there`,
+        };
       },
     }),
   };

@@ -32,7 +32,8 @@ export interface PgBouncer {
   warn(logins: readonly string[]): Promise<string[]>;
 }
 
-export const USE_AUTH_QUERY = 'Set `auth_user` there, remove the logins from its `auth_file`, and restart it.';
+export const USE_AUTH_QUERY =
+  'Set `auth_user` in its configuration, remove the logins from its `auth_file`, and restart it.';
 
 /** A pass logs in several times, and PgBouncer keeps the socket of each login that it does not answer. */
 const SILENCE_PAUSE_MS = 30_000;
@@ -95,7 +96,7 @@ export function createPgBouncer(
         if (left === undefined) return;
         const database = quoteName(left.database);
         throw new Error(
-          `it keeps clients of ${user}; stop them, or run KILL ${database} and then RESUME ${database} in its console, which drops all clients of that database`,
+          `it still has clients logged in as ${user}; stop them, or run KILL ${database} and then RESUME ${database} in its console, which drops all clients of that database`,
         );
       }),
 
@@ -107,16 +108,16 @@ export function createPgBouncer(
         const warnings: string[] = [];
         if (known !== undefined && minor < 23)
           warnings.push(
-            `${name} has ${known.name} in its own list of users, so it will not know the new login. ${USE_AUTH_QUERY}`,
+            `${name} has ${known.name} in its own list of users, so it will not accept the new login. ${USE_AUTH_QUERY}`,
           );
         // Later versions may also list the users that they have looked up.
         else if (known !== undefined && (await settingOf(query, 'auth_user')) === '')
           warnings.push(
-            `${name} will not know the new login, unless the database has its own \`auth_user\`. ${USE_AUTH_QUERY}`,
+            `${name} will not accept the new login, unless the database has its own \`auth_user\`. ${USE_AUTH_QUERY}`,
           );
         if (minor < 24)
           warnings.push(
-            `${name} cannot end single clients. After a leak, you would have to drop all clients of the database. Update it to 1.24 or later.`,
+            `${name} cannot disconnect individual clients. After a leak, you would have to disconnect all clients of the database. Upgrade PgBouncer to 1.24 or later.`,
           );
         return warnings;
       }),

@@ -137,11 +137,11 @@ export function createPoolers(
     async warn() {
       if (found?.forcedUser !== undefined)
         return [
-          `The pooler at ${found.address} logs every client in as ${found.forcedUser}, so it will not use the new login. Remove \`user=\` from its database.`,
+          `The pooler at ${found.address} logs every client in as ${found.forcedUser}, so it will not use the new login. Remove \`user=\` from the database entry in its configuration.`,
         ];
       if (found?.kind === 'unlisted')
         return [
-          `The pooler at ${found.address} will know the new login only if it asks the server for passwords, which the issuer cannot check. For PgBouncer: ${USE_AUTH_QUERY}`,
+          `The pooler at ${found.address} will accept the new login only if it looks up passwords on the database server, which the issuer cannot check. For PgBouncer: ${USE_AUTH_QUERY}`,
         ];
       // A console that does not answer is an unverified item.
       return (await Promise.all(consoles.map((one) => one.warn(settings.logins ?? []).catch(() => [])))).flat();

@@ -16,7 +16,7 @@ import { isDenied, type Query, quoteName, quoteText, scramVerifier } from './sql
 const WRONG_PASSWORD = '28P01';
 const NOT_AUTHORIZED = '28000';
 const NO_LOGIN =
-  'the secret is no PostgreSQL login; unassign it from its hosts, delete it, and import the URL with --issuer: see docs/reference/credential-shapes.md';
+  'the secret is not a PostgreSQL login; unassign it from its hosts, delete it, and import the URL with --issuer: see docs/reference/credential-shapes.md';
 
 /** The state that decides whether the issuer may change these roles. */
 const ACCESS = `
@@ -39,7 +39,7 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
   const loginOf = (value: string): PostgresLogin => {
     const login = postgresLoginOf(value);
     if (login === undefined) throw new Error(NO_LOGIN);
-    if (!logins.includes(login.user)) throw new Error(`the role ${login.user} is not in the setting logins`);
+    if (!logins.includes(login.user)) throw new Error(`the role ${login.user} is not listed in the setting logins`);
     return login;
   };
 
@@ -194,7 +194,9 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
       const text = `select current_user as role, set_config('application_name', '', false)`;
       const target = { application, login, asCaller: true };
       const [row] = await connect(target, (query) => query<{ role: string }>(text)).catch((error: unknown) => {
-        throw new Error(`it works at the server, but not at ${login.host}:${login.port}: ${describeError(error)}`);
+        throw new Error(
+          `the login works directly at the server, but not at ${login.host}:${login.port}: ${describeError(error)}`,
+        );
       });
       await asAdmin((query) =>
         assertEqual(query, { from: loginOf(before).user, to: login.user, owner }, row?.role ?? ''),

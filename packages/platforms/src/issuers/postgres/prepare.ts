@@ -127,7 +127,9 @@ function logIn(admin: Administrator, postgres: string, place: Place, context: Is
     const asAdmin: AsAdmin = (act) =>
       open({ application, login }, async (query, pid) => {
         if ((await query('select where pg_catalog.pg_backend_pid() operator(pg_catalog.=) $1', [pid])).length === 0)
-          throw new SetupRefusal(`the address is that of a pooler; ${WRITE_ENTRY}`);
+          throw new SetupRefusal(
+            `the address belongs to a connection pooler, not to the server itself; ${WRITE_ENTRY}`,
+          );
         // The application can create functions in other schemas of its database.
         await query('set search_path = pg_catalog');
         return act(query);

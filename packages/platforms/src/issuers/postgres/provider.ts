@@ -14,14 +14,14 @@ export const postgres: IssuerProvider<typeof settings> = {
     if (owner === undefined || names === undefined) return [{ name: 'postgres', problem: 'requires owner and logins' }];
     if (names.length === 1) return [{ name: 'logins', problem: 'must have two or three names' }];
     return names.length === 3 && !names.includes(owner)
-      ? [{ name: 'logins', problem: 'can have three names only if one is the owner' }]
+      ? [{ name: 'logins', problem: 'can have three names only if one of them is the role in the setting owner' }]
       : [];
   },
   conflictOf: (one, other) =>
     one.postgres === other.postgres &&
     one.container === other.container &&
     one.logins?.some((name) => other.logins?.includes(name))
-      ? { name: 'logins', problem: 'belongs to another issuer' }
+      ? { name: 'logins', problem: 'includes a login that another issuer already manages' }
       : undefined,
   setupOf: async (given) => (await import('./setup.ts')).setupOf(given),
   prepare: async (request, context) => (await import('./prepare.ts')).prepare(request, context),

@@ -12,7 +12,7 @@ export async function listRoleWarnings(query: Query, step: Copy, course: Course)
   const { from, to, owner } = step;
   const extra = await findExtraPrivilege(query, owner, [from]);
   const warnings = [
-    extra && `The rotation will stop before hosts switch, because ${extra}.`,
+    extra && `The rotation will stop before hosts switch to the new version, because ${extra}.`,
     await (from === owner ? warnOfLeavingOwner(query, step, course) : warnOfOwnerSettings(query, step)),
     await warnOfLastingSessions(query, [from, to]),
     await warnOfDiscard(query, step),
@@ -28,13 +28,13 @@ async function hasRightsOf(query: Query, role: string, others: readonly string[]
 /** The owner would have to be a member of its own member to manage that login's sessions, which the server refuses. */
 async function warnOfLeavingOwner(query: Query, { to, owner }: Copy, { returns }: Course): Promise<string | undefined> {
   if ((await findRole(query, owner))?.isSuperuser)
-    return `${owner} is a superuser, so ${to} will act as a superuser too. To avoid that, give programs a role that is no superuser.`;
+    return `${owner} is a superuser, so ${to} will act as a superuser too. To avoid that, give programs a role that is not a superuser.`;
   if (await hasRightsOf(query, owner, ['pg_read_all_stats', 'pg_signal_backend'])) return undefined;
   // The set-up script gives the issuer pg_monitor where the administrator may grant only that.
   const isManaged = (await query(`select where pg_has_role('pg_monitor', 'usage')`)).length > 0;
   const stats = isManaged ? 'pg_monitor' : 'pg_read_all_stats';
   const when = returns ? `While programs use ${to}` : `Once programs use ${to}`;
-  return `${when}, they cannot see their own queries in pg_stat_activity or stop them with pg_cancel_backend, as Knex's timeouts do. If they need that, run \`GRANT ${stats}, pg_signal_backend TO ${quoteName(owner)}\`, which also covers the queries of other roles.`;
+  return `${when}, they cannot see their own queries in pg_stat_activity or cancel them with pg_cancel_backend, which Knex uses for timeouts. If the programs need either, run \`GRANT ${stats}, pg_signal_backend TO ${quoteName(owner)}\`. This grant also lets them see and cancel the queries of other roles.`;
 }
 
 async function warnOfOwnerSettings(query: Query, { from, to, owner }: Copy): Promise<string | undefined> {
@@ -58,7 +58,7 @@ async function warnOfLastingSessions(query: Query, logins: readonly string[]): P
   const issuer = (await findRole(query))?.name ?? '';
   if ((await hasRightsOf(query, issuer, ['pg_signal_backend'])) || (await hasRightsOf(query, issuer, logins)))
     return undefined;
-  return `After a leak, the issuer cannot end open sessions. Run \`GRANT pg_signal_backend TO ${quoteName(issuer)}\`.`;
+  return `The issuer lacks the privilege to close open sessions, which it needs after a leak. Run \`GRANT pg_signal_backend TO ${quoteName(issuer)}\`.`;
 }
 
 /** Tries the statement, because vendors fix this without changing the version. */
@@ -66,5 +66,5 @@ async function warnOfDiscard(query: Query, { to, owner }: Copy): Promise<string 
   if (to === owner) return undefined;
   await query('discard all');
   if ((await query(`select where current_setting('role') = 'none'`)).length === 0) return undefined;
-  return `On this server, ${to} stops acting as ${owner} after DISCARD ALL, which Npgsql and PgBouncer's session mode send. Other logins could not read the tables that it then creates. Install the latest minor release of PostgreSQL.`;
+  return `On this server, ${to} stops acting as ${owner} after DISCARD ALL, which Npgsql and PgBouncer's session mode send. Tables that this login creates afterward would be unreadable for the other logins. Install the latest minor release of PostgreSQL.`;
 }

@@ -29,7 +29,8 @@ export const settings = {
   postgres: {
     key: 'postgres',
     kind: serverUrl,
-    about: 'URL of the PostgreSQL server itself, not of a pooler, with a user that has CREATEROLE.',
+    about:
+      'URL of the PostgreSQL server itself, not of a connection pooler. The user in the URL is the issuer’s own, and needs CREATEROLE.',
     example: 'postgresql://rollcall@127.0.0.1:5432/postgres',
   },
   container,
@@ -37,14 +38,15 @@ export const settings = {
   owner: {
     key: 'owner',
     kind: role,
-    about: 'The role that has the privileges. Both logins act as this role.',
+    about: 'The database role that has the application’s privileges. The logins in `logins` act as this role.',
     example: 'app',
   },
   logins,
   log: {
     key: 'log',
     kind: absolutePath,
-    about: 'The server log with `log_connections`; use * if its name changes. Without a log, usage is unverified.',
+    about:
+      'Path of the server’s log file, which shows logins if `log_connections` is on. Use * for a part of the file name that changes. Without a log, the issuer cannot see every login, so usage is unverified.',
     example: '/var/log/postgresql/postgresql-15-main.log',
   },
   logQuery: {
@@ -53,14 +55,16 @@ export const settings = {
       'must be a SELECT statement of at most 4,096 characters',
       (sql) => sql.length <= 4_096 && /\bselect\b/i.test(sql),
     ),
-    about: 'For servers whose log is not on this host: a query for its lines since the time `$1`.',
+    about:
+      'A SQL query that returns the server’s log lines since the time `$1`. Use it if the log is not on this host.',
     example: 'select rollcall.log_since($1)',
     isAlternative: true,
   },
   logCommand: {
     key: 'log_command',
     kind: command,
-    about: 'Instead of `log_query`: a program that prints the log of the server `LOG_HOST` since `LOG_SINCE`.',
+    about:
+      'An alternative to `log_query`: a program that prints a server’s log. The environment variable `LOG_HOST` specifies the server, and `LOG_SINCE` the start time.',
     example: '[/usr/local/bin/postgres-log]',
     isAlternative: true,
   },
@@ -69,13 +73,15 @@ export const settings = {
   pgbouncer: {
     key: 'pgbouncer',
     kind: consoles,
-    about: 'The admin console of each PgBouncer in front of the server. Without it, their clients are unverified.',
+    about:
+      'URL of the admin console of each PgBouncer in front of the server. Without this setting, the issuer cannot see the clients of a PgBouncer, so they are unverified.',
     example: '["postgresql://rollcall@127.0.0.1:6432/pgbouncer"]',
   },
   pgbouncerPasswordFile: {
     key: 'pgbouncer_password_file',
     kind: absolutePath,
-    about: 'File with the password for these consoles, if it is not the one in `password_file`.',
+    about:
+      'File that contains the password for the consoles in `pgbouncer`, if it differs from the password in `password_file`.',
     example: '/etc/rollcall/pgbouncer-password',
   },
 } as const;

@@ -57,7 +57,7 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
       typeof answer === 'string'
         ? `cannot be tested (${answer})`
         : wanted
-          ? 'lacks the new login'
+          ? 'does not accept the new login yet'
           : 'still accepts the login';
     return `the ${isWritable ? 'second primary' : 'standby'} ${server.name} ${state}; if no program uses it, add it to the issuer's ignore_replicas`;
   };
@@ -72,7 +72,7 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
         (await primary.connect({ application }, (query) => query<{ position: string }>(POSITION)))[0]?.position ?? 0,
       );
       if (BigInt(one.replayed ?? 0) < awaited.position)
-        return `${describeFollower(one)} lacks the new login; ${wayPast(one)}`;
+        return `${describeFollower(one)} has not received the new login yet; ${wayPast(one)}`;
     }
     return (await Promise.all(listed.filter(isAwaited).map((one) => ask(one, value, true)))).find(Boolean);
   };
@@ -90,7 +90,9 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
     };
     const listed = servers.all.length === 1 ? [] : (await survey()).listed;
     const reasons = listed.map((one) =>
-      endAt(one).catch((error: unknown) => `sessions at ${one.server.name} have not ended: ${describeError(error)}`),
+      endAt(one).catch(
+        (error: unknown) => `sessions at ${one.server.name} could not be closed: ${describeError(error)}`,
+      ),
     );
     return (await Promise.all(reasons)).find(Boolean);
   };
@@ -124,7 +126,7 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
     const address = await poolers.findAccepting(login);
     if (address !== undefined)
       throw new Error(
-        `the pooler at ${address} still accepts the password; remove ${login.user} from its own users, such as PgBouncer's auth_file, and restart it`,
+        `the pooler at ${address} still accepts the password; remove ${login.user} from the pooler's own user list, such as PgBouncer's auth_file, and restart it`,
       );
   };
 
@@ -180,8 +182,11 @@ function warnOfFollower(one: Survey['unlisted'][number], { isLenient }: Leniency
   const name = describeFollower(one);
   if (one.isIgnored) return [];
   if (one.state === 'hidden')
-    return [`Hosts may switch before ${name} has the new login. Grant pg_monitor to the issuer's user.`];
-  if (one.state === 'away' && isLenient) return [`Hosts may switch before ${name} has the new login; ${wayPast(one)}.`];
+    return [
+      `Hosts might switch to the new login before ${name} has received it. Grant pg_monitor to the issuer's user.`,
+    ];
+  if (one.state === 'away' && isLenient)
+    return [`Hosts might switch to the new login before ${name} has received it; ${wayPast(one)}.`];
   if (one.state === 'away') return [`A rotation will wait for ${name}; ${wayPast(one)}.`];
   return (one.lagSeconds ?? 0) < NOTABLE_LAG_SECONDS
     ? []

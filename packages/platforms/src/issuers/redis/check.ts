@@ -38,12 +38,14 @@ export async function assertHarmless(
     save,
   ]) {
     if ((await server.send('ACL', 'DRYRUN', issuer, ...command)) !== 'OK')
-      throw new Error(`${issuer} may not run ${command.slice(0, 2).join(' ')}; repeat the setup (${PAGE}#setup)`);
+      throw new Error(
+        `${issuer} is not allowed to run ${command.slice(0, 2).join(' ')}; repeat the setup (${PAGE}#setup)`,
+      );
   }
   const users = await readUsers(server);
   if (next.user !== current.user && users.get(current.user)?.hashes.some((hash) => hash !== hashOf(current)))
     throw new Error(
-      `${current.user} has another password, which would stop working; give its callers their own user, and remove it`,
+      `${current.user} has an additional password, which would stop working; move the programs that use it to a separate user, and then remove that password`,
     );
   await assertOwnLogins(server, current.user);
 }
@@ -51,13 +53,13 @@ export async function assertHarmless(
 export function assertAccount(users: Users, account: Account): void {
   if (!hasAccount(users, account))
     throw new Error(
-      `${account.user} lacks this version's password, as after a restart with an old file (${PAGE}#restarts)`,
+      `${account.user} does not have this version's password; the server may have restarted with an outdated file (${PAGE}#restarts)`,
     );
 }
 
 /** Replicas and Sentinels keep their password in their own settings, and would fail only when they next connect. */
 async function assertOwnLogins(server: Server, user: string): Promise<void> {
-  const remedy = `would be locked out; give it its own user (${PAGE}#replicas)`;
+  const remedy = `would be locked out; give it a separate user (${PAGE}#replicas)`;
   // A primary needs this setting after a failover.
   if (((await readSetting(server, 'masteruser')) || 'default') === user && (await readSetting(server, 'masterauth')))
     throw new Error(`replication logs in as ${user} with masterauth, and ${remedy}`);

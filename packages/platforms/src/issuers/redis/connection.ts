@@ -69,10 +69,10 @@ export async function logIn(
   socket.on('error', fail).on('close', close);
   socket.on('data', (chunk) => {
     try {
-      if (socket.bytesRead > MOST_BYTES) fail(new Error('the answer is too long'));
+      if (socket.bytesRead > MOST_BYTES) fail(new Error('the response is too long'));
       else decoder.write(chunk);
     } catch {
-      fail(new Error('the answer is not from Redis'));
+      fail(new Error('the response is not a valid Redis reply'));
     }
   });
 

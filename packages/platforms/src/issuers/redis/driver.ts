@@ -31,9 +31,9 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
     const login = loginOf(value, 'redis');
     if (login === undefined)
       throw new Error(
-        'the secret is no Redis login; unassign it from its hosts, delete it, and import the URL with --issuer: see docs/reference/credential-shapes.md',
+        'the secret is not a Redis login; unassign it from its hosts, delete it, and import the URL with --issuer: see docs/reference/credential-shapes.md',
       );
-    if (!logins.includes(login.user)) throw new Error(`the user ${login.user} is not in the setting logins`);
+    if (!logins.includes(login.user)) throw new Error(`the user ${login.user} is not listed in the setting logins`);
     return { user: login.user, password: login.password };
   };
   const successorOf = (current: string, password: string): string => {
@@ -47,7 +47,7 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
     if (first === undefined) return;
     const names = more.length === 0 ? first.title : `${first.title} and ${more.length} more`;
     throw new Error(
-      `${names} would keep the old password and lack the new one; add each server to the issuer's replicas, or to ignore_replicas`,
+      `${names} would keep the old password and not receive the new one; add each server to the issuer's replicas, or to ignore_replicas`,
     );
   };
   const end = (value: string, { keep, isUrgent }: Ending): Promise<readonly MissedServer[]> =>
@@ -80,7 +80,7 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
       visit(async (servers) => [
         ...(leavesDefault && accountOf(current).user === DEFAULT_USER
           ? [
-              'The next version has another user than default, so a program that sends only the password would be refused. Make it send the user too, or remove `logins` from the issuer.',
+              'The next version logs in as a user other than `default`, so the server would reject a program that sends only the password. Make such programs send the user name too, or remove `logins` from the issuer’s settings.',
             ]
           : []),
         ...new Set(
@@ -158,7 +158,7 @@ async function assertSameRules(server: Server, old: string, next: string): Promi
   const users = await readUsers(server);
   if (users.get(old)?.rules.join(' ') !== users.get(next)?.rules.join(' '))
     throw new Error(
-      `the rules of ${old} and ${next} differ; compare them with ACL LIST, and make them equal with ACL SETUSER`,
+      `the ACL rules of ${old} and ${next} differ; compare them with ACL LIST, and make them equal with ACL SETUSER`,
     );
 }
 

@@ -28,7 +28,7 @@ export async function assertEndedAtOwnAddress(
     // For the issuer, `localhost` can be an unrelated server that accepts any password.
     if ((await accepts({ ...target, tls })) && !(await accepts({ ...target, tls, password: context.mark })))
       throw new Error(
-        `it still works at ${formatServerAddress(target)}, where programs log in; add that server to the issuer's replicas, or remove the password from the proxy there`,
+        `the password still works at ${formatServerAddress(target)}, where programs log in; add that server to the issuer's replicas, or remove the password from the proxy there`,
       );
   }
 }

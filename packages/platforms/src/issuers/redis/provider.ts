@@ -22,14 +22,14 @@ export const redis: IssuerProvider<typeof settings> = {
     if (given.logins?.length === 1 || users.length > 2 || users.some((name) => /[\s"']/.test(name)))
       return [{ name: 'logins', problem: 'must be two user names without spaces or quotes' }];
     return users.includes(issuerUserOf(given))
-      ? [{ name: 'redis', problem: 'must have a user that the issuer does not rotate' }]
+      ? [{ name: 'redis', problem: 'must contain a user other than those whose passwords the issuer rotates' }]
       : [];
   },
   conflictOf: (one, other) =>
     one.container === other.container &&
     serversOf(one).some((server) => serversOf(other).includes(server)) &&
     usersOf(one).some((name) => usersOf(other).includes(name))
-      ? { name: 'redis', problem: 'has another issuer for the same user' }
+      ? { name: 'redis', problem: 'another issuer already manages the same user on this server' }
       : undefined,
   setupOf: async (given) => [`ACL SETUSER ${issuerUserOf(given)} on ${RIGHTS}`],
   prepare: async (request, context) => (await import('./prepare.ts')).prepare(request, context),

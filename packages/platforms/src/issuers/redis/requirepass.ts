@@ -53,7 +53,9 @@ async function remove(admin: Connection): Promise<void> {
   await admin.send('ACL', 'SETUSER', DEFAULT_USER, 'resetpass', ...hashes);
   await admin.send('EXEC');
   if ((await readHashes(admin)).toSorted().join() !== hashes.toSorted().join())
-    throw new SetupRefusal(`the user ${DEFAULT_USER} has lost its password; restart the server now to get it back`);
+    throw new SetupRefusal(
+      `the user ${DEFAULT_USER} has lost its password; restart the server now to restore the password`,
+    );
   await admin.send('CONFIG', 'REWRITE');
 }
 

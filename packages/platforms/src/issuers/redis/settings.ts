@@ -37,7 +37,7 @@ export const settings = {
     key: 'redis',
     kind: serverUrl,
     about:
-      'URL of a Redis or Valkey server, with the issuer’s own user. Without `logins`, only the password of `default` changes.',
+      'URL of a Redis or Valkey server, including the issuer’s own user. If `logins` is not set, a rotation changes only the password of the user `default`.',
     example: 'redis://rollcall@127.0.0.1:6379',
     isAlternative: true,
   },

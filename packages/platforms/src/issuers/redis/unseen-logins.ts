@@ -71,13 +71,13 @@ export function noteUnseen(cursor: UsageCursor, sights: readonly Sight[], phase:
     if (count === undefined && isProving) unseen.resetAt = sight.server;
     if (count) Object.assign(unseen, { count: unseen.count + count, lastMs: nowMs });
   }
-  const place = describeUnseen(unseen, isProving) ?? (isFirst ? 'it has only begun to count logins' : undefined);
+  const place = describeUnseen(unseen, isProving) ?? (isFirst ? 'it has only just started to count logins' : undefined);
   return place === undefined ? [] : [{ code: 'logins_unseen', place }];
 }
 
 function describeUnseen({ count, resetAt }: UnseenLogins, isProving: boolean): string | undefined {
   if (count === 0)
-    return resetAt && `${resetAt.slice(0, 200)} lost its count of logins in a restart or CONFIG RESETSTAT`;
+    return resetAt && `${resetAt.slice(0, 200)} lost its login count because of a restart or CONFIG RESETSTAT`;
   const logins = `${resetAt === undefined ? '' : 'at least '}${count} ${count === 1 ? 'login' : 'logins'}`;
   return `it has missed ${logins} ${isProving ? 'since the switch' : 'recently'}`;
 }

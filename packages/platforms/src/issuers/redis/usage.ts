@@ -92,8 +92,13 @@ export async function findServerGaps(
     (one) => !missed.some(({ host, port }) => host === one.host && port === one.port),
   );
   const unseen = [
-    ...missed.map(({ name }) => ({ title: `the server ${name}`, why: 'does not let the issuer in' })),
-    ...unlisted.filter((one) => !isIgnored(one)).map(({ title }) => ({ title, why: 'is not in replicas' })),
+    ...missed.map(({ name }) => ({
+      title: `the server ${name}`,
+      why: 'is unreachable or rejects the login of the issuer',
+    })),
+    ...unlisted
+      .filter((one) => !isIgnored(one))
+      .map(({ title }) => ({ title, why: 'is not listed in the setting replicas' })),
     // No program uses these, but an attacker can.
     ...unlisted.filter(isIgnored).map(({ title }) => ({ title, why: undefined })),
   ];

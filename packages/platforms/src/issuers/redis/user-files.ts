@@ -42,16 +42,18 @@ export class UserFiles {
     const aclfile = await readSetting(server, 'aclfile');
     if (aclfile === undefined) return this.#inspectWithoutConfig(server);
     if (aclfile !== '') return { command: ACL_SAVE };
-    if (!server.info['config_file']) return { obstacle: unsaved('the server has no file for its users') };
+    if (!server.info['config_file']) return { obstacle: unsaved('the server has no file in which to save its users') };
     // A leak rotation must also work without DRYRUN.
     if ((await server.send('ACL', 'DRYRUN', this.#issuer, 'CONFIG', 'REWRITE').catch(() => 'OK')) !== 'OK')
-      return { obstacle: unsaved('the issuer may not run CONFIG REWRITE') };
+      return { obstacle: unsaved('the issuer is not allowed to run CONFIG REWRITE') };
     const copied = await this.#findCopied(server);
     if (copied !== undefined)
-      return { obstacle: unsaved(`CONFIG REWRITE could repeat the ${copied.slice(0, 40)} and break the next start`) };
+      return {
+        obstacle: unsaved(`CONFIG REWRITE could duplicate the ${copied.slice(0, 40)} and break the next start`),
+      };
     return {
       command: ['CONFIG', 'REWRITE'],
-      warning: `A server has no aclfile, so the issuer saves with CONFIG REWRITE. After any rewrite, a server with a user or module in an included file or an argument does not start again. To repair and prevent that, ${REMEDY}.`,
+      warning: `A server has no aclfile, so the issuer saves its users with CONFIG REWRITE. If an included file or a command-line argument defines a user or loads a module, the server fails to start after any CONFIG REWRITE. To repair or prevent that, ${REMEDY}.`,
     };
   }
 
@@ -133,5 +135,5 @@ function isContainer(info: Facts): boolean {
 }
 
 function unsaved(cause: string): string {
-  return `a restart would bring back the old password and refuse the new one, because ${cause}; ${REMEDY}`;
+  return `a restart would restore the old password and lose the new one, because ${cause}; ${REMEDY}`;
 }

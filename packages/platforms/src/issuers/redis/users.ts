@@ -59,7 +59,9 @@ export function planAccount(users: Users, from: string, next: Account): string[]
       `the user ${next.user} can log in, so it may be in use; if it is not, run ACL SETUSER ${next.user} off`,
     );
   if (source.rules.some((rule) => rule.includes('\ufffd')))
-    throw new Error(`a pattern of ${from} is not UTF-8, so the issuer cannot copy it; write ? for each such byte`);
+    throw new Error(
+      `an ACL pattern of ${from} is not valid UTF-8, so the issuer cannot copy it; replace each invalid byte with ?`,
+    );
   return ['reset', ...source.rules, 'on', `#${hash}`];
 }
 

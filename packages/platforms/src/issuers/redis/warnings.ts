@@ -10,7 +10,7 @@ export async function findWarnings(server: Server, saving: Saving, current: Acco
   const requirepass = await readSetting(server, 'requirepass');
   if (requirepass === current.password)
     warnings.push(
-      `A server has this password in \`requirepass\`. If an agent finds that copy, it blocks the rotation, and CONFIG REWRITE brings a deleted line back. Remove the setting as in ${PAGE}#requirepass.`,
+      `A server has this password in \`requirepass\`. If an agent finds that copy, the copy blocks the rotation. Deleting the line is not enough, because CONFIG REWRITE writes it again. Remove the setting as described in ${PAGE}#requirepass.`,
     );
   if (requirepass === undefined && Number(server.info['connected_slaves']) > 0)
     warnings.push(
@@ -18,11 +18,11 @@ export async function findWarnings(server: Server, saving: Saving, current: Acco
     );
   if ((await readClients(server)).some(({ role }) => role === 'sentinel'))
     warnings.push(
-      'Sentinel watches these servers, and the issuer does not change the users of Sentinel itself. If programs log in there with this credential, give them a separate one.',
+      'Sentinel watches these servers, and the issuer does not change the users of Sentinel itself. If programs log in to Sentinel with this credential, give them a separate credential for Sentinel.',
     );
   if ((await readSetting(server, 'acllog-max-len')) === '0')
     warnings.push(
-      'A server logs no refusals, so the issuer cannot name a forgotten job. Run `CONFIG SET acllog-max-len 128` at each server.',
+      'A server does not log rejected logins, so the issuer cannot identify a forgotten job that still uses the old password. Run `CONFIG SET acllog-max-len 128` at each server.',
     );
   return warnings;
 }
