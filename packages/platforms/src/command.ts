@@ -60,11 +60,11 @@ export async function readCommand(
 export function describeFailure(outcome: RunOutcome, timeoutMs: number): string | undefined {
   switch (outcome.kind) {
     case 'exited':
-      return outcome.status === 0 ? undefined : `ended with ${outcome.status}`;
+      return outcome.status === 0 ? undefined : `exited with status ${outcome.status}`;
     case 'killed':
       return 'was killed by a signal';
     case 'timed_out':
-      return `did not end within ${timeoutMs} ms`;
+      return `did not exit within ${timeoutMs} ms`;
     case 'not_started':
       return `did not start: ${outcome.cause}`;
     case 'aborted':

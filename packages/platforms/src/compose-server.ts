@@ -67,7 +67,7 @@ export function chooseServer(all: readonly Container[], wanted: WantedServer): C
   const units = [...new Set(found.map(composeUnitOf))];
   if (units.length > 1)
     throw new SetupRefusal(
-      `the login fits ${units.join(' and ')}; give the file in the project’s own folder, and a login with its host`,
+      `the login matches several servers, ${units.join(' and ')}; use the file in the directory of the intended Compose project, and a login that includes the server’s host name`,
     );
   return found.find(isRunning) ?? found[0];
 }

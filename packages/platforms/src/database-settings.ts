@@ -47,7 +47,7 @@ export const container = {
   key: 'container',
   kind: text('must be compose:PROJECT/SERVICE', (unit) => parseComposeUnit(unit) !== undefined),
   about:
-    'The Compose service on this host that the host in `postgres`, `mysql` or `redis` stands for. Docker gives its address.',
+    'The Compose service on this host that runs the server in the `postgres`, `mysql` or `redis` URL. The issuer asks Docker for the address of its container, instead of resolving the host name in the URL.',
   example: 'compose:shop/db',
   isAlternative: true,
 } as const;
@@ -55,7 +55,7 @@ export const container = {
 export const passwordFile = {
   key: 'password_file',
   kind: absolutePath,
-  about: 'File with the password of the user in the URL of the server.',
+  about: 'File that contains the password of the issuer’s own user, which is the user in the server’s URL.',
   example: '/etc/rollcall/postgres-password',
 } as const;
 
@@ -63,13 +63,13 @@ export const logins = {
   key: 'logins',
   // PostgreSQL would cut a longer name without an error.
   kind: distinct(
-    'must be a list of two or three different role names, each of at most 63 bytes; mysql also takes one',
+    'must be a list of two or three different role names, each of at most 63 bytes; mysql also accepts a single name',
     1,
     3,
     (name) => /^\P{Cc}+$/u.test(name) && Buffer.byteLength(name) <= 63,
   ),
   about:
-    'The logins that take turns, including the one that programs use today. The issuer changes no other login. With `mysql`, a single login gets two passwords in turn.',
+    'The database logins between which rotations move programs, including the login that programs use now. The issuer changes no other login. With `mysql`, you can list a single login, which then has two passwords during a rotation.',
   example: '[app, app_a, app_b]',
 } as const;
 
@@ -82,6 +82,6 @@ export const replicas = {
     (address) => parseServerAddress(address) !== undefined,
   ),
   about:
-    'The replicas or standbys of the server. The issuer logs in there with the same user, password and TLS settings.',
+    'The replicas or standbys of the server. The issuer logs in to each of them with the same user, password and TLS settings as for the server itself.',
   example: '["db-2.example.com:5432"]',
 } as const;

@@ -55,7 +55,7 @@ export class SetupRefusal extends Error {}
 
 export const HIDDEN = '<hash of the password>';
 export const WRITE_ENTRY =
-  'write the issuer’s entry yourself: see docs/guides/rotate-a-database-password.md#your-own-settings';
+  'add the issuer to the agent’s configuration manually: see docs/guides/rotate-a-database-password.md#your-own-settings';
 
 export interface Application extends Login {
   /** `HOST:PORT` */
@@ -75,7 +75,7 @@ export function readApplication(
     given?.host === '' && defaults ? { ...given, ...defaults, dbname: given.dbname || defaults.dbname } : given;
   const address = formatServerAddress({ host: login?.host ?? '', port: Number(login?.port) });
   if (login === undefined || parseServerAddress(address) === undefined)
-    throw new SetupRefusal(`the login names no user, host and port; ${WRITE_ENTRY}`);
+    throw new SetupRefusal(`the login does not specify a user, host and port; ${WRITE_ENTRY}`);
   const plain = system === 'redis' ? 'off' : 'preferred';
   const tls = loginTargetOf(credential)?.tls ?? (wantsTls(credential) ? 'verified' : plain);
   const isCa = ([name]: [string, string]): boolean => /^(?:sslrootcert|ssl[_-]?ca(?:_certs)?|cacert)$/i.test(name);

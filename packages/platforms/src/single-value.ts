@@ -23,7 +23,10 @@ export function changedValue(changes: Changes, over: StoredSecret | undefined): 
     .trim();
   const members = whole === null || before === '' || isHandOver(before) ? {} : parseMembers(before);
   if (members === undefined)
-    throw new PlatformError('misconfigured', 'content names keys, but the stored value is not a JSON object');
+    throw new PlatformError(
+      'misconfigured',
+      'the setting content lists keys, but the stored value is not a JSON object',
+    );
   return JSON.stringify(changedMembers(changes, members));
 }
 

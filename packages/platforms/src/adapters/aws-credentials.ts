@@ -22,7 +22,7 @@ const PROFILE_ADVICE: Readonly<Record<string, string>> = {
   credential_process: 'has a credential_process that failed: run that command to see why',
   sso_account_id: 'has no valid SSO session: run `aws sso login`',
   login_session: 'has no valid session: run `aws login`',
-  role_arn: 'has no credentials to assume its role with: check its source',
+  role_arn: 'has no credentials with which to assume its role: check the source of its credentials',
 };
 
 const ignore = (): void => undefined;
@@ -86,8 +86,8 @@ function explainSource(error: unknown, settings: AwsSettings): Pick<PlatformErro
   if (process.env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI'] || process.env['AWS_CONTAINER_CREDENTIALS_FULL_URI'])
     return {
       kind: 'unreachable',
-      message: "the container's credential endpoint gave none: check the role of the task or pod",
+      message: "the container's credential endpoint returned no credentials: check the role of the task or pod",
     };
-  const message = `neither the environment, the profile ${settings.profileName} nor an instance role has any`;
+  const message = `the environment, the profile ${settings.profileName} and the instance role provide none`;
   return missingProfile(settings) ?? { kind: 'denied', message };
 }

@@ -37,7 +37,10 @@ export function required<Value>(field: Value | undefined): Value {
 }
 
 function notFromAws(): PlatformError {
-  return new PlatformError('refused', 'the answer is not that of an AWS service: check the endpoint');
+  return new PlatformError(
+    'refused',
+    'the response does not look like it came from an AWS service: check the endpoint',
+  );
 }
 
 function withoutPlaceholder(text: string): string {

@@ -74,7 +74,10 @@ async function askEc2(environment: Environment): Promise<string> {
   const ask = async (path: string, init: OutboundInit) => {
     const response = await outboundFetch(`${base}/latest/${path}`, { ...init, ...limits });
     if (response.ok) return response.text();
-    throw new PlatformError(kindOfStatus(response.status), `the EC2 metadata service answered ${response.status}`);
+    throw new PlatformError(
+      kindOfStatus(response.status),
+      `the EC2 metadata service returned HTTP status ${response.status}`,
+    );
   };
   const token = await ask('api/token', { method: 'PUT', headers: { 'x-aws-ec2-metadata-token-ttl-seconds': '60' } });
   return ask('meta-data/placement/region', { headers: { 'x-aws-ec2-metadata-token': token } });

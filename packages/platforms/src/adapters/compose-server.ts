@@ -47,7 +47,7 @@ export async function findComposeServer(request: ServerRequest, kind: ServerKind
   const unit = request.settings?.container ?? (container && composeUnitOf(container));
   if (unit === undefined) return undefined;
   if (container === undefined || !isRunning(container))
-    throw new SetupRefusal(`${unit} does not run; start it with \`docker compose up -d\``);
+    throw new SetupRefusal(`${unit} is not running; start it with \`docker compose up -d\``);
   return { unit, host: unit.slice(unit.indexOf('/') + 1), container, variables: readVariables(container) };
 }
 
@@ -106,12 +106,12 @@ export async function readServerLog(unit: string, since: Date): Promise<string[]
     const lines = splitLog(bytes ?? Buffer.alloc(0));
     if (lines.length < tail) return lines;
   }
-  throw new Error('it has too many lines');
+  throw new Error('the log has too many lines');
 }
 
 async function findRunning(unit: string): Promise<RunningContainer> {
   const service = parseComposeUnit(unit);
   const [newest] = service === undefined ? [] : await listRunning(labelsOf(service));
-  if (newest === undefined) throw new Error(`${unit} does not run; start it with \`docker compose up -d\``);
+  if (newest === undefined) throw new Error(`${unit} is not running; start it with \`docker compose up -d\``);
   return newest;
 }

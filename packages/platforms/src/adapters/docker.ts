@@ -31,7 +31,7 @@ export async function openEngine(
   method: 'GET' | 'HEAD' | 'POST' = 'GET',
   body?: object,
 ): Promise<IncomingMessage | undefined> {
-  if (!hasEngine()) throw new Error('Docker does not run');
+  if (!hasEngine()) throw new Error('Docker is not running');
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const headers = body ? { 'content-type': 'application/json' } : {};
     request({ socketPath: SOCKET, method, path, headers, signal, agent: false }, resolve)
@@ -41,7 +41,7 @@ export async function openEngine(
   if (response.statusCode === 200 || response.statusCode === 201) return response;
   response.destroy();
   if (response.statusCode === 404) return undefined;
-  throw new Error(`Docker has answered with status ${response.statusCode}`);
+  throw new Error(`Docker returned HTTP status ${response.statusCode}`);
 }
 
 /** With a `body`, it posts that. */
@@ -56,7 +56,7 @@ export async function readEngine(
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > ANSWER_BYTES) throw new Error('the answer of Docker is too long');
+    if (bytes > ANSWER_BYTES) throw new Error('the response from Docker is too long');
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
@@ -75,7 +75,7 @@ export function filterQuery(filters: Readonly<Record<string, readonly string[]>>
 /** Stopped ones too, the newest first. `label` has texts like `NAME=VALUE`, which must all match. */
 export async function listContainers(label: readonly string[] = []): Promise<Container[]> {
   const listed = await askEngine<Pick<Container, 'Id'>[]>(`/containers/json?all=1&${filterQuery({ label })}`);
-  if (listed === undefined) throw new Error('Docker does not list its containers');
+  if (listed === undefined) throw new Error('Docker did not return a list of containers');
   const containers: Container[] = [];
   for (const { Id } of listed) {
     const container = locked.get(Id) ?? (await askEngine<Container>(`/containers/${Id}/json`));

@@ -85,7 +85,7 @@ function explainFile(error: unknown, keyFile: string | undefined): PlatformError
   return new PlatformError(
     'misconfigured',
     problem
-      ? `cannot read ${file}, or a file that it names: ${problem}`
-      : `${file} is not a valid JSON credential, or its source gave no token (${codeOf(error)})`,
+      ? `cannot read ${file}, or a file that it refers to: ${problem}`
+      : `${file} is not a valid JSON credential, or its credential source returned no token (${codeOf(error)})`,
   );
 }

@@ -74,7 +74,10 @@ async function readKubeconfig(paths: readonly string[], run: RunPlugin): Promise
 async function credentialOf(user: Section, cluster: Section, run: RunPlugin): Promise<Credential> {
   // Ignoring one of these would act as another user than kubectl does.
   const unsupported = ['as', 'auth-provider', 'username'].find((name) => user.fields[name]);
-  if (unsupported) throw misconfigured(`the kubeconfig uses \`${unsupported}\`: use a token, a certificate or exec`);
+  if (unsupported)
+    throw misconfigured(
+      `the kubeconfig uses \`${unsupported}\`, which is not supported: use a token, a certificate or exec`,
+    );
   const exec = user.fields['exec'] as (Plugin & { readonly provideClusterInfo?: boolean }) | undefined;
   if (exec) {
     const details = exec.provideClusterInfo ? await detailsOf(cluster) : {};

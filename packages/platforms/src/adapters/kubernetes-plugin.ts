@@ -53,7 +53,7 @@ export async function runPlugin(
   } catch (error) {
     cause = codeOf(error);
   }
-  throw new PlatformError('denied', `the kubeconfig's command ${command} gave no credential: ${cause}`);
+  throw new PlatformError('denied', `the kubeconfig's command ${command} returned no credential: ${cause}`);
 }
 
 function parseCredential(output: Uint8Array): Credential | undefined {

@@ -19,7 +19,7 @@ export function logProxyFallbacks(log: Pick<Log, 'warn'>, nowMs: () => number = 
   report = (fallback) => {
     if (nowMs() - (warnedAtMs.get(fallback.cause) ?? -Infinity) < REPEAT_MS) return;
     warnedAtMs.set(fallback.cause, nowMs());
-    log.warn('the proxy failed, so the connection is direct; check HTTPS_PROXY, or add the target to NO_PROXY', {
+    log.warn('the proxy failed, so Rollcall connects directly; check HTTPS_PROXY, or add the target to NO_PROXY', {
       ...fallback,
     });
   };

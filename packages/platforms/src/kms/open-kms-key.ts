@@ -34,7 +34,7 @@ export function isKmsFailure(error: unknown): error is RollcallError<'kms_unavai
 }
 
 function refuseToSign({ form }: KmsProvider): never {
-  const hint = `${form} can only wrap the key-encryption key. ${suggest(kmsProviders.filter(({ canSign }) => canSign))}`;
+  const hint = `${form} can only wrap the key-encryption key, and cannot sign. ${suggest(kmsProviders.filter(({ canSign }) => canSign))}`;
   throw new RollcallError('kms_uri_invalid', { hint });
 }
 
@@ -46,7 +46,11 @@ function suggest(providers: readonly KmsProvider[]): string {
 function toKmsError(kms: string, cause: unknown): RollcallError {
   if (isRollcallError(cause)) return cause;
   if (!isPlatformError(cause))
-    return new RollcallError('kms_unavailable', { kms, reason: 'the response is not that of a KMS' }, { cause });
+    return new RollcallError(
+      'kms_unavailable',
+      { kms, reason: 'the response does not look like it came from a KMS' },
+      { cause },
+    );
   const isPassing = cause.kind === 'unreachable' || cause.kind === 'throttled';
   const reason = cause.kind === 'not_found' ? `the key does not exist (${cause.message})` : cause.message;
   return new RollcallError(isPassing ? 'kms_unavailable' : 'kms_refused', { kms, reason }, { cause });

@@ -33,7 +33,7 @@ export function createAppRoleLogin(ports: VaultPorts, roleId: string): Login {
     if (undo === undefined) return;
     throw new PlatformError(
       'refused',
-      `auth/${mount}/login: invalid role or secret ID; put a new one in ${variable}. Retries can lock the role; to allow one, ${undo}`,
+      `auth/${mount}/login: invalid role or secret ID; put a new secret ID in ${variable}. Retries can lock the role; to allow one retry, ${undo}`,
     );
   }
 

@@ -54,7 +54,7 @@ export function operatorTokens({ environment, readText }: VaultPorts, isCommand:
   const home = isCommand && environment['HOME'];
   const advice = isCommand
     ? 'run `vault login`, or set VAULT_TOKEN'
-    : 'set VAULT_ROLE_ID, VAULT_ROLE or VAULT_TOKEN_FILE; only commands read ~/.vault-token';
+    : 'set VAULT_ROLE_ID, VAULT_ROLE or VAULT_TOKEN_FILE; only CLI commands read ~/.vault-token';
   return {
     async use(request) {
       const token = home ? await readText(`${home}/.vault-token`, '~/.vault-token').catch(() => '') : '';

@@ -14,7 +14,9 @@ const CALL = { ...KMS_CALL, isHarmless: true } as const;
 export function openAwsKey(KeyId: string, region: string | undefined, environment: NodeJS.ProcessEnv): KmsKey {
   const regionOfArn = KeyId.startsWith('arn:') ? KeyId.split(':')[3] : undefined;
   if (region && regionOfArn && region !== regionOfArn)
-    throw new RollcallError('kms_uri_invalid', { hint: 'The ARN names another region. Remove ?region= from the URI.' });
+    throw new RollcallError('kms_uri_invalid', {
+      hint: 'The ARN specifies a different region. Remove ?region= from the URI.',
+    });
   const send = connectAws('kms', KMSClient, environment, region ?? regionOfArn);
   const context = { KeyId, EncryptionContext: { purpose: KEK_PURPOSE } };
   return {

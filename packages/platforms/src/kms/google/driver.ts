@@ -21,7 +21,7 @@ export function openGoogleKey(key: string, version: string | undefined, environm
     async readPublicKey() {
       if (version === undefined)
         throw new RollcallError('kms_uri_invalid', {
-          hint: 'A signing key needs its version: add /cryptoKeyVersions/N.',
+          hint: 'The URI of a signing key must include the key version: add /cryptoKeyVersions/N.',
         });
       return { uri: `gcpkms://${name}`, spkiDer: fromPem((await call<'pem'>(`${name}/publicKey`)).pem) };
     },

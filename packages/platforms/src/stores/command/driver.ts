@@ -29,7 +29,7 @@ export function openCommandStore(
   { write, read = [] }: Commands,
   { environment, writer }: StoreContext,
 ): SecretStore & ChecksAccess {
-  if (writer === undefined) throw new PlatformError('misconfigured', 'only the agent runs the commands of a store');
+  if (writer === undefined) throw new PlatformError('misconfigured', 'only the agent can run the commands of a store');
   const options = {
     environment: { ...withoutOwnSettings(environment), ROLLCALL_TOKEN_FILE_NAME: writer.tokenFile },
     timeoutMs: TIMEOUT_MS,
@@ -42,7 +42,9 @@ export function openCommandStore(
       const cause = vetted.kind === 'not_started' ? vetted.cause : await access(program, constants.X_OK).catch(codeOf);
       if (cause === 'EACCES') return [{ permission: `execute on ${program}`, result: 'denied' }];
       if (cause !== undefined) throw new PlatformError('misconfigured', `store_command cannot start: ${cause}`);
-      return [{ permission: 'write', result: 'unchecked', reason: 'store_command would change the store' }];
+      return [
+        { permission: 'write', result: 'unchecked', reason: 'running store_command as a test would change the store' },
+      ];
     },
     async read(signal) {
       const maxBytes = limits.tokenFileMaxBytes;

@@ -6,7 +6,8 @@ const settings = {
   storeCommand: {
     key: 'store_command',
     kind: commandKind,
-    about: 'With `store: command`: gets the value on standard input. It runs without a shell.',
+    about:
+      'With `store: command`: the program that writes the value to your store. It receives the value on standard input, and runs without a shell.',
     example: '[/usr/bin/gh, secret, set, FLEET_TOKEN, --repo, example/deploy]',
     isAlternative: true,
   },
@@ -14,7 +15,7 @@ const settings = {
     key: 'store_read_command',
     kind: commandKind,
     about:
-      'With `store: command`: prints the stored value, or nothing if there is none. Without it, writes are unverified.',
+      'With `store: command`: a program that prints the stored value, or nothing if no value is stored. Without this setting, the agent cannot read the value back, so writes are unverified.',
     example: '[/usr/local/bin/read-fleet-token]',
     isAlternative: true,
   },

@@ -13,7 +13,8 @@ type Secret = ManagedSecret & { readonly metadata: { readonly resourceVersion: s
 /** `address` is `NAMESPACE/NAME`. */
 export function openKubernetesStore(address: string, environment: Environment): SecretStore & ChecksAccess {
   const [, namespace, name] = /^([a-z0-9-]+)\/([a-z0-9][a-z0-9.-]*)$/.exec(address) ?? [];
-  if (namespace === undefined) throw new PlatformError('misconfigured', 'name a Secret as kubernetes://NAMESPACE/NAME');
+  if (namespace === undefined)
+    throw new PlatformError('misconfigured', 'specify a Secret as kubernetes://NAMESPACE/NAME');
   const cluster = connectKubernetes(environment);
   const path = pathOf(namespace, 'secrets', name);
   return {

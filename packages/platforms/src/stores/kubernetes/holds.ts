@@ -16,8 +16,11 @@ const reasons = {
   kept: ['rollout_failed', ' does not replace its unready pod; run `kubectl delete %`'],
   unready: ['rollout_failed', '; run `kubectl describe %`'],
   failed: ['pods_outdated', ' cannot finish the rollout; run `kubectl describe %`'],
-  declined: ['pod_not_wrapped', '; read rollcall/not-wrapped in `kubectl describe %`'],
-  unreviewed: ['pod_not_wrapped', ' started without the webhook; once that runs, run `kubectl rollout restart %`'],
+  declined: ['pod_not_wrapped', '; see the annotation rollcall/not-wrapped in `kubectl describe %`'],
+  unreviewed: [
+    'pod_not_wrapped',
+    ' started without the webhook; once the webhook is up, run `kubectl rollout restart %`',
+  ],
   paused: ['pods_outdated', ', paused; run `kubectl rollout resume %`'],
   restart: ['pods_outdated', '; run `kubectl rollout restart %`'],
   bare: ['pods_outdated', '; run `kubectl get % -o yaml | kubectl replace --force -f -`'],

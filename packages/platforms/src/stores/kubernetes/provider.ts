@@ -8,10 +8,10 @@ const settings = {
     key: 'restart_workloads',
     kind: {
       parse: (value) => namesOf(value, WORKLOAD),
-      accepts: `must be a list of at most ${MAX_NAMES} of deployment/NAME, statefulset/NAME and daemonset/NAME`,
+      accepts: `must be a list of at most ${MAX_NAMES} workloads, each as deployment/NAME, statefulset/NAME or daemonset/NAME`,
     } as ConfigKind<readonly string[]>,
     about:
-      'For a Kubernetes Secret: workloads in its namespace that read it only when they start. The agent restarts them in this order, and waits for each rollout.',
+      'If the store is a Kubernetes Secret: the workloads in its namespace that read the Secret only when they start. The agent restarts them in the listed order, and waits for each rollout to finish.',
     example: '[deployment/web]',
     isAlternative: true,
   },

@@ -31,6 +31,6 @@ export async function reviewAccess(
     return { permission, result: status?.allowed === true ? 'allowed' : 'denied' };
   } catch (error) {
     if (!isPlatformError(error) || error.type !== 'Forbidden') throw error;
-    return { permission, result: 'unchecked', reason: 'the agent may not create a SelfSubjectAccessReview' };
+    return { permission, result: 'unchecked', reason: 'the agent is not allowed to create a SelfSubjectAccessReview' };
   }
 }

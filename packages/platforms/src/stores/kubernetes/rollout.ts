@@ -4,12 +4,12 @@ import type { Pod, Workload } from '../../kubernetes-objects.ts';
 /** What the rollout waits for, or `undefined` if it has finished. */
 export function describeRollout(workload: Workload): string | undefined {
   const { metadata, spec, status = {} } = workload;
-  if ((status.observedGeneration ?? 0) < (metadata.generation ?? 1)) return 'waits for its controller';
+  if ((status.observedGeneration ?? 0) < (metadata.generation ?? 1)) return 'is waiting for its controller';
   const { wanted, updated } = countPods(workload);
   if (updated < wanted - (spec.updateStrategy?.rollingUpdate?.partition ?? 0)) {
     if (spec.paused === true) return 'is paused';
     return spec.updateStrategy?.type === 'OnDelete'
-      ? 'waits until you delete its pods'
+      ? 'is waiting for you to delete its pods'
       : `has ${updated} of ${wanted} new pods`;
   }
   return (status.replicas ?? 0) > Math.max(updated, wanted) ? 'still has old pods' : describeAvailability(workload);

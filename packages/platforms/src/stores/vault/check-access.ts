@@ -5,7 +5,7 @@ import { ignoreNotFound, isPlatformError } from '../../secret-store.ts';
 
 export type Need = readonly [capability: 'read' | 'create' | 'update', path: string];
 
-const CANNOT_ASK = 'the token lacks update on sys/capabilities-self, which the default policy grants';
+const CANNOT_ASK = 'the token lacks the update capability on sys/capabilities-self, which the default policy grants';
 
 export async function checkCapabilities(
   vault: VaultClient,

@@ -37,7 +37,7 @@ export function openVaultStore(name: string, { environment, writer }: StoreConte
     if (!isVersioned)
       throw new PlatformError(
         'misconfigured',
-        'a store needs a KV engine of version 2; version 1 can only be imported',
+        'a store requires version 2 of the KV engine; from version 1, Rollcall can only import',
       );
     return `${prefix}${operation}/${name.slice(prefix.length)}`;
   }
