@@ -38,7 +38,7 @@ const scanProcessesRow = {
   kind: processScope,
   isLive: true,
   about:
-    'Which processes the agent searches for copies of shared tokens. The default is `all`. Use `none`, or a process id for that process and its descendants.',
+    'Which processes the agent searches for copies of shared tokens: `all` (the default), `none`, or a process id, which selects that process and its descendants.',
   example: 'all',
 } as const;
 
@@ -54,7 +54,8 @@ export const agentConfigTable = {
     key: 'join',
     kind: path,
     isLive: false,
-    about: 'File with a join token; - for standard input. The file is not needed after the host has joined.',
+    about:
+      'File with a join token, or - to read the token from standard input. The file is not needed after the host has joined.',
     example: '/etc/rollcall/join-token',
   },
   hub: {
@@ -62,21 +63,24 @@ export const agentConfigTable = {
     flag: 'hub',
     kind: hubAddresses,
     isLive: false,
-    about: 'Hub URLs, separated by commas and tried in order. Overrides all addresses from the hub.',
+    about:
+      'Hub URLs, separated by commas and tried in order. If this is set, the agent ignores the addresses that the hub advertises.',
     example: 'https://hub.example.org:7443',
   },
   host: {
     key: 'host',
     kind: host,
     isLive: false,
-    about: 'Host id. Required if there is no join token, or if a multi-host join token does not contain the hostname.',
+    about:
+      'Id of this host. Required if there is no join token, or if the join token is for several hosts and does not list the hostname of this machine.',
     example: 'agent-7',
   },
   hubRootFile: {
     key: 'hub_root_file',
     kind: path,
     isLive: false,
-    about: 'The hub-root file from `rollcall hub init`, for a host without a join token.',
+    about:
+      'The file hub-root.json from `rollcall hub init`, with which a host that has no join token verifies the hub.',
     example: '/etc/rollcall/hub-root.json',
   },
   ...jwtConfigTable,
@@ -91,7 +95,8 @@ export const agentConfigTable = {
     key: 'incarnation',
     kind: positive,
     isLive: false,
-    about: 'Incarnation of a host without a join token; 1 by default. `rollcall host show` prints it.',
+    about:
+      'Incarnation of a host that starts with master_file; 1 by default. The incarnation is a counter that is increased to invalidate the earlier credentials of a host. `rollcall host show` prints it.',
     example: '2',
   },
   listen: {
@@ -118,7 +123,8 @@ export const agentConfigTable = {
       parse: (value: unknown) => [true, false].find((one) => one === value || String(one) === value),
     },
     isLive: false,
-    about: 'Leave the ephemeral pool at SIGTERM, and return at the next start; false by default.',
+    about:
+      'Whether the host leaves its ephemeral pool when the agent receives SIGTERM, and rejoins when the agent next starts; false by default.',
     example: 'true',
   },
   clockSyncCommand: {
@@ -141,7 +147,7 @@ export const agentConfigTable = {
     kind: paths,
     isLive: true,
     about:
-      'Where the agent searches for copies of shared tokens, besides processes. Entries may be globs. This replaces the default: /etc, crontabs, systemd units, /usr/local, /opt, /srv, /root and /home.',
+      'Paths that the agent searches for copies of shared tokens, in addition to processes. Entries may be globs. The list replaces the default paths: /etc, crontabs, systemd units, /usr/local, /opt, /srv, /root and /home.',
     example: '[/etc, /var/spool/cron, /opt, /srv]',
   },
   scanProcesses: scanProcessesRow,
@@ -151,7 +157,8 @@ export const agentConfigTable = {
     key: 'token_files',
     kind: tokenFileList,
     isLive: true,
-    about: 'Files with a shared token or a certificate for other programs on this host. The agent keeps them current.',
+    about:
+      'Token files: directories or stores to which the agent writes the current shared token or certificate for other programs.',
     example: '',
   },
   units: {
@@ -186,7 +193,8 @@ export const agentConfigTable = {
     key: 'daemon_api',
     kind: daemonSocketList,
     isLive: false,
-    about: 'Unix sockets on which a program can report the inventory and read the lease, without access to any key.',
+    about:
+      'Unix sockets on which a local program can report the capacity of this host (its inventory) and read the lease that allows the host to run work. The program has no access to any key.',
     example: '',
   },
 } as const;

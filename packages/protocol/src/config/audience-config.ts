@@ -24,14 +24,15 @@ export const jwtTable = {
     key: 'audience',
     kind: audience,
     about:
-      'With identity: write a JWT-SVID for this audience instead of the certificate. With allowed_identities: the audience that the check call requires.',
+      'With `identity`: write a JWT-SVID for this audience instead of the certificate. With allowed_identities: the audience that the JWT-SVID of a caller must have.',
     example: 'billing',
     isAlternative: true,
   },
   allowedIdentities: {
     key: 'allowed_identities',
     kind: callers,
-    about: 'Identities that pass the check call with a JWT-SVID, without the shared token; none by default.',
+    about:
+      'Identities whose JWT-SVID the agent accepts in place of the shared token, when the program asks it to verify a token (the check call); none by default.',
     example: '[/service/control-plane, /host/web-1/caller]',
     isAlternative: true,
   },

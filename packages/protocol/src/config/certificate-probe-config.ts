@@ -14,10 +14,12 @@ export function problemsOfCertificateProbe(item: Item): readonly { readonly name
   const problemOf = (name: Row): string | undefined => {
     if (name !== 'probeUrl' && name !== 'probeCommand') return 'cannot be combined with identity';
     if (item.identity === '/caller' || item.audience !== undefined)
-      return 'needs the certificate of a server, so it cannot be combined with audience or the identity caller';
+      return 'checks a server certificate, so it cannot be combined with audience or with identity: caller';
     if (item.probeUrl === undefined) return undefined;
     if (name === 'probeCommand') return 'cannot be combined with probe_url';
-    return new URL(item.probeUrl).protocol === 'https:' ? undefined : 'must use https to show a certificate';
+    return new URL(item.probeUrl).protocol === 'https:'
+      ? undefined
+      : 'must use https, so that the agent can see the certificate';
   };
   return (Object.keys(serviceTable) as Row[]).flatMap((name) => {
     const problem = item[name] === undefined ? undefined : problemOf(name);

@@ -74,14 +74,15 @@ export const dashboardConfigTable = {
     key: 'dashboard_cert_file',
     kind: path,
     isLive: false,
-    about: 'PEM file with a certificate chain for the dashboard that browsers trust. A reload reads the file again.',
+    about:
+      'PEM file with the certificate chain of the dashboard, which browsers must trust. The hub reads the file again when it reloads.',
     example: '/etc/rollcall/dashboard.crt',
   },
   dashboardKeyFile: {
     key: 'dashboard_key_file',
     kind: path,
     isLive: false,
-    about: 'PEM file with the key of that certificate, mode 0600.',
+    about: 'PEM file with the private key for dashboard_cert_file, mode 0600.',
     example: '/etc/rollcall/dashboard.key',
   },
   dashboardTrustedProxies: {
@@ -89,14 +90,15 @@ export const dashboardConfigTable = {
     kind: proxies,
     isLive: false,
     about:
-      'Proxies whose X-Forwarded-For header names the browser, separated by commas. Each browser then has its own rate limit.',
+      'Proxies whose X-Forwarded-For header the hub trusts for the address of the browser, separated by commas. Each browser then has its own rate limit.',
     example: '127.0.0.1,10.1.0.0/16',
   },
   oidcIssuer: {
     key: 'oidc_issuer',
     kind: issuer,
     isLive: false,
-    about: 'Issuer URL of the OpenID provider for the dashboard. By default people sign in only with links.',
+    about:
+      'Issuer URL of the OpenID provider for the dashboard. Without a provider, users can sign in only with sign-in links.',
     example: 'https://login.example.org',
   },
   oidcClientId: {
@@ -124,21 +126,23 @@ export const dashboardConfigTable = {
     key: 'oidc_name_claim',
     kind: text,
     isLive: false,
-    about: 'Claim that names a person in the audit log; email by default.',
+    about: 'Claim that identifies the user in the audit log; email by default.',
     example: 'email',
   },
   oidcRoleClaim: {
     key: 'oidc_role_claim',
     kind: text,
     isLive: false,
-    about: 'Claim that decides the role, or a path such as realm_access.roles; groups by default.',
+    about:
+      'Claim that determines the role of the user, as a name or as a path such as realm_access.roles; groups by default.',
     example: 'groups',
   },
   oidcRoles: {
     key: 'oidc_roles',
     kind: roleGrants,
     isLive: false,
-    about: 'Roles for values of the role claim, separated by commas. A person without any of these values is refused.',
+    about:
+      'Maps values of the role claim to roles, as VALUE=ROLE pairs separated by commas. A user whose claim has none of these values cannot sign in.',
     example: 'sre=operator,developers=viewer',
   },
 } as const;

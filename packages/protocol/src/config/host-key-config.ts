@@ -16,7 +16,7 @@ export const hostKeyConfigTable = {
     kind: duration,
     isLive: true,
     about:
-      'How long a host keeps its former keys after it replaced one. Cover the oldest backup that you would restore. 60d by default; with a hub that was created before 0.4.0, hosts keep four keys until you set this.',
+      'How long a host keeps its former keys after it replaces its key; 60d by default. Set it to at least the age of the oldest backup that you would restore. If the hub was created before 0.4.0, hosts keep four keys until you set this.',
     example: '60d',
   },
 } as const;

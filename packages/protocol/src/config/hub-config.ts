@@ -40,7 +40,8 @@ export const hubConfigTable = {
     key: 'kek_file',
     kind: path,
     isLive: false,
-    about: 'File with the key-encryption key, outside the data directory.',
+    about:
+      'File with the key-encryption key, which encrypts the secrets in the database. It must be outside the data directory.',
     example: '/etc/rollcall/kek',
   },
   database: {
@@ -62,7 +63,7 @@ export const hubConfigTable = {
     kind: path,
     isLive: false,
     about:
-      'File that lets the hub detect a database restored from backup. Never restore an old copy. Put it on a volume that survives the loss of the machine.',
+      'File in which the hub records trust changes, such as evictions, so that it can detect a database that was restored from a backup. Never restore an old copy of this file. Put it on a volume that survives the loss of the machine.',
     example: '/var/lib/rollcall-trust/trust-record.json',
   },
   listen: {
@@ -70,7 +71,7 @@ export const hubConfigTable = {
     kind: address,
     isLive: false,
     about:
-      'Address for hosts. Join tokens contain this address, or the one from `hub init` if this is 0.0.0.0 or [::].',
+      'Address on which the hub listens for hosts. Join tokens contain this address. If it is 0.0.0.0 or [::], they contain the address from `hub init` instead.',
     example: '0.0.0.0:7443',
   },
   advertiseUrls: {
@@ -86,14 +87,16 @@ export const hubConfigTable = {
     key: 'metrics',
     kind: address,
     isLive: false,
-    about: 'Address for Prometheus. Defaults to loopback, on the port after that of listen.',
+    about:
+      'Address on which the hub serves Prometheus metrics. The default is loopback, with the port of `listen` plus one.',
     example: '127.0.0.1:7444',
   },
   operators: {
     key: 'operators',
     kind: address,
     isLive: false,
-    about: 'Address for operators with tokens. By default operators can only use the socket in the data directory.',
+    about:
+      'Address on which the hub listens for operators who authenticate with a token. By default operators can only use the Unix socket in the data directory.',
     example: '0.0.0.0:7445',
   },
   chartFile: {
@@ -108,14 +111,15 @@ export const hubConfigTable = {
     kind: address,
     isLive: false,
     about:
-      'Plain HTTP address for a load balancer that ends TLS. It accepts WebSockets with the hosts’ own TLS inside.',
+      'Plain HTTP address for a load balancer that terminates TLS. Hosts connect to it with WebSockets, and tunnel their own TLS connection to the hub through them.',
     example: '10.0.0.5:7480',
   },
   trustedProxies: {
     key: 'trusted_proxies',
     kind: addressRanges,
     isLive: false,
-    about: 'Load balancers whose X-Forwarded-For header gives the client address of a WebSocket. None by default.',
+    about:
+      'Load balancers whose X-Forwarded-For header the hub trusts for the client address of a WebSocket. None by default.',
     example: '[10.0.0.0/24]',
   },
   ...dashboardConfigTable,
@@ -132,7 +136,7 @@ export const hubConfigTable = {
     kind: duration,
     isLive: true,
     about:
-      'How long a host keeps its lease without a heartbeat; 5m by default. The hub uses at least three heartbeat intervals.',
+      'How long a host keeps its lease (its right to run work) without a heartbeat; 5m by default. If the value is shorter than three heartbeat intervals, the hub uses three intervals.',
     example: '5m',
   },
   gracePeriodMs: {
@@ -155,7 +159,7 @@ export const hubConfigTable = {
     kind: oneOf('stop', 'warn'),
     isLive: true,
     about:
-      'Whether unverified items stop a rotation, or only warn. By default they stop it, except for the authority, and for secrets that the hub had when it was upgraded from 0.2.0 or earlier.',
+      'What happens when a rotation depends on something that Rollcall cannot observe (an unverified item): `stop` waits for an operator to confirm it, and `warn` only warns. The default is `stop`, except for the certificate authority, and for secrets that already existed when the hub was upgraded from 0.2.0 or earlier.',
     example: 'stop',
   },
   podCallers: {
@@ -163,7 +167,7 @@ export const hubConfigTable = {
     kind: oneOf('workload', 'address'),
     isLive: true,
     about:
-      'How callers in Kubernetes pods are named. The default is `workload`, except for a hub that was created before 0.4.0.',
+      'How the hub identifies callers in Kubernetes pods: by `workload`, such as their Deployment, or by `address`. The default is `workload`, but `address` for a hub that was created before 0.4.0.',
     example: 'workload',
   },
   certificateLifetimeMs: {
@@ -185,7 +189,8 @@ export const hubConfigTable = {
     key: 'recovery',
     kind: oneOf('automatic', 'operator'),
     isLive: true,
-    about: 'How a host with expired credentials returns: automatic (the default), or after an operator approves it.',
+    about:
+      'How a host with expired credentials obtains new ones: `automatic` (the default), or `operator`, which requires an operator to approve the recovery.',
     example: 'automatic',
   },
   logLevel: {

@@ -22,7 +22,7 @@ const table = {
     key: 'alternate',
     kind: trueOrFalse,
     about:
-      'Whether a rotation stays on the second login. By default it returns to the original one, unless the secret was imported before 0.4, or you advance a PostgreSQL rotation yourself.',
+      'Whether programs stay on the second login after a rotation. By default they return to the original login, with a new password. The exceptions are a secret that was imported before 0.4, and a PostgreSQL rotation that you advance yourself.',
     example: 'false',
   },
   timeoutMs: {

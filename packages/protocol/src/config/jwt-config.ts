@@ -55,10 +55,11 @@ export function findJwtProblem(
   const { pool, jwtFrom, jwtFile, jwtCommand, jwtAudience } = config;
   const sources = [jwtFrom, jwtFile, jwtCommand].filter((source) => source !== undefined).length;
   if (pool === undefined) return sources === 0 ? undefined : 'pool: required to join with a JWT';
-  if (sources !== 1) return 'pool: set exactly one of jwt_from, jwt_file and jwt_command; a pool token needs only join';
+  if (sources !== 1)
+    return 'pool: set exactly one of jwt_from, jwt_file and jwt_command; to use a pool token, set only join';
   if (config.hubRootFile === undefined) return 'pool: requires hub_root_file, to verify the hub before sending the JWT';
   if ((config.host ?? config.masterFile) !== undefined)
-    return 'pool: excludes host and master_file; the host id comes from the JWT';
+    return 'pool: cannot be combined with host or master_file; the host id comes from the JWT';
   if (jwtFile === '-') return 'jwt_file: must be a file, because the agent reads it for each attempt';
   return jwtFrom === 'azure' && jwtAudience === undefined ? 'jwt_audience: required for Azure' : undefined;
 }

@@ -24,7 +24,7 @@ export const adoptNamespacesRow = {
   kind: scanNamespacesRow.kind,
   isLive: false,
   about:
-    'Kubernetes namespaces in which the agent adopts Secrets with the annotation rollcall/secret, as far as adopt_from on the hub allows. Give each namespace to only one agent.',
+    'Kubernetes namespaces in which the agent adopts Secrets that have the annotation rollcall/secret, so that the hub takes over their values. The adopt_from setting on the hub must also allow it. Assign each namespace to only one agent.',
   example: '[shop, billing]',
 } as const;
 

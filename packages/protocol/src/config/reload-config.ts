@@ -37,7 +37,7 @@ const budget: ConfigKind<string> = {
     (typeof value === 'string' || typeof value === 'number') && BUDGET_PATTERN.test(String(value))
       ? String(value)
       : undefined,
-  accepts: 'must be a number of instances from 1 to 99999, or a share from 1% to 100%',
+  accepts: 'must be a number of instances from 1 to 99999, or a percentage from 1% to 100%',
 };
 
 export { command };
@@ -68,28 +68,35 @@ export const reloadTable = {
   reloadPidFile: {
     key: 'reload_pid_file',
     kind: absolutePath,
-    about: 'File with the process id of the program to signal after a change. Or set reload_unit or reload_command.',
+    about:
+      'File with the process id of the program to signal after a change. The alternatives include reload_unit and reload_command.',
     example: '/run/web.pid',
   },
-  reloadSignal: { key: 'reload_signal', kind: oneOf(...reloadSignals), about: 'HUP by default.', example: 'HUP' },
+  reloadSignal: {
+    key: 'reload_signal',
+    kind: oneOf(...reloadSignals),
+    about: 'Signal to send to the process in reload_pid_file; HUP by default.',
+    example: 'HUP',
+  },
   reloadUnit: {
     key: 'reload_unit',
     kind: unit,
-    about: 'Unit for `systemctl reload`.',
+    about: 'Unit that the agent reloads with `systemctl reload` after a change.',
     example: 'web.service',
     isAlternative: true,
   },
   reloadCommand: {
     key: 'reload_command',
     kind: command,
-    about: 'Command to run, without a shell.',
+    about: 'Command that reloads the program after a change. It runs without a shell.',
     example: '[/usr/sbin/web, --reload]',
     isAlternative: true,
   },
   reloadHaproxySocket: {
     key: 'reload_haproxy_socket',
     kind: socketPath,
-    about: 'Stats socket of HAProxy, with level admin. The agent changes the map of the running HAProxy.',
+    about:
+      'Stats socket of HAProxy, with level admin. The agent uses it to update the map of tokens in the running HAProxy.',
     example: '/run/haproxy/admin.sock',
     isAlternative: true,
   },
@@ -97,21 +104,21 @@ export const reloadTable = {
     key: 'restart_unit',
     kind: unit,
     about:
-      'For a program that cannot reload: unit for `systemctl restart`. For a token that is sent, add a probe or send_only.',
+      'For a program that cannot reload: the unit that the agent restarts with `systemctl restart`. If callers send this secret as a token, also set probe_url, probe_command or send_only.',
     example: 'web.service',
     isAlternative: true,
   },
   restartCommand: {
     key: 'restart_command',
     kind: command,
-    about: 'Command that restarts the program. Needs a probe or send_only.',
+    about: 'Command that restarts the program. Requires probe_url, probe_command or send_only.',
     example: '[/usr/local/bin/restart-web]',
     isAlternative: true,
   },
   maxUnavailable: {
     key: 'max_unavailable',
     kind: budget,
-    about: 'How many hosts may restart the program at the same time: a number or a share; 1 by default.',
+    about: 'How many hosts may restart the program at the same time, as a number or a percentage; 1 by default.',
     example: '25%',
     isAlternative: true,
   },
@@ -182,7 +189,12 @@ export function problemsOfReload(
         ]
       : []),
     ...(isUserUnit(String(item.restartUnit))
-      ? [{ name: 'restartUnit', problem: 'is not for a user unit; connect that by its name' } as const]
+      ? [
+          {
+            name: 'restartUnit',
+            problem: 'cannot be a systemd user unit; connect the user unit by its name instead',
+          } as const,
+        ]
       : []),
     // Nothing else would show that the program is back. For a unit, systemd does.
     ...(item.restartCommand !== undefined &&

@@ -106,14 +106,14 @@ export const serviceTable = {
     key: 'probe_url',
     kind: probeUrl,
     about:
-      'For a program that verifies the token: a URL without side effects. The agent probes it to learn which tokens the program accepts. With identity: where the program serves that certificate.',
+      'For a program that verifies the token: a URL without side effects. The agent sends test requests (probes) to it to learn which tokens the program accepts. With `identity`: the URL at which the program serves the certificate.',
     example: 'http://127.0.0.1:8080/nodes',
   },
   probeCommand: {
     key: 'probe_command',
     kind: command,
     about:
-      'Instead of probe_url: a command that reads a token from standard input and tries it. It exits with 0 if the program accepts the token, and with 1 if the program rejects it. With identity: it prints the served certificate as PEM.',
+      'Instead of probe_url: a command that reads a token from standard input and tests it against the program. It exits with 0 if the program accepts the token, and with 1 if the program rejects it. With `identity`: the command prints the certificate that the program serves, as PEM.',
     example: '[/usr/local/bin/try-token]',
     isAlternative: true,
   },
@@ -143,21 +143,22 @@ export const serviceTable = {
     key: 'probe_user',
     kind: accountKind,
     about:
-      'Recommended with an http probe_url on this host: name or id of the user that listens there. Root and the user of the agent are always trusted; by default, so is every system account.',
+      'Name or id of the user whose process listens at probe_url. Recommended if probe_url uses plain HTTP on this host. The agent always trusts a listener that runs as root or as its own user. Without this setting, it also trusts every system account.',
     example: 'www-data',
   },
   probeIdentityPath: {
     key: 'probe_identity_path',
     kind: absolutePath,
     about:
-      'If probe_url is served with a certificate from Rollcall: the path of that token file. The agent then checks the SPIFFE id instead of the host name.',
+      'If probe_url is served with a certificate from Rollcall: the path of the token file that contains the certificate. The agent then checks the SPIFFE id instead of the host name.',
     example: '/etc/rollcall/tls',
     isAlternative: true,
   },
   header: {
     key: 'header',
     kind: header,
-    about: 'Request header with the token; X-Node-Token by default. Authorization means Bearer TOKEN.',
+    about:
+      'Request header that carries the token; X-Node-Token by default. If the header is Authorization, its value is Bearer TOKEN.',
     example: DEFAULT_HEADER,
   },
   basicUser: {
@@ -183,28 +184,31 @@ export const serviceTable = {
   proxyDirectory: {
     key: 'proxy_directory',
     kind: absolutePath,
-    about: 'Directory with only the proxy’s files for this service. A token in them is the inner token.',
+    about:
+      'Directory that contains only the proxy’s files for this service. The agent treats a token in these files as the inner token: the fixed token that the proxy sends to the program in place of the shared token.',
     example: '/etc/rollcall/proxy/web',
     isAlternative: true,
   },
   innerTokenFile: {
     key: 'inner_token_file',
     kind: absolutePath,
-    about: 'File from which the program reads its inner token. The scan does not count that as a stray copy.',
+    about:
+      'File from which the program reads its inner token, the fixed token that it receives from the proxy. The scan does not report the token in this file as a stray copy.',
     example: '/etc/daemon.env',
     isAlternative: true,
   },
   trustedProxies: {
     key: 'trusted_proxies',
     kind: networks,
-    about: 'Addresses and networks of proxies whose X-Forwarded-For header names the caller.',
+    about:
+      'Addresses and networks of proxies whose X-Forwarded-For header the agent trusts for the address of the caller.',
     example: '[127.0.0.1, 10.1.0.0/16]',
   },
   allowedHosts: {
     key: 'allowed_hosts',
     kind: hostIds,
     about:
-      'Hosts that pass the check call with their host token, without the shared token; none by default. "*" allows every host.',
+      'Hosts whose own host token the agent accepts in place of the shared token, when the program asks it to verify a token (the check call); none by default. "*" allows every host.',
     example: '[web-1, web-2]',
     isAlternative: true,
   },
@@ -218,7 +222,7 @@ export const serviceTable = {
     key: 'listen',
     kind: loopback,
     about:
-      'Check port: a loopback address that only verifies tokens. Prefer socket. Use a port below 1024, or any local user can take it while the agent is stopped.',
+      'Check port: a loopback address on which the agent only verifies tokens. Prefer `socket`. Use a port below 1024, because any local user can bind a higher port while the agent is stopped.',
     example: '127.0.0.1:748',
   },
 } as const;
@@ -250,7 +254,9 @@ export function problemsOfService(item: Partial<ServiceConfig>): readonly Servic
       ['header', 'basicUser', 'queryParameter'],
       'must be the only one of header, basic_user, query_parameter',
     ).slice(1),
-    ...(isInUrl ? refuse(['probeUrl'], 'must not contain query_parameter: the agent adds it') : []),
+    ...(isInUrl
+      ? refuse(['probeUrl'], 'must not contain the parameter from query_parameter, because the agent adds it')
+      : []),
     ...problemsOfStatuses(item),
   ];
 }

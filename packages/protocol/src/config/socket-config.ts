@@ -25,7 +25,8 @@ const itemTable = {
   identity: {
     key: 'identity',
     kind: identityKind,
-    about: 'Every program that can open the socket gets the private key of this identity.',
+    about:
+      'Identity that the socket serves. Every program that can open the socket receives the private key of this identity.',
     example: '/service/control-plane',
     isRequired: true,
   },

@@ -73,7 +73,8 @@ export const storeTable = {
   content: {
     key: 'content',
     kind: content,
-    about: 'With store: the file of a token directory that becomes the whole value, or a file for each key.',
+    about:
+      'With `store`: what the agent writes to the store. Either the name of one file of a token directory, such as send or env, which becomes the whole value, or a map from keys in the store to such file names.',
     example: '{API_TOKEN: send}',
     isAlternative: true,
   },
@@ -81,7 +82,7 @@ export const storeTable = {
     key: 'retire_versions',
     kind: trueOrFalse,
     about:
-      'Set it to false to leave earlier store versions as they are, for consumers that pin one. By default, the agent disables and destroys them with their token.',
+      'By default, the agent disables and destroys earlier versions in the store when the token in them is disabled and destroyed. Set this to false to leave them unchanged, for consumers that pin a version.',
     example: 'false',
     isAlternative: true,
   },

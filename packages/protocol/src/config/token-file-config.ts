@@ -122,7 +122,7 @@ const itemTable = {
     key: 'path',
     kind: tokenFilePath,
     about:
-      'The agent makes this a symbolic link to a directory with the token in several formats: docs/reference/token-files.md.',
+      'Path at which programs read the token. The agent makes it a symbolic link to a directory that contains the token in several formats. See docs/reference/token-files.md.',
     example: '/etc/rollcall/token-files/web',
     isRequiredWithout: 'store',
   },
@@ -130,7 +130,7 @@ const itemTable = {
     key: 'in_place',
     kind: trueOrFalse,
     about:
-      'Set by `rollcall service connect`: path is a file of your own, in which the agent replaces only the secret: docs/reference/managed-files.md.',
+      'Set by `rollcall service connect`: `path` is one of your own files (a managed file), in which the agent replaces only the secret. See docs/reference/managed-files.md.',
     example: 'true',
     isAlternative: true,
   },
@@ -138,7 +138,7 @@ const itemTable = {
     key: 'secondary',
     kind: secondaryKind,
     about:
-      'Set by `rollcall service connect --secondary`: the file, variable or list from which the program reads a second accepted token: docs/reference/checks.md.',
+      'Set by `rollcall service connect --secondary`: the file, variable or list from which the program reads a second token that it accepts. See docs/reference/checks.md.',
     example: '/etc/fleet/node-token.secondary',
     isAlternative: true,
   },
@@ -146,7 +146,7 @@ const itemTable = {
     key: 'secondary_empty',
     kind: trueOrFalse,
     about:
-      'Between rotations, the secondary is empty instead of repeating the primary. The server must reject an empty token.',
+      'Whether the secondary is empty between rotations, instead of containing the same token as the primary. The server must reject an empty token.',
     example: 'true',
     isAlternative: true,
   },
@@ -162,7 +162,7 @@ const itemTable = {
     key: 'identity',
     kind: identityKind,
     about:
-      'Instead of secret: write the certificate, key and trust bundle of a service identity. Every host also has `listener` as a server and `caller` as a client.',
+      'Instead of `secret`: write the certificate, key and trust bundle of this service identity. Every host also has two built-in identities: `listener` for a server certificate, and `caller` for a client certificate.',
     example: '/service/control-plane',
     isAlternative: true,
   },
@@ -185,22 +185,27 @@ const itemTable = {
   owner: {
     key: 'owner',
     kind: accountKind,
-    about: 'User name or id; by default the user that the agent runs as.',
+    about: 'Name or id of the user that owns the files; by default the user that the agent runs as.',
     example: 'www-data',
   },
-  group: { key: 'group', kind: accountKind, about: 'Group name or id.', example: 'www-data' },
+  group: {
+    key: 'group',
+    kind: accountKind,
+    about: 'Name or id of the group that owns the files.',
+    example: 'www-data',
+  },
   ...reloadTable,
   variable: {
     key: 'variable',
     kind: variable,
-    about: 'Name of the variable in the file env; NODE_TOKEN by default.',
+    about: 'Name of the variable in the `env` file that the agent writes; NODE_TOKEN by default.',
     example: 'NODE_TOKEN',
   },
   template: {
     key: 'template',
     kind: template,
     about:
-      'Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/reference/token-files.md.',
+      'Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters can produce lists, bcrypt hashes and other forms. See docs/reference/token-files.md.',
     example: '/etc/web/tokens.conf.tmpl',
     isAlternative: true,
   },
@@ -216,7 +221,7 @@ const itemTable = {
     key: 'run',
     kind: oneOf('environment', 'proxy'),
     about:
-      'Set by `rollcall run`: proxy with --listen, and otherwise environment. The agent then tracks the processes that have each version.',
+      'Set by `rollcall run`: `proxy` if it runs with --listen, and otherwise `environment`. The agent then tracks which processes use each version.',
     example: 'environment',
     isAlternative: true,
   },
@@ -346,7 +351,7 @@ function problemsOfSecondary(
   if (!inPlace) return [{ name: 'secondary', problem: 'requires in_place' }];
   if ((item.restartUnit ?? item.restartCommand) !== undefined)
     return [{ name: 'secondary', problem: 'cannot be combined with a restart; list the unit under units instead' }];
-  return secondaryFileOf(item) === path ? [{ name: 'secondary', problem: 'must be another file than path' }] : [];
+  return secondaryFileOf(item) === path ? [{ name: 'secondary', problem: 'must be a different file from path' }] : [];
 }
 
 /** Returns the path of the secondary, if that is a file. */

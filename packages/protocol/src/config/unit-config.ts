@@ -60,7 +60,7 @@ const files: ConfigKind<readonly string[]> = {
 
 export const scriptKind: ConfigKind<string> = {
   parse: (value) => (typeof value === 'string' && value.trim() !== '' && !value.includes('\0') ? value : undefined),
-  accepts: 'must be a line for the shell',
+  accepts: 'must be a shell command',
 };
 
 const itemTable = {
@@ -74,13 +74,14 @@ const itemTable = {
   name: {
     key: 'name',
     kind: nameKind,
-    about: 'Instances with the same name share a budget of restarts; by default the name of the managed file.',
+    about:
+      'Name of the service. Instances with the same name share one limit on simultaneous restarts. The default is the name of the managed file.',
     example: 'web',
   },
   files: {
     key: 'files',
     kind: files,
-    about: 'The managed files from which the unit gets its secrets.',
+    about: 'The managed files from which the unit reads its secrets.',
     example: '[/etc/web.env]',
     isRequired: true,
   },
@@ -94,7 +95,8 @@ const itemTable = {
   discards: {
     key: 'discards',
     kind: files,
-    about: 'For a Compose service: the paths in its container whose data a rotation may discard.',
+    about:
+      'For a Compose service: the paths in its container whose data may be lost when a rotation recreates the container.',
     example: '[/var/log]',
     isAlternative: true,
   },
@@ -109,42 +111,47 @@ const itemTable = {
   drain: {
     key: 'drain',
     kind: scriptKind,
-    about: 'Runs as root before each restart, and exits when the unit has finished its running jobs.',
+    about:
+      'Shell command that runs as root before each restart. It must exit when the unit has finished its running jobs.',
     example: '/usr/local/bin/wait-for-jobs',
     isAlternative: true,
   },
   drainTimeoutMs: {
     key: 'drain_timeout',
     kind: duration,
-    about: 'How long that command may take; 1h by default.',
+    about: 'How long the `drain` command may run; 1h by default.',
     example: '1h',
     isAlternative: true,
   },
   reencrypt: {
     key: 'reencrypt',
     kind: scriptKind,
-    about: 'For a key that encrypts: rewrites all data with the new version.',
+    about:
+      'For an encryption key: the shell command that re-encrypts all data with the new version. Requires `verify`.',
     example: './manage reencrypt',
     isAlternative: true,
   },
   verify: {
     key: 'verify',
     kind: scriptKind,
-    about: 'Fails unless the key that it gets decrypts all data.',
+    about:
+      'For an encryption key: a shell command that must fail unless the key that it receives decrypts all data. Requires `reencrypt`.',
     example: './manage read-all',
     isAlternative: true,
   },
   front: {
     key: 'front',
     kind: service,
-    about: 'The unit of the front that `service connect` has set up with --listen or --hold.',
+    about:
+      'The systemd unit of the front, the proxy that `service connect` sets up for this service with --listen or --hold.',
     example: 'rollcall-front-web.service',
     isAlternative: true,
   },
   onDemand: {
     key: 'on_demand',
     kind: trueOrFalse,
-    about: 'The agent starts that front for each restart; `service connect` sets this with --on-demand.',
+    about:
+      'Whether the front runs only around restarts, in which case the agent starts it for each restart. `service connect` sets this with --on-demand.',
     example: 'true',
     isAlternative: true,
   },
@@ -154,9 +161,9 @@ export const unitList: ConfigList<UnitConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
   problemsOf: ({ unit: name, reencrypt, verify, front }) => {
     if ((verify ?? front) !== undefined && isUserUnit(name))
-      return [{ name: verify === undefined ? 'front' : 'verify', problem: 'is not for a user unit' }];
+      return [{ name: verify === undefined ? 'front' : 'verify', problem: 'is not supported for a user unit' }];
     if (verify !== undefined && isComposeUnit(name))
-      return [{ name: 'verify', problem: 'is not for a Compose service' }];
+      return [{ name: 'verify', problem: 'is not supported for a Compose service' }];
     return (reencrypt === undefined) === (verify === undefined)
       ? []
       : [{ name: verify === undefined ? 'reencrypt' : 'verify', problem: 'set both reencrypt and verify' }];

@@ -14,7 +14,8 @@ export const webhookConfigTable = {
     key: 'webhook_secret_file',
     kind: path,
     isLive: false,
-    about: 'File with the secret that signs the webhook, in base64; mode 0600. Chat tools need none.',
+    about:
+      'File with the base64 secret with which the hub signs webhook requests; mode 0600. Not needed for chat tools.',
     example: '/etc/rollcall/webhook-secret',
   },
 } as const;
