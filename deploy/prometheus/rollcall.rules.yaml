@@ -15,7 +15,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: Prometheus gets no metrics from any replica of the hub.
-          description: Hosts keep their credentials, but get no new ones. Run `systemctl status rollcall-hub` on the hub's machine.
+          description: Hosts keep their credentials, but receive no new ones. Run `systemctl status rollcall-hub` on the hub's machine.
           runbook: docs/runbooks/RollcallHubGone.md
 
       - alert: RollcallReplicaDown
@@ -37,7 +37,7 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "The hub fails its check {{ $labels.check }}."
+          summary: "The hub's health check {{ $labels.check }} is failing."
           description: "`rollcall hub status` shows the problem and the fix."
           runbook: docs/runbooks/RollcallHubCheckFailed.md
 
@@ -60,7 +60,7 @@ groups:
         for: 30m
         labels: { severity: ticket }
         annotations:
-          summary: "The hub warns about {{ $labels.check }}."
+          summary: "The hub's health check {{ $labels.check }} reports a warning."
           description: The hub still serves hosts. `rollcall hub status` shows the problem and the fix.
           runbook: docs/runbooks/RollcallHubCheckWarning.md
 
@@ -91,7 +91,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "A replica of the hub is {{ $labels.state }}."
-          description: Rotations wait for it. `rollcall hub status` names the replica and what it lacks.
+          description: Rotations wait for this replica. `rollcall hub status` shows which replica it is and what it is missing.
           runbook: docs/runbooks/RollcallReplicaBehind.md
 
       - alert: RollcallNoLeader
@@ -100,7 +100,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: No replica of the hub advances rotations.
-          description: No scraped replica holds the job lease. `rollcall hub status` lists the replicas.
+          description: None of the replicas that Prometheus scrapes is the leader, which holds the job lease. `rollcall hub status` lists the replicas.
           runbook: docs/runbooks/RollcallNoLeader.md
 
       - alert: RollcallHeartbeatErrors
@@ -140,7 +140,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The {{ $labels.kind }} of the certificate authority is due for replacement."
-          description: The hub cannot renew it without the offline root. `rollcall authority show` has the dates.
+          description: The hub cannot renew it without the offline root. `rollcall authority show` shows the expiry dates.
           runbook: docs/runbooks/RollcallAuthorityRotationDue.md
 
       - alert: RollcallAuthorityEnds
@@ -179,8 +179,8 @@ groups:
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "Active hosts are offline: {{ $value }}."
-          description: "`rollcall host list` names them. They block rotations."
+          summary: "Active hosts that are offline: {{ $value }}."
+          description: "`rollcall host list` shows these hosts. Offline hosts block rotations."
           runbook: docs/runbooks/RollcallHostsSilent.md
 
       - alert: RollcallPoolExpiryPaused
@@ -188,8 +188,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "Many hosts of the pool {{ $labels.pool }} fell silent at once."
-          description: "This may be a partition, so none expires. If they are gone, run `rollcall pool expire NAME`."
+          summary: "Many hosts of the pool {{ $labels.pool }} stopped sending heartbeats at the same time."
+          description: "This may be a network partition, so the hub does not expire any host of the pool. If the hosts are gone, run `rollcall pool expire NAME`."
           runbook: docs/runbooks/RollcallPoolExpiryPaused.md
 
       - alert: RollcallPoolTokenEnds
@@ -206,7 +206,7 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "The hub refuses the heartbeats of active hosts: {{ $value }}."
+          summary: "Active hosts whose heartbeats the hub refuses: {{ $value }}."
           description: >-
             These hosts are locked out, or an attacker uses their names. `rollcall host list --json` marks them with `authFailing`.
           runbook: docs/runbooks/RollcallHostsRefused.md
@@ -227,7 +227,7 @@ groups:
         annotations:
           summary: Two machines use the identity of one host.
           description: >-
-            A machine image contains a state directory, or one was stolen. `rollcall audit list --action host.cloned --since 1h` shows the
+            A machine image contains a state directory, or a state directory was stolen. `rollcall audit list --action host.cloned --since 1h` shows the
             host.
           runbook: docs/runbooks/RollcallClone.md
 
@@ -236,8 +236,8 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "Changed host keys need a decision: {{ $value }}."
-          description: The host was reinstalled, or an attacker has its credential. `rollcall pin list` shows what the hub saw.
+          summary: "Changed host keys that an operator must approve or reject: {{ $value }}."
+          description: The host was reinstalled, or an attacker has its credential. `rollcall pin list` shows the details of each change.
           runbook: docs/runbooks/RollcallPinPending.md
 
       - alert: RollcallDiskCopied
@@ -245,8 +245,8 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "The disks of hosts were copied or restored: {{ $value }}."
-          description: "`rollcall status` names the hosts. If you cannot explain the copy, evict the host."
+          summary: "Hosts whose disk was copied or restored: {{ $value }}."
+          description: "`rollcall status` lists the hosts. If you cannot explain the copy, evict the host."
           runbook: docs/runbooks/RollcallDiskCopied.md
 
       - alert: RollcallRecoveryWaiting
@@ -254,8 +254,8 @@ groups:
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "Hosts wait for approval to recover: {{ $value }}."
-          description: "`rollcall status` names the hosts, and `rollcall pin show HOST` shows the address and the reason."
+          summary: "Hosts that need approval to recover their credentials: {{ $value }}."
+          description: "`rollcall status` lists the hosts, and `rollcall pin show HOST` shows the address and the reason."
           runbook: docs/runbooks/RollcallRecoveryWaiting.md
 
       - alert: RollcallDeliveriesRefused
@@ -275,7 +275,7 @@ groups:
         for: 30m
         labels: { severity: ticket }
         annotations:
-          summary: "Hosts have not confirmed their newest assignment of {{ $labels.secret }}: {{ $value }}."
+          summary: "Hosts that have not confirmed the latest update of {{ $labels.secret }}: {{ $value }}."
           description: "`rollcall host show HOST` compares what a host should have with what it has confirmed."
           runbook: docs/runbooks/RollcallDeliveriesUnconfirmed.md
 
@@ -285,8 +285,8 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "Hosts cannot update a token file or reload its program: {{ $value }}."
-          description: "`rollcall host list` flags them with `token_file_problem`. `rollcall host show HOST` has the cause and the fix."
+          summary: "Hosts that cannot update a token file or reload its program: {{ $value }}."
+          description: "`rollcall host list` flags them with `token_file_problem`. `rollcall host show HOST` shows the cause and the fix."
           runbook: docs/runbooks/RollcallTokenFileProblem.md
 
       - alert: RollcallCompromiseOpen
@@ -295,8 +295,8 @@ groups:
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "Compromised hosts still need a person: {{ $value }}."
-          description: "`rollcall status` names them, and what is left to do."
+          summary: "Compromised hosts that still need action by an operator: {{ $value }}."
+          description: "`rollcall status` lists these hosts and the remaining steps."
           runbook: docs/runbooks/RollcallCompromiseOpen.md
 
       - alert: RollcallServiceAnswersWrongly
@@ -305,7 +305,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "A service does not check {{ $labels.secret }} correctly: {{ $labels.fault }}."
-          description: "`rollcall secret show {{ $labels.secret }}` names the service and its hosts."
+          description: "`rollcall secret show {{ $labels.secret }}` shows the service and its hosts."
           runbook: docs/runbooks/RollcallServiceAnswersWrongly.md
 
       - alert: RollcallDependentUnreachable
@@ -314,7 +314,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "A service or store of {{ $labels.secret }} is {{ $labels.fault }}."
-          description: "`rollcall secret show {{ $labels.secret }}` names it, and has the fix."
+          description: "`rollcall secret show {{ $labels.secret }}` shows which service or store is affected, and the fix."
           runbook: docs/runbooks/RollcallDependentUnreachable.md
 
       - alert: RollcallHostClockUnsynchronized
@@ -322,7 +322,7 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "Hosts whose clock is more than 4 minutes from the hub's: {{ $value }}."
+          summary: "Hosts whose clock differs from the hub's by more than 4 minutes: {{ $value }}."
           description: "`rollcall host list` marks these hosts with `clock_unsynchronized`. Suspect the hub's clock only if it marks most hosts."
           runbook: docs/runbooks/RollcallHostClockUnsynchronized.md
 
@@ -334,8 +334,8 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: The clock of at least one host is more than a minute from the hub's.
-          description: "`rollcall host list --json` has `skewMs` for each host. Suspect the hub's clock only if most hosts differ."
+          summary: The clock of at least one host differs from the hub's by more than a minute.
+          description: "`rollcall host list --json` shows `skewMs` for each host. Suspect the hub's clock only if most hosts differ."
           runbook: docs/runbooks/RollcallClocksWrong.md
 
   - name: rollcall-rotation
@@ -345,8 +345,8 @@ groups:
         expr: max by (job, secret) (rollcall_rotation_would_cut_off) > 0
         labels: { severity: page }
         annotations:
-          summary: "The deadline of the rotation of {{ $labels.secret }} will cut off hosts: {{ $value }}."
-          description: "`rollcall rotation status {{ $labels.secret }}` names them, and shows the deadline."
+          summary: "Hosts that the rotation of {{ $labels.secret }} will lock out at its deadline: {{ $value }}."
+          description: "`rollcall rotation status {{ $labels.secret }}` lists these hosts and shows the deadline."
           runbook: docs/runbooks/RollcallDeadlineCutsOffHosts.md
 
       - alert: RollcallRefusedCallers
@@ -355,7 +355,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Callers are refused, because they send a disabled version of {{ $labels.secret }}."
-          description: "`rollcall secret show {{ $labels.secret }}` names them."
+          description: "`rollcall secret show {{ $labels.secret }}` lists these callers."
           runbook: docs/runbooks/RollcallRefusedCallers.md
 
       - alert: RollcallRejectionUnconfirmed
@@ -364,8 +364,8 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "Hosts may still accept a disabled version of {{ $labels.secret }}: {{ $value }}."
-          description: "`rollcall secret show {{ $labels.secret }}` names them. `rollcall host show HOST` has the cause."
+          summary: "Hosts that may still accept a disabled version of {{ $labels.secret }}: {{ $value }}."
+          description: "`rollcall secret show {{ $labels.secret }}` lists these hosts. `rollcall host show HOST` shows the cause."
           runbook: docs/runbooks/RollcallRejectionUnconfirmed.md
 
       - alert: RollcallHostReverted
@@ -374,8 +374,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "Hosts came back with an older version of {{ $labels.secret }}: {{ $value }}."
-          description: "`rollcall secret show {{ $labels.secret }}` names them, and the place that has the old value."
+          summary: "Hosts that have reverted to an older version of {{ $labels.secret }}: {{ $value }}."
+          description: "`rollcall secret show {{ $labels.secret }}` lists these hosts, and shows where the old value is."
           runbook: docs/runbooks/RollcallHostReverted.md
 
       - alert: RollcallHostsAhead
@@ -383,8 +383,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "Hosts have newer tokens of {{ $labels.secret }} than the hub: {{ $value }}."
-          description: "The database was probably restored. `rollcall secret show {{ $labels.secret }}` names the hosts."
+          summary: "Hosts that have a newer version of {{ $labels.secret }} than the hub: {{ $value }}."
+          description: "The hub's database was probably restored from a backup. `rollcall secret show {{ $labels.secret }}` lists the hosts."
           runbook: docs/runbooks/RollcallHostsAhead.md
 
       - alert: RollcallRotationLost
@@ -393,8 +393,8 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "The current version of {{ $labels.secret }} ends, and no rotation replaces it."
-          description: "A restore lost the rotation. `rollcall secret show {{ $labels.secret }}` names the next command."
+          summary: "The current version of {{ $labels.secret }} expires, and no rotation is replacing it."
+          description: "The rotation was lost when the hub was restored from a backup. `rollcall secret show {{ $labels.secret }}` prints the command to run next."
           runbook: docs/runbooks/RollcallRotationLost.md
 
       - alert: RollcallRotationHeldUp
@@ -444,7 +444,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.secret }} is older than its policy allows, and its rotation keeps waiting."
-          description: "The quiet window keeps restarting. `rollcall rotation status {{ $labels.secret }}` shows where."
+          description: "The old version must be unused for a whole quiet window, and that window keeps restarting. `rollcall rotation status {{ $labels.secret }}` shows where it restarts."
           runbook: docs/runbooks/RollcallSecretTooOld.md
 
       - alert: RollcallRehearsalOverdue
@@ -453,7 +453,7 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "A rehearsal of {{ $labels.secret }} has not started or ended in time."
+          summary: "A rehearsal of {{ $labels.secret }} has not started or finished on time."
           description: "`rollcall rotation calendar` shows the reason."
           runbook: docs/runbooks/RollcallRehearsalOverdue.md
 
@@ -463,8 +463,8 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "The issuer of {{ $labels.secret }} fails or is silent, so the secret cannot be rotated."
-          description: "`rollcall secret show {{ $labels.secret }}` shows its host and the error."
+          summary: "The issuer of {{ $labels.secret }} is failing or has stopped reporting, so the secret cannot be rotated."
+          description: "`rollcall secret show {{ $labels.secret }}` shows the issuer's host and the error."
           runbook: docs/runbooks/RollcallIssuerFails.md
 
       - alert: RollcallUnknownCredentials
@@ -474,7 +474,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The issuer of {{ $labels.secret }} has working credentials that the hub does not know."
-          description: "`rollcall secret show {{ $labels.secret }}` names them."
+          description: "`rollcall secret show {{ $labels.secret }}` lists these credentials."
           runbook: docs/runbooks/RollcallUnknownCredentials.md
 
       - alert: RollcallOldMasterVersionInUse
@@ -494,5 +494,5 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $value }} hosts cannot verify that the audit log of the hub is unchanged."
-          description: "Run `rollcall agent status` on one of them. Unless a restore explains it, treat the hub as compromised."
+          description: "Run `rollcall agent status` on one of them. Unless the hub was restored from a backup, treat the hub as compromised."
           runbook: docs/runbooks/RollcallAuditLogChanged.md

@@ -99,12 +99,12 @@ export const metricTable = {
   },
   rollcall_startup_ok: {
     type: 'gauge',
-    help: '0 if the hub runs without a listener or its chart, because it cannot start them, else 1.',
+    help: '0 if the hub is running but could not start one of its listeners, or the part that applies its Helm chart, else 1.',
     labels: {},
   },
   rollcall_chart_ok: {
     type: 'gauge',
-    help: '0 if the hub cannot follow the values of its Helm chart, else 1.',
+    help: '0 if the hub cannot apply the values of its Helm chart, else 1.',
     labels: {},
   },
   rollcall_heartbeats_total: {
@@ -114,7 +114,7 @@ export const metricTable = {
   },
   rollcall_heartbeat_interval_seconds: {
     type: 'gauge',
-    help: 'The heartbeat interval that this replica gives its hosts. It exceeds the configured one under overload.',
+    help: 'The heartbeat interval that this replica tells its hosts to use. It is longer than the configured interval while the replica is overloaded.',
     labels: {},
   },
   rollcall_heartbeat_duration_seconds: {
@@ -134,26 +134,26 @@ export const metricTable = {
   },
   rollcall_refused_callers: {
     type: 'gauge',
-    help: 'Callers that were refused in the last hour because they still send a disabled version of a shared token; `rollcall secret show` names them.',
+    help: 'Callers that were refused in the last hour because they still send a disabled version of a shared token; `rollcall secret show` lists them.',
     labels: { secret: [anySecret] },
   },
   rollcall_instances_total: {
     type: 'counter',
-    help: 'Heartbeats that were not the next in sequence from the same agent process. A clone means that two machines share one identity.',
+    help: 'Heartbeats that were not the next in sequence from the same agent process. The kind `clone` means that two machines share one identity.',
     labels: {
       kind: ['new', 'replay', 'superseded', 'clone', 'returned', 'behind', 'former_incarnation', 'weaker_credential'],
     },
   },
   rollcall_publications_total: {
     type: 'counter',
-    help: 'Published host keys that did not change a pin, by reason.',
+    help: 'Host keys that hosts published but that the hub did not pin (record as the key of the host), by reason.',
     labels: {
       result: ['agent_too_old', 'shared_token', 'not_accepted', 'pending_overflow', 'trust_frozen', 'unusable_key'],
     },
   },
   rollcall_delivery_refusals_total: {
     type: 'counter',
-    help: 'Deliveries that hosts refused, by the reason that they reported.',
+    help: 'Deliveries (encrypted messages with secrets) that hosts refused, by the reason that they reported.',
     labels: { reason: [...deliveryReasons, anyErrorCode, 'other'] },
   },
   rollcall_clock_skew_seconds: {
@@ -164,7 +164,7 @@ export const metricTable = {
   ...versionMetrics(anySecret),
   rollcall_hosts_auth_failing: {
     type: 'gauge',
-    help: 'Active hosts without a recent heartbeat, in whose name the hub refuses heartbeats.',
+    help: 'Active hosts that have no recent successful heartbeat, while the hub refuses heartbeats that are sent under their name.',
     labels: {},
   },
   rollcall_hosts_token_file_problem: {
@@ -174,12 +174,12 @@ export const metricTable = {
   },
   rollcall_hosts_compromised: {
     type: 'gauge',
-    help: 'Hosts for which `rollcall host compromised HOST` still lists something that a person must do.',
+    help: 'Hosts for which `rollcall host compromised HOST` still lists something that an operator must do.',
     labels: {},
   },
   rollcall_hosts_over_ceiling: {
     type: 'gauge',
-    help: 'Hosts that claim more capacity than their ceilings allow.',
+    help: 'Hosts that report more capacity than the upper limits (ceilings) that you set for them.',
     labels: {},
   },
   rollcall_hosts_clock_unsynchronized: {
@@ -198,10 +198,10 @@ export const metricTable = {
     help: 'Active hosts of a pool that have missed heartbeats.',
     labels: { pool },
   },
-  rollcall_pool_max_hosts: { type: 'gauge', help: 'The most hosts that a pool admits.', labels: { pool } },
+  rollcall_pool_max_hosts: { type: 'gauge', help: 'The maximum number of hosts in a pool.', labels: { pool } },
   rollcall_pool_expiry_paused: {
     type: 'gauge',
-    help: '1 while no host of a pool expires, because many fell silent at once.',
+    help: '1 while the expiry of hosts in a pool is paused, because many of them stopped sending heartbeats at the same time.',
     labels: { pool },
   },
   rollcall_pool_token_remaining_seconds: {
@@ -246,7 +246,7 @@ export const metricTable = {
   },
   rollcall_hosts_not_proven: {
     type: 'gauge',
-    help: 'Hosts that no verifier has seen use the current version.',
+    help: 'Hosts that have not been observed using the current version by any verifier (a program that checks the secret).',
     labels: { secret },
   },
   rollcall_pending_pins: {
@@ -269,11 +269,19 @@ export const metricTable = {
     help: 'Requests to rotate a host key with a correct proof, including retries.',
     labels: { result: ['granted', 'frozen', 'late'] },
   },
-  rollcall_recoveries_waiting: { type: 'gauge', help: 'Hosts that wait for approval to recover.', labels: {} },
-  rollcall_frozen_host_keys: { type: 'gauge', help: 'Hosts whose disk was copied or restored.', labels: {} },
+  rollcall_recoveries_waiting: {
+    type: 'gauge',
+    help: 'Hosts that are waiting for an operator to approve the recovery of their credentials.',
+    labels: {},
+  },
+  rollcall_frozen_host_keys: {
+    type: 'gauge',
+    help: 'Hosts whose key the hub has frozen, because it detected that their disk was copied or restored.',
+    labels: {},
+  },
   rollcall_deliveries_due: {
     type: 'gauge',
-    help: 'Active hosts with a pinned key that have not confirmed their newest assignment.',
+    help: 'Active hosts with a pinned key that have not confirmed their newest assignment (the versions of the secret that they should accept and send).',
     labels: { secret },
   },
   rollcall_rotation_phase: {
@@ -286,22 +294,22 @@ export const metricTable = {
   },
   rollcall_rotation_blockers: {
     type: 'gauge',
-    help: 'Blockers of the running rotation; `rollcall rotation status` names them.',
+    help: 'Items that block the running rotation; `rollcall rotation status` lists them.',
     labels: { secret: rotated },
   },
   rollcall_rotation_actionable_blockers: {
     type: 'gauge',
-    help: 'Blockers of the running rotation, except those that only wait for the quiet window, a deadline or the expiry of old certificates.',
+    help: 'Items that block the running rotation, except those that only wait for the quiet window, a deadline or the expiry of old certificates.',
     labels: { secret: rotated },
   },
   rollcall_rotation_items: {
     type: 'gauge',
-    help: 'What is not proven in the phase of the running rotation. `accepted` counts unverified items that an operator has accepted.',
+    help: 'Requirements of the current phase of the running rotation that are not proven, by verdict. `accepted` counts unverified items that an operator has accepted.',
     labels: { secret: rotated, verdict: ['waiting', 'blocked', 'unverified', 'accepted'] },
   },
   rollcall_rotation_would_cut_off: {
     type: 'gauge',
-    help: 'Hosts that the running rotation will lock out at its deadline; `rollcall rotation status` names them. 0 until halfway to the deadline.',
+    help: 'Hosts that the running rotation will lock out at its deadline; `rollcall rotation status` lists them. 0 until half of the time to the deadline has passed.',
     labels: { secret: rotated },
   },
   rollcall_secret_age_seconds: {
@@ -311,7 +319,7 @@ export const metricTable = {
   },
   rollcall_secret_expiry_timestamp_seconds: {
     type: 'gauge',
-    help: 'When the current version of a vendor key expires. Absent without a date.',
+    help: 'When the current version of a vendor key expires, in Unix time. Absent if no expiry date is known.',
     labels: { secret },
   },
   rollcall_secret_period_seconds: {
@@ -321,7 +329,7 @@ export const metricTable = {
   },
   rollcall_secret_overdue: {
     type: 'gauge',
-    help: '1 if `rollcall secret list` calls the secret overdue: its scheduled rotation is late, or it is older than its period and no rotation is replacing it.',
+    help: '1 if `rollcall secret list` shows the secret as overdue: its scheduled rotation is late, or it is older than its rotation period and no rotation is replacing it.',
     labels: { secret },
   },
   rollcall_rotation_verified: {
@@ -351,12 +359,12 @@ export const metricTable = {
   },
   rollcall_dependents_unhealthy: {
     type: 'gauge',
-    help: 'Services, programs, stores and issuers with this fault; `rollcall secret show NAME` names them.',
+    help: 'Services, programs, stores and issuers with this fault; `rollcall secret show NAME` lists them.',
     labels: { secret: [anySecret], fault: faults },
   },
   rollcall_dependent_fault_seconds: {
     type: 'gauge',
-    help: 'The longest time for which scrapes of this replica have found one dependent with this fault.',
+    help: 'How long the service, program, store or issuer that has had this fault the longest has had it, as observed by scrapes of this replica.',
     labels: { secret: [anySecret], fault: faults },
   },
   rollcall_issuer_silent: {
@@ -366,12 +374,12 @@ export const metricTable = {
   },
   rollcall_issuer_failing: {
     type: 'gauge',
-    help: '1 if the issuer of the secret reports an error; `rollcall secret show NAME` has its text.',
+    help: '1 if the issuer of the secret reports an error; `rollcall secret show NAME` shows the error.',
     labels: { secret: [anySecret] },
   },
   rollcall_issuer_unknown_credentials: {
     type: 'gauge',
-    help: 'Working credentials in the last report of the issuer that are no version of the secret.',
+    help: 'Working credentials in the last report of the issuer that do not match any version of the secret.',
     labels: { secret: [anySecret] },
   },
   rollcall_rotation_overdue: {
@@ -397,17 +405,17 @@ export const metricTable = {
   },
   rollcall_replica_leader: {
     type: 'gauge',
-    help: '1 if this replica holds the job lease, and so advances rotations.',
+    help: '1 if this replica is the leader, which holds the job lease and advances rotations.',
     labels: {},
   },
   rollcall_audit_checkpoint_records: {
     type: 'gauge',
-    help: 'Records in the audit checkpoint that this replica shows to hosts; 0 while it shows none.',
+    help: 'Audit log records covered by the signed checkpoint that this replica sends to hosts; 0 while it sends no checkpoint.',
     labels: {},
   },
   rollcall_log_lines_dropped_total: {
     type: 'counter',
-    help: 'Log lines that the log’s reader or disk did not take.',
+    help: 'Log lines that were dropped because the process that reads the log, or the disk, did not accept them.',
     labels: {},
   },
   rollcall_job_failures_total: {
@@ -434,17 +442,17 @@ export function rehearsalMetrics(secret: readonly string[]) {
   return {
     rollcall_rehearsal_running: {
       type: 'gauge',
-      help: '1 while a rehearsal of this shared token runs. The metrics of rotations leave out rehearsals.',
+      help: '1 while a rehearsal (a trial rotation that always rolls back) of this shared token runs. The rotation metrics do not include rehearsals.',
       labels: { secret },
     },
     rollcall_rehearsal_findings: {
       type: 'gauge',
-      help: 'Findings of the latest rehearsal with a result; `rollcall rotation rehearsals NAME` lists them.',
+      help: 'Problems found by the latest rehearsal that has a result; `rollcall rotation rehearsals NAME` lists them.',
       labels: { secret },
     },
     rollcall_rehearsal_overdue: {
       type: 'gauge',
-      help: '1 if a rehearsal is an hour late to start, or to end a phase; `rollcall rotation calendar` says why.',
+      help: '1 if a rehearsal is an hour late to start, or to finish a phase; `rollcall rotation calendar` says why.',
       labels: { secret },
     },
   } as const;
@@ -455,22 +463,22 @@ export function versionMetrics(token: string) {
   return {
     rollcall_hosts_reverted: {
       type: 'gauge',
-      help: 'Hosts that use an older version of a secret than they had; `rollcall secret show` names them. If verified is false, a caller only claimed the name of the host.',
+      help: 'Hosts that have gone back to an older version of a secret; `rollcall secret show` lists them. If `verified` is false, the evidence comes from a caller that only claimed the name of the host.',
       labels: { secret: ['master', token], verified: ['true', 'false'] },
     },
     rollcall_hosts_ahead: {
       type: 'gauge',
-      help: 'Hosts that report newer tokens than the hub knows, as after a restore; `rollcall secret show` names them.',
+      help: 'Hosts that report newer tokens than the hub knows, for example after the hub was restored from a backup; `rollcall secret show` lists them.',
       labels: { secret: [token] },
     },
     rollcall_rotation_lost: {
       type: 'gauge',
-      help: '1 if a restore lost a rotation, so that the current version ends and nothing replaces it; `rollcall secret show` names the next command.',
+      help: '1 if a rotation was lost when the hub was restored from a backup, so that the current version expires and nothing replaces it; `rollcall secret show` prints the command to run next.',
       labels: { secret: ['master', token] },
     },
     rollcall_hosts_rejection_unconfirmed: {
       type: 'gauge',
-      help: 'Hosts that have not confirmed that they reject a disabled version of a shared token; `rollcall secret show` names them.',
+      help: 'Hosts that have not confirmed that they reject a disabled version of a shared token; `rollcall secret show` lists them.',
       labels: { secret: [token] },
     },
   } as const;
@@ -480,12 +488,12 @@ export function versionMetrics(token: string) {
 export const agentMetricTable = {
   rollcall_agent_audit_alarm: {
     type: 'gauge',
-    help: '1 if the audit log of the hub was rewritten or truncated, or the hub withholds the proof.',
+    help: '1 if the audit log of the hub was rewritten or truncated, or the hub does not provide proof that the log is unchanged.',
     labels: {},
   },
   rollcall_agent_audit_records: {
     type: 'gauge',
-    help: 'Records in the newest audit checkpoint that this host has verified.',
+    help: 'Audit log records covered by the newest signed checkpoint that this host has verified.',
     labels: {},
   },
 } as const satisfies Readonly<Record<`rollcall_agent_${string}`, MetricRow>>;
