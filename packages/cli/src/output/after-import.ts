@@ -8,13 +8,13 @@ export function formatAfterImport(setups: readonly Fix[], view: View, { hasHosts
   const needsFile = setups.some(({ args }) => args.length > 1);
   const setUp = [
     ...wrap(
-      `Unless the issuer is set up, run this as root${needsFile ? ', with a copy of the login' : ''}:`,
+      `If the issuer is not set up yet, run this as root${needsFile ? ', with a file that contains the login' : ''}:`,
       view.width,
     ),
     ...setups.map((fix) => `  ${printable(formatFix(fix))}  # on ${fix.host}`),
   ];
   const scan = [
-    `${setups.length === 0 ? 'Next' : 'Then, here'}, find the programs that have a copy:`,
+    `${setups.length === 0 ? 'Next' : 'Then, on this machine'}, find the programs that have a copy:`,
     `  ${formatFix({ command: 'secret scan', args: [] })}`,
   ];
   return [...(setups.length === 0 ? [] : setUp), ...(hasHosts ? scan : [])];

@@ -22,7 +22,7 @@ export function formatPlan({ changes, kept, dependents }: Shown, view: View): st
   const outermost = kept.filter(({ path }) => path.length === 2 || !keptWhole.has(path.slice(0, 2).join(' ')));
   return [
     ...lines,
-    ...section('This cuts off:', groupDependents(dependents, () => null).map(nameWithSecret), view),
+    ...section('These lose access:', groupDependents(dependents, () => null).map(nameWithSecret), view),
     ...section('Not in the file, and kept without --prune:', outermost.map(describe), view),
   ];
 }

@@ -12,7 +12,7 @@ const APPLICATION_KEYS = 'compute any other derived keys that your own programs 
 /** Each completes "an attacker can", "cannot" or "may". */
 const sentences: Readonly<Record<LeakAct, string>> = {
   command: 'send commands to hosts that do not have version {new} yet',
-  heartbeat: 'send heartbeats, and pass the check call of services, as any active host',
+  heartbeat: 'impersonate any active host, in heartbeats and to services that ask the agent to check a token',
   session: APPLICATION_KEYS,
   terminal: APPLICATION_KEYS,
   invite: APPLICATION_KEYS,
@@ -22,13 +22,14 @@ const sentences: Readonly<Record<LeakAct, string>> = {
   replace_pin: 'replace the pinned key of a host',
   join_as_invited_host: 'join as an invited host without its join token',
   get_certificate: 'get a certificate without the host key',
-  hold_first_use_pin: 'own an unconfirmed key that was pinned on first use (see `rollcall pin confirm`)',
+  hold_first_use_pin:
+    'own a host key that was pinned on first use and is not confirmed yet (see `rollcall pin confirm`)',
   forge_certificate: 'present any identity to programs that use the current trust bundle',
   use_forged_at_hub: 'authenticate at the hub, which accepts only certificates that it recorded',
   use_forged_with_old_bundle: 'be accepted by programs that still have the old root, for example on offline hosts',
   use_token: 'call everything that accepts the token, under any name',
   heartbeat_without_credential: 'send heartbeats as any host that uses only the shared token',
-  read_new_version: 'read version {new}, unless they control a verifier URL or a host that gets it',
+  read_new_version: 'read version {new}, unless they control a verifier URL or a host that receives that version',
   be_host_with_credential: 'authenticate as a host that has its own credential',
   use_token_at_suspended_host: 'be accepted by a machine that was paused past the deadline, until its next heartbeat',
 };

@@ -22,7 +22,7 @@ export function formatAuthMethods(
   return [
     ...formatTable(columns, rows, view.width),
     ...(exceptions.length === 0 ? [] : ['', ...formatExceptions(exceptions, view)]),
-    view.style.dim(`${countOf(examined, 'host')} counted by last heartbeat${unseen}`),
+    view.style.dim(`${countOf(examined, 'host')} counted, each by the auth method of its last heartbeat${unseen}`),
   ];
 }
 

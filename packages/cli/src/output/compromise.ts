@@ -27,8 +27,8 @@ export function formatCompromise(answer: CompromiseAnswer, isPlan: boolean, view
     names.length === 0 ? [] : wrap(`${isPlan ? `This will ${will}` : did} ${formatNames(names)}${end}.`, view.width);
   const section = (title: string, lines: readonly string[]): string[] =>
     lines.length === 0 ? [] : [view.style.bold(title), ...lines];
-  const rejoined = `${host} has joined again since the last report, and this reports the new machine. To finish the earlier list instead, use --done, --trust or --evict.`;
-  const unknown = `The hub does not know ${host}. Check the spelling: this assumes that it joined a pool after the restored backup.`;
+  const rejoined = `${host} has joined again since the last report, so this command reports the new machine as compromised. To finish the steps of the earlier report instead, use --done, --trust or --evict.`;
+  const unknown = `The hub does not know ${host}. Check the spelling. This command assumes that the host joined a pool after the backup from which the hub was restored.`;
   const subject = answer.isSpared === true ? `the earlier ${host}` : host;
   const blocks = [
     answer.isUnknown === true ? wrap(unknown, view.width).map(view.style.warn) : [],
@@ -70,7 +70,7 @@ export function formatCompromise(answer: CompromiseAnswer, isPlan: boolean, view
 }
 
 function formatSpared({ host, reportedAt }: CompromiseRow, view: View): string[] {
-  const text = `This continues the report of ${formatInstant(reportedAt, view.nowMs)}. It does NOT lock out the machine that has joined as ${host} since, or replace what that machine knows.`;
+  const text = `This continues the report of ${formatInstant(reportedAt, view.nowMs)}. It does NOT lock out the machine that has joined as ${host} since, or replace the secrets that this new machine has.`;
   return [
     ...wrap(text, view.width).map(view.style.warn),
     'If that machine is compromised too, run:',
@@ -122,7 +122,7 @@ export function formatOpenAccess(access: OpenAccess | undefined, view: View, hos
   return [
     ...wrap(`An intruder on ${host ?? 'a host'} can still get new versions with:`, view.width).map(view.style.warn),
     ...firstOf(ways, (way) => indented(way, view, 2)),
-    `If ${host ?? 'a host'} is compromised, this closes those ways before it rotates:`,
+    `If ${host ?? 'a host'} is compromised, run this to revoke that access before rotating:`,
     `  rollcall host compromised ${host ?? 'HOST'}`,
   ];
 }

@@ -25,16 +25,19 @@ type Uses = readonly [Use, ...Use[]];
 
 const CONNECT = 'Connect each program as root, on a terminal.';
 export const DETACH =
-  'End that command, and run `docker compose up -d` instead. In a unit, also set Type=oneshot and RemainAfterExit=yes.';
-const UNREAD = 'Rollcall cannot tell which program reads these files. Connect each that is in use, on a terminal.';
+  'Stop that command, and run `docker compose up -d` instead. If a systemd unit runs it, also set Type=oneshot and RemainAfterExit=yes.';
+const UNREAD = 'Rollcall cannot tell which program reads these files. Connect each file that is in use, on a terminal.';
 const MAY_BE_DATA =
-  'These files may contain data, which a rotation would overwrite. Connect one only if its program reads its settings there. Otherwise dismiss the copy.';
-const UNPRINTABLE = 'The scan cannot print this name. Fill it in, and connect the program.';
+  'These files may contain data, which a rotation would overwrite. Connect a file only if a program reads its settings from that file. Otherwise dismiss the copy.';
+const UNPRINTABLE = 'The scan cannot print this name. Replace the placeholder in the command, and connect the program.';
 const IF_BINARY = 'Rollcall does not rewrite a binary file. Give its program the token in a text file or a variable.';
 const BY_FILE_KIND: ReadonlyMap<string, string> = new Map([
   ['database', 'Rollcall does not rewrite a database. Give its program the token in a text file or a variable.'],
   ['map', 'Connect the source of the compiled map, with a --reload-command that builds the map again.'],
-  ['log', 'Whoever reads the log has the token. Keep the program from logging it, dismiss this copy, and rotate.'],
+  [
+    'log',
+    'Anyone who can read the log has the token. Stop the program from logging it, dismiss this copy, and rotate the secret.',
+  ],
   ['runtime', 'A unit makes this copy when it starts. Connect that unit, with the file that the copy comes from.'],
   ['cache', 'Connect the source of the cache, with a --reload-command that clears the cache. Then dismiss the cache.'],
 ]);
@@ -63,10 +66,10 @@ export function listSteps(secret: Secret, copies: readonly Copy[]): Step[] {
     ...unread.map((file) => ({ text: UNREAD, fix: forPerson(fixOf(file)) })),
     ...others.filter((copy) => !rest.includes(copy)).map(stepOfFile),
     ...(uses.some(({ copy, reader }) => reader.kind === 'cron' && copy.pid !== undefined)
-      ? [{ text: 'A running cron job keeps its token. Wait until it has ended.' }]
+      ? [{ text: 'A running cron job keeps its token. Wait until the job has finished.' }]
       : []),
     ...(copies.some(({ readers = [] }) => readers.length >= limits.readersPerCopy)
-      ? [{ text: 'A file may have more readers than a host can list. Connect these, and scan again.' }]
+      ? [{ text: 'A file may have more readers than a host can list. Connect the listed ones, and scan again.' }]
       : []),
   ];
 }
@@ -77,7 +80,7 @@ function stepOfProgram(secret: Secret, program: Target, uses: readonly Use[]): S
     return stepOfOlderHost(secret, program, uses as Uses);
   if (uses.some(({ reader }) => reader.isAttached))
     return {
-      text: `An attached \`docker compose up\` runs this project. ${DETACH} Then connect each service.`,
+      text: `\`docker compose up\` runs this project in the foreground. ${DETACH} Then connect each service.`,
       fix: forPerson(fixOf(program)),
     };
   const isInImage = uses.every(({ copy, reader }) => reader.source === 'file' && pathOf(copy) === undefined);
@@ -100,7 +103,9 @@ function stepOfOlderHost(secret: Secret, program: Target, uses: Uses): Step {
     const paths = uses.flatMap((use) => pathOf(use.copy) ?? []).filter((path) => !path.includes('/systemd/system/'));
     const fix = connect(...(paths.length > 0 ? new Set(paths) : ['FILE']), '--restart-unit', reader.name);
     const text = [
-      paths.length > 0 ? 'Connect the file of the unit.' : 'Move the token into an EnvironmentFile, and connect that.',
+      paths.length > 0
+        ? 'Connect the file that the unit reads.'
+        : 'Move the token into an EnvironmentFile, and connect that.',
       ...(mayCheck ? ['If the program checks the token, upgrade the agent instead, and scan again.'] : []),
     ].join(' ');
     return { text, fix: mayCheck || paths.length === 0 ? forPerson(fix) : fix };
@@ -110,7 +115,7 @@ function stepOfOlderHost(secret: Secret, program: Target, uses: Uses): Step {
   const named = (reader.secrets ?? []).filter((name) => /^\w/.test(name));
   const flags = { listen: [addressOf(reader)], secret: named.length > 1 ? [...new Set([copy.secret, ...named])] : [] };
   return {
-    text: 'This agent is too old to find out whether the server checks the token. Leave out --listen if it does not.',
+    text: 'This agent is too old to find out whether the server checks the token. If the server does not check it, leave out --listen.',
     fix: forPerson(fixOf({ ...program, flags })),
   };
 }
@@ -136,7 +141,7 @@ function stepOfWrapped(uses: Uses): Step {
       shell: systemctlWords('restart', unit).join(' '),
     };
   return {
-    text: `${unit} already runs under Rollcall, but has its own copy. If a restart does not end that, repeat the command that connected it, and add this secret and its file.`,
+    text: `${unit} already runs under Rollcall, but has its own copy of the secret. If a restart does not remove that copy, repeat the command that connected it, and add this secret and its file.`,
   };
 }
 
@@ -154,7 +159,7 @@ function stepOfContainer(uses: Uses): Step {
         }
       : { text: 'A stopped container reads its mounted file at its next start.' };
   const action = hasSetting
-    ? 'create it again with `--env-file` and a connected file'
+    ? 'recreate it with `--env-file` and a connected file'
     : `run \`${tool} restart ${container}\``;
   return {
     text: `Rollcall does not restart the container ${container}, which has no unit or Compose file. Once the host has switched, ${action}.`,
@@ -162,14 +167,14 @@ function stepOfContainer(uses: Uses): Step {
 }
 
 const BEHIND_BALANCER =
-  'If a load balancer can try another instance, leave the process where it is, and replace --hold and --to with --restart.';
+  'If a load balancer can try another instance, leave the process on its current address, and replace --hold and --to with --restart.';
 
 /** `ports` are those in use on the host. This adds the one that it proposes. */
 function stepOfProcess(secret: Secret, uses: Uses, ports: Set<number>): Step {
   const [{ reader }] = uses;
   const flag = portFlagOf(secret, uses[0]);
   const text = [
-    flag ? 'Move the process to the address of --to, and start it like this.' : 'Start the process like this.',
+    flag ? 'Make the process listen on the --to address, and start it like this.' : 'Start the process like this.',
     ...(uses.some((use) => use.reader.source === 'arguments')
       ? ['In its arguments, replace the token with {rollcall:VARIABLE}.']
       : []),

@@ -29,7 +29,7 @@ export function formatLikelyKey(secret: string, { likelyUse }: Pick<SecretRow, '
 }
 
 const CONNECT = '  rollcall service connect UNIT';
-const WITHOUT_UNIT = 'If it has no unit, start it with:';
+const WITHOUT_UNIT = 'If the program has no systemd unit, start it with:';
 
 function formatNextSteps(secret: SecretRow): string[] {
   const { name, use, list, expires } = secret;
@@ -44,15 +44,15 @@ function formatNextSteps(secret: SecretRow): string[] {
   return [
     ...(list === undefined
       ? [
-          'During a rotation, programs need two keys. Look up where they read the second,',
-          'and whether its format is comma, space or json:',
+          'During a rotation, programs need two keys. Find out which variable they read',
+          'the second key from, and whether its format is comma, space or json:',
           `  rollcall secret declare ${name} --list VARIABLE=FORMAT`,
         ]
       : []),
     ...(use === 'signs'
-      ? ['Connect each program that has the key:', CONNECT, WITHOUT_UNIT, `${run} --restart -- PROGRAM`]
+      ? ['Connect each program that uses the key:', CONNECT, WITHOUT_UNIT, `${run} --restart -- PROGRAM`]
       : [
-          'Connect each program that has data:',
+          'Connect each program that stores encrypted data:',
           `${CONNECT} --reencrypt COMMAND --verify COMMAND`,
           WITHOUT_UNIT,
           `${run} --name NAME --restart \\`,
@@ -60,8 +60,8 @@ function formatNextSteps(secret: SecretRow): string[] {
         ]),
     ...(use === 'signs' && list === undefined
       ? [
-          'A program that verifies JWTs or webhooks needs no list behind --jwt or',
-          '--hmac-header NAME:',
+          'A program that verifies JWTs or webhooks needs no list of keys if you start',
+          'it with --jwt or --hmac-header NAME:',
           `${run} --listen PORT --to NEW_PORT --jwt -- PROGRAM`,
         ]
       : []),

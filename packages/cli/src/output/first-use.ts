@@ -19,9 +19,9 @@ export function formatExposure(answer: ExposureAnswer, view: View): string[] {
   const { firstUse } = answer;
   return [
     firstUse.until === null
-      ? 'First use is off.'
+      ? 'Trust on first use is off.'
       : view.style.warn(
-          `First use is on until ${formatInstant(firstUse.until, view.nowMs)}, for ${countOf(firstUse.hosts, 'host')}.`,
+          `Trust on first use is on until ${formatInstant(firstUse.until, view.nowMs)}, for ${countOf(firstUse.hosts, 'host')}.`,
         ),
     `${countOf(answer.examined, 'host')} examined, ${answer.exposed} exposed, ${answer.eligible.length} eligible.`,
     ...formatExposed(answer, view),
@@ -30,9 +30,9 @@ export function formatExposure(answer: ExposureAnswer, view: View): string[] {
 }
 
 export function formatAccepted(answer: AcceptFirstUseAnswer, view: View): string[] {
-  if (answer.until === null) return ['First use is off. Existing pins are unchanged.'];
+  if (answer.until === null) return ['Trust on first use is off. Existing pins are unchanged.'];
   return [
-    `First use is on until ${formatInstant(answer.until, view.nowMs)}, for ${countOf(answer.accepted.length, 'host')} only:`,
+    `Trust on first use is on until ${formatInstant(answer.until, view.nowMs)}, for ${countOf(answer.accepted.length, 'host')} only:`,
     ...formatTable([{ title: 'HOST', elastic: 20 }, { title: 'KEY' }], keyRows(answer.accepted), view.width),
     ...wrap(
       'Until you confirm its key, a host gets its own keys and the shared tokens assigned to it, but no certificate. Read the fingerprint on the host itself, then run: `rollcall pin confirm HOST --fingerprint FULL`',
@@ -63,7 +63,7 @@ function formatExposed({ hosts }: ExposureAnswer, view: View): string[] {
     '',
     ...formatTable(columns, rows, view.width),
     ...wrap(
-      'Anyone with the master key could get their own key pinned for these hosts, so first use skips them. Rejoin them (`rollcall host rejoin`), or remove them.',
+      'Anyone with the master key could get their own key pinned for these hosts, so trust on first use skips them. Rejoin them (`rollcall host rejoin`), or remove them.',
       view.width,
     ).map(view.style.dim),
   ];

@@ -27,7 +27,7 @@ function formatAhead(
     isMajorityAhead === true
       ? ['If the database was restored, adopt their tokens:', `secret adopt ${printable(secret)}`]
       : [
-          'Too few hosts have proven this with their host key or certificate. If nothing was restored, these hosts or the master key may be compromised. Examine the hosts:',
+          'Too few hosts have authenticated this report with their host key or certificate. If you did not restore the hub’s database, these hosts or the master key may be compromised. Examine the hosts:',
           'host show HOST',
         ];
   const warning = `These hosts report newer tokens than the hub has: ${formatNames(ahead)}. They may reject the versions above. ${advice}`;

@@ -12,11 +12,11 @@ export function formatFound({ entries, settings }: Proposal, existing: readonly 
     return entry.origin === undefined ? '' : `: ${printable(entry.origin)}`;
   };
   const rename =
-    'Names start with the name of the file. If those secrets belong to another application, rename the file, and repeat the command.';
+    'Each secret’s name starts with the name of the file. If the secrets that the hub already has belong to another application, rename the file, and repeat the command.';
   return [
     view.style.bold(`Found ${countOf(entries.length, 'secret')}:`),
     ...entries.flatMap((entry) => indented(`${entry.secret.variables?.join(', ')}${describe(entry)}`, view, 2)),
-    ...(settings.length === 0 ? [] : wrap(`Not taken for secrets: ${formatNames(settings)}.`, view.width)),
+    ...(settings.length === 0 ? [] : wrap(`Not treated as secrets: ${formatNames(settings)}.`, view.width)),
     ...(existing.length === 0 ? [] : wrap(rename, view.width)),
   ];
 }

@@ -10,7 +10,7 @@ export function formatWaitingVersion({ name, detour }: SecretRow, view: View): s
   const time = formatSpan(detour.waitsFor.forMs);
   return [
     ...wrap(
-      `Version ${detour.version} does not work yet, because programs use ${login} with a newer password. They first move to a second login, which takes a quiet window. The version then works for ${time}. After that, programs return to ${login} with a new password.`,
+      `Version ${detour.version} does not work yet, because programs use ${login} with a newer password. The programs first move to a second login, which takes one quiet window. The version then works for ${time}. After that, the programs move back to ${login} with a new password.`,
       view.width,
     ),
     `To follow the move, or to shorten it: ${formatCommand('rotation status', name)}`,

@@ -27,7 +27,7 @@ export function formatLeakSteps(secret: string, found: readonly { host: string; 
   });
   return [
     ...step(
-      'A server that has a leaked version may still let the attacker in. Rollcall has destroyed that value, so you must replace it yourself.',
+      'A server that has a leaked version may still let the attacker in. Rollcall has destroyed that version and cannot replace its copies, so you must replace them yourself.',
     ).map(view.style.bad),
     ...step('1. As root on each of these hosts, print the current version:'),
     `  ${formatCommand('run', '--secret', `CURRENT=${secret}`, '--', 'sh', '-c', 'env | grep ^CURRENT')}`,
@@ -50,12 +50,12 @@ export function formatUnsearchedLeaks({ secret, unsearchable = [], hosts }: Scan
   const notes = [
     ...unsearchable.map(
       ({ version, reason }) =>
-        `The leaked version ${version} of ${name} is unsearchable, because ${REASONS[reason] ?? printable(reason)}. Check old images and backups for it yourself.`,
+        `The leaked version ${version} of ${name} cannot be searched for, because ${REASONS[reason] ?? printable(reason)}. Check old images and backups for it yourself.`,
     ),
     ...(lacking.length === 0
       ? []
       : [
-          `Not searched for every leaked version of ${name}: ${formatNames(lacking.map(({ host }) => host))}. An agent needs release 0.7.0 for that, and searches for at most ${limits.fingerprintsPerHost} leaked versions.`,
+          `These hosts did not search for every leaked version of ${name}: ${formatNames(lacking.map(({ host }) => host))}. An agent needs release 0.7.0 or later for that, and searches for at most ${limits.fingerprintsPerHost} leaked versions.`,
         ]),
   ];
   return notes.flatMap((note) => ['', ...indented(note, view, 0).map(view.style.warn)]);

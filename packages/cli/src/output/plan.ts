@@ -51,7 +51,10 @@ export function findStart(plan: PlanAnswer): Fix | undefined {
 
 function formatKnownCopies({ secret, copies = [] }: PlanAnswer, view: View): string[] {
   if (copies.length === 0) return [];
-  return [view.style.warn('To fix before it can end:'), ...formatCopies(groupBlockers(copies), secret, view)];
+  return [
+    view.style.warn('To fix before the rotation can finish:'),
+    ...formatCopies(groupBlockers(copies), secret, view),
+  ];
 }
 
 function formatRefusal({ refusal }: PlanAnswer, view: View): string[] {
@@ -67,7 +70,10 @@ function formatRefusal({ refusal }: PlanAnswer, view: View): string[] {
 /** Leaves the commands to the scan, which knows the unit and the files of each process. */
 function formatSuggestions({ secret, services, listeningProcesses }: PlanAnswer, view: View): string[] {
   if (listeningProcesses === undefined)
-    return wrap(`To find services, run ${citeCommand('secret scan', secret)}, and plan again.`, view.width);
+    return wrap(
+      `To find services, run ${citeCommand('secret scan', secret)}, and then repeat this command.`,
+      view.width,
+    );
   // The scan may be older than a service. Hosts report no ports of services, but the default name contains it.
   const connected = new Set(services);
   const found = listeningProcesses
@@ -81,7 +87,7 @@ function formatSuggestions({ secret, services, listeningProcesses }: PlanAnswer,
       indented(`${title} on ${formatNames(same.map(({ host }) => host))}`, view, 2).map(view.style.bold),
     ),
     ...wrap(
-      `If one is not connected yet, ${citeCommand('secret scan', secret)} prints the command for it.`,
+      `If one of them is not connected yet, ${citeCommand('secret scan', secret)} prints the command that connects it.`,
       view.width,
     ),
   ];

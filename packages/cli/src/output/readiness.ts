@@ -10,7 +10,7 @@ const counters = [
   ['hostsUnattributed', 'not seen with any version'],
   ['hostsWithoutUsablePin', 'without a pinned key'],
   ['hostsUnusableKey', 'with an invalid key'],
-  ['hostsHoldingMaster', 'holding the master key'],
+  ['hostsHoldingMaster', 'storing the master key'],
   ['pendingPins', 'pending key changes'],
 ] as const;
 

@@ -25,7 +25,7 @@ export function formatReport(report: RehearsalReport, view: View): string[] {
   const durations = phases.map((ended) => [ended.phase, formatSpan(ended.durationMs)] as const);
   const state = isEnded(phase)
     ? `Rolled back. Version ${from} of ${secret} was accepted the whole time.`
-    : `The hub continues in the ${phase} phase. See ${citeCommand('rotation status', secret)}.`;
+    : `The rehearsal is still running, in the ${phase} phase. See ${citeCommand('rotation status', secret)}.`;
   return [
     view.style.bold(`${titleOf(rotation)}: ${resultOf(report)}`),
     ...formatFields([['started', formatInstant(rotation.startedAt, view.nowMs)], ...durations, ['id', id]], view),

@@ -99,7 +99,7 @@ function formatAcceptCommands({ blockers = [], unverified = [] }: Findings, secr
   });
   const codes = new Set(acceptable.filter((item) => lastingScope(item) === undefined).map(({ code }) => code));
   const commands = [...forLaterHosts, ...[...codes].map((code) => accept(code))];
-  const lead = `To accept the risk for all rotations${codes.size === 0 ? ', also on later hosts' : ''}:`;
+  const lead = `To accept the risk for all rotations${codes.size === 0 ? ', including on hosts that join later' : ''}:`;
   const pools = new Set(
     unverified.flatMap(({ code, who }) => (code === 'service_vanished' && /^pool:([^/]+)/.exec(who)?.[1]) || []),
   );
@@ -107,7 +107,7 @@ function formatAcceptCommands({ blockers = [], unverified = [] }: Findings, secr
     ...(commands.length === 0 ? [] : [...indented(lead, view, 2), ...commands]),
     ...[...pools].flatMap((pool) =>
       indented(
-        `To let rotations pass vanished hosts: \`${formatCommand('pool set', pool, '--vanished-hosts', 'warn')}\``,
+        `To let rotations continue despite vanished hosts: \`${formatCommand('pool set', pool, '--vanished-hosts', 'warn')}\``,
         view,
         2,
       ),

@@ -68,7 +68,7 @@ export function formatRotation(
   { isVerbose = false, copies = [] }: Detail = {},
 ): string[] {
   const { rotation, asleep = [], assumedSenders = [] } = status;
-  const assumed = `${formatNames(assumedSenders.map((id) => nameOf(withPathOf(id, status.managedFiles))))} (assumed to only send)`;
+  const assumed = `${formatNames(assumedSenders.map((id) => nameOf(withPathOf(id, status.managedFiles))))} (assumed to send the secret, but not to verify it)`;
   const fields: Field[] = [
     ['phase', formatPhase(rotation)],
     ['started', `${formatInstant(rotation.startedAt, view.nowMs)}, reason: ${rotation.reason}`],
@@ -80,7 +80,9 @@ export function formatRotation(
     windowField(status, view),
     // The hub drops usage counts when a rotation ends, so showing zero would be misleading.
     ...(isEnded(rotation.phase) || !chooseProfile(status).isSent ? [] : formatOldUses(status, view)),
-    ...(asleep.length === 0 ? [] : [['asleep', `${formatNames(asleep)} (will update on return)`] as const]),
+    ...(asleep.length === 0
+      ? []
+      : [['asleep', `${formatNames(asleep)} (each will update when it is back online)`] as const]),
     ...formatExceptions(status, view),
     ...(status.policy?.owner === undefined ? [] : [['owner', status.policy.owner] as const]),
     ['id', rotation.id],
@@ -187,7 +189,7 @@ function windowField(status: RotationStatus, view: View): Field {
 
 /** The agent does not repeat a check by itself. */
 const CHECK_AGAIN =
-  '. After you have changed the server, run `rollcall service check` on that host. If you need the new value for that, roll this rotation back, and start another with --value-file.';
+  '. After you have fixed the server, run `rollcall service check` on that host. If you need to know the new value to fix the server, roll back this rotation, and start a new one with --value-file.';
 
 /** Who is left behind, and why the rotation is paused. */
 function formatExceptions(status: RotationStatus, view: View): Field[] {
@@ -201,7 +203,7 @@ function formatExceptions(status: RotationStatus, view: View): Field[] {
     [
       '',
       'refusedBy' in pausedBecause
-        ? `continues by itself once the new version is accepted there again${pausedBecause.refusedBy.endsWith('-check') ? CHECK_AGAIN : ''}`
+        ? `resumes automatically once that server accepts the new version again${pausedBecause.refusedBy.endsWith('-check') ? CHECK_AGAIN : ''}`
         : `to continue: \`rollcall rotation resume ${printable(secret)}\``,
     ],
   ];
@@ -211,7 +213,7 @@ function formatExceptions(status: RotationStatus, view: View): Field[] {
 export function formatReturnWarning({ rotation }: Pick<RotationStatus, 'rotation'>, { style, width }: View): string[] {
   if (rotation.excluded.length === 0 || rotation.secret === 'master' || isDisabling(rotation)) return [];
   const warning =
-    'When an excluded host returns, its token files are out of date until its agent reaches the hub, and requests can fail. Start its programs after `rollcall agent wait`: see docs/guides/special-cases.md.';
+    'When an excluded host comes back online, its token files are out of date until its agent reaches the hub, so requests can fail. Start its programs only after `rollcall agent wait` succeeds. See docs/guides/special-cases.md.';
   return ['', ...wrap(warning, width).map(style.warn)];
 }
 
@@ -231,7 +233,7 @@ function formatCutOff({ rotation, cutOff, wouldCutOff }: RotationStatus, { style
     ...(cutOff.length === 0 ? [] : [['missed deadline', { text: named(cutOff), paint: style.bad }] as const]),
     ...(cutOff.length === 0 || !isMaster
       ? []
-      : [['', 'agents recover when they return; `rollcall status` lists any that need approval'] as const]),
+      : [['', 'agents recover when they reconnect; `rollcall status` lists any that need approval'] as const]),
   ];
 }
 
@@ -251,14 +253,14 @@ function formatProgress(status: RotationStatus): string {
   const { switched, proven, total, accepting } = progress;
   if (isDisabling(rotation)) {
     const stronger = disabledBy(rotation) === 'host-token' ? 'a certificate' : 'a host token';
-    return `${proven} of ${total} seen with ${stronger}; ${accepting} may use one`;
+    return `${proven} of ${total} seen with ${stronger}; ${accepting} allowed to use one`;
   }
   const who = countOf(accepting, rotation.secret === AUTHORITY ? 'host' : 'verifier');
   const accepts = accepting === 1 ? 'accepts' : 'accept';
   const probed = unverified.some(({ code }) => code === 'no_service')
     ? 'no service is probed'
     : `${who} ${accepts} both`;
-  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to)${chooseProfile(status).isSent ? `; ${probed}` : ''}`;
+  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to switch)${chooseProfile(status).isSent ? `; ${probed}` : ''}`;
 }
 
 function formatPause(because: NonNullable<RotationRow['pausedBecause']>): string {
@@ -335,7 +337,8 @@ const OLD_VALUE_WORDS: Readonly<Record<OldValue['state'], string>> = {
 function formatWindow(status: RotationStatus, view: View): string {
   const { rotation, verifyUntil, ahead, oldRevoked, issuer } = status;
   if (oldRevoked === true && isOldAccepted(rotation)) return `${rotation.from} is no longer accepted by the hub`;
-  if (ahead !== undefined && isOldAccepted(rotation)) return `${rotation.from} may be rejected by hosts that are ahead`;
+  if (ahead !== undefined && isOldAccepted(rotation))
+    return `${rotation.from} may be rejected by hosts that have a newer version than the hub`;
   if (isDisabling(rotation)) return formatAcceptance(rotation, verifyUntil, view);
   if (isRehearsal(rotation)) return `${rotation.from} stays accepted`;
   if (rotation.phase === 'planned' && issuer?.requestedAt !== undefined && verifyUntil !== null)

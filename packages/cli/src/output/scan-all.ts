@@ -109,9 +109,9 @@ export function formatScanOfAll(
     ),
     unread.length > 0
       ? [
-          'Daemons, scripts and jobs may open their files only briefly.',
-          ...formatByHost('For each that is in use, run as root', unread, view),
-          'Delete or dismiss the others, such as backups.',
+          'A scan can miss a program that opens its file only briefly.',
+          ...formatByHost('For each of these files that is in use, run as root', unread, view),
+          'Delete or dismiss the other files, such as backups.',
         ]
       : [],
     formatRows('OTHER COPY', others, view),
@@ -125,7 +125,7 @@ export function formatScanOfAll(
     formatSteps(connect.length + scan.length > 0 ? 'Then start the rotations:' : 'To start the rotations:', start),
     formatSteps('To see why a secret is not ready to rotate:', plan),
     indented(
-      'If a program is missing, connect it by its name. Root on its host can also list the folders to search as `scan_paths` in /etc/rollcall/agent.yaml. That replaces the default folders, so list those too.',
+      'If a program is missing from this list, connect it by name. You can also set the folders to search with `scan_paths` in /etc/rollcall/agent.yaml on its host, as root. That setting replaces the default folders, so list those too.',
       view,
       0,
     ),
@@ -137,7 +137,7 @@ function formatAttached(rows: readonly Row[], view: View): string[] {
   const listed = (names: readonly string[]): string => formatNames([...new Set(names)]);
   const services = listed(rows.map(({ name }) => name));
   const hosts = listed(rows.map(({ host }) => host));
-  const text = `Rollcall cannot connect ${services} on ${hosts} yet, because an attached \`docker compose up\` runs the project.`;
+  const text = `Rollcall cannot connect ${services} on ${hosts} yet, because \`docker compose up\` runs the project in the foreground.`;
   return rows.length > 0 ? indented(`${text} ${DETACH}`, view, 0) : [];
 }
 

@@ -22,7 +22,7 @@ export function formatCoverage(
   const encodings = all.map((covered) => covered.encodings).reduce((a, b) => a.filter((name) => b.includes(name)));
   const missing = searchedEncodings.filter((name) => !encodings.includes(name));
   const notes = [
-    ...(isVerbose ? ['Left out: node_modules, .cache and git objects', `Encodings: ${encodings.join(', ')}`] : []),
+    ...(isVerbose ? ['Not searched: node_modules, .cache and git objects', `Encodings: ${encodings.join(', ')}`] : []),
     ...(missing.length === 0 ? [] : [`Not every agent searched these encodings: ${missing.join(', ')}`]),
   ];
   const lines = [...(isVerbose || !hasCopies ? places : []), ...notes.flatMap((note) => indented(note, view, 0))];

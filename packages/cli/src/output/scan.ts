@@ -117,7 +117,7 @@ function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy
   const { secret, hosts } = answer;
   const extent = `the search is complete on ${hosts.filter(isSearched).length} of ${countOf(hosts.length, 'host')}.`;
   if (open.length > 0) {
-    const places = countOf(open.length, 'place');
+    const places = countOf(open.length, 'location');
     const affected = countOf(new Set(open.map(({ host }) => host)).size, 'host');
     const finding = `Found ${secret} in ${places} to fix, on ${affected}. Follow the steps below.`;
     return isCompleteScan(answer) ? finding : `${finding} There may be more: ${extent}`;
@@ -125,7 +125,7 @@ function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy
   if (!isCompleteScan(answer)) return `There may be copies of ${secret}: ${extent}`;
   if (hasMissedCaller(answer)) return `Found no copy of ${secret}, but it has callers that are not connected.`;
   const isNarrowed = hosts.some(({ covered }) => covered?.processScope !== undefined);
-  return `No copies of ${secret} to fix on ${countOf(hosts.length, 'searched host')}${isNarrowed ? ', except maybe in processes' : ''}.`;
+  return `No copies of ${secret} to fix on ${countOf(hosts.length, 'searched host')}${isNarrowed ? ', but not all processes were searched' : ''}.`;
 }
 
 function listStepsByHost(answer: ScanAnswer): (Step & { readonly host: string })[] {
@@ -147,8 +147,9 @@ export function listScanFixes(answer: ScanAnswer): Fix[] {
 /** Never suggests pasting the new version: services may not accept it yet, and a daemon would refuse the old one. */
 function formatSteps(answer: ScanAnswer, copies: readonly Copy[], view: View): string[] {
   const inStore =
-    'replace, in a store or in Kubernetes: make its readers use a key that an agent writes, restart them, then remove the copy. In a workload, replace the value with a secretKeyRef. See docs/guides/secret-stores.md.';
-  const inProxy = 'If a proxy checks the token, follow docs/reference/proxies.md instead, and remove that old check.';
+    'To replace a copy in a secret store or in Kubernetes, point the programs that read it at a key that an agent writes, restart them, and then remove the copy. In a workload, replace the value with a secretKeyRef. See docs/guides/secret-stores.md.';
+  const inProxy =
+    'If a proxy checks the token, follow docs/reference/proxies.md instead, and remove the old check from the proxy.';
   return [
     ...(copies.some(isInStore) ? indented(inStore, view, 0) : []),
     ...[...Map.groupBy(listStepsByHost(answer), ({ text }) => text)].flatMap(([text, same]) => [
@@ -177,10 +178,12 @@ function isHelmRevision({ place }: Copy): boolean {
 function formatHelmRevisions(secret: string, found: readonly { host: string; copy: Copy }[], view: View): string[] {
   const earlier = found.filter(({ copy }) => !copy.place.endsWith('#deployed'));
   const ofDeployed =
-    earlier.length < found.length ? indented(`replace, in a deployed release: ${DEPLOYED_FIX}`, view, 0) : [];
+    earlier.length < found.length
+      ? indented(`To replace a copy in a deployed Helm release: ${DEPLOYED_FIX}`, view, 0)
+      : [];
   if (earlier.length === 0) return [...ofDeployed];
   const text =
-    'replace, in the history of a Helm release: a rollback would deploy the token outside the Secret that Rollcall keeps. Make the chart refer to that Secret, upgrade the release, and never roll back that far. Then dismiss the history:';
+    'The history of a Helm release contains the token, so a Helm rollback would deploy the token outside the Secret that Rollcall manages. Make the chart refer to that Secret, upgrade the release, and never roll back to those revisions. Then dismiss the copies in the history:';
   const dismiss = ({ host, copy }: (typeof found)[number]): string =>
     `  ${formatCommand('secret dismiss', secret, printable(`${host}:${copy.place}`), '--reason', 'Helm history')}`;
   return [...ofDeployed, ...indented(text, view, 0), ...earlier.map(dismiss)];
@@ -208,7 +211,7 @@ function formatGaps({ secret, hosts }: ScanAnswer, view: View): string[] {
 export function formatUnassigned(secret: string, hosts: number | undefined, view: View): string[] {
   if (hosts === undefined) return [];
   const name = printable(secret);
-  const note = `Not searched: ${countOf(hosts, 'active host')} to which ${name} is not assigned. If such a host may have a copy, check it yourself, or give it the token and scan again:`;
+  const note = `Not searched: ${countOf(hosts, 'active host')} to which ${name} is not assigned. If such a host may have a copy, check it yourself, or assign the secret to it and scan again:`;
   return ['', ...indented(note, view, 0), `  ${formatCommand('secret assign', name, 'HOST')}`];
 }
 
@@ -218,7 +221,7 @@ function placeOf({ place, pid, ports = [], hash, fileKind, readers: [own] = [] }
   if (inside !== undefined && pid === undefined) return `${place} (settings, stopped)`;
   if (inside?.path !== undefined) return `${place}, process ${pid} (as the container sees it)`;
   if (pid === undefined) return hash === undefined ? place : `${place} (${hash} hash)`;
-  if (own?.file !== undefined) return `${place}, process ${pid} (probably read ${own.file} at its start)`;
+  if (own?.file !== undefined) return `${place}, process ${pid} (probably read ${own.file} at startup)`;
   const listening = ports.length === 0 ? '' : `, port ${ports.join(' ')}`;
   const where = inside === undefined ? own?.source : 'settings';
   const source = own === undefined ? '' : ` (${where}${own.name === place ? '' : ` of ${own.name}`})`;
@@ -258,9 +261,9 @@ function notesOn(hosts: ScanAnswer['hosts']): string[] {
     [named(({ covered }) => covered?.processScope === 'tree'), 'Searched only one process tree (`scan_processes`) on:'],
     [
       named(({ covered }) => covered?.uncheckedHashes !== undefined),
-      `Some bcrypt hashes may be of this token: the budget of ${limits.bcryptComparisons} comparisons ran out. Check them yourself, or narrow \`scan_paths\`, on:`,
+      `Some bcrypt hashes were not compared with this token, because the search reached its limit of ${limits.bcryptComparisons} comparisons. Check those hashes yourself, or narrow \`scan_paths\`, on these hosts:`,
     ],
-    [named(skippedOnlyProcesses), 'Skipped processes that the agent may not read on:'],
+    [named(skippedOnlyProcesses), 'Skipped processes that the agent has no permission to read, on:'],
     [named(({ more }) => more > 0), 'These hosts have more copies than they can list; remove some, then scan again:'],
   ];
   return notes.filter(([names]) => names !== '').map(([names, text]) => `${text} ${names}`);
@@ -298,7 +301,7 @@ function formatSkipped({ secret, hosts }: ScanAnswer, view: View): string[] {
   );
   // The host chooses its paths, and a backtick in one would end the command that the reader sees.
   const example = unreadable.find((word) => shellWord(word) === word) ?? 'HOST:PATH';
-  const advice = `Give the agent read access to unreadable paths, or dismiss each: ${citeCommand('secret dismiss', secret, example, '--reason', 'TEXT')}`;
+  const advice = `Give the agent read access to unreadable paths, or dismiss each path: ${citeCommand('secret dismiss', secret, example, '--reason', 'TEXT')}`;
   return [
     '',
     ...formatTable([{ title: 'HOST', elastic: 12 }, { title: 'SKIPPED' }, { title: 'PLACE' }], rows, view.width),

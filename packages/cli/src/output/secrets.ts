@@ -140,8 +140,9 @@ function formatDisabled(
 }
 
 function describeDetour({ login, waitsFor }: NonNullable<SecretRow['detour']>, until: string): string {
-  if (waitsFor === undefined) return `${until}. Programs use a second login, and then return to ${login}`;
-  return `not accepted yet. It works for ${formatSpan(waitsFor.forMs)} once programs have left ${login}: ${citeCommand('rotation status', waitsFor.rotation)}`;
+  if (waitsFor === undefined)
+    return `${until}. Programs temporarily use a second login, and then move back to ${login}`;
+  return `not accepted yet. It will be accepted for ${formatSpan(waitsFor.forMs)} once programs have moved from ${login} to a second login. See ${citeCommand('rotation status', waitsFor.rotation)}`;
 }
 
 export function formatSecrets(secrets: readonly SecretRow[], view: View): string[] {

@@ -42,7 +42,8 @@ export function formatSummaries(summaries: readonly SecretSummary[], view: View)
   });
   const first = [{ title: 'SECRET', elastic: 12 }, ...columns];
   const table = formatTable(isWide ? [...first, READINESS] : first, rows, view.width);
-  const hint = 'The hub has not checked every secret yet. Run this again, or `rollcall rotation plan SECRET`.';
+  const hint =
+    'The hub has not checked every secret yet. Run this command again, or check one secret with `rollcall rotation plan SECRET`.';
   return [...table, ...(countUnplanned(summaries) > 0 ? wrap(hint, view.width) : [])];
 }
 

@@ -7,7 +7,7 @@ import type { Cell } from './table.ts';
 type Field = readonly [string, Cell];
 
 const UNREAD =
-  'No read is recorded since the change. A job may not have run yet. If a daemon uses the file, restart it, and connect its unit.';
+  'No program is known to have read the file since it changed. A job that uses it may not have run yet. If a daemon uses the file, restart the daemon, and connect its unit.';
 const UNKNOWN = 'The file system does not record whether a program has read the new version.';
 
 /** Returns one row for each path, with its hosts, and an explanation after each group of rows. */

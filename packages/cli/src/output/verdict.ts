@@ -108,7 +108,7 @@ export function formatAcceptances(decisions: readonly Decision[], view: View): s
 }
 
 const SELF_REPORTED =
-  'The hub waits for you, or for a deadline: agents ran some of the probes, and it cannot check their reports.';
+  'The hub waits for you or for a deadline, because agents ran some of the probes and the hub cannot verify their reports.';
 
 /** For a rotation that has just started. */
 export function formatStop({ willStop, rotation }: StartRotationAnswer, { width }: View): string[] {
@@ -121,13 +121,14 @@ export function formatStop({ willStop, rotation }: StartRotationAnswer, { width 
   });
   const notices = [
     codes !== '' &&
-      `Despite --auto, ${rotation.secret} will stop in the ${willStop.phase} phase for what is unverified: ${codes}. See \`${explain}\`.`,
+      `Despite --auto, ${rotation.secret} will stop in the ${willStop.phase} phase because of these unverified items: ${codes}. See \`${explain}\`.`,
     willStop.isSelfReported && `You must end the observe phase with \`rollcall rotation advance\`. ${SELF_REPORTED}`,
   ];
   return notices.flatMap((notice) => (notice ? wrap(printable(notice), width) : []));
 }
 
-const AWAITING = 'These callers need only time. `rollcall rotation advance` would skip that wait, without proof.';
+const AWAITING =
+  'You only need to wait for these callers. `rollcall rotation advance` would skip the wait, without proof that this is safe.';
 
 /** For a running rotation. The command gets a separate, unwrapped line so that it can be copied. */
 export function formatNextStep(status: RotationStatus, { style, width, nowMs }: View): string[] {

@@ -13,13 +13,13 @@ import { type Description, wrapAll } from './parts.ts';
 import { describeSetCommand } from './set-command.ts';
 
 const HEALTH_ONLY =
-  'Warning: the check also succeeds with a wrong value. Rollcall keeps it as a health check, but it cannot verify a version.';
+  'Warning: the check also succeeds with a wrong value. Rollcall keeps it as a health check, but cannot use it to verify which version the server accepts.';
 const CALLERS_UNSEEN =
-  'Without --usage-metric, nothing shows who still sends the old version to this server. Rotations wait in observe until you accept the risk usage_unreported.';
+  'Without --usage-metric, Rollcall cannot see who still sends the old version to this server. Rotations wait in the observe phase until you accept the risk usage_unreported.';
 const WRONG_VALUES =
   'Each rotation sends two values that the server should reject: one before any caller switches, and the old version at the end.';
 const DEADLINE_RESTART =
-  'If it still accepts the old version after a deadline, such as that of a leak, it restarts once.';
+  'If the server still accepts the old version after a deadline, such as the deadline after a leak, Rollcall restarts it once.';
 
 /** Adds the check to the description of the program. */
 export function withCheck(plan: Plan, check: CheckPlan, program: Description, view: View): Description {
@@ -63,14 +63,14 @@ function describeTrial(plan: Plan, unit: string | undefined, trial: SecondaryTri
     list: 'the same setting, as a list',
   }[secondary.kind];
   return [
-    `During a rotation, the second accepted version goes into ${location}.`,
+    `During a rotation, Rollcall writes the second accepted version to ${location}.`,
     ...(plan.kind === 'files'
       ? [
           `Planned rotations ${isSelfLoading ? 'do not reload or' : `reload ${name}, and never`} restart it.`,
           ...(unit === undefined ? [] : [DEADLINE_RESTART]),
         ]
       : []),
-    `To prove that now, Rollcall puts a random trial token there, ${load}, and removes the token. The server should reject up to three more values.`,
+    `To test this setup now, Rollcall writes a random trial token as the second accepted value, ${load}, and removes the token. The test also sends up to three more values that the server should reject.`,
     ...(secondary.kind === 'list'
       ? ['If the server cannot read this list, it rejects its callers until Rollcall restores the file.']
       : []),
@@ -85,10 +85,12 @@ export function describeCheckOutcome(
   const { check } = plan;
   if (check === undefined) return { details: [], warnings: [] };
   const { usageMetric, secret } = check.entry.config;
-  const idle = trial?.isEmptyWhenIdle ? 'is empty, because the server rejects an empty token' : 'repeats the primary';
+  const idle = trial?.isEmptyWhenIdle
+    ? 'is empty, because the server rejects an empty token'
+    : 'contains the same token as the primary';
   const details = [
-    'The server accepted the trial token beside the current one, and rejected it after its removal.',
-    ...(usageMetric === undefined ? [] : ['The counter rose only with the trial token.']),
+    'The server accepted the trial token alongside the current token, and rejected the trial token after it was removed.',
+    ...(usageMetric === undefined ? [] : ['The usage metric increased only for the trial token.']),
     ...(check.secondary?.secondary.kind === 'list' ? [] : [`Between rotations, the secondary ${idle}.`]),
   ];
   const others = plan.kind === 'files' && check.subject.unit !== undefined ? listOtherSecrets(check, secret) : [];
@@ -109,7 +111,7 @@ export function describeCheckOutcome(
       ...(others.length > 0
         ? [
             printable(
-              `The reload is only for ${secret}. To restart the unit for ${others.join(' and ')}, run \`${connectOthers}\`.`,
+              `Rollcall reloads the unit only for ${secret}. To restart the unit for ${others.join(' and ')}, run \`${connectOthers}\`.`,
             ),
           ]
         : []),
@@ -127,7 +129,10 @@ export function describeScriptCommand({ request: { target, options } }: Plan): s
   if ((target.flags?.check ?? target.flags?.tlsKey) === undefined) return [];
   // One server needs its set command on only one host.
   const where = target.flags?.setCommand === undefined ? 'On other hosts' : 'In a script';
-  return [`${where}, this command needs no answers:`, printable(`  ${formatFix(fixOf(target, options))} --yes`)];
+  return [
+    `${where}, use this command, which asks no questions:`,
+    printable(`  ${formatFix(fixOf(target, options))} --yes`),
+  ];
 }
 
 /** Says which processes a restart of the unit kills, if it has any besides its main one. */

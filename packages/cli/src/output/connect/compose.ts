@@ -32,16 +32,18 @@ export function describeComposeOutcome({ front, isBehind }: ComposePlan, connect
   const state = !connected.isRunning
     ? 'It is not running, and stays stopped.'
     : isBehind
-      ? 'It gets the current version in its turn.'
+      ? 'It loads the current version when it gets a restart slot.'
       : 'It keeps running.';
   return { state, details: [], warnings: describeBypass(front, connected) };
 }
 
 function describeRotation({ unit: { id }, isRecreated, losses }: ComposePlan): string[] {
   return [
-    `At each rotation, ${isRecreated ? `Compose creates ${id} again` : `Docker restarts ${id}`} in its turn. It takes no requests meanwhile.`,
+    `At each rotation, ${isRecreated ? `Compose recreates ${id}` : `Docker restarts ${id}`} when it gets a restart slot. The service is unavailable during that time.`,
     ...(losses.length > 0
-      ? [`Warning: that discards its data in ${printable(losses.join(', '))}, which no volume has.`]
+      ? [
+          `Warning: recreating the container discards its data in ${printable(losses.join(', '))}, which is not stored in a volume.`,
+        ]
       : []),
   ];
 }
@@ -54,11 +56,11 @@ function describeServerCopies({ unit: { id }, serverCopies }: ComposePlan, view:
     if (unit === id)
       return wrapAll(
         [
-          `${fact}, so it does not need a new container for that. Connecting it keeps the variable current for commands such as backups, but restarts the database up to twice in each rotation.`,
+          `${fact}, so the server itself does not need a new container when the password changes. Connecting it keeps the variable current for commands such as backups, but restarts the database up to twice in each rotation.`,
         ],
         view,
       );
-    const lead = `${fact}, so rotations leave it running, and that variable keeps the old password. A backup that uses the variable through \`docker compose exec\` is then refused, until your next \`docker compose up -d\` creates the database again. To keep the variable current, let each rotation restart the database too:`;
+    const lead = `${fact}, so rotations leave the server running, and the variable keeps the old password. A backup that uses the variable through \`docker compose exec\` is then refused, until your next \`docker compose up -d\` recreates the database container. To keep the variable current, let each rotation restart the database too:`;
     return [...wrapAll([lead], view), `  ${formatFix({ command: 'service connect', args: [unit] })}`];
   });
 }

@@ -37,7 +37,7 @@ function describeLeftOut(plan: Plan, view: View): string[] {
   return (plan.leftOut ?? []).flatMap((path) => [
     ...wrapAll(
       [
-        `${printable(path)} also contains a secret, but may be data, so it stays as it is. If it is data, dismiss that copy when a rotation reports it. If the program reads its settings there, connect it too:`,
+        `${printable(path)} also contains a secret, but may be data, so Rollcall does not change it. If the file is data, dismiss that copy when a rotation reports it. If the program reads its settings from the file, connect the file too:`,
       ],
       view,
     ),

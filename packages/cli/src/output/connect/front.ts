@@ -9,7 +9,7 @@ import type { FrontChange } from '../../connect/records/front-files.ts';
 import { guards } from '../../connect/records/front-files.ts';
 
 const BEHIND_BALANCER =
-  'A held request waits for the whole restart. If a load balancer can try another instance, a unit without --hold answers sooner.';
+  'A held request waits for the whole restart. If a load balancer can retry on another instance, callers get an answer sooner without --hold.';
 
 export function portsOf({ ports }: FrontPlan): string {
   return `port ${ports.map(({ port }) => port).join(' and ')}`;
@@ -20,12 +20,12 @@ export function describeFront({ from, to }: FrontChange): string[] {
   if (to.isOnDemand)
     return [
       `Set up ${front}, which runs only around a restart of ${unit}, and then holds new connections to ${portsOf(to)}. Between restarts, callers reach the server directly.`,
-      'Warning: a request on a connection that stays open can be lost at a restart. Without --on-demand, the front always runs, and keeps such requests of plain HTTP/1.',
+      'Warning: a request on a connection that is already open can be lost during a restart. Without --on-demand, the front always runs, and also holds such requests if they use plain HTTP/1.',
       BEHIND_BALANCER,
     ];
   const holds = `holds requests while ${unit} restarts`;
   const rest = isComposeUnit(unit) ? 'cannot hold requests while the container is replaced' : holds;
-  const task = check ? `accepts each current version of ${check.secret}, and ${rest}` : holds;
+  const task = check ? `accepts every currently valid version of ${check.secret}, and ${rest}` : holds;
   return [
     `${from && !from.isOnDemand ? 'Restart' : 'Start'} ${front}, to which the kernel diverts new connections to ${portsOf(to)}. It ${task}. The server keeps its port, and sees each caller's address.`,
     guards(to)
@@ -45,7 +45,7 @@ export function describeFront({ from, to }: FrontChange): string[] {
 export function describeBypass(front: FrontChange | undefined, { isBypassed }: Proven): string[] {
   return front && isBypassed
     ? [
-        `Warning: connections from before still reach ${portsOf(front.to)} directly, and a rotation waits until they have ended. Restarting their callers or ${front.to.unit} ends them.`,
+        `Warning: connections that were opened before the front started still reach ${portsOf(front.to)} directly, and a rotation waits until they are closed. To close them, restart their callers or ${front.to.unit}.`,
       ]
     : [];
 }

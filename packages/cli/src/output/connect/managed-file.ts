@@ -5,17 +5,17 @@ import { printable } from '@rollcall/core/wording';
 import type { ManagedFilePlan } from '../../connect/plan/managed-file.ts';
 
 const RESTART_WRAPPERS =
-  '  A wrapped program that has this file in its variables must restart before the next rotation.';
+  '  A wrapped program that loads its variables from this file must restart before the next rotation.';
 
 export function describeManagedFile({ path, judged, question, remarks }: ManagedFilePlan): string[] {
   return [
     `Keep ${printable(path)} up to date:`,
     ...judged.map((copy) => describeCopy(copy.secret, copy)),
-    ...(question ? [`  Rotations ask until you decide. ${question}`] : []),
-    ...(remarks.maySkip ? ['  To leave one out, repeat the command with --skip NAME.'] : []),
+    ...(question ? [`  Rotations keep asking about this until you decide. ${question}`] : []),
+    ...(remarks.maySkip ? ['  To leave a setting unchanged, repeat the command with --skip NAME.'] : []),
     ...(remarks.changesPlaces ? [RESTART_WRAPPERS] : []),
     ...(remarks.isBehindLink
-      ? ['  A link leads there. If it changes, as in a new release, connect the file again.']
+      ? ['  The path contains a symbolic link. If its target changes, as in a new release, connect the file again.']
       : []),
     ...(remarks.restartsAgent ? ['  The agent restarts once, to get write access to that folder.'] : []),
   ];
@@ -28,9 +28,9 @@ function describeCopy(secret: string, copy: JudgedCopy): string {
 function describeVerdict(secret: string, copy: JudgedCopy): string {
   const { verdict, doubt, isList, isUser, hasUserElsewhere, value, line, userLine, hash } = copy;
   if (verdict === 'skipped') return 'stays as it is';
-  if (verdict === 'undecided') return `stays for now, because ${doubt}`;
+  if (verdict === 'undecided') return `stays unchanged for now, because ${doubt}`;
   if (hash) return `gets ${{ bcrypt: 'a bcrypt', apr1: 'an apr1', sha256: 'a SHA-256' }[hash]} hash of ${secret}`;
-  if (isUser) return `gets the user of ${secret}`;
+  if (isUser) return `gets the user name of ${secret}`;
   if (isList) return `gets the other version of ${secret}, and keeps its own keys`;
   if (isPgpassOnly(copy.layer.text, copy))
     return `gets ${secret} (programs do not take their user from .pgpass, so a rotation that changes the user will stop: use PGUSER and PGPASSWORD in one file)`;

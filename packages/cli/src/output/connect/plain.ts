@@ -39,12 +39,12 @@ export function describePlainOutcome(plan: PlainPlan, connected: Connected): Rep
     : !isRunning
       ? 'It is not running, and stays stopped.'
       : hasRestarted
-        ? 'It has restarted, and stays up.'
+        ? 'It has restarted, and is running.'
         : 'It already has the current version.';
   const { seen, warnings } = describeOpeners(hasRestarted ? plan : { ...plan, watched: [] }, openers, options);
   if (isSpared)
     warnings.push(
-      `Warning: Rollcall has not seen ${unit.id} read ${printable(plan.watched.join(' and '))}. It left out the restart, which could have cut a request on a connection from before the front.`,
+      `Warning: Rollcall has not seen ${unit.id} read ${printable(plan.watched.join(' and '))}. Rollcall skipped the restart, which could have interrupted a request on a connection that was opened before the front started.`,
     );
   return { state, details: seen, warnings: [...warnings, ...describeBypass(plan.front, connected)] };
 }
@@ -74,12 +74,12 @@ function formatPlainPlan(plan: PlainPlan): string[] {
   const ports = from?.ports.join(' and ');
   return [
     ...files.flatMap(describeManagedFile),
-    ...(from?.isWrapped ? [`Delete ${from.path}. The program then has only the variables of its unit.`] : []),
-    ...(ports ? [`Rollcall then no longer holds port ${ports}, and checks no tokens there.`] : []),
+    ...(from?.isWrapped ? [`Delete ${from.path}. The program then gets only the variables that its unit sets.`] : []),
+    ...(ports ? [`Rollcall then no longer listens on port ${ports}, and no longer checks tokens there.`] : []),
     ...(isJob(unit.properties)
       ? []
       : [
-          `At each rotation, systemd restarts ${unit.id} in its turn${options.listen && !options.drain && unit.properties['CanReload'] === 'yes' ? ', unless a probe proves that a reload is enough' : ''}.`,
+          `At each rotation, systemd restarts ${unit.id} when it gets a restart slot${options.listen && !options.drain && unit.properties['CanReload'] === 'yes' ? ', unless a probe proves that a reload is enough' : ''}.`,
           ...describeDrain(plan),
           ...describeKilledChildren(killedChildren),
           ...(tiedUnits.length === 0 ? [] : [`${describeTiedUnits(tiedUnits)}.`]),
@@ -89,7 +89,9 @@ function formatPlainPlan(plan: PlainPlan): string[] {
       : [
           `${mayProbe ? 'Unless a probe shows that it has the token, it' : 'It'} also restarts once now, ${printable(restart)}.`,
         ]),
-    ...(mayReload ? [`If you know that a reload loads the secret, choose that with: ${printable(reload)}`] : []),
+    ...(mayReload
+      ? [`If you know that a reload is enough to load the secret, run this instead: ${printable(reload)}`]
+      : []),
   ];
 }
 
@@ -105,10 +107,10 @@ function describeOpeners(
     const found = [...(openers?.get(path) ?? [undefined])].filter((unit) => unit !== 'rollcall-agent.service');
     const [other] = found.filter((unit) => unit !== undefined);
     if (other !== undefined)
-      return `Warning: ${other} opened ${path}, and ${id} did not. If that is its daemon, connect it instead: rollcall service connect ${shellWord(other)} ${shellWord(path)}${choiceFlags(options)}`;
+      return `Warning: ${other} opened ${path}, and ${id} did not. If the first unit is the daemon that uses the file, connect that unit instead: rollcall service connect ${shellWord(other)} ${shellWord(path)}${choiceFlags(options)}`;
     return found.length > 0
       ? `Warning: Rollcall could not see whether ${id} opened ${path}.`
-      : `Warning: ${id} did not open ${path} when it started. Unless it does so later, another program reads that file.`;
+      : `Warning: ${id} did not open ${path} when it started. Unless it opens the file later, the file belongs to another program.`;
   };
   return { seen: seen.map((path) => `It opened ${printable(path)}.`), warnings: unseen.map(warn).map(printable) };
 }

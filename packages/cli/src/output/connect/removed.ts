@@ -27,7 +27,7 @@ function describeUnit({ connection, front, restarted, released }: UnitRemoved, w
   const { name, unit, needs, isWrapped } = connection;
   const text = [
     isWrapped
-      ? `Removed the drop-in of ${unit}.${restarted ? ' It has restarted, and stays up.' : ''}`
+      ? `Removed the drop-in of ${unit}.${restarted ? ' It has restarted, and is running.' : ''}`
       : `Disconnected ${unit}.`,
     ...(front
       ? [
@@ -47,6 +47,6 @@ function describeUnit({ connection, front, restarted, released }: UnitRemoved, w
 
 function formatReleased(need: string): string {
   return need.includes('/')
-    ? `${printable(need)} keeps its secret, and gets no new one.`
+    ? `${printable(need)} keeps its current secret, and is no longer updated.`
     : `Removed the grant ${need}.`;
 }

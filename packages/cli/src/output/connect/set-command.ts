@@ -14,7 +14,9 @@ export function describeSetCommand({ entry, subject }: CheckPlan): string[] {
   if (setCommand === undefined) return [];
   return [
     ...(tokenFiles.length === 0
-      ? [`No file of ${subject.unitId} contains ${secret}, so Rollcall connects only the check, and never restarts it.`]
+      ? [
+          `No file of ${subject.unitId} contains ${secret}, so Rollcall connects only the check, and never restarts the unit.`,
+        ]
       : []),
     'When this host switches, the set command gives the server the new version, and the check must then succeed with it.',
     'Connecting does not run the set command, so the first rotation tests it.',
@@ -37,7 +39,7 @@ export function withRemovedSetCommands(result: Result, removed: readonly Removed
   const keptFiles = removed.flatMap(({ keptPath }) => keptPath ?? []);
   const warnings = keptFiles.map(
     (path) =>
-      `Warning: the server may accept another value than the current one. Those values stay in ${path}. Delete that file after you have set the server's value yourself.`,
+      `Warning: the server may accept a value other than the current version. The possible values are kept in ${path}. Delete that file after you have set the server's value yourself.`,
   );
   return {
     ...result,

@@ -12,7 +12,7 @@ import { describeManagedFile } from './managed-file.ts';
 import { type Description, type Report, wrapAll } from './parts.ts';
 
 const FROM_LOOPBACK =
-  'Warning: the program will see every caller come from loopback. If it trusts local callers, as for a page such as /admin or a login without a password, it will trust everyone who passes Rollcall. Check its rules for addresses first.';
+  'Warning: to the program, every caller will appear to come from the loopback address. If the program trusts local callers, for example on an /admin page or for a login without a password, it will trust every caller that Rollcall lets through. Check its address-based access rules first.';
 
 export function describeWrapperPlan(plan: WrapperPlan, view: View): Description {
   const { unit, to, reason } = plan;
@@ -34,15 +34,15 @@ export function describeLimits({ unit: { id, properties, settings }, options }: 
 
 export function describeWrapperOutcome({ options }: WrapperPlan, { hasRestarted, exposed }: Connected): Report {
   return {
-    state: hasRestarted ? 'It has restarted, and stays up.' : 'The drop-in is untested until its next start.',
+    state: hasRestarted ? 'It has restarted, and is running.' : 'The drop-in is untested until the unit next starts.',
     details: [
-      ...(!hasRestarted && options.listen ? ['Rotations wait until it has started.'] : []),
-      'The drop-in has a copy of ExecStart. After a change there, repeat this command.',
-      'Do so too after you edit a variable like $ARGS that has the port or a secret.',
+      ...(!hasRestarted && options.listen ? ['Rotations wait until the unit has started.'] : []),
+      'The drop-in copies ExecStart. If you change ExecStart, repeat this command.',
+      'Also repeat it if you edit a variable like $ARGS that sets the port or a secret.',
     ],
     warnings: exposed.map(
       (port) =>
-        `Warning: the program now listens at port ${port} on every address. Let it listen on 127.0.0.1, or close that port in your firewall${options.listen ? ' and accept backend_exposed when a rotation asks' : ''}.`,
+        `Warning: the program now listens on port ${port} on every address. Configure it to listen on 127.0.0.1, or close that port in your firewall${options.listen ? ' and accept backend_exposed when a rotation asks' : ''}.`,
     ),
   };
 }
@@ -51,7 +51,7 @@ export function describeWrapperOutcome({ options }: WrapperPlan, { hasRestarted,
 export function describeMovesBack({ movedByHand, to }: WrapperPlan): string[] {
   return movedByHand.map(
     (port) =>
-      `Before an undo, change the program's configuration from ${printable(to.to[to.ports.indexOf(port)] ?? '')} back to port ${port}. Do not restart it, because the undo does that.`,
+      `Before you undo this, change the program's configuration from ${printable(to.to[to.ports.indexOf(port)] ?? '')} back to port ${port}. Do not restart the program, because the undo command restarts it.`,
   );
 }
 
