@@ -32,7 +32,7 @@ export function joinOutcomes({ view }: Context, kind: string, outcomes: readonly
     ...failed.map((one) => [view.style.bold(printable(one.name)), ...formatFailure(one, view, { details: true })]),
   ];
   const first = outcomes.find(({ failure }) => failure)?.failure;
-  const hint = `The output has the next step for ${formatNames(failed.map(({ name }) => name))}.`;
+  const hint = `See the output for the next step for ${formatNames(failed.map(({ name }) => name))}.`;
   return {
     json: { [`${kind}s`]: entries },
     notes: outcomes.flatMap(({ result }) => result?.notes ?? []),

@@ -54,7 +54,7 @@ const deny = defineVerb<DecideOptions & { readonly exclude?: readonly string[] }
   options: [
     hostOption,
     reasonOption,
-    { flags: '--exclude <host...>', description: 'continue even though this locks out these hosts' },
+    { flags: '--exclude <host...>', description: 'hosts that may be locked out by this change' },
   ],
   run: (context, [authMethod], { exclude, ...options }) => {
     if (options.host !== undefined && exclude !== undefined)
@@ -66,7 +66,7 @@ const deny = defineVerb<DecideOptions & { readonly exclude?: readonly string[] }
 
 const reset = defineVerb<{ readonly host: string; readonly reason: string }>({
   usage: `reset ${AUTH_METHOD}`,
-  summary: 'Remove a host override',
+  summary: 'Remove a host’s override, so that the fleet’s setting applies',
   examples: ['rollcall auth-method reset shared-token --host web-1 --reason "no exception"'],
   options: [{ ...hostOption, description: 'host whose override to remove', required: true }, reasonOption],
   run: async (context, [text], { host, reason }) => {

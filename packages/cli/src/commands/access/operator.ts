@@ -24,7 +24,7 @@ const add = defineVerb<{ readonly role: OperatorRole; readonly pools?: string; r
     {
       flags: '--role <role>',
       description:
-        'viewer is read-only; control-plane also reclaims hosts and requests sign-on tokens; operator manages hosts, pins and rotations, and so can obtain every shared token unless limited; admin also manages operators, and creates and deletes secrets',
+        'viewer is read-only; control-plane can also reclaim leases and request sign-on tokens; operator manages hosts, pinned keys and rotations, and can therefore obtain every shared token unless you limit it with --pools or --secrets; admin can also manage operators, and create and delete secrets',
       choices: operatorRoles,
       required: true,
     },
@@ -65,7 +65,7 @@ const remove = defineVerb<{ readonly yes?: boolean }>({
   usage: 'remove <name>',
   summary: 'Remove an operator and revoke their token',
   details:
-    'Also revokes the pool tokens, unused join tokens and host key approvals of the operator, and lists the verifier URLs that receive shared tokens.',
+    'Also revokes the pool tokens, unused join tokens and unused host key approvals that the operator has issued. It then lists the verifier URLs to which rotations send shared tokens, so that you can review them.',
   examples: ['rollcall operator remove ada', 'rollcall operator remove ada --yes'],
   options: [yesOption],
   run: async (context, [text], options) => {
@@ -85,7 +85,8 @@ const remove = defineVerb<{ readonly yes?: boolean }>({
         `Removed operator ${name}.`,
         ...formatRevokedJoinTokens(answer, context.view),
         ...(answer.revokedPoolTokens ?? []).map(
-          (pool) => `Revoked their token of the pool ${pool}. Create a new one: \`rollcall pool token ${pool}\``,
+          (pool) =>
+            `Revoked the token that they created for the pool ${pool}. Create a new one: \`rollcall pool token ${pool}\``,
         ),
         ...(answer.withdrawnApprovals ?? []).map((host) => `Withdrew the unused approval of a host key for ${host}.`),
         ...(verifiers.length === 0 ? [] : [warning, ...verifiers]),
@@ -111,14 +112,14 @@ const rotateToken = defineVerb({
 
 const signOut = defineVerb<{ readonly all?: boolean }>({
   usage: 'sign-out [name]',
-  summary: 'End the dashboard sessions and links of a person',
+  summary: 'Revoke a user’s dashboard sessions and sign-in links',
   details: 'Use the name from `rollcall audit list --action session`.',
   examples: ['rollcall operator sign-out oidc:ada@example.org', 'rollcall operator sign-out --all'],
   options: [{ flags: '--all', description: 'sign out everyone' }],
   run: async (context, [name], { all = false }) => {
     if ((name === undefined) !== all) throw usageError('give either a name or --all');
     const answer = await context.hub().call(routes.endSessions, { body: { name: name ?? '*' } });
-    return { json: answer, text: [`Sessions and links ended: ${answer.ended}.`] };
+    return { json: answer, text: [`Sessions and sign-in links revoked: ${answer.ended}.`] };
   },
 });
 

@@ -18,21 +18,30 @@ export const issuerSetup: Verb = defineVerb<SetupOptions & CredentialSource>({
   usage: 'issuer-setup <secret>',
   summary: 'Set up the issuer of a database login',
   details:
-    'Logs in as an administrator, shows the statements and settings, and asks. Then it creates the issuer’s user, tests it, and reloads the agent. Without a password, it tries the local socket, and then prompts. A host that has received the imported login needs no file. With only the name of a configured issuer, it prints a script instead, and changes nothing.',
+    'An issuer is the part of an agent that creates and disables database credentials. This command logs in to the database as an administrator, shows the statements and settings that it will apply, and asks for confirmation. It then creates a database user for the issuer, tests that user, and reloads the agent.\n\nWithout --admin-password-file, it tries the local socket, and then prompts for the password. If this host has already received the imported login, you need neither --file nor --env-file. If the issuer is already configured and you pass only the secret’s name, the command prints a setup script and changes nothing.',
   examples: [
     'rollcall agent issuer-setup app-db --env-file app.env --variable DATABASE_URL',
     'rollcall agent issuer-setup app-db > setup.sql',
   ],
   options: [
-    { flags: '--env-file <file>', description: 'environment or configuration file with the application’s login' },
-    { flags: '--variable <name>', description: 'its variable in --env-file, or several with commas' },
-    { flags: '--file <file>', description: 'file with only that login, or - for standard input' },
+    {
+      flags: '--env-file <file>',
+      description: 'environment or configuration file that contains the application’s login',
+    },
+    {
+      flags: '--variable <name>',
+      description: 'variable in --env-file that contains the login, or several separated by commas',
+    },
+    { flags: '--file <file>', description: 'file that contains only the application’s login, or - for standard input' },
     ...answerOptions,
     {
       flags: '--admin <user>',
-      description: 'administrator of the server (default: postgres, root, or default for Redis)',
+      description: 'administrator user of the database server (default: postgres, root, or default for Redis)',
     },
-    { flags: '--admin-password-file <file>', description: 'file with that user’s password, or - for standard input' },
+    {
+      flags: '--admin-password-file <file>',
+      description: 'file that contains the administrator’s password, or - for standard input',
+    },
     yesOption,
     stateOption,
     { flags: '--config <file>', description: 'configuration file of the agent (default: the one from `agent join`)' },
@@ -46,7 +55,10 @@ export const issuerSetup: Verb = defineVerb<SetupOptions & CredentialSource>({
       return printScript(context, secret, options);
     if (variable !== undefined && envFile === undefined) throw usageError('--variable requires --env-file');
     if ([source, adminPasswordFile].every((path) => path !== undefined && isStandardInput(path)))
-      throw usageError('only one file can be standard input', 'Name a file for the login or for the password.');
+      throw usageError(
+        'the login and the password cannot both come from standard input',
+        'Pass a file for one of them.',
+      );
     const own = [
       admin && `--admin ${shellWord(admin)}`,
       adminPasswordFile && `--admin-password-file ${shellWord(adminPasswordFile)}`,
@@ -74,10 +86,13 @@ async function printScript(context: Context, secret: string, options: AgentChoic
   if (settings === undefined)
     throw usageError(
       `${config} has no issuer for ${secret}`,
-      'To set one up, name the application’s login with --env-file FILE --variable NAME. Or name another file with --config.',
+      'To set one up, pass the application’s login with --env-file FILE --variable NAME. If the issuer is in another configuration file, pass that file with --config.',
     );
   const lines = await issuerProviderOf(settings)?.setupOf?.(settings);
   if (lines === undefined)
-    throw usageError(`the issuer of ${secret} has no script`, 'Only databases need one. Continue with the import.');
+    throw usageError(
+      `the issuer of ${secret} has no setup script`,
+      'Only databases need a setup script. Continue with `rollcall secret import`.',
+    );
   return { json: { script: `${lines.join('\n')}\n` }, text: [...lines] };
 }

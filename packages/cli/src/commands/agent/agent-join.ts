@@ -60,7 +60,7 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
   usage: 'join [file]',
   summary: 'Join this host to the hub, and start its agent',
   details:
-    'Reads a join token from the file or standard input, or uses a JWT with --pool. It writes a configuration unless one exists, and waits until the host is online. The agent runs as the systemd unit of the package, or else in the background. On a host that has joined, it only starts a stopped agent, and needs no token.',
+    'Reads a join token from the file or from standard input. With --pool, it uses a JWT instead. It writes a configuration file if none exists, starts the agent, and waits until the host is online. The agent runs as the package’s systemd unit if possible, and otherwise as a background process. If the host has already joined, the command needs no token, and only starts the agent if it is stopped.',
   examples: [
     'rollcall agent join ./join-token',
     'ssh root@web-1 rollcall agent join < ./join-token',

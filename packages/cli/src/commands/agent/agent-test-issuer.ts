@@ -21,7 +21,7 @@ export const testIssuer: Verb = defineVerb<Answers & { file: string; timeout?: s
   usage: 'test-issuer <secret> <command...>',
   summary: 'Test your own issuer command against the real system',
   details:
-    'Needs no hub or agent. It creates a test credential beside the current one, and disables, enables and destroys it.',
+    'Creates a test credential in addition to the current one, and then disables, enables and destroys the test credential. It does not need a hub or an agent.',
   examples: ['rollcall agent test-issuer storage --file key.json -- ./storage-keys'],
   options: [
     {
@@ -29,9 +29,12 @@ export const testIssuer: Verb = defineVerb<Answers & { file: string; timeout?: s
       description: 'file with the current credential, or - for standard input',
       required: true,
     },
-    { flags: '--literal', description: 'take a URL or NAME=value for one word, as in `secret import`' },
+    { flags: '--literal', description: 'treat a URL or NAME=value as one opaque value, as in `secret import`' },
     ...answerOptions,
-    { flags: '--timeout <duration>', description: 'for one action, and for its effect (default: 30s)' },
+    {
+      flags: '--timeout <duration>',
+      description: 'how long to wait for each action, and for it to take effect (default: 30s)',
+    },
     yesOption,
   ],
   async run(context, [name, program = '', ...args], options) {
@@ -53,11 +56,11 @@ export const testIssuer: Verb = defineVerb<Answers & { file: string; timeout?: s
     const config = { secret, command: [resolve(program), ...args], timeoutMs, requireCoverage: true };
     const json = await agent.testIssuer(config, { current, settleMs: timeoutMs, onCase });
     if (json.cases.every(({ result }) => result !== 'failed'))
-      return { json, text: ['The command keeps the contract.'] };
+      return { json, text: ['The issuer command passed the test.'] };
     const text = json.leftInFile
       ? [
-          'These test credentials may still exist. While the current one works, remove',
-          'them from the other system, and then delete the file:',
+          'The test credentials in this file may still exist. Remove them from the other',
+          'system while the current credential still works, and then delete the file:',
           `  ${json.leftInFile}`,
         ]
       : [];

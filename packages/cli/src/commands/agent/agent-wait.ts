@@ -19,7 +19,7 @@ export const wait = defineVerb<StateOptions & { readonly timeout?: string; reado
   usage: 'wait [token-file...]',
   summary: 'Wait until the token files are current',
   details:
-    'Run it before a program starts. Defaults to all token files. After the timeout, it exits 0 with a warning if the files exist, so that a host can boot while the hub is down. It exits 3 if a file is missing.',
+    'Run this command before a program starts. Without arguments, it waits for all token files. If the timeout expires and the files exist, it prints a warning and exits 0, so that a host can boot while the hub is down. If a file is still missing, it exits 3.',
   examples: ['rollcall agent wait', 'rollcall agent wait web --timeout 1m'],
   options: [
     stateOption,
@@ -29,7 +29,7 @@ export const wait = defineVerb<StateOptions & { readonly timeout?: string; reado
   run: async ({ io, view }, names, options) => {
     const { timeout = DEFAULT_TIMEOUT } = options;
     const endMs = io.clock.monotonic() + durationOption('--timeout', timeout);
-    if (options.joined && names.length > 0) throw usageError('--joined takes no token files');
+    if (options.joined && names.length > 0) throw usageError('--joined cannot be combined with names of token files');
     const agent = await loadAgent(io);
     for (;;) {
       const isLastAttempt = io.clock.monotonic() >= endMs;

@@ -16,16 +16,27 @@ export const webhookVerb: Verb = defineVerb<WebhookFlags>({
   usage: 'webhook <service>',
   summary: 'Run the admission webhook for Kubernetes',
   details:
-    'The Helm chart runs it behind the Service NAMESPACE/NAME. It keeps its certificate in the Secret with that name, and in the MutatingWebhookConfiguration NAME.NAMESPACE. It needs no hub.',
+    'The Helm chart runs this command. <service> is the webhook’s Kubernetes Service, written as NAMESPACE/NAME. The webhook stores its certificate in the Secret with the same name, and in the MutatingWebhookConfiguration NAME.NAMESPACE. It does not connect to the hub.',
   examples: [
     'rollcall agent webhook rollcall/rollcall-webhook --image rollcall:0.7.0 \\',
     '    --agent system:serviceaccount:rollcall:rollcall-agent',
   ],
   options: [
-    { flags: '--agent <user>', description: 'the Kubernetes user that may change adopted tokens', required: true },
-    { flags: '--image <image>', description: 'image of Rollcall for wrapped pods', required: true },
-    { flags: '--pull-secret <name>', description: 'pull secret of that image', repeats: true },
-    { flags: '--listen <address>', description: `where the API server connects (default: ${DEFAULT_LISTEN})` },
+    {
+      flags: '--agent <user>',
+      description: 'Kubernetes user of the agent, which may change the tokens in adopted Secrets',
+      required: true,
+    },
+    {
+      flags: '--image <image>',
+      description: 'Rollcall image for pods that start through `rollcall run`',
+      required: true,
+    },
+    { flags: '--pull-secret <name>', description: 'image pull secret for --image', repeats: true },
+    {
+      flags: '--listen <address>',
+      description: `address to which the Kubernetes API server connects (default: ${DEFAULT_LISTEN})`,
+    },
   ],
   run: async ({ io, progress }, [service = ''], { agent, image, pullSecret = [], listen = DEFAULT_LISTEN }) => {
     const [, namespace, name] = /^([a-z0-9-]+)\/([a-z0-9-]+)$/.exec(service) ?? [];

@@ -32,7 +32,7 @@ const start = defineVerb<SettingOptions & StateOptions>({
   usage: 'start',
   summary: 'Run the agent in the foreground',
   details:
-    'With only --state, finds the configuration from `agent join`: /etc/rollcall/agent.yaml for the default directory, or else DIR.yaml. Once `rollcall run` uses that configuration, it also applies with other flags, which override it.',
+    'If you pass only --state, the agent reads the configuration file that `agent join` wrote: /etc/rollcall/agent.yaml for the default state directory, and DIR.yaml for any other. Once `rollcall run` has used that configuration, the agent reads the file even if you pass other flags, and those flags override it.',
   examples: [
     'rollcall agent start --state /var/lib/rollcall-agent --join /run/token',
     'rollcall agent start --state /var/lib/rollcall-agent      (after joining)',
@@ -111,19 +111,23 @@ const reload = defineVerb<StateOptions>({
 
 const leave = defineVerb<StateOptions & YesOptions>({
   usage: 'leave',
-  summary: 'Take this ephemeral host out of the fleet',
+  summary: 'Remove this ephemeral host from the fleet',
   details:
-    'Run it after the host’s services have stopped. The agent hands in its evidence, deletes the host’s identity, and idles until it is stopped.',
+    'Run this command after the host’s services have stopped. The agent sends its final usage report to the hub, deletes the host’s identity, and then stays idle until you stop it.',
   examples: ['rollcall agent leave'],
   options: [stateOption, yesOption],
   run: async (context, _args, options) => {
     const { leaveFleet, readAgentStatus } = await loadAgent(context.io);
     if (leaveFleet === undefined)
-      throw usageError('the installed agent is too old to leave', 'Upgrade @rollcall/agent.');
+      throw usageError('the installed agent is too old to support `agent leave`', 'Upgrade @rollcall/agent.');
     const state = stateDirOf(context.io, options);
     // If the agent does not answer, leaving reports why.
     const names = await readAgentStatus(state).then(nameAttended, () => []);
-    await confirmCutOff(context, { effect: 'the following get no new version once the host has left', names }, options);
+    await confirmCutOff(
+      context,
+      { effect: 'the following will receive no new versions after the host has left', names },
+      options,
+    );
     const answer = await leaveFleet(state);
     return { json: answer, text: [`${answer.host} has left the fleet.`] };
   },
@@ -177,11 +181,16 @@ const DEFAULT_PORT = '7445';
 
 const relayVerb: Verb = defineVerb<{ readonly port?: string }>({
   usage: 'relay <directory>',
-  summary: 'Keep a pod’s usage reports for the cluster’s agent',
+  summary: 'Buffer a pod’s usage reports for the cluster’s agent',
   details:
-    'Run it as the sidecar of a service whose library reads tokens.json from the Secret mounted at this directory. It needs no hub.',
+    'Run this command as a sidecar of a service whose Rollcall library reads tokens.json from the Secret that is mounted at <directory>. The relay does not connect to the hub.',
   examples: ['rollcall agent relay /token'],
-  options: [{ flags: '--port <port>', description: `where the agent collects the reports (default: ${DEFAULT_PORT})` }],
+  options: [
+    {
+      flags: '--port <port>',
+      description: `port from which the agent collects the reports (default: ${DEFAULT_PORT})`,
+    },
+  ],
   run: async ({ io }, [directory = ''], { port = DEFAULT_PORT }) => {
     if (!/^[1-9]\d*$/.test(port) || Number(port) > 65_535) throw usageError('--port must be a number from 1 to 65535');
     const { openRelay, stopOnSignals } = await import('@rollcall/agent/internal/relay');

@@ -42,7 +42,9 @@ export async function connectFound(
   const planned = new Set(prepared.flatMap(({ files }) => files.map(({ path }) => path)));
   const others = findings.others.filter((copy) => copy.pid !== undefined || !planned.has(copy.place));
   const rest = describeRest(context, { ...findings, others }, isComplete, options);
-  const none = isComplete ? 'Each program that the search finds is connected.' : 'The search has found no program.';
+  const none = isComplete
+    ? 'All programs that the search found are already connected.'
+    : 'The search found no programs.';
   return {
     ...(!isComplete && { failure: new RollcallError('scan_incomplete') }),
     ...result,
@@ -65,7 +67,7 @@ function describeRest(
     copies.length > 0 ? [printable(`${lead} ${formatNames([...new Set(copies.map(({ place }) => place))])}.`)] : [];
   const data = others.filter(({ mayBeData }) => mayBeData);
   const notes = [
-    ...describe('These files may contain data, and stay as they are:', data),
+    ...describe('These files may contain data, so Rollcall does not change them:', data),
     ...describe(
       'Rollcall cannot connect',
       others.filter((copy) => !data.includes(copy)),
@@ -74,7 +76,7 @@ function describeRest(
   ];
   return [
     ...(unread.length > 0
-      ? ['Rollcall cannot tell which program reads these files. Connect each that is in use:', ...commands]
+      ? ['Rollcall cannot tell which program reads these files. Connect those that are in use:', ...commands]
       : []),
     ...(notes.length > 0 ? wrap(`${notes.join(' ')} On the hub, run \`rollcall secret scan\`.`, view.width) : []),
   ];

@@ -95,12 +95,12 @@ async function offerRestartInstead(
   const { reloadUnit, reloadPidFile, reloadCommand } = request.options;
   const hasChosenReload = (reloadUnit ?? reloadPidFile ?? reloadCommand) !== undefined;
   if (!isOfReload || plan.kind !== 'files' || request.target.unit === undefined || hasChosenReload) throw error;
-  const advice = 'If a signal or command reloads it, name that with --reload-pid-file or --reload-command.';
+  const advice = 'If the server reloads on a signal or through a command, pass --reload-pid-file or --reload-command.';
   if (!mayAsk(context, options)) {
-    const hint = `${errorTable.secondary_unproven.hint} ${advice} If it reads its tokens only at its start, repeat the command with --restart.`;
+    const hint = `${errorTable.secondary_unproven.hint} ${advice} If it reads its tokens only at startup, repeat the command with --restart.`;
     throw new RollcallError('secondary_unproven', { ...error.details, hint });
   }
-  const reason = `Without a restart, ${String(error.details['cause'])}. Its files are as before. ${advice} Otherwise, it needs restarts:`;
+  const reason = `Without a restart, ${String(error.details['cause'])}. Its files have been restored. ${advice} Otherwise, rotations must restart the server, with this plan:`;
   tell(context, ['', ...wrapAll([reason], context.view)]);
   const target = { ...request.target, flags: { ...request.target.flags, restart: true as const } };
   return connectOne(

@@ -19,10 +19,10 @@ export async function offerRestart(
   const server = reach(context, plan, plan.front.to);
   if (!(await server.staysBypassed())) return ended;
   const unit = printable(plan.to.unit);
-  const reason = `Callers keep connections to ${unit} from before its front, and a rotation waits for those. A restart ends them, and can cut a request that is under way on one.`;
+  const reason = `Callers still have connections to ${unit} that were opened before its front started. These connections bypass the front, and a rotation waits until they close. A restart closes them, but can interrupt a request that is in progress on one of them.`;
   tell(context, wrap(reason, context.view.width));
   // The unit is connected, whatever the answer is.
-  if (!(await askYesOrNo(context, `Restart ${unit} in its turn?`).catch(() => false))) return connected;
+  if (!(await askYesOrNo(context, `Restart ${unit} when it gets a restart slot?`).catch(() => false))) return connected;
   await endBypass(context, plan.to.unit, server);
   // Nobody has watched which files it opened.
   return { ...ended, plan: { ...plan, watched: [] }, hasRestarted: true, isSpared: false };

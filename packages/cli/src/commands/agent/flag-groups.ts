@@ -3,7 +3,7 @@
 import type { Verb } from '../../verb.ts';
 
 const requestGroups = {
-  'Where a request has the token (with --listen)': [
+  'Location of the token in a request (with --listen)': [
     '--header',
     '--basic-user',
     '--query-parameter',
@@ -34,11 +34,11 @@ export const connectGroups: Verb['groups'] = {
     '--drain-timeout',
   ],
   'Keep a port open during a restart': ['--hold', '--on-demand', '--hold-timeout', '--hold-limit'],
-  'Reload the program of a file': ['--reload-unit', '--reload-pid-file', '--reload-command', '--restart-unit'],
+  'Reload the program that reads a file': ['--reload-unit', '--reload-pid-file', '--reload-command', '--restart-unit'],
   'A file with several copies of the secret': ['--place', '--skip'],
   'Encryption keys': ['--reencrypt', '--verify'],
   'Units that start through `rollcall run`': ['--to', '--unwrap'],
-  'Override a refusal': [
+  'Override a safety check': [
     '--allow-tracked-file',
     '--replace-reload',
     '--drop-token-check',
@@ -50,7 +50,7 @@ export const connectGroups: Verb['groups'] = {
 
 export const runGroups: Verb['groups'] = {
   'Common options': ['--secret', '--restart', '--listen', '--hold', '--to'],
-  'Files with the secret': ['--file', '--template', '--accept-file'],
+  'Files that contain the secret': ['--file', '--template', '--accept-file'],
   ...requestGroups,
   Restarts: [
     '--name',

@@ -47,6 +47,7 @@ function parse(flags: readonly string[]): Command {
   const command = addVerb(parent, { ...runVerb, options, groups: undefined }, () => Promise.resolve());
   const { operands, unknown } = command.parseOptions([...flags]);
   const [stray] = [...operands, ...unknown];
-  if (stray !== undefined) throw usageError(`${stray.replace(/=.*/s, '')} is not a flag for a pod`, HINT);
+  if (stray !== undefined)
+    throw usageError(`${stray.replace(/=.*/s, '')} is not a valid flag in a pod’s annotation`, HINT);
   return command;
 }

@@ -29,7 +29,7 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
   usage: 'run [program...]',
   summary: 'Start a program with current credentials',
   details:
-    'A job holds a rotation until it ends. A daemon restarts in its turn. With --listen or --hold, its callers wait meanwhile. With {port} in its arguments instead of --to, the new process starts before the old one stops. {rollcall:VARIABLE} puts a secret there. Repeat a flag for several ports, or for several places of the token. Exits as the program does.',
+    'By default, the program is treated as a job: it keeps the version that it started with, and a rotation waits until it exits. With --restart, --listen or --hold, it is treated as a daemon: Rollcall restarts it with the new version when the hub grants it a restart slot. With --listen or --hold, Rollcall also holds incoming requests during the restart.\n\nIf you put {port} in the program’s arguments instead of passing --to, the new process starts before the old one stops. {rollcall:VARIABLE} in an argument is replaced with the secret of that variable. Repeat a flag to specify several ports, or several locations of the token in a request. The command exits with the program’s exit status.',
   examples: [
     'rollcall run --secret fleet-token -- ./nightly-report',
     'rollcall run --secret API_KEY=billing --secret app-db --restart -- ./worker',
@@ -43,97 +43,144 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     {
       flags: '--secret <name...>',
       description:
-        'NAME or VARIABLE=NAME, for a job also with @VERSION; the default variable is that of the import, or NODE_TOKEN',
+        'secret to pass, as NAME or VARIABLE=NAME; a job can append @VERSION; VARIABLE defaults to the variable that the secret was imported from, or else NODE_TOKEN',
     },
     {
       flags: '--template <file>',
-      description: 'render this with the first secret; its path replaces {template} in the arguments',
+      description:
+        'template to render with the first secret; the path of the result replaces {template} in the arguments',
     },
     {
       flags: '--file <file>',
-      description: 'managed file that the program reads; it changes when the program restarts',
+      description: 'managed file that the program reads; it is updated when the program restarts',
       repeats: true,
     },
-    { flags: '--restart', description: 'restart the program when its host switches' },
-    { flags: '--listen <address>', description: 'also accept callers here, and check the first secret', repeats: true },
-    { flags: '--hold <address>', description: 'or accept any TCP connection here, and check no token', repeats: true },
-    { flags: '--to <address>', description: 'loopback address of the program, or unix:PATH', repeats: true },
-    { flags: '--accept-file <file>', description: 'accepted tokens in a mounted Secret, with --secret VARIABLE=/FILE' },
+    { flags: '--restart', description: 'restart the program when this host switches to a new version' },
+    {
+      flags: '--listen <address>',
+      description:
+        'like --restart, but also accept HTTP requests at this address, and check their token against the first secret',
+      repeats: true,
+    },
+    {
+      flags: '--hold <address>',
+      description: 'like --listen, but accept any TCP connection, and do not check tokens',
+      repeats: true,
+    },
+    {
+      flags: '--to <address>',
+      description: 'loopback address or unix:PATH at which the program listens',
+      repeats: true,
+    },
+    {
+      flags: '--accept-file <file>',
+      description: 'file in a mounted Secret that lists the accepted tokens; use with --secret VARIABLE=/FILE',
+    },
     {
       flags: '--name <name>',
-      description: 'name of the service; without a port, it is named after the program (default: port-PORT)',
+      description: 'name of the service; a service without a port is named after the program (default: port-PORT)',
     },
     {
       flags: '--max-unavailable <count>',
-      description: 'instances of the service that may restart at once: N or P% (default: 1)',
+      description: 'how many instances of the service may restart at the same time: N or P% (default: 1)',
     },
     {
       flags: '--header <name>',
-      description: 'header with the token; in Authorization, after Bearer or another word (default: X-Node-Token)',
+      description:
+        'header that contains the token; in Authorization, the token follows Bearer or another scheme (default: X-Node-Token)',
       repeats: true,
     },
-    { flags: '--basic-user <user>', description: 'the token is the Basic password of this user', repeats: true },
+    {
+      flags: '--basic-user <user>',
+      description: 'the token is this user’s password in HTTP Basic authentication',
+      repeats: true,
+    },
     { flags: '--query-parameter <name>', description: 'the token is in this query parameter', repeats: true },
     { flags: '--cookie <name>', description: 'the token is in this cookie', repeats: true },
     {
       flags: '--body-field <field>',
-      description: 'the token is in this field of a form or of JSON, such as params.0',
+      description: 'the token is in this field of a form or JSON body, such as params.0',
       repeats: true,
     },
     {
       flags: '--jwt',
       description:
-        'those places, or else Authorization, have a JWT that the secret signs; one that the program has revoked by its text works again after a switch',
+        'requests carry a JWT that is signed with the secret, in the locations above or else in Authorization; if the program revokes JWTs by their full text, a revoked JWT works again after a switch to a new version',
     },
     {
       flags: '--hmac-header <name>',
       description:
-        'the secret signs the body, and this header has the HMAC, also as Stripe, Slack or Standard Webhooks send it',
+        'header that contains an HMAC of the body, made with the secret; the formats of Stripe, Slack and Standard Webhooks also work',
       repeats: true,
     },
-    { flags: '--share-port', description: 'pass on requests without the secret, for the program to judge' },
+    {
+      flags: '--share-port',
+      description: 'forward requests that lack the secret, and let the program accept or reject them',
+    },
     { flags: '--exempt-path <path...>', description: 'exact path that needs no token' },
     {
       flags: '--ready-path <path>',
-      description: "harmless path that shows that the program has started, or 'POST /PATH' (default: / with --listen)",
+      description:
+        "path without side effects that Rollcall requests to test whether the program has started; can also be 'POST /PATH' (default: / with --listen)",
       repeats: true,
     },
-    { flags: '--trusted-proxy <network...>', description: 'proxy whose X-Forwarded-For names the caller' },
+    {
+      flags: '--trusted-proxy <network...>',
+      description: 'proxy whose X-Forwarded-For header is trusted to identify the caller',
+    },
     { flags: '--tls-cert <file>', description: 'serve TLS with this certificate' },
-    { flags: '--tls-key <file>', description: 'its private key' },
-    { flags: '--tls-identity <identity>', description: 'or with this identity: listener or /service/NAME' },
+    { flags: '--tls-key <file>', description: 'private key for --tls-cert' },
+    {
+      flags: '--tls-identity <identity>',
+      description: 'serve TLS with the certificate of this identity instead: listener or /service/NAME',
+    },
     {
       flags: '--drain-timeout <duration>',
-      description: `time for requests to finish, and for the program to stop; without it, a unit's own stop time applies (default: ${DEFAULTS.timeout})`,
+      description: `how long to wait for requests to finish, and for the program to stop; without this flag, a systemd unit's own stop timeout applies (default: ${DEFAULTS.timeout})`,
     },
     {
       flags: '--start-timeout <duration>',
-      description: `time for the program to answer, or without a port to stay up (default: ${DEFAULTS.timeout}, or twice its first start)`,
+      description: `how long to wait for the program to respond or, if it has no port, to stay up (default: ${DEFAULTS.timeout}, or twice the duration of its first start if that is longer)`,
     },
     {
       flags: '--hold-timeout <duration>',
-      description: `turn a caller away after holding it this long (default: ${DEFAULTS.holdTimeout})`,
+      description: `reject a caller after holding it for this long (default: ${DEFAULTS.holdTimeout})`,
     },
     {
       flags: '--hold-limit <count>',
-      description: `turn callers away beyond this many held ones (default: ${DEFAULTS.holdLimit})`,
+      description: `reject new callers while this many are being held (default: ${DEFAULTS.holdLimit})`,
     },
-    { flags: '--reencrypt <command>', description: 'for a key that encrypts: rewrites all data with the new version' },
-    { flags: '--verify <command>', description: 'and this fails unless the key that it gets decrypts all data' },
-    { flags: '--grant <user>', description: 'start nothing, and let this USER or :GROUP run the command' },
-    { flags: '--install <directory>', description: 'start nothing, and copy Rollcall there for another image' },
+    {
+      flags: '--reencrypt <command>',
+      description: 'for an encryption key: command that re-encrypts all data with the new version',
+    },
+    {
+      flags: '--verify <command>',
+      description: 'with --reencrypt: command that succeeds only if the key that it receives decrypts all data',
+    },
+    {
+      flags: '--grant <user>',
+      description: 'instead of starting a program, allow this USER or :GROUP to use `rollcall run` with the secrets',
+    },
+    {
+      flags: '--install <directory>',
+      description: 'instead of starting a program, copy Rollcall to this directory for use in another container image',
+    },
     stateOption,
     { flags: '--config <file>', description: 'configuration file of the agent (default: the one from `agent join`)' },
   ],
   groups: runGroups,
   run: async (context, [program, ...args], options) => {
     if (options.install !== undefined && (program ?? options.secret) !== undefined)
-      throw usageError('--install takes no secret and no program', 'Run it alone, in an init container.');
+      throw usageError(
+        '--install cannot be combined with --secret or a program',
+        'Run it alone, in an init container.',
+      );
     if (options.install !== undefined) return install(options.install);
     if (options.grant !== undefined && program !== undefined)
       throw usageError(
-        '--grant starts no program',
-        'Leave out the program. Then start it as that user, without --grant.',
+        '--grant cannot be combined with a program',
+        'Run the command without the program first. Then start the program as that user, without --grant.',
       );
     if (options.grant !== undefined) return grant(context, options, options.grant);
     if (program === undefined)
@@ -172,7 +219,7 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     };
     for (const name of plan.secrets.flatMap((secret) => runner.listHiddenVariables(secret)))
       context.io.stderr.write(
-        `Warning: the program does not get the old key in ${name}, so data that needs it is unreadable. See docs/reference/key-gate.md.\n`,
+        `Warning: the program does not receive the old key in ${name}, so it cannot read data that was encrypted with that key. See docs/reference/key-gate.md.\n`,
       );
     runner.launch(plan, template);
     return cannotStart(context, program, 126);
@@ -199,7 +246,7 @@ async function assertPermanent({ owner, group }: Grant): Promise<void> {
   const account = owner ?? group;
   if (account !== undefined && mayBeDynamic(owner === undefined ? 'group' : 'passwd', account))
     throw usageError(
-      `${account} is no permanent account, so systemd could give its id to another unit`,
+      `${account} is not a permanent account, so systemd could give its id to another unit`,
       'Check the name. For a unit with DynamicUser=yes, stop it, create its user with `useradd --system --user-group NAME`, and grant that name.',
     );
 }
@@ -217,7 +264,7 @@ async function grant(context: Context, options: RunOptions, account: string): Pr
   const text = granted.flatMap(({ secret, name }) => [
     `Granted ${secret} to ${printable(account)}.`,
     `To undo that: rollcall service remove ${name}${choiceFlags(options)}`,
-    `After an undo, rotate ${secret}, because a copy would stay valid.`,
+    `If you undo it, also rotate ${secret}, because any copy of it stays valid.`,
   ]);
   return {
     json: { granted },

@@ -25,41 +25,45 @@ import { runVerb } from './run.ts';
 const OF_SEVERAL = ['dryRun', 'yes', 'maxUnavailable', 'startTimeout', 'state', 'config'];
 
 const descriptions: Readonly<Record<string, string>> = {
-  secret: 'NAME or VARIABLE=NAME (default: each secret of this host that the unit or the files have)',
+  secret:
+    'secret to manage, as NAME or VARIABLE=NAME (default: each secret of this host that is found in the unit or the files)',
   listen:
-    'for an HTTP server that accepts one token: divert this port to a front, which accepts both versions of the first secret',
-  to: 'use a wrapper, and move the program to this loopback address, or to {port} if it can run twice',
-  hold: 'hold any TCP connection to this port during a restart, and check no token; slower than a load balancer that tries another instance',
+    'for an HTTP server that accepts only one token: divert this port to a front, a proxy that accepts both versions of the first secret',
+  to: 'start the program through `rollcall run`, and move it to this loopback address; use {port} if two copies can run at the same time',
+  hold: 'hold TCP connections to this port during a restart, without checking tokens; callers wait longer than with a load balancer that retries another instance',
   drainTimeout:
-    'time for --drain to finish, an hour unless you set it; without --drain, time for requests to finish and for a wrapped program to stop (default: 30s)',
-  tlsCert: 'use a wrapper, which serves TLS with this certificate for a server without TLS',
-  tlsKey: 'private key of a server that terminates TLS itself, or that of --tls-cert',
-  name: 'name of the service (default: that of the unit)',
-  restart: 'restart the program when its host switches (default, unless the unit is a job)',
+    'with --drain, how long that command may run, which is one hour if unset; without --drain, how long to wait for requests to finish and for a program under `rollcall run` to stop (default: 30s)',
+  tlsCert: 'for a server without TLS: start it through `rollcall run`, which serves TLS with this certificate',
+  tlsKey: 'private key of a server that terminates TLS itself, or private key for --tls-cert',
+  name: 'name of the service (default: the name of the unit)',
+  restart: 'restart the program when this host switches to a new version (default, unless the unit is a job)',
 };
 const runFlags = runVerb.options
   .filter((option) => !['template', 'acceptFile', 'file', 'grant', 'install'].includes(optionKeyOf(option)))
   .map((option) => ({ ...option, description: descriptions[optionKeyOf(option)] ?? option.description }));
 const unwrapOption: VerbOptions = {
   flags: '--unwrap',
-  description: 'connect the unit without `rollcall run`, also if it starts through that now',
+  description: 'connect the unit without `rollcall run`, even if it currently starts through `rollcall run`',
 };
 const onDemandOption: VerbOptions = {
   flags: '--on-demand',
-  description: 'with --hold, run the front only around a restart; a connection that stays open can lose a request',
+  description:
+    'with --hold, run the front only while Rollcall restarts the unit; a connection that stays open can lose a request',
 };
 const drainOption: VerbOptions = {
   flags: '--drain <command>',
-  description: 'shell command that runs as root before each restart, and exits when the running jobs have finished',
+  description:
+    'shell command to run as root before each restart; it must exit once the program’s running jobs have finished',
 };
 const unitOverrides: readonly VerbOptions[] = [
   {
     flags: '--drop-token-check',
-    description: 'with --unwrap, remove a wrapper that checks the token; the program must check it itself',
+    description:
+      'with --unwrap, remove `rollcall run` even though it checks tokens; the program must then check them itself',
   },
   {
     flags: '--discard-container-data',
-    description: 'let rotations discard the data that a Compose container has outside its volumes',
+    description: 'let rotations discard the data that a Compose container stores outside its volumes',
   },
 ];
 const unitFlags = [...runFlags, drainOption, onDemandOption, unwrapOption, ...unitOverrides].filter(
@@ -67,7 +71,8 @@ const unitFlags = [...runFlags, drainOption, onDemandOption, unwrapOption, ...un
 );
 const dropOldKeyOption: VerbOptions = {
   flags: '--drop-old-key',
-  description: 'connect although the program loses an encryption key; data that needs it becomes unreadable',
+  description:
+    'connect even though the program loses an encryption key; data that was encrypted with that key becomes unreadable',
 };
 const fileFlags = ['reload_unit', 'reload_pid_file', 'reload_command', 'restart_unit'].flatMap(
   (key) => settingFlags[key] ?? [],
@@ -78,22 +83,22 @@ const checkFlags: readonly VerbOptions[] = [
   {
     flags: '--check <command>',
     description:
-      'test each rotation with this shell command, which exits with 0 if the server accepts the value in the file $SECRET_FILE',
+      'shell command that tests each rotation; it must exit 0 only if the server accepts the value in the file $SECRET_FILE',
   },
   {
     flags: '--set-command <command>',
     description:
-      'shell command that runs as root, and makes the server accept the value in $SECRET_FILE instead of that in $OLD_SECRET_FILE',
+      'shell command, run as root, that makes the server accept the value in $SECRET_FILE instead of the value in $OLD_SECRET_FILE',
   },
   {
     flags: '--secondary <file-or-variable>',
     description:
-      'where the server reads a second accepted token; for one setting with a list, write list:comma, list:space, list:json or list:lines',
+      'file or variable from which the server reads a second token that it accepts; if one setting lists all accepted tokens, write list:comma, list:space, list:json or list:lines',
   },
   {
     flags: '--usage-metric <counter>',
     description:
-      'with --secondary, its Prometheus counter of requests with that token: NAME{LABELS} or URL#NAME{LABELS}',
+      'with --secondary, the server’s Prometheus counter of requests that use the second token: NAME{LABELS} or URL#NAME{LABELS}',
   },
 ];
 
@@ -101,7 +106,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect [unit-or-file...]',
   summary: 'Keep a unit, Compose service or file on the current secret',
   details:
-    'The agent replaces the secret in the files of the program, and restarts or reloads the program in each rotation. The command shows its plan first, and undoes the change if the program does not stay up. `rollcall service remove` undoes it later.\n\nOn a terminal, start without arguments: the command proposes each program on this host that has a secret, and finds out which flags it needs. Otherwise, name a systemd unit, compose:PROJECT/SERVICE, user:USER:UNIT, or the path of a file. With several programs, put each file after its program.',
+    'In each rotation, the agent replaces the secret in the program’s files, and restarts or reloads the program. This command shows its plan first, and rolls back its changes if the program does not keep running. To disconnect the program later, run `rollcall service remove`.\n\nOn a terminal, run the command without arguments: it finds the programs on this host that use a secret, works out which flags each one needs, and offers to connect them. Otherwise, specify a systemd unit, compose:PROJECT/SERVICE, user:USER:UNIT, or the path of a file. If you specify several programs, put each file after the program that reads it.',
   examples: [
     'rollcall service connect',
     'rollcall service connect web worker',
@@ -121,10 +126,24 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     onDemandOption,
     unwrapOption,
     ...fileFlags,
-    { flags: '--place <name>', description: 'also keep this copy in a file up to date', repeats: true },
-    { flags: '--skip <name>', description: 'never change this copy in a file', repeats: true },
-    { flags: '--allow-tracked-file', description: 'manage a file that git tracks; a commit would publish the secret' },
-    { flags: '--replace-reload', description: 'replace the reload or restart that a connected file already has' },
+    {
+      flags: '--place <name>',
+      description: 'setting in a file whose copy of the secret the agent should also update',
+      repeats: true,
+    },
+    {
+      flags: '--skip <name>',
+      description: 'setting in a file whose copy of the secret the agent must never change',
+      repeats: true,
+    },
+    {
+      flags: '--allow-tracked-file',
+      description: 'manage a file even though Git tracks it; committing the file would publish the secret',
+    },
+    {
+      flags: '--replace-reload',
+      description: 'replace the reload or restart action that is already set for a connected file',
+    },
     ...unitOverrides,
     forceOption,
     dropOldKeyOption,
@@ -140,13 +159,13 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     // An empty variable in a script must not connect the whole host.
     if (targets.length === 0 && !options.dryRun && !mayAsk(context, options))
       throw usageError(
-        'a script must name its programs',
-        '`rollcall service connect --dry-run` prints their commands.',
+        'without a terminal, or with --yes, you must specify the programs to connect',
+        'Run `rollcall service connect --dry-run` to print the command for each program.',
       );
     if ((only === undefined || only.unit !== undefined) && context.io.configFiles.uid !== 0)
       throw usageError('only root can connect a unit', 'Repeat the command with sudo.');
     if (options.check !== undefined && context.io.configFiles.uid !== 0)
-      throw usageError('only root can set a check', 'Repeat the command with sudo.');
+      throw usageError('only root can set a check command', 'Repeat the command with sudo.');
     const setup = await readSetup(context, options);
     // Fails before any change if the agent is not running.
     await readStatus(context, setup.stateDir);
@@ -203,7 +222,7 @@ function assertFlags(only: Target | undefined, options: ConnectOptions): void {
     );
   if (options.setCommand !== undefined && (options.secondary ?? options.listen) !== undefined)
     throw usageError(
-      `with ${options.listen ? '--listen' : '--secondary'}, the server accepts both versions, and needs no set command`,
+      `with ${options.listen ? '--listen' : '--secondary'}, the server accepts both versions, so it does not need --set-command`,
       'Leave out one of the two flags.',
     );
   if (options.dropTokenCheck && !options.unwrap) throw usageError('--drop-token-check requires --unwrap');
@@ -215,10 +234,13 @@ function assertFlags(only: Target | undefined, options: ConnectOptions): void {
     );
   const [refused, because] =
     only === undefined
-      ? [listOwnFlags(options), 'requires the name of one program']
+      ? [listOwnFlags(options), 'requires the name of exactly one program']
       : only.unit === undefined
         ? [unitFlags, 'requires a unit']
-        : [options.check === undefined ? fileFlags : restartUnitFlags, 'is for files without a unit'];
+        : [
+            options.check === undefined ? fileFlags : restartUnitFlags,
+            'applies only when you connect files without a unit',
+          ];
   const stray = refused.find((option) => optionKeyOf(option) in options);
   if (stray !== undefined) throw usageError(`${stray.flags.split(' ')[0]} ${because}`);
 }

@@ -6,9 +6,9 @@ import { defineVerb } from '../../verb.ts';
 
 export const pauseVerb = defineVerb<AgentChoice>({
   usage: 'pause <name>',
-  summary: 'Stop the agent from touching one program',
+  summary: 'Stop the agent from updating one program',
   details:
-    'Takes a unit, a Compose service, a file or the name of a service. The agent no longer writes its files, reloads it, restarts it or runs its check, even after a leak. Programs that share a file or a reload are paused together. Works while the hub or the agent is down. Planned rotations wait until you resume it.',
+    '<name> is a unit, a Compose service, a file or the name of a service. While the program is paused, the agent does not write its files, reload it, restart it or run its check command, even after a leak. Planned rotations wait until you resume the program. Programs that share a file or a reload action are paused together. This command also works while the hub or the agent is down.',
   examples: ['rollcall service pause web.service', 'rollcall service pause /etc/rsync.pass'],
   options: agentOptions,
   run: async (context, [name = ''], options) => {
@@ -21,7 +21,7 @@ export const resumeVerb = defineVerb<AgentChoice>({
   usage: 'resume <name>',
   summary: 'Let the agent update a paused program again',
   details:
-    'The agent replaces an earlier version in the files with the current one, and reloads or restarts the program as usual.',
+    'If the program’s files contain an earlier version of the secret, the agent replaces it with the current version, and reloads or restarts the program as usual.',
   examples: ['rollcall service resume web.service'],
   options: agentOptions,
   run: async (context, [name = ''], options) => {

@@ -51,7 +51,7 @@ const timeoutOption: VerbOptions = {
 const NO_SERVICES = 'This agent has no services. To connect one, run `rollcall service connect`.';
 
 const UNPROBED =
-  'Unless the secret is a key that signs or encrypts, rotations stop at probe_missing. Add --url, --probe-command or --send-only.';
+  'This service has no probe, so rotations will stop with probe_missing, unless the secret is a signing or encryption key. Add --url or --probe-command, or --send-only if the program only sends the token.';
 
 interface AddOptions extends AgentChoice {
   readonly proxy?: ProxyName;
@@ -69,7 +69,7 @@ const add = defineVerb<AddOptions>({
   usage: 'add <name>',
   summary: 'Write a token file for a proxy, a library or a template',
   details:
-    'Most programs need `rollcall service connect` instead. This command configures the running agent, and probes the service. A key that signs or encrypts needs no probe. To change a service, repeat the command with all of its flags. Exits 3 if the agent does not write the token file.',
+    'Most programs need `rollcall service connect` instead. This command configures the running agent, and then probes the service, which means that it sends test requests to see which tokens the service accepts. A signing or encryption key needs no probe. To change a service, repeat the command with all of its flags. Exits 3 if the agent does not write the token file.',
   examples: [
     'rollcall service add api --secret fleet-token --proxy nginx \\',
     '    --url http://127.0.0.1:8080/nodes',
@@ -79,7 +79,8 @@ const add = defineVerb<AddOptions>({
     { flags: '--proxy <name>', description: 'let this proxy check the token', choices: proxyNames },
     {
       flags: '--proxy-config <file...>',
-      description: 'its configuration; fail if the site would change (default: find it)',
+      description:
+        'configuration files of the proxy; the command fails if adding Rollcall would change how the site behaves (default: find them)',
     },
     { flags: '--exempt-path <path...>', description: 'exact path that needs no token, such as /healthz' },
     ...Object.values(settingFlags),
@@ -87,8 +88,14 @@ const add = defineVerb<AddOptions>({
       flags: '--inner-token-file <file>',
       description: 'fixed token that the proxy sends to the service; - for standard input',
     },
-    { flags: '--inner-token-variable <name>', description: 'its variable, if that is an environment file' },
-    { flags: '--keep-authorization', description: 'always pass Authorization on, even with a host token' },
+    {
+      flags: '--inner-token-variable <name>',
+      description: 'variable to read, if --inner-token-file is an environment file',
+    },
+    {
+      flags: '--keep-authorization',
+      description: 'always forward the Authorization header, even if it contains a host token',
+    },
     { flags: '--set <key=value...>', description: 'any other setting of a token file' },
     timeoutOption,
     ...agentOptions,
@@ -103,7 +110,7 @@ const add = defineVerb<AddOptions>({
       '--inner-token-variable',
       '--keep-authorization',
     ],
-    'Where a request has the token': ['--header', '--basic-user', '--query-parameter'],
+    'Location of the token in a request': ['--header', '--basic-user', '--query-parameter'],
     'Reload the program': [
       '--reload-unit',
       '--reload-pid-file',
@@ -174,14 +181,14 @@ function formatNextSteps(setup: AgentSetup, plan: FittedPlan, options: AddOption
   const { name, path } = plan.tokenFile;
   const check = `Check the result: rollcall service check ${name}${choiceFlags(options)}`;
   if (proxy === undefined) return ['', `Point the program at ${printable(path)}`, check];
-  const undo = `To go without the proxy, first run: rollcall service remove ${name}${choiceFlags(options)}`;
+  const undo = `To continue without the proxy, first run: rollcall service remove ${name}${choiceFlags(options)}`;
   const isRefused = editsOf(plan, proxy).length === 0 && plan.site?.uses === 'none';
   return ['', ...formatProxySteps(plan, proxy, setup.hasSystemd, view), isRefused ? undo : check];
 }
 
 const list = defineVerb<AgentChoice>({
   usage: 'list',
-  summary: 'List the programs that get a token from this agent',
+  summary: 'List the programs that receive a token from this agent',
   examples: ['rollcall service list'],
   options: agentOptions,
   run: async (context, _args, options) => {
@@ -250,7 +257,7 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
   usage: 'check [name]',
   summary: 'Test whether services are ready for a rotation',
   details:
-    'Name a service, a unit or a managed file, or nothing for all. Exits 3 unless each service accepts the token, rejects a wrong one, and reports its callers. Also compares the lines for a proxy with its site, and runs each command of `service connect --check` again.',
+    'Specify a service, a unit or a managed file, or omit the name to test all of them. Exits 3 unless each service accepts the token, rejects a wrong token, and reports its callers. For a service behind a proxy, it also checks that the site’s configuration contains the lines that Rollcall needs. It also reruns each check command that was set with `service connect --check`.',
   examples: ['rollcall service check', 'rollcall service check api'],
   options: [timeoutOption, ...agentOptions],
   run: async (context, [name], options) => {
@@ -291,7 +298,7 @@ const remove = defineVerb<RemoveOptions>({
   usage: 'remove <name>',
   summary: 'Stop updating a service, a unit or a file',
   details:
-    'A unit with a wrapper restarts without it, and a file keeps its current secret. For a service, the token file and the files for the proxy stay, because a proxy cannot start without the files that it includes.',
+    'A unit that starts through `rollcall run` is restarted without it. A managed file keeps the secret that it currently contains. For a service from `service add`, the token file and the generated proxy files are not deleted, because a proxy cannot start without the files that it includes.',
   examples: [
     'rollcall service remove api',
     'rollcall service remove web.service',
@@ -300,7 +307,8 @@ const remove = defineVerb<RemoveOptions>({
   options: [
     {
       flags: '--force',
-      description: 'even a unit during a rotation, a file that a unit needs, or a set command that has failed',
+      description:
+        'remove even a unit during a rotation, a file that a connected unit needs, or a program whose --set-command has failed',
     },
     ...agentOptions,
   ],
@@ -329,7 +337,7 @@ async function removeNamed(context: Context, setup: AgentSetup, name: string, op
   const record = await readRecord(io.configFiles, directory).catch(() => undefined);
   const removed = { directory, tokenFile, record, agentFlags: choiceFlags(options) };
   const headline = changed
-    ? `Removed ${name}. Its token file gets no new tokens, and rotations no longer wait for it.`
+    ? `Removed ${name}. Its token file is no longer updated, and rotations no longer wait for it.`
     : `There is no service ${name}.`;
   return {
     json: { name, changed },

@@ -29,7 +29,10 @@ export async function readEnvValues(
 ): Promise<FirstValue[]> {
   if (secrets.length === 0) return [];
   if (envFile === undefined)
-    throw usageError(`these new secrets need a value: ${secrets.join(', ')}`, 'Add --env-file with their variables.');
+    throw usageError(
+      `these new secrets need a value: ${secrets.join(', ')}`,
+      'Pass --env-file with a file that sets their variables.',
+    );
   const { named } = await readFileVariables(envFile, await readConfigFile(context, envFile));
   return pickFirstValues(context, read, secrets, { envFile, readings: named });
 }

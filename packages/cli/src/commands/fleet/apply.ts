@@ -30,7 +30,7 @@ export const applyVerb: Verb = defineVerb<ApplyOptions>({
   usage: 'apply',
   summary: 'Make the hub match a fleet file',
   details:
-    'The file declares secrets, policies, assignments, pools, identities and operators. The hub makes all changes or none. Each change needs the role of its own command.',
+    'The file declares secrets, policies, assignments, pools, identities and operators. The hub applies either all changes or none. Each change requires the same role as the command that would make that change on its own.',
   examples: [
     'rollcall apply --file fleet.yaml --dry-run',
     'rollcall apply --file fleet.yaml --env-file app.env',
@@ -44,14 +44,15 @@ export const applyVerb: Verb = defineVerb<ApplyOptions>({
       required: true,
     },
     { flags: '--dry-run', description: 'only show the changes; exit 3 if the hub differs' },
-    { flags: '--prune', description: 'also remove what the sections of the file omit' },
+    { flags: '--prune', description: 'also remove entries that are missing from a section that the file contains' },
     {
       flags: '--import <secret=file...>',
-      description: 'value of a new secret; FILE#VARIABLE reads an environment file',
+      description:
+        'read the value of a new secret from a file; FILE#VARIABLE reads one variable of an environment file',
     },
     {
       flags: '--env-file <file>',
-      description: 'environment or configuration file with the `variables` of new secrets',
+      description: 'environment or configuration file that sets the `variables` that new secrets declare',
     },
     { flags: '--weak', description: 'allow guessable values (under 22 characters)' },
     yesOption,
@@ -102,7 +103,10 @@ async function readSources(context: Context, path: string): Promise<ConfigSource
     }
   }
   if (sources.length > 0) return sources;
-  throw usageError(`${path} has no fleet file`, 'Name a directory with .yaml, .yml or .json files, or one such file.');
+  throw usageError(
+    `${path} contains no fleet file`,
+    'Specify a .yaml, .yml or .json file, or a directory that contains such files.',
+  );
 }
 
 async function apply(context: Context, read: ReadFleetFile, options: ApplyOptions): Promise<Result> {
@@ -119,7 +123,7 @@ async function apply(context: Context, read: ReadFleetFile, options: ApplyOption
   const needsValue = plan.needsValue.filter((name) => !given.includes(name));
   const json = { changes, kept, dependents, needsValue, obstacles: locate(obstacles) };
   const unread = given.filter((name) => !isNew(plan, name));
-  const notes = unread.map((name) => `note: ${name} exists and keeps its value`);
+  const notes = unread.map((name) => `note: ${name} already exists, so its value is not changed`);
   const hasDrift = changes.length > 0 || kept.some(({ path }) => isDeclared(file, path));
   if (dryRun || changes.length === 0)
     return { json, notes, text: formatDryRun(json, view), exit: dryRun && hasDrift ? 3 : 0 };
@@ -155,7 +159,10 @@ function parseImports(given: readonly string[], { secrets }: FleetFile): Map<str
   for (const text of given) {
     const [, name = '', path = ''] = /^([^=]+)=(.+)$/s.exec(text) ?? [];
     if (findNamed(secrets, name) === undefined || imports.has(name))
-      throw usageError('--import must be SECRET=FILE', 'Name a secret of the fleet file, and name it only once.');
+      throw usageError(
+        '--import must be SECRET=FILE',
+        'SECRET must be declared in the fleet file, and can be imported only once.',
+      );
     imports.set(name, path);
   }
   return imports;

@@ -10,7 +10,8 @@ import { defineVerb, type Verb } from '../../verb.ts';
 export const ceiling: Verb = defineVerb<{ readonly clear?: boolean }>({
   usage: 'ceiling <host> [limits...]',
   summary: 'Limit the capacity that a host can claim',
-  details: 'Replaces all ceilings of the host. The hub lowers a higher claim to its ceiling, and flags the host.',
+  details:
+    'Replaces all ceilings of the host. A ceiling is an upper limit on a capacity that the host reports. If the host reports more, the hub uses the ceiling instead, and flags the host.',
   examples: ['rollcall host ceiling agent-7 slots=8 memory_mb=16384', 'rollcall host ceiling agent-7 --clear'],
   options: [{ flags: '--clear', description: 'remove all ceilings of the host' }],
   run: async (context, [id, ...pairs], { clear = false }) => {

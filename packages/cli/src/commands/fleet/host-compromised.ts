@@ -23,9 +23,9 @@ interface Options {
 
 export const compromised: Verb = defineVerb<Options>({
   usage: 'compromised <host>',
-  summary: 'Lock out a stolen host, and replace what it knew',
+  summary: 'Lock out a compromised host, and rotate its secrets',
   details:
-    'Bans the host, and revokes the tokens with which it could join. Then rotates each of its secrets, as soon as the intruder cannot get the new version. `rollcall status` shows what is left. A repeat continues the same report, and --again locks out a machine that has rejoined since. So does --yes, once that report is finished. Exits 3 while a rotation waits for you, or if the host has rejoined and you decide nothing about an open list.',
+    'Bans the host, and revokes the tokens with which it could join. It then rotates each of the host’s secrets, as soon as the intruder can no longer obtain the new version. The command prints a checklist, which includes other hosts that you must either trust or evict. `rollcall status` shows the remaining items.\n\nRunning the command again continues the same incident. If the host has rejoined since then, add --again to lock it out again. --yes has the same effect once the earlier checklist is finished.\n\nExits 3 while a rotation is waiting for you. It also exits 3 if the host has rejoined, was not locked out again, and the command decided nothing on an unfinished checklist.',
   examples: [
     'rollcall host compromised web-2 --dry-run',
     'rollcall host compromised web-2 --since 3d --deadline 1h',
@@ -35,12 +35,16 @@ export const compromised: Verb = defineVerb<Options>({
   options: [
     { flags: '--since <time>', description: 'earliest time of the intrusion (default: when the host first joined)' },
     { flags: '--deadline <duration>', description: 'how long callers have to switch to a new version (default: 2h)' },
-    { flags: '--trust <host...>', description: 'listed hosts that are yours' },
-    { flags: '--evict <host...>', description: 'listed hosts to lock out too' },
-    { flags: '--others <decision>', description: 'decide for all other listed hosts', choices: ['trust', 'evict'] },
-    { flags: '--done <item...>', description: 'mark these items as done' },
-    { flags: '--again', description: 'report the machine that has rejoined since the last report' },
-    { flags: '--dry-run', description: 'show the list, and change nothing' },
+    { flags: '--trust <host...>', description: 'hosts on the checklist that you confirm are yours' },
+    { flags: '--evict <host...>', description: 'hosts on the checklist to lock out as well' },
+    {
+      flags: '--others <decision>',
+      description: 'decision for all other hosts on the checklist',
+      choices: ['trust', 'evict'],
+    },
+    { flags: '--done <item...>', description: 'mark these checklist items as done' },
+    { flags: '--again', description: 'report a new compromise of a host that has rejoined since the last report' },
+    { flags: '--dry-run', description: 'show the checklist without changing anything' },
     yesOption,
   ],
   run: async (context, [id], options) => {
@@ -112,10 +116,10 @@ async function formatVerifiers(context: Context, { items }: CompromiseAnswer): P
     } catch (error) {
       // A damaged secret must not keep the intruder inside.
       if (!isRollcallError(error)) throw error;
-      lines.push(`  those of ${name}, which the hub cannot list (${error.code})`);
+      lines.push(`  the verifier URLs of ${name}, which the hub cannot list (${error.code})`);
     }
   }
   return lines.length === 0
     ? []
-    : ['', 'These URLs get the new tokens. First remove any that you do not trust:', ...lines];
+    : ['', 'These URLs will receive the new tokens. First remove any that you do not trust:', ...lines];
 }

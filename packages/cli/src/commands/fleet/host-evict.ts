@@ -13,7 +13,7 @@ export const evict: Verb = defineVerb<{ readonly yes?: boolean; readonly ban?: b
   usage: 'evict <host>',
   summary: 'Revoke all credentials of a host',
   details:
-    'The hub refuses the host at once, and deletes the pinned key. Your programs still accept its shared tokens until you rotate them. Programs that check no revocation list accept its certificates until they expire. The host stays in the registry, and needs a new join token to return. So do hosts that share its join token and have not joined yet. For a stolen host, use `rollcall host compromised HOST` instead.',
+    'The hub immediately rejects the host, and deletes its pinned key. Your programs still accept the host’s shared tokens until you rotate them. Programs that do not check a revocation list accept its certificates until they expire. The host stays in the registry, and needs a new join token to rejoin. Hosts that share its join token and have not joined yet also need a new token. For a stolen host, use `rollcall host compromised HOST` instead.',
   examples: ['rollcall host evict agent-7', 'rollcall host evict agent-7 --ban --yes'],
   options: [{ flags: '--ban', description: 'also prevent the host from rejoining' }, yesOption],
   run: async (context, [id], options) => {
@@ -55,7 +55,7 @@ export function formatKnownSecrets(answer: HostChangeAnswer, view: View): string
     ...(until === undefined
       ? []
       : [
-          'Programs that check no revocation list accept its certificates until:',
+          'Programs that do not check a revocation list accept its certificates until:',
           `  ${formatInstant(until, view.nowMs)}`,
         ]),
     ...(lostUntil === undefined
@@ -67,7 +67,7 @@ export function formatKnownSecrets(answer: HostChangeAnswer, view: View): string
     ...(knowsMaster
       ? [
           ...wrap(
-            `${host} has the master key, or keys that an eviction does not change (scheme hmac-sha256). Rotate the master key to lock it out:`,
+            `${host} knows the master key, or has keys that an eviction does not change (scheme hmac-sha256). Rotate the master key to lock it out:`,
             view.width,
           ).map(view.style.warn),
           '  rollcall rotation start master --reason leak',
@@ -85,6 +85,6 @@ function adviseRotations({ host, rotatingSecrets: busy = [] }: HostChangeAnswer,
     idle.length > 0 &&
       `The host may still know ${idle.join(', ')}. Rotate each shared token to revoke its access: ${start(idle)}`,
     busy.length > 0 &&
-      `The host may know both versions of ${busy.join(', ')}. First finish the running rotation: \`rollcall rotation status ${busy[0]}\`. Then revoke its access: ${start(busy)}. If that cannot wait: \`rollcall host compromised ${host}\``,
+      `The host may know both versions of ${busy.join(', ')}. First finish the running rotation: \`rollcall rotation status ${busy[0]}\`. Then revoke its access: ${start(busy)}. If you cannot wait for that: \`rollcall host compromised ${host}\``,
   ].filter((advice) => advice !== false);
 }

@@ -54,7 +54,7 @@ export function showJoinToken(
 ): Shown {
   const notes = [
     ...wrap(`${who} It cannot be shown again, and expires at ${formatInstant(expiresAt, view.nowMs)}.`, view.width),
-    'Copy it to a file on the host, and run there:',
+    'Copy the token to a file on the host, and run this command there:',
     `  ${command}`,
     ...more.flatMap((line) => wrap(line, view.width)),
     '',

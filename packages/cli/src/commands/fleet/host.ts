@@ -66,7 +66,7 @@ const rejoin = defineVerb<YesOptions & { readonly ttl?: string }>({
   usage: 'rejoin <host>',
   summary: 'Create a new join token for a host',
   details:
-    'Joining with the token replaces the host’s pinned key and credentials. The earlier join token stops working, for all hosts that share it.',
+    'Joining with the token replaces the host’s pinned key and credentials. The host’s previous join token stops working, including for other hosts that share that token.',
   examples: ['rollcall host rejoin agent-7'],
   options: [ttlOption, yesOption],
   run: async (context, [id], options) => {
@@ -132,7 +132,7 @@ const suspend = defineVerb<YesOptions>({
   usage: 'suspend <host>',
   summary: 'Reject a host’s requests until it is resumed',
   details:
-    'The host keeps its pinned key and stays in the registry. Its join token stops working, for all hosts that share it.',
+    'The host keeps its pinned key and stays in the registry. Its join token stops working, including for other hosts that share that token.',
   examples: ['rollcall host suspend agent-7'],
   options: [yesOption],
   run: async (context, [id], options) => {
@@ -207,13 +207,13 @@ const dropToken = defineVerb<YesOptions>({
 
 const reclaim: Verb = defineVerb({
   usage: 'reclaim <host>',
-  summary: 'Reclaim an expired lease, so that work can move',
+  summary: 'Reclaim a host’s expired lease, so that its work can move',
   details:
-    'Raises the host’s fencing number. Fails until the lease has expired. The host keeps its credentials, and gets a lease with the new number when it returns.',
+    'A lease is a host’s right to run work for your control plane. This command permanently revokes the lease by increasing the host’s fencing number, and fails if the lease has not expired yet. The host keeps its credentials, and receives a lease with the new number when it reconnects.',
   examples: ['rollcall host reclaim agent-7'],
   run: async (context, [id]) => {
     const answer = await context.hub().call(routes.reclaimHost, { params: { host: parseHostId(id) } });
-    const text = `Reclaimed the lease of ${answer.host}. You can move work that it took with a fencing number below ${answer.fencingNumber}.`;
+    const text = `Reclaimed the lease of ${answer.host}. You can move work that it accepted with a fencing number below ${answer.fencingNumber}.`;
     return { json: answer, text: wrap(text, context.view.width) };
   },
 });

@@ -68,10 +68,11 @@ const exposure = defineVerb({
 const acceptFirstUse = defineVerb<FirstUseOptions>({
   usage: 'accept-first-use <on|off>',
   summary: 'Turn trust on first use on or off',
-  details: 'While it is on, the hub pins the key that each eligible host currently publishes.',
+  details:
+    'While it is on, the hub trusts and pins the key that each eligible host currently publishes, without a join token to vouch for that key.',
   examples: ['rollcall pin accept-first-use on --until 24h --exposed 3', 'rollcall pin accept-first-use off'],
   options: [
-    { flags: '--until <time>', description: 'when first use turns off again (required with on)' },
+    { flags: '--until <time>', description: 'when trust on first use turns off again (required with on)' },
     { flags: '--exposed <n>', description: 'number of exposed hosts from `rollcall pin exposure` (required with on)' },
   ],
   run: async (context, [mode], options) => {
@@ -162,7 +163,7 @@ function formatApproved(answer: PinChangeAnswer, view: View): string[] {
   return answer.effect === 'pinned'
     ? [
         `Pinned the new key of ${answer.host} (incarnation ${answer.incarnation}).`,
-        'Its old token can now only fetch the new one, for at most a day.',
+        'For at most a day, its old token still works, but only to fetch the new token.',
       ]
     : wrap(
         `Approved the key for ${answer.host}. It replaces the pinned key as soon as the host publishes it.`,

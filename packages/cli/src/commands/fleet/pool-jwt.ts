@@ -20,16 +20,19 @@ export interface JwtOptions {
 }
 
 export const jwtOptions: readonly VerbOptions[] = [
-  { flags: '--platform <name>', description: 'hosts join with a JWT of this platform', choices: platforms },
+  { flags: '--platform <name>', description: 'let hosts join with a JWT from this platform', choices: platforms },
   { flags: '--issuer <url>', description: 'issuer of the JWTs' },
   { flags: '--audience <text>', description: 'required audience (default: rollcall:TRUST_DOMAIN)' },
   { flags: '--claim <name=value...>', description: 'required claims; * matches any text' },
   { flags: '--service-account <ns:name>', description: 'required Kubernetes service account' },
-  { flags: '--per-node', description: 'one host for each Kubernetes node, instead of each pod' },
+  { flags: '--per-node', description: 'register one host for each Kubernetes node, instead of one for each pod' },
   { flags: '--instance-claim <name...>', description: 'claims that identify a machine (default: by platform, or sub)' },
   { flags: '--jwks-file <file>', description: 'public keys of an issuer that the hub cannot reach' },
-  { flags: '--jwks-url <url>', description: 'where the hub fetches the keys (default: OpenID discovery)' },
-  { flags: '--issuer-ca-file <file>', description: 'CA certificates for fetching the keys' },
+  {
+    flags: '--jwks-url <url>',
+    description: 'URL from which the hub fetches the issuer’s public keys (default: OpenID discovery)',
+  },
+  { flags: '--issuer-ca-file <file>', description: 'CA certificates to trust when fetching the issuer’s public keys' },
 ];
 
 /** Returns `undefined` without any of these flags. A flag changes only its part of `current`. */
@@ -51,7 +54,7 @@ export async function readJwtRule(
   const preset = platform && presets[platform];
   const issuer = options.issuer ?? kept.issuer ?? preset?.issuer;
   if (issuer === undefined)
-    throw usageError('the rule needs an issuer', 'Pass --issuer with the `iss` claim of the JWTs.');
+    throw usageError('the JWT rule needs an issuer', 'Pass --issuer with the `iss` claim of the JWTs.');
   if (platform !== 'kubernetes' && (serviceAccount !== undefined || perNode === true))
     throw usageError('--service-account and --per-node need --platform kubernetes');
   const chosen = instanceClaim ?? (perNode === true ? ['node', 'node_uid'] : undefined);

@@ -23,17 +23,21 @@ interface PoolOptions extends JwtOptions, YesOptions {
 }
 
 const settingOptions = [
-  { flags: '--hosts <pattern>', description: 'ids that the pool token admits, such as web-* (default: any)' },
-  { flags: '--max-hosts <count>', description: 'most hosts at a time (default: 1000)' },
+  {
+    flags: '--hosts <pattern>',
+    description: 'host ids that may join with the pool token, such as web-* (default: any)',
+  },
+  { flags: '--max-hosts <count>', description: 'maximum number of hosts in the pool (default: 1000)' },
   {
     flags: '--expire-after <duration>',
-    description: 'make hosts ephemeral: remove those that leave, or are silent this long (default: never)',
+    description:
+      'make hosts ephemeral: remove a host when it leaves, or sends no heartbeat for this long (default: never)',
   },
   {
     flags: '--vanished-hosts <rule>',
-    description: 'stop or warn: what rotations do about hosts that expire without leaving (default: stop)',
+    description: 'whether rotations stop or warn when a host expires without running `agent leave` (default: stop)',
   },
-  { flags: '--add-hosts <host...>', description: 'put registered hosts into the pool' },
+  { flags: '--add-hosts <host...>', description: 'add registered hosts to the pool' },
   ...jwtOptions,
   yesOption,
 ];
@@ -42,7 +46,7 @@ const add = defineVerb<PoolOptions>({
   usage: 'add <name>',
   summary: 'Add a pool',
   details:
-    'Hosts join with a JWT of their platform, or with a token from `rollcall pool token`. Only an admin can set a rule for JWTs.',
+    'Hosts join with a JWT from their platform, or with a token from `rollcall pool token`. Only an admin can set a rule for JWTs.',
   examples: ["rollcall pool add web --hosts 'web-*' --expire-after 10m", "rollcall pool add db --add-hosts 'db-[1-3]'"],
   options: settingOptions,
   run: async (context, [text], options) => {
@@ -82,9 +86,12 @@ const set = defineVerb<PoolOptions>({
   examples: ['rollcall pool set web --max-hosts 200', 'rollcall pool set web --revoke-tokens'],
   options: [
     ...settingOptions,
-    { flags: '--remove-hosts <host...>', description: 'take hosts out of the pool; they stay registered' },
-    { flags: '--revoke-tokens', description: 'revoke the pool tokens; hosts that have joined stay' },
-    { flags: '--remove-jwt-rule', description: 'let no further host join with a JWT' },
+    { flags: '--remove-hosts <host...>', description: 'remove hosts from the pool; they stay registered' },
+    {
+      flags: '--revoke-tokens',
+      description: 'revoke the pool tokens; hosts that have already joined stay in the pool',
+    },
+    { flags: '--remove-jwt-rule', description: 'stop new hosts from joining with a JWT' },
   ],
   run: async (context, [name], options) => {
     const params = { name: poolName(name) };
@@ -100,13 +107,13 @@ const set = defineVerb<PoolOptions>({
 const token = defineVerb<{ readonly ttl?: string; readonly overlap?: string }>({
   usage: 'token <name>',
   summary: 'Create or replace the token of a pool',
-  details: 'Any number of hosts can join with it, up to the pool’s maximum at a time.',
+  details: 'Any number of hosts can join with the token, as long as the pool stays within its maximum size.',
   examples: ['rollcall pool token web --ttl 90d', 'rollcall pool token web --overlap 2h'],
   options: [
     { flags: '--ttl <duration>', description: 'token lifetime, up to 365d (default: 30d)' },
     {
       flags: '--overlap <duration>',
-      description: 'how long the previous token still works; 0 ends it now (default: 1d)',
+      description: 'how long the previous token still works; 0 revokes it now (default: 1d)',
     },
   ],
   run: async (context, [text], { ttl, overlap }) => {
@@ -125,9 +132,9 @@ const token = defineVerb<{ readonly ttl?: string; readonly overlap?: string }>({
 
 const expire = defineVerb<{ readonly yes?: boolean }>({
   usage: 'expire <name>',
-  summary: 'Remove the silent hosts of a pool now',
+  summary: 'Remove a pool’s hosts that have stopped sending heartbeats',
   details:
-    'Use it when the hub has paused expiry, and you know that the hosts are gone. A host that is alive returns by itself. After a restore, it also ends the wait for hosts that joined after the backup.',
+    'Use this command when the hub has paused the automatic expiry of hosts, and you know that the hosts no longer exist. A host that is still running rejoins automatically. After the hub was restored from a backup, the command also stops rotations from waiting for hosts that joined after that backup.',
   examples: ['rollcall pool expire web'],
   options: [yesOption],
   run: async (context, [text], options) => {
@@ -156,7 +163,7 @@ const remove = defineVerb<{ readonly yes?: boolean }>({
       context,
       { removePool: name },
       options,
-      `Remove the pool ${name}? No host can join it or return to it.`,
+      `Remove the pool ${name}? No host will be able to join or rejoin it.`,
     );
     return {
       json: await context.hub().call(routes.removePool, { params: { name } }),

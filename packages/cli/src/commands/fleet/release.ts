@@ -85,7 +85,7 @@ const add = defineVerb({
 
 const rollout = defineVerb<{ readonly hosts?: string }>({
   usage: 'rollout <version>',
-  summary: 'Ask agents to upgrade; repeat it to retry hosts that went back',
+  summary: 'Ask agents to upgrade; repeat it to retry hosts that rolled back',
   examples: ['rollcall release rollout 0.2.0 --hosts web-1,web-2', 'rollcall release rollout 0.2.0'],
   options: [{ flags: '--hosts <ids>', description: 'only these hosts, separated by commas' }],
   run: async (context, [version = ''], { hosts }) => {

@@ -15,15 +15,15 @@ export const storageOptions = settingOptions({ dir, kekFile, database, databaseP
 export const backup: Verb = defineVerb<SettingOptions>({
   usage: 'backup <file>',
   summary: 'Write an encrypted backup of the database; the hub may be running',
-  details: 'The file - is standard output.',
+  details: 'Use - as the file to write the backup to standard output.',
   examples: ['rollcall hub backup monday.backup --config /etc/rollcall/hub.yaml'],
   options: storageOptions,
   run: async (context, [file = ''], options) => {
     const isPiped = file === '-';
     if (isPiped && (context.io.stdout.isTerminal || context.io.isOutputCombined || context.global.json))
       throw usageError(
-        'the backup needs standard output to itself',
-        'Redirect it to a file, without --json or 2>&1. Use `kubectl exec` without `-t`.',
+        'the backup cannot be written to a terminal, or mixed with other output',
+        'Redirect standard output to a file, without --json or 2>&1. Use `kubectl exec` without `-t`.',
       );
     const hub = await loadHub(context.io);
     const result = await hub.backUpHub(file, await readStorage(context, options));
@@ -42,17 +42,20 @@ export const backup: Verb = defineVerb<SettingOptions>({
 export const restore: Verb = defineVerb<SettingOptions>({
   usage: 'restore <file>',
   summary: 'Restore a backup into an empty database; stop the hub first',
-  details: 'The file - is standard input.',
+  details: 'Use - as the file to read the backup from standard input.',
   examples: ['rollcall hub restore monday.backup --config /etc/rollcall/hub.yaml'],
   options: [
     ...storageOptions,
-    { flags: '--backup-only', description: 'do not recover later changes from the checkpoint' },
+    {
+      flags: '--backup-only',
+      description: 'do not recover later changes from the checkpoint, the hub’s automatic copy of its database',
+    },
   ],
   run: async (context, [file = ''], options) => {
     if (file === '-' && context.io.stdin.isTerminal)
       throw usageError(
         'standard input is a terminal',
-        'Redirect it from the backup. Use `kubectl exec` with `-i` and without `-t`.',
+        'Redirect standard input from the backup file. Use `kubectl exec` with `-i` and without `-t`.',
       );
     const hub = await loadHub(context.io);
     const backupOnly = options['backupOnly'] === true;
@@ -82,7 +85,7 @@ type Restored = Awaited<ReturnType<HubPackage['restoreHub']>>;
 
 const whyUnused = {
   missing: 'it does not exist',
-  not_newer: 'it is not newer than the backup. The hub writes it up to a minute after a change',
+  not_newer: 'it is not newer than the backup. The hub writes a checkpoint up to a minute after each change',
 } as const;
 
 function formatRecovered({ checkpointAt, unusedCheckpoint: unused, recovered }: Restored, view: View): string[] {
@@ -105,12 +108,14 @@ function listLosses({ lost, lostAuditRecords }: Restored): string[] {
   if (lost === null) {
     return [
       ...losses,
-      `There is no readable trust record. The hub accepts hosts that you evicted after the backup, until another host shows those evictions. ${advice}`,
+      `The trust record, which preserves evictions across a restore, is missing or unreadable. The hub accepts hosts that you evicted after the backup, until another host reports those evictions to it. ${advice}`,
       'Revoked operator tokens are valid again. Check `rollcall operator list`.',
     ];
   }
   if (lost.changes > 0)
-    losses.push(`Some later changes are lost. Evicted hosts and removed operators stay out. ${advice}`);
+    losses.push(
+      `Some changes made after the backup are lost. Evicted hosts and removed operators remain locked out. ${advice}`,
+    );
   if (lost.versions.length > 0) losses.push(`The hub cannot verify these lost secrets: ${formatNames(lost.versions)}.`);
   return losses;
 }

@@ -40,7 +40,8 @@ interface InitOptions extends Partial<Storage> {
 export const init: Verb = defineVerb<InitOptions>({
   usage: 'init',
   summary: 'Create a hub',
-  details: 'Creates its database, keys and certificate authority. Refuses to write a private key into a Git work tree.',
+  details:
+    'Creates the hub’s database, keys and certificate authority. Refuses to write a private key into a Git work tree.',
   examples: [
     'rollcall hub init --listen 10.0.0.5:7443 --start',
     'rollcall hub init --dir ./hub --trust-domain fleet.example.org',
@@ -48,7 +49,8 @@ export const init: Verb = defineVerb<InitOptions>({
   options: [
     {
       flags: '--start',
-      description: 'also start the hub: as the systemd unit of the package, or else in the background',
+      description:
+        'also start the hub, as the package’s systemd unit if possible, and otherwise as a background process',
     },
     {
       flags: '--dir <dir>',
@@ -237,7 +239,7 @@ function formatCreated(
     ...paths(created.offlineKeyFile, created.certificateRootFile),
     created.recoveryKeyFile === undefined
       ? 'Back up this key separately. The hub cannot read its data without it:'
-      : 'Move this recovery key offline too. It opens all backups, even without the KMS:',
+      : 'Move this recovery key offline too. It decrypts all backups, without the KMS:',
     ...paths(created.recoveryKeyFile ?? created.kekFile),
     '',
   ];
