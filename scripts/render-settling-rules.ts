@@ -3,7 +3,7 @@ import { settlingRules } from '@rollcall/core/internal/settling-rules';
 
 const NOTE =
   '<!-- `npm run docs` writes this table from packages/core/src/rotation/callers/settling-rules.ts. Change that file, not the table. -->';
-const HEAD = '| Rule | Condition | It holds the rotation | The hub asks you |\n|---|---|---|---|\n';
+const HEAD = '| Rule | Condition | It blocks the rotation | The hub asks you |\n|---|---|---|---|\n';
 const TABLE = /^<!-- `npm run docs` .*\n\n(?:\|.*\n)+/m;
 
 /** Returns the page with a current table. Throws if the page has no table under the note. */

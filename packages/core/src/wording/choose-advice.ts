@@ -42,12 +42,12 @@ const causeRows: readonly (readonly [ErrorRows, Repair])[] = [
 const SYMPTOMS: ReadonlySet<string> = new Set(['token_file_outdated', 'token_file_not_reloaded', 'service_not_probed']);
 
 const awaitedCaller: Advice = [
-  '{program} sent {version} {at}, and may still have it.',
-  wait`If it is a job that has switched, do nothing: the hub waits for its next run until {until}.`,
+  '{program} sent {version} {at}, and may still use that version.',
+  wait`If the program is a job that has already switched, do nothing: the hub waits for its next run until {until}.`,
 ];
 
 const awaitedJob: Advice = [
-  'Both versions came from {program}, {version} last {at}.',
+  'Both versions came from {program}, and {version} was last seen {at}.',
   wait`If you have fixed that job, do nothing. Two jobs can share an address and a name, so the hub waits until {until}.`,
 ];
 
@@ -108,7 +108,7 @@ function toRepair(hint: Remedy): Remedy {
 
 const REVOKE_OR_RELOAD = repair(
   'external',
-)`If you supplied the new version, revoke {version} in the system that issued it. Otherwise, make the server load its files. Then run ${SERVICE_CHECK} on the host of the check.`;
+)`If you supplied the new version, revoke {version} in the system that issued it. Otherwise, make the server reload its files. Then run ${SERVICE_CHECK} on the host that runs the check.`;
 
 /** Returns the advice for a failed check. The cause of a wrong answer also names the version. */
 function adviceOfCheck(code: string, problem: string, [cause, remedy]: Advice): Advice {
@@ -136,7 +136,10 @@ function adviceOfBlocker(problem: Problem): Advice {
   const code = problem.code as HostProblemCode;
   const [cause, remedy] = (names.some(isServiceName) ? serviceAdvice[code] : undefined) ?? blockerAdvice[code];
   if ((code === 'host_offline' || code === 'host_suspended') && place !== undefined)
-    return [`${cause} It writes the store {place}.`, { ...remedy, text: text`${remedy.text} ${TAKE_OVER_STORE}` }];
+    return [
+      `${cause} This host writes the store {place}.`,
+      { ...remedy, text: text`${remedy.text} ${TAKE_OVER_STORE}` },
+    ];
   // Time does not clear an error, even one that this release does not know.
   return [cause, remedy.kind === 'wait' && needsFix(problem) ? (remedy.ifStuck ?? remedy) : remedy];
 }
@@ -154,6 +157,6 @@ function remedyInCluster({ code, place = '', until, address = '' }: Problem): Re
   if (code !== 'caller_not_switched') return undefined;
   // The search or the store may already know why the workload is behind.
   return until === undefined
-    ? inManifest`${WORKLOAD_FIX} Its next call clears this.`
-    : wait`If a copy or an old pod of this workload is listed, fix that. The hub waits for its next call until {until}.`;
+    ? inManifest`${WORKLOAD_FIX} This item clears when the workload next calls with the new version.`
+    : wait`If a copy or an old pod of this workload is listed, fix that. The hub waits for the workload’s next call until {until}.`;
 }

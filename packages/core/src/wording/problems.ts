@@ -47,7 +47,7 @@ export function fillFacts(template: string, problem: Problem, secret: string, no
     '{restart}': () => formatRestart(problem),
     '{waitsFor}': () => problem.waitsFor ?? 'HOST',
     '{place}': () => `${nameCopy(place, isProcess)}${pid === undefined ? '' : ` (PID ${pid})`}`,
-    '{more}': () => (more === 0 ? '' : ` and in ${countOf(more, 'more place')}`),
+    '{more}': () => (more === 0 ? '' : ` and in ${countOf(more, 'more location')}`),
     '{inPlace}': () => (place === '' ? '' : ` in ${place}`),
     '{fromPlace}': () => (place === '' ? '' : ` from ${place}`),
     '{count}': () => String(problem.count ?? 'some'),
