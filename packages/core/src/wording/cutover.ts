@@ -14,14 +14,14 @@ export interface PlannedCutover {
 
 /** Completes the sentence "The cutover ...". */
 export const cutoverActivities: Readonly<Record<CutoverStep['name'], string>> = {
-  testing: 'first makes sure that each service can still start',
+  testing: 'first tests that each service can still start',
   preparing: 'waits until every host has confirmed that it is ready',
   setting: 'runs the set command, and then switches all hosts',
   switching: 'has switched all hosts, and waits until their programs have stayed up',
   verifying: 'runs the checks with the new version',
   verified: 'has switched all hosts',
-  returning: 'has returned all hosts to the old version, and waits for their programs',
-  returned: 'has returned all hosts to the old version',
+  returning: 'has switched all hosts back to the old version, and waits for their programs',
+  returned: 'has switched all hosts back to the old version',
 };
 
 const MAX_REASON_CHARACTERS = 200;
@@ -32,7 +32,7 @@ export function describeCutoverFailure({ who, code, version, problem, place }: B
   const causes: Partial<Record<Blocker['code'], string>> = {
     version_rejected: `its server rejects version ${version}`,
     service_not_probed: 'its check fails with both versions',
-    set_command_failed: `the server did not get the new version (${detail})`,
+    set_command_failed: `the server did not receive the new version (${detail})`,
     token_file_not_reloaded: `a program did not load the new version (${detail})`,
     host_offline: 'the host went offline before it had switched',
   };

@@ -19,9 +19,9 @@ export function describeDeclaration(declared: Declaration): [label: string, text
 }
 
 const harms: Readonly<Record<LikelyUse, string>> = {
-  encrypts: 'a key that encrypts. A rotation would make its data unreadable',
-  signs: 'a key that signs. A rotation would log users out and invalidate signatures',
-  key: 'a key that signs or encrypts. A rotation could log users out, or make data unreadable',
+  encrypts: 'an encryption key. A rotation would make the encrypted data unreadable',
+  signs: 'a signing key. A rotation would log users out and invalidate signatures',
+  key: 'a signing or encryption key. A rotation could log users out, or make data unreadable',
 };
 
 export function describeLikelyKey(secret: string, likely: LikelyUse): string {
@@ -32,13 +32,13 @@ export function adviseDeclaring(secret: string, likely: LikelyUse): string {
   const use = { encrypts: 'encrypts', signs: 'signs --lifetime DURATION', key: 'USE' }[likely];
   const oneKey =
     likely === 'signs'
-      ? ' A program with only one key can run behind --listen with --jwt or --hmac-header: see docs/guides/rotate-a-key.md.'
+      ? ' A program that supports only one key can run behind --listen with --jwt or --hmac-header: see docs/guides/rotate-a-key.md.'
       : '';
   return `${describeLikelyKey(secret, likely)} Declare it as signs, encrypts, fixed or sent: \`rollcall secret declare ${secret} --use ${use}\`.${oneKey}`;
 }
 
 export function describeDamaged(secret: string): string {
-  return `The declaration is damaged. Replace it, with all its options: ${citeCommand('secret declare', secret, '--use', 'USE')}. The audit log has the last one.`;
+  return `The secret’s declaration is damaged. Declare the secret again, with all its options: ${citeCommand('secret declare', secret, '--use', 'USE')}. The audit log contains the last declaration.`;
 }
 
 /** For a list whose column for the kind already has the use. */

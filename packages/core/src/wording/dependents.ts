@@ -34,14 +34,14 @@ const texts: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new
     'store_orphaned',
     [
       'No agent updates this store any more.',
-      `Add it to \`token_files\` on a host that has the secret. If nothing reads it, retire it: ${retire}.`,
+      `Add the store to \`token_files\` on a host that has the secret. If nothing reads the store, retire it: ${retire}.`,
     ],
   ],
   [
     'service_vanished',
     [
-      'Its host is gone, but the service may still run, and gets no new version.',
-      `If it runs, start its agent. Otherwise, retire it: ${retire}.`,
+      'The service’s host has vanished. The service may still be running, but it receives no new version.',
+      `If the service is running, start the agent on its host. Otherwise, retire the service: ${retire}.`,
     ],
   ],
   [
@@ -54,13 +54,16 @@ const texts: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new
   [
     'issuer_gone',
     [
-      'Its host is out of the fleet, so the secret cannot be rotated.',
+      'The issuer’s host is evicted, suspended or no longer registered, so the secret cannot be rotated.',
       'List the secret under `issuers` on another host, restart that agent, and run `rollcall secret issuer SECRET NEW_HOST`.',
     ],
   ],
   [
     'issuer_silent',
-    ['The issuer does not report.', 'Check that the agent on HOST runs, and lists the secret under `issuers`.'],
+    [
+      'The issuer is not reporting to the hub.',
+      'Check that the agent on HOST is running, and lists the secret under `issuers`.',
+    ],
   ],
   [
     'issuer_problem',
@@ -76,10 +79,10 @@ const texts: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new
   ],
   [
     'verifier_idle',
-    ['The hub probes this URL only during rotations.', 'To watch it at all times, run an agent beside it.'],
+    ['The hub probes this URL only during rotations.', 'To monitor it at all times, run an agent on its machine.'],
   ],
   ['host_offline', ['Its host is offline.', askAgent]],
-  ['host_suspended', ['Its host is suspended.', 'If you trust it again, run `rollcall host resume HOST`.']],
+  ['host_suspended', ['Its host is suspended.', 'If you trust the host again, run `rollcall host resume HOST`.']],
   ['report_missing', ['Its host has not reported since it rejoined.', askAgent]],
 ]);
 

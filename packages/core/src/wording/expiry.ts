@@ -32,5 +32,5 @@ export function judgeExpiry(
 }
 
 export function adviseExpiry(secret: string): string {
-  return `Set a date or never: ${citeCommand('secret declare', secret, '--expires', 'DATE')}.`;
+  return `Set its expiry to a date, or to "never": ${citeCommand('secret declare', secret, '--expires', 'DATE')}.`;
 }

@@ -11,7 +11,7 @@ interface IssuerRow {
 const kinds: ReadonlyMap<string | undefined, string> = new Map([
   ['postgres', 'PostgreSQL'],
   ['command', 'command'],
-  ['manual', 'by hand, tested'],
+  ['manual', 'manual, tested by the agent'],
 ]);
 
 export function describeIssuer({ host, kind, reportedAt, requestedAt }: IssuerRow, nowMs: number): string {

@@ -37,11 +37,11 @@ export function markLeaked<Item extends { readonly code: string; readonly versio
 export function remedyAfterLeak(code: string, usual: Remedy): Remedy {
   // The usual fix of a copy only says where to look.
   if (code === 'copy_found') return decide`${MAY_BE_INTRUDER} ${usual.text}`;
-  return decide`${MAY_BE_INTRUDER} If it is yours, make it use the current version. Otherwise the deadline locks it out.`;
+  return decide`${MAY_BE_INTRUDER} If the program is yours, make it use the current version. Otherwise, it is locked out at the deadline.`;
 }
 
 /** Before the observe phase, the hub refuses a deadline that would lock out hosts. */
 export function describeEarlierDeadline({ secret, reason, phase, from }: Leak): string | undefined {
   if (reason !== 'leak' || phase !== 'observe') return undefined;
-  return `To lock out everyone who still has the leaked version ${from}, end it at once: ${citeCommand('rotation set-deadline', secret, '--until', '0s')}.`;
+  return `To lock out everyone who still has the leaked version ${from}, disable that version immediately: ${citeCommand('rotation set-deadline', secret, '--until', '0s')}.`;
 }

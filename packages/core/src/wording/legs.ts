@@ -17,17 +17,17 @@ export function describeLeg({ rotation, leg }: LegStatus): string {
   if (enables !== undefined) return describeDetour(rotation, login, enables);
   const command = citeCommand('rotation status', other ?? rotation.secret);
   if (number === 2)
-    return `2 of 2, back to ${login} with a new password${followsLeak ? `. The leaked version is already refused: ${command}` : ''}`;
+    return `2 of 2, back to ${login} with a new password${followsLeak ? `. The leaked version is already rejected: ${command}` : ''}`;
   return other === undefined
-    ? `1 of 2, to a second login. The way back to ${login} follows by itself, and replaces the password of version ${rotation.from}`
-    : `1 of 2. For the way back to ${login}, see ${command}`;
+    ? `1 of 2, to a temporary login. The second pass, back to ${login}, follows automatically and replaces the password of version ${rotation.from}`
+    : `1 of 2. For the second pass, back to ${login}, see ${command}`;
 }
 
 function describeDetour({ secret, phase }: LegStatus['rotation'], login: string, version: number): string {
-  const leg = `1 of 2, to a second login, so that ${login} can have the password of version ${version} again. The way back follows when that version is disabled`;
+  const leg = `1 of 2, to a temporary login, so that ${login} can be given the password of version ${version} again. The second pass follows when that version is disabled`;
   if (phase === 'observe')
     return `${leg}. To skip the rest of the quiet window, and cut off whatever still uses ${login}: ${citeCommand('rotation set-deadline', secret, '--until', '0s')}`;
   if (phase === 'reverting')
-    return `${leg}. To wait less, shorten the quiet window until this rollback has ended: ${citeCommand('secret policy', secret, '--quiet-window', '10m')}`;
+    return `${leg}. To wait less, shorten the quiet window until this rollback has finished: ${citeCommand('secret policy', secret, '--quiet-window', '10m')}`;
   return leg;
 }

@@ -16,13 +16,13 @@ interface Reverted {
 export function describeReverted(reverted: Reverted): { readonly fact: string; readonly fix: string } {
   const { host, secret, version, had, verified, address, tokenFile, owners } = reverted;
   const where = tokenFile === undefined ? '' : ` in the token file ${tokenFile}`;
-  const doubt = verified ? '' : ` Unverified: a caller at ${address} claimed this name.`;
+  const doubt = verified ? '' : ` Unverified: a caller at ${address} claimed to be this host.`;
   const places = owners.map(({ kind, place }) => `${kind}: ${place}`).join(', or from ');
   return {
-    fact: `${host} reverted to ${secret} version ${version}${where} (it had ${had}).${doubt}`,
+    fact: `${host} reverted to ${secret} version ${version}${where} (it had version ${had}).${doubt}`,
     fix:
       owners.length === 0
-        ? `No owner is declared for this host. Find the source of the old value, and record it with ${citeCommand('secret owner', secret, 'PLACE', '--kind', 'KIND')}.`
+        ? `No source of this host’s value, such as an image or playbook, is recorded. Find where the old value comes from, and record it with ${citeCommand('secret owner', secret, 'PLACE', '--kind', 'KIND')}.`
         : `The value comes from ${places}. Update it there.`,
   };
 }
@@ -42,12 +42,14 @@ interface Ending {
 /** The facts, and the command that resolves them. */
 export function describeEnding({ secret, version, until, next }: Ending): string {
   const state =
-    until === null ? 'The hub rejects it, but hosts may still accept it' : `The hub rejects it from ${until}`;
+    until === null
+      ? 'The hub rejects that version, but hosts may still accept it'
+      : `The hub rejects that version from ${until}`;
   const rotate = formatCommand('rotation start', secret);
   const fix = {
     adopt: `Run ${citeCommand('secret adopt', secret)}. If no host has a later version, rotate ${secret} with --overwrite.`,
     rotate: `Run \`${rotate}\`.`,
-    rotate_after_leak: `It has leaked. Run \`${rotate} --reason leak --deadline DURATION\`.`,
+    rotate_after_leak: `That version has leaked. Run \`${rotate} --reason leak --deadline DURATION\`.`,
   }[next];
   return `The database has lost the rotation that replaced ${secret} version ${version}. ${state}. ${fix}`;
 }

@@ -38,10 +38,10 @@ export function describeRestart(restart: PlannedRestart): string[] {
   const took = restartMs === undefined ? 'not timed yet' : `last took ${formatSpan(Math.max(restartMs, 1_000))}`;
   const effect =
     handover === 'overlaps'
-      ? 'The new process starts first'
+      ? 'The new process starts before the old one stops'
       : handover === 'holds' || holdsOnDemand
-        ? `${front === 'hold' ? 'New connections' : 'Requests'} wait meanwhile`
-        : `If it serves requests, those are lost meanwhile${instances > atOnce ? ', unless a load balancer tries another instance' : ''}`;
+        ? `${front === 'hold' ? 'New connections' : 'Requests'} wait during the restart`
+        : `If it serves requests, they fail during the restart${instances > atOnce ? ', unless a load balancer tries another instance' : ''}`;
   return [
     `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`,
     ...(front === undefined ? [] : describeEndings(front, holdsOnDemand)),
@@ -58,24 +58,24 @@ export function describeTiedUnits(units: readonly string[]): string {
 }
 
 function describeEndings(front: string, isOnDemand: boolean): string[] {
-  const memory = 'it loses what it keeps only in memory';
-  if (front !== 'hold') return [`Its open streams end, and ${memory}`];
+  const memory = 'the program loses any state that it keeps only in memory';
+  if (front !== 'hold') return [`Open streams are closed, and ${memory}`];
   if (isOnDemand)
     return [
       'With --on-demand, a request on a connection that stays open can be lost, also with plain HTTP/1',
-      `Its open connections end, and ${memory}. Those that open meanwhile end again when its front does`,
+      `Open connections are closed, and ${memory}. Connections that are opened during the restart are also closed, when the front exits`,
     ];
   return [
-    'A plain HTTP/1 request is lost only if it outlasts --drain-timeout, or waits beyond --hold-timeout or --hold-limit',
+    'A plain HTTP/1 request is lost only if it runs longer than --drain-timeout, or exceeds --hold-timeout or --hold-limit',
     'With TLS, HTTP/2, WebSockets or any other protocol, a busy connection can lose a request',
-    `Its open connections end, except those of plain HTTP/1. Server-sent events end too, and ${memory}`,
+    `Open connections are closed, except plain HTTP/1 connections. Server-sent event streams are closed too, and ${memory}`,
   ];
 }
 
 /** An agent reports no limit as a week. */
 function describeStop(stopMs: number): string {
   const limit = stopMs >= 7 * 86_400_000 ? 'a week or longer' : `up to ${formatSpan(stopMs)}`;
-  return `Its unit may take ${limit} to stop, and the next instance waits for that`;
+  return `Its unit may take ${limit} to stop, and the next instance waits until it has stopped`;
 }
 
 /**
@@ -87,8 +87,8 @@ export function describeRefusals(restarts: readonly PlannedRestart[], switchMs: 
   if (held.length === 0) return [];
   return [
     `only if ${held.join(' or ')} checks this token, because --hold gives a program one version at a time:`,
-    'the new version, from a caller’s switch until the instance restarts',
-    'the old version, from that restart until the caller switches',
-    `Expect up to ${formatSpan(Math.max(switchMs, 1_000))} of this, and again in a rollback. A caller that Rollcall does not update stays refused, and is not named`,
+    'the new version is rejected from when a caller switches until the instance restarts',
+    'the old version is rejected from when the instance restarts until the caller switches',
+    `Expect up to ${formatSpan(Math.max(switchMs, 1_000))} of rejections, and the same in a rollback. A caller that Rollcall does not update stays rejected, and Rollcall cannot identify it`,
   ];
 }

@@ -107,7 +107,7 @@ export function describePlan(
     ['callers seen', formatNames(callers.map(({ userAgent, address }) => `${userAgent || 'a program'} at ${address}`))],
   ] as const;
   const holders = [
-    ['held by', list(senders) || 'no host'],
+    ['used by', list(senders) || 'no host'],
     ['', assumedSigners.length === 0 ? '' : `assumed to only sign: ${list(assumedSigners)}`],
     ['checked by', list(wrapped.map(({ who }) => who))],
   ] as const;
@@ -121,21 +121,21 @@ export function describePlan(
     ...describeWrappers(plan, list),
     ['login', describeLogin(plan)],
     ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],
-    ['duration', `${plan.originalLogin?.legs === 2 ? 'for each leg, ' : ''}${describeDuration(plan)}`],
+    ['duration', `${plan.originalLogin?.legs === 2 ? 'for each pass, ' : ''}${describeDuration(plan)}`],
     [
       'destroys',
       destroys.length === 0 ? '' : `the disabled version ${destroys.join(', ')}, to make room for the new one`,
     ],
     [plan.formatRisk ? 'warning' : 'next value', describeFormatChange(plan)],
     ['to start', describeStart(plan)],
-    ['to end', plan.isSelfReported ? describeSelfReported(plan) : ''],
+    ['to finish', plan.isSelfReported ? describeSelfReported(plan) : ''],
   ] as const;
   return fields.filter(([, text]) => text !== '');
 }
 
 function describeSelfReported({ secret }: Plan): string {
   const command = formatFix({ command: 'secret policy', args: [secret, '--unattended'] });
-  return `waits for you, also with --auto all, unless you trust the agents’ probes: \`${command}\``;
+  return `waits for an operator, even with --auto all. To let it finish based on the agents’ probes: \`${command}\``;
 }
 
 function describeFormatChange({ secret, formatChange, formatRisk }: Plan): string {
@@ -143,7 +143,7 @@ function describeFormatChange({ secret, formatChange, formatRisk }: Plan): strin
   if (formatChange === undefined) return '';
   const { to, canKeep } = formatChange;
   const command = `rollcall secret declare ${secret} --format ${canKeep ? 'keep' : 'FORMAT'}`;
-  return `${to === 'rcf' ? 'rcf_…' : to}, unlike the present one. If programs need a format: \`${command}\``;
+  return `${to === 'rcf' ? 'rcf_…' : to}, which differs from the current format. If programs need a particular format: \`${command}\``;
 }
 
 function labeled(label: string, texts: readonly string[]): (readonly [string, string])[] {
@@ -166,19 +166,19 @@ function describeWrappers({ wrapped = [] }: Plan, list: (names: readonly string[
 }
 
 const OTHER_LOGINS =
-  'the program checks further credentials itself. Any that it derives from this secret end when it restarts, and their refusal stops the rotation unless you accept callers_dropped';
+  'the program also checks credentials of its own. Those that it derives from this secret stop working when it restarts. If it then rejects such callers, the rotation stops unless you accept the risk callers_dropped';
 
 const SECOND_LEG =
-  'the second leg follows with `--auto all`, an unattended policy or the issuer’s `alternate: false`. Otherwise programs stay on the second login until the next rotation';
+  'the second pass starts automatically with `--auto all`, an unattended policy or the issuer setting `alternate: false`. Otherwise programs stay on the second login until the next rotation';
 
 function describeLogin({ originalLogin }: Plan): string {
   if (originalLogin === undefined) return '';
   const { name, returns, legs } = originalLogin;
   if (!returns)
-    return `alternates. To end each rotation on ${name}, give the issuer the setting \`alternate: false\`, and restart its agent`;
+    return `alternates between two logins. To finish each rotation on ${name}, give the issuer the setting \`alternate: false\`, and restart its agent`;
   return legs === 1
     ? `back to ${name} with a new password`
-    : `two legs: to a second login, then back to ${name} with a new password`;
+    : `two passes: to a temporary login, then back to ${name} with a new password`;
 }
 
 function needsValue(kind: Plan['kind']): boolean {
@@ -203,7 +203,7 @@ export function startOf(plan: Plan): string {
 function describeStart(plan: Plan): string {
   const { kind } = plan;
   if (needsValue(kind)) return `create the new version, and run \`${startOf(plan)}\``;
-  if (kind === 'authority') return 'run `rollcall authority request`, and have the root sign the request';
+  if (kind === 'authority') return 'run `rollcall authority request`, and sign the request with the root key';
   return kind === 'auth_method' ? `run \`${startOf(plan)}\`` : '';
 }
 

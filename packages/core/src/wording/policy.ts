@@ -29,7 +29,7 @@ export function describePolicy(
 ): (readonly [label: string, text: string])[] {
   const { owner = 'none', every, schedule, allowedHours, timeZone = 'UTC', quietWindow, auto, batch } = policy;
   const periodMs = durationMsOf(every ?? '');
-  const byCron = schedule === undefined ? 'only on your command' : `${schedule} (${timeZone})`;
+  const byCron = schedule === undefined ? 'only when started manually' : `${schedule} (${timeZone})`;
   const source = quietWindow === undefined ? ' (the hub’s setting)' : '';
   const fields: Record<string, string | false | null | undefined> = {
     owner,
@@ -39,9 +39,9 @@ export function describePolicy(
     'allowed hours': allowedHours === undefined ? 'any' : `${allowedHours.map(describeRange).join('; ')} (${timeZone})`,
     'time zone': (schedule ?? allowedHours) === undefined && policy.timeZone,
     'quiet window': quietWindowMs !== undefined && spellOut(quietWindowMs) + source,
-    unattended: secret === 'master' ? 'always' : policy.unattended ? 'yes, on the reports of agents' : 'no',
-    switch: policy.switch && 'together, whatever the restart budget',
-    auto: auto === 'off' ? 'off: each phase waits for you' : auto,
+    unattended: secret === 'master' ? 'always' : policy.unattended ? 'yes, based on agents’ reports' : 'no',
+    switch: policy.switch && 'together, ignoring the restart budget',
+    auto: auto === 'off' ? 'off: each phase waits for an operator' : auto,
     batch: batch?.toString(),
   };
   return Object.entries(fields).flatMap(([label, text]) => (text ? [[label, text] as const] : []));
@@ -56,7 +56,7 @@ function describeRun({ secret, running, overdue, outlived, problem }: NextRun): 
   const states = [
     running && 'running',
     (overdue || outlived) && 'overdue',
-    problem && `held up (${spellCode(problem)})`,
+    problem && `delayed (${spellCode(problem)})`,
   ].filter(Boolean);
   const command = running ? formatCommand('rotation status', secret) : 'rollcall rotation calendar';
   return states.length === 0 ? undefined : `${states.join(', ')}; see \`${command}\``;

@@ -7,7 +7,7 @@ export type PoolRefusal = ReturnRefusal | 'instance_taken' | 'joined_before' | '
 export function describePoolRefusal(cause: PoolRefusal, pool: string, host: string): string {
   const redeem = 'Then run `rollcall agent join FILE --rejoin` on the machine.';
   const rejoin = `\`rollcall host rejoin ${host}\`. ${redeem}`;
-  const remove = `\`rollcall host remove ${host}\`, and its agent joins again by itself. To keep what you assigned to this host, instead run ${rejoin}`;
+  const remove = `\`rollcall host remove ${host}\`, and its agent joins again automatically. To keep what you assigned to this host, instead run ${rejoin}`;
   const newToken = `\`rollcall agent join FILE\` on the machine, with the current token or one from \`rollcall pool token ${pool}\`.`;
   const texts: Record<PoolRefusal, string> = {
     suspended: `The host ${host} is suspended. If you trust it again, run \`rollcall host resume ${host}\`.`,
@@ -16,11 +16,11 @@ export function describePoolRefusal(cause: PoolRefusal, pool: string, host: stri
     removed: `The host ${host} has joined before, and was removed. If you trust it again, run \`rollcall host add ${host}\` and \`rollcall pool set ${pool} --add-hosts ${host}\`. ${redeem}`,
     taken: `The host ${host} is already registered, with another key. If this machine replaces it, run ${rejoin} Otherwise, join with an empty state directory and another --host.`,
     instance_taken: `The host ${host} is already registered, with another key. If the machine has a new disk or image, run ${remove} Machines that share one identity, as in a scale set, need a pool token.`,
-    joined_before: `The instance of ${host} has joined before. If it has left or lost its disk, run ${remove}`,
-    forgotten: `The host ${host} can no longer return with its key. An agent with a JWT or pool token joins again by itself. Otherwise, run ${newToken}`,
-    token_ended: `The pool token has expired, was replaced, or is not of this pool. Run ${newToken}`,
+    joined_before: `The machine ${host} has already joined with this identity. If it has left the pool or lost its disk, run ${remove}`,
+    forgotten: `The host ${host} can no longer rejoin with its existing key. An agent with a JWT or pool token joins again automatically. Otherwise, run ${newToken}`,
+    token_ended: `The pool token has expired, was replaced, or does not belong to this pool. Run ${newToken}`,
     full: `The pool is full. Raise its maximum: \`rollcall pool set ${pool} --max-hosts N\`.`,
-    copied: `Another machine has a copy of the state of ${host}, probably from an image, and its agent has stopped. Build the image without the state directory. To replace the copied key, run \`rollcall host rejoin ${host}\`, and \`rollcall agent join FILE --rejoin\` on the original.`,
+    copied: `Another machine has a copy of the state directory of ${host}, probably from an image. The agent on that machine has stopped. Build the image without the state directory. To replace the copied key, run \`rollcall host rejoin ${host}\`, and \`rollcall agent join FILE --rejoin\` on the original machine.`,
   };
   return texts[cause];
 }

@@ -28,8 +28,8 @@ export function describeVanishing({ expireAfterMs, vanishedHosts }: Pool): strin
 
 export function describePausedExpiry(name: string): readonly [fact: string, fix: string] {
   return [
-    `Many hosts of ${name} fell silent at once, which may be a partition.`,
-    `If they are gone, run ${citeCommand('pool expire', name)}.`,
+    `Many hosts of ${name} stopped sending heartbeats at the same time. The cause may be a network partition.`,
+    `If the hosts no longer exist, run ${citeCommand('pool expire', name)}.`,
   ];
 }
 

@@ -33,11 +33,12 @@ export function bySoonest(a: Row, b: Row): number {
 
 /** Where each run stops for a person, and how to change that. Commands are in backticks. */
 export function describeStops({ secret, auto, unattended }: Row): string[] {
-  const finish = (flags: string): string => `to let it finish: \`rollcall secret policy ${secret} ${flags}\``;
-  if (auto === 'off') return ['waits for you in each phase', finish('--unattended --unset auto')];
+  const finish = (flags: string): string =>
+    `to let it finish automatically: \`rollcall secret policy ${secret} ${flags}\``;
+  if (auto === 'off') return ['waits for an operator in each phase', finish('--unattended --unset auto')];
   if (auto === undefined || unattended) return [];
   return [
-    `waits for you before it disables${auto === 'all' ? ', if an agent probes a service' : ' the old version'}`,
+    `waits for an operator before it disables the old version${auto === 'all' ? ', if an agent probes a service' : ''}`,
     finish('--unattended'),
   ];
 }
@@ -45,16 +46,18 @@ export function describeStops({ secret, auto, unattended }: Row): string[] {
 /** What holds up the schedule, and the next step. Commands are in backticks. */
 export function describeDelay({ secret, problem, running, outlived }: Row): string[] {
   if (problem === null)
-    return outlived ? ['older than its period', `to rotate now: ${citeCommand('rotation start', secret)}`] : [];
+    return outlived
+      ? ['the secret is older than its rotation period', `to rotate now: ${citeCommand('rotation start', secret)}`]
+      : [];
   if (problem === 'rolled_back')
     return ['the last run was rolled back', `repeat it: ${citeCommand('rotation start', secret)}`];
   if (problem === 'pool_expiry_paused')
     return [
-      'silent hosts of a pool do not expire: `rollcall pool list`',
-      'if they are gone: `rollcall pool expire POOL`',
+      'expiry is paused for a pool’s offline hosts: `rollcall pool list`',
+      'if the hosts no longer exist: `rollcall pool expire POOL`',
     ];
   return [
-    `held up by ${problem}`,
+    `delayed by ${problem}`,
     ...(running || problem === 'rotation_running' ? [`details: ${citeCommand('rotation status', secret)}`] : []),
   ];
 }

@@ -78,10 +78,12 @@ export function remedyOfReaders(finding: Finding): Remedy | undefined {
   const connectWith = (...args: readonly Placeholder[]): Remedy =>
     repair(
       'input',
-    )`Run ${connect(...args)} on a terminal of {host}. If a program does not use the secret, dismiss its copy.`;
+    )`Run ${connect(...args)} in a terminal on {host}. If a program does not use the secret, dismiss its copy.`;
   if (unit === undefined || NOT_AN_ARGUMENT.test(file ?? ''))
     return SOME_UNIT.test(finding.place ?? '')
-      ? repair('input')`${connectWith().text} If it does not list the program, ${option(SCAN)} prints its command.`
+      ? repair(
+          'input',
+        )`${connectWith().text} If that command does not list the program, ${option(SCAN)} prints the command that connects it.`
       : undefined;
   // The command finds the files of a Compose project itself.
   return file === undefined || unit.startsWith('compose:') ? connectWith(UNIT_NAME) : connectWith(UNIT_NAME, FILE_NAME);
@@ -116,7 +118,12 @@ export function adviceOfMisplaced(place: string = ''): Advice | undefined {
   const header = /^the header ([A-Za-z][A-Za-z-]*)$/.exec(where)?.[1];
   const flag = FLAGS.get(where.toLowerCase()) ?? (header && `--header ${header}`);
   if (flag === undefined)
-    return [sentence, repair('program')`No flag covers that place. Make the caller send the token in a header.`];
+    return [
+      sentence,
+      repair(
+        'program',
+      )`No flag supports a token in that part of a request. Make the caller send the token in a header.`,
+    ];
   const note = 'Any such flag replaces the default, `--header X-Node-Token`.';
   return [
     sentence,

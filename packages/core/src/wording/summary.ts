@@ -10,7 +10,7 @@ export const readinessWords: Readonly<Record<Readiness, string>> = {
   ready: 'can start',
   warnings: 'can start, with warnings',
   waiting: 'needs more reports from hosts',
-  unverified: 'would stop and ask',
+  unverified: 'would stop for confirmation',
   blocked: 'would be blocked',
   refused: 'cannot start now',
   fixed: 'never rotated',

@@ -22,9 +22,9 @@ export function describeUnconnectedCallers(
   return [
     onHosts.length === 0
       ? []
-      : `A server has seen callers on hosts where nothing is connected: ${list(onHosts)}. They will not get the next version. Find their settings, and connect each program or file by its name.`,
+      : `A server has seen callers on hosts where nothing is connected: ${list(onHosts)}. These callers will not receive the next version. Find where they read the secret, and connect each program or file by name.`,
     elsewhere.length === 0
       ? []
-      : `A server has seen callers at addresses that identify no host: ${list(elsewhere)}. Unless such an address belongs to a proxy, a container or a connected host, join that machine and connect its program.`,
+      : `A server has seen callers at addresses that do not match a known host: ${list(elsewhere)}. Unless such an address belongs to a proxy, a container or a connected host, add that machine to the fleet and connect its program.`,
   ].flat();
 }

@@ -39,7 +39,7 @@ const steps: Readonly<Record<string, string>> = {
   version_unused: 'switch',
   scan_pending: 'search for copies',
   reencryption_running: 're-encrypt',
-  reencryption_pending: 'get the turn to re-encrypt',
+  reencryption_pending: 'start re-encrypting',
   restart_waiting: 'restart',
   token_file_not_reloaded: 'reload or restart',
   token_file_outdated: 'reload or restart',
@@ -55,7 +55,7 @@ function periodOf(code: string): string | undefined {
 }
 
 function stepOfPods(problem: string | undefined, place = ''): string | undefined {
-  if (problem === 'jobs_running') return `see jobs end (${printable(place)})`;
+  if (problem === 'jobs_running') return `finish running jobs (${printable(place)})`;
   return problem === 'rollout_unfinished' || problem === 'pods_updating'
     ? `update pods (${printable(place)})`
     : undefined;
@@ -88,7 +88,7 @@ function listAwaited(waiting: readonly Row[], nowMs: number): string[] {
   const job = waiting.find(({ problem }) => problem === 'run_process_running');
   const groups = Map.groupBy(waiting, ({ code, problem, place }) =>
     job !== undefined && problem === job.problem
-      ? `end a program (${printable(job.place ?? '')}; a daemon needs \`rollcall run --restart\`)`
+      ? `finish running a program (${printable(job.place ?? '')}; a daemon needs \`rollcall run --restart\`)`
       : (stepOfPods(problem, place) ?? periodOf(code) ?? steps[code] ?? 'report'),
   );
   return [...groups].map(([what, rows]) => {
@@ -105,5 +105,5 @@ function listShortcuts(waiting: readonly Row[]): string[] {
   const commands = waiting
     .filter(({ code }) => code === 'pool_hosts_returning')
     .map(({ place }) => formatText([EXPIRE_POOL], { place }));
-  return commands.length === 0 ? [] : [`If all running hosts are back, run ${commands.join(' and ')}.`];
+  return commands.length === 0 ? [] : [`If all running hosts have rejoined, run ${commands.join(' and ')}.`];
 }

@@ -16,7 +16,7 @@ type Quote = (word: string) => string;
 const NAMES_IN_TEXT = 3;
 const DEADLINES: ReadonlySet<string> = new Set(['deadline', 'deadline_near', 'window_closed']);
 const CONNECT =
-  'Before the next rotation, add a test with `rollcall service connect UNIT --check COMMAND`. Name the server, or a client if the server keeps only a hash.';
+  'Before the next rotation, add a test with `rollcall service connect UNIT --check COMMAND`. As UNIT, specify the server, or a client if the server stores only a hash of the secret.';
 
 /** Returns the result in the form that the API shows. */
 export function describeVerification(
@@ -34,10 +34,10 @@ function describeGap(secret: string, gap: VerificationGap, quote: Quote): { text
   switch (gap.code) {
     case 'not_recorded':
       return {
-        text: 'The hub has no complete record of the tests, for example because an earlier release, a restore or another rotation ended this one.',
+        text: 'The hub has no complete record of the tests, for example because an earlier release, a restore or another rotation finished this rotation.',
       };
     case 'rows_omitted':
-      return { text: 'The record of the tests had no room for all servers and risks.' };
+      return { text: 'The record of the tests is incomplete, because there were too many servers and risks to store.' };
     case 'no_service':
       return {
         text: 'No server was tested, so nothing shows that the new version works or that the old one is rejected.',
@@ -51,13 +51,13 @@ function describeGap(secret: string, gap: VerificationGap, quote: Quote): { text
       return { text: `The old version was disabled before ${listNames(gap.who, quote)} had switched.` };
     case 'health_only':
       return {
-        text: `A check also succeeds with a wrong value, so it has tested no version: ${listNames(gap.who, quote)}.`,
-        nextStep: 'Connect that program again, with a --check that needs the secret.',
+        text: `A check also succeeds with a wrong value, so it does not show which versions are accepted: ${listNames(gap.who, quote)}.`,
+        nextStep: 'Connect that program again, with a --check command that fails without the correct secret.',
       };
     case 'paused':
       return {
         text: `A program was paused during the rotation: ${listNames(gap.who, quote)}.`,
-        nextStep: 'Run `rollcall service check` on its host, which also shows how to end a pause.',
+        nextStep: 'Run `rollcall service check` on its host, which also shows how to resume a paused program.',
       };
     case 'excluded':
       return {

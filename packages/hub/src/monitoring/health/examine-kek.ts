@@ -27,7 +27,8 @@ export async function examineKek(path: string, ofHub: HubDiagnosis['wrappedKek']
     if (wrapped === undefined) return { holder: await openHere(path) };
     if (ofHub?.fileDigest === digestOfWrappedKek(wrapped)) return { holder: heldByHub(ofHub) };
     const { kms: platform } = wrapped;
-    if (hasLimitedLogins(platform)) return unchecked(platform, 'a login could use up or lock the hub’s credential');
+    if (hasLimitedLogins(platform))
+      return unchecked(platform, 'a test login could use up or lock the hub’s credential');
     const reason = 'it works with the credentials of this shell, but the hub has not tried this key file';
     return { holder: await openHere(path), checks: [{ platform, action: 'decrypt', result: 'unchecked', reason }] };
   } catch (error) {

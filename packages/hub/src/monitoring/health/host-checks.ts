@@ -34,7 +34,7 @@ export async function checkHosts(hub: Using<'evidence'>) {
   const { waiting, copied, overdue, reverted } = await findHostProblems(hub);
   const check = (name: string, hosts: readonly string[], fact: string, next = 'See `rollcall pin show HOST`.') =>
     hosts.length === 0 ? [] : [{ name, ok: false, detail: `${fact} ${listNames(hosts)}. ${next}` }];
-  const askAgent = 'Run `rollcall agent status` there to see the cause.';
+  const askAgent = 'Run `rollcall agent status` on those hosts to see the cause.';
   const endings = await listEndings(hub);
   const ahead = new Map(await listHostsAhead(hub));
   // `hosts_ahead` would advise an adoption that the hub refuses.
@@ -43,7 +43,7 @@ export async function checkHosts(hub: Using<'evidence'>) {
   for (const secret of ahead.keys()) if (await isMajorityAhead(hub, secret)) adoptable.push(secret);
   const next =
     adoptable.length === 0
-      ? 'Too few hosts have proven this with their host key or certificate. If nothing was restored, examine these hosts. The master key may have leaked too.'
+      ? 'Too few hosts have confirmed these assignments with their host key or certificate for the hub to adopt them. If the database was not restored, investigate these hosts. The master key may have leaked too.'
       : `If the database was restored, run \`rollcall secret adopt NAME\` for ${listNames(adoptable)}.`;
   return [
     ...(await checkCompromises(hub)),
@@ -54,7 +54,7 @@ export async function checkHosts(hub: Using<'evidence'>) {
       next,
     ),
     ...checkEndings(endings),
-    ...check('recoveries', waiting, 'These hosts wait for approval to recover:'),
+    ...check('recoveries', waiting, 'These hosts are waiting for an operator to approve their recovery:'),
     ...check('copied_disks', copied, 'The disks of these hosts were copied or restored:'),
     ...check('host_certificates', overdue, 'Certificate renewal is overdue on', askAgent),
     ...(await checkReverted(hub, reverted)),
@@ -70,11 +70,14 @@ async function checkCompromises(hub: Using<'evidence'>): Promise<HubStatusAnswer
   const [first, ...others] = rows;
   if (first === undefined) return [];
   const items = listNames(first.items.filter(({ state }) => state !== 'done').map(({ id }) => id));
-  const more = others.length === 0 ? '' : ` Also open: ${listNames(others.map(({ host }) => host))}.`;
+  const more =
+    others.length === 0
+      ? ''
+      : ` Other compromised hosts with remaining steps: ${listNames(others.map(({ host }) => host))}.`;
   const request = describeRequest(first);
   if (request !== undefined) return failed(request + more);
   return failed(
-    `${first.host} was compromised. Not done yet: ${items}. See \`rollcall host compromised ${first.host} --dry-run\`.${more}`,
+    `${first.host} was compromised. Remaining steps: ${items}. See \`rollcall host compromised ${first.host} --dry-run\`.${more}`,
   );
 }
 

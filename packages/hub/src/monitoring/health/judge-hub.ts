@@ -177,7 +177,8 @@ function judgeOfflineKey({ offlineKey, certificateRoot, offlineKeyPath }: Observ
 function judgeRecoveryKey({ recoveryKey, offlineKeyPath }: ObservedHub): Finding[] {
   if (recoveryKey.state === 'absent') return [];
   const about = recoveryKeyPath(offlineKeyPath);
-  const text = 'The recovery key is still on this machine. It opens the database and all backups without the KMS.';
+  const text =
+    'The recovery key is still on this machine. It can decrypt the database and all backups without the KMS.';
   const remedy = `shred -u ${shellWord(about)}  # after you have stored two copies elsewhere`;
   return [{ code: 'offline_key_present', about, text, remedy }];
 }
@@ -213,7 +214,7 @@ function judgeSchema({ dir }: ObservedHub, about: string, { schema, knownSchema 
     return [{ code: 'schema_newer', about, text, remedy }];
   }
   if (schema === knownSchema) return [];
-  const text = `The next start upgrades this database from schema ${schema} to ${knownSchema}. It first writes a backup to the data directory, which needs room for it.`;
+  const text = `The next start upgrades this database from schema ${schema} to ${knownSchema}. It first writes a backup to the data directory, so make sure that there is enough free space.`;
   return [{ code: 'schema_older', about, text, remedy: `df -h ${shellWord(dir)}` }];
 }
 
@@ -226,7 +227,7 @@ function* judgeContents(
   const behindMs = contents.floorMs - nowMs;
   const rows = Object.entries(contents.unreadable).filter(([, count]) => count > 0);
   if (behindMs > limits.clockSkewMs) {
-    const text = `The clock is ${Math.round(behindMs / 1_000)} s behind the last time that this hub has seen. The hub does not set its own time back.`;
+    const text = `The clock is ${Math.round(behindMs / 1_000)} s behind the last time that this hub has seen. The hub never moves its own time backward.`;
     yield { code: 'clock_behind', about: 'the system clock', text, remedy: 'timedatectl set-ntp true' };
   }
   // A running hub reports these checks itself.

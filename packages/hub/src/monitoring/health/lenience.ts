@@ -31,14 +31,14 @@ export async function showLenience(hub: Caches): Promise<Pick<HubStatusAnswer, '
   const lenient = [
     warnsBecause === 'setting' && `Unverified items only warn for all secrets. ${OPT_IN}`,
     secrets.length > 0 &&
-      `Unverified items only warn for the secrets from before 0.3.0: ${listNames(secrets)}. ${OPT_IN}`,
-    issued.length > 0 && `The newer checks of logins only warn for ${listNames(issued)}. ${OPT_IN}`,
+      `Unverified items only warn for the secrets that were created before version 0.3.0: ${listNames(secrets)}. ${OPT_IN}`,
+    issued.length > 0 && `Login checks that were added in later releases only warn for ${listNames(issued)}. ${OPT_IN}`,
     warnsBecause === undefined &&
       unasked.length > 0 &&
-      `Suspected readers and missing programs only warn for the secrets from before 0.6.0: ${listNames(unasked)}. ${OPT_IN}`,
-    storesOnlyWarn && `Stores without an agent only warn. ${OPT_IN}`,
+      `Unconnected programs that may read a secret, and secrets without a connected program, only cause warnings for the secrets that were created before version 0.6.0: ${listNames(unasked)}. ${OPT_IN}`,
+    storesOnlyWarn && `Stores that no agent updates only cause warnings. ${OPT_IN}`,
     pools.length > 0 &&
-      `Services on vanished hosts only warn in the pools ${listNames(pools)}. To stop rotations: \`rollcall pool set NAME --vanished-hosts stop\`.`,
+      `Services on vanished hosts only cause warnings in the pools ${listNames(pools)}. To make them stop rotations: \`rollcall pool set NAME --vanished-hosts stop\`.`,
     !defaults.erasesKeys &&
       settings.hostKeyOverlapMs === undefined &&
       'Hosts keep their former keys for a year. To erase them sooner, set `host_key.overlap: 60d` on the hub.',

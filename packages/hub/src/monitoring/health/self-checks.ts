@@ -109,7 +109,7 @@ export function createSelfChecks(
 
 function checkAuthority({ authorities: { issuing, trusted }, clock }: Caches): HubCheck[] {
   const ends = { rootMs: issuing.root.notAfterMs, intermediateMs: issuing.authority.certificate.notAfterMs };
-  const hint = `The database was restored from before a leak of its certificate authority. Rotate to a new root: \`${REQUEST_COMMAND}\`.`;
+  const hint = `The database was restored from a backup that was made before its certificate authority leaked. Rotate to a new root: \`${REQUEST_COMMAND}\`.`;
   return [...checkAuthorityEnds(ends, clock.now()), { code: 'authority_trusted', ok: trusted.length > 0, hint }];
 }
 
@@ -187,10 +187,10 @@ async function checkTrustRecord(
   // The `database` check reports a database that does not answer.
   const missing = isSilent ? [] : await listMissingTriggers(db).catch(() => []);
   if (missing.length > 0) {
-    const hint = `The database lacks the triggers ${listNames(missing)}, so caches and trust records miss changes. Find out who changed the schema, and follow docs/operations/backup.md#after-tampering.`;
+    const hint = `The database is missing the triggers ${listNames(missing)}, so caches and trust records miss changes. Find out who changed the schema, and follow docs/operations/backup.md#after-tampering.`;
     return { code, ok: false, hint, isWarning: true };
   }
-  const hint = `The hub cannot write the trust record (${writeFailure}). Check its disk, owner and mode. Until then, planned rotations wait, and restoring an older database undoes new bans.`;
+  const hint = `The hub cannot write the trust record (${writeFailure}). Check its disk, owner and mode. Until then, planned rotations wait, and restoring an older database would undo recent bans.`;
   return { code, ok: writeFailure === null, hint, isWarning: true };
 }
 
@@ -198,7 +198,7 @@ const trustProblems: Readonly<Record<TrustProblem, string>> = {
   behind: 'The database is older than the trust record, because of a restore or a failover.',
   missing: 'The trust record is missing, so the hub cannot tell whether its database was restored from a copy.',
   unreadable:
-    'The trust record cannot be read, so the hub cannot tell whether its database was restored from a copy. If you replaced the key-encryption key, do not accept: stop the hub and repeat `rollcall hub rotate-kek`.',
+    'The trust record cannot be read, so the hub cannot tell whether its database was restored from a copy. If you replaced the key-encryption key, do not accept the restore: stop the hub and repeat `rollcall hub rotate-kek`.',
 };
 
 function checkCheckpoint(failure: string | null): HubCheck {
@@ -215,14 +215,14 @@ function checkSettings({ replicas, settings }: Using<'replicas'>): HubCheck {
       .filter(([field]) => field in own && field in theirs && !isDeepStrictEqual(own[field], theirs[field]))
       .map(([, { key }]) => `${key} on ${name}`),
   );
-  const hint = `These settings differ from this replica’s: ${listNames(differences)}. Each replica applies its own. Make the configuration files equal, then reload them.`;
+  const hint = `These settings differ from this replica’s: ${listNames(differences)}. Each replica applies its own settings. Make the configuration files identical, then reload them.`;
   return { code: 'replica_settings', ok: differences.length === 0, hint, isWarning: true };
 }
 
 /** Each host keeps a connection open between its heartbeats. */
 function checkConnections({ registry, connections }: Using<'listeners'>): HubCheck {
   const isLimitedByFiles = connections.hosts < limits.connections;
-  const hint = `The hub can hold ${connections.hosts} connections, but ${registry.size} hosts are registered. Raise its open file limit (systemd: \`LimitNOFILE=65536\`), then restart the hub. One replica holds at most ${limits.connections}.`;
+  const hint = `The hub can keep open only ${connections.hosts} connections, but ${registry.size} hosts are registered. Raise its open file limit (systemd: \`LimitNOFILE=65536\`), then restart the hub. One replica supports at most ${limits.connections} connections.`;
   return {
     code: 'connection_limit',
     ok: !isLimitedByFiles || registry.size < connections.hosts,
@@ -235,7 +235,8 @@ function checkConnections({ registry, connections }: Using<'listeners'>): HubChe
 function checkTime({ clock }: Basics): HubCheck {
   const time = clock.read();
   if (isWallClockCorrected(time)) {
-    const hint = 'The wall clock was corrected. The hub follows it as soon as it can write to its database.';
+    const hint =
+      'The wall clock was corrected. The hub adopts the corrected time as soon as it can write to its database.';
     return { code: 'hub_time', ok: false, hint, isWarning: true };
   }
   const { nowMs, aheadMs } = time;
@@ -243,8 +244,8 @@ function checkTime({ clock }: Basics): HubCheck {
   const [wall, own] = [nowMs + offsetMs, nowMs].map((ms) => new Date(ms).toISOString());
   const hint =
     aheadMs > 0
-      ? `The wall clock says ${wall}, but by elapsed time it is ${own}. Deadlines follow elapsed time until the wall clock is confirmed. After a leak, the hub answers the old version with 503 once the wall clock is past its deadline, but hosts keep accepting it. If the wall clock is right, run \`rollcall hub accept-time\`, or wait for ${limits.confirmingHosts} hosts with matching clocks to confirm it. If it is wrong, correct it.`
-      : `The wall clock says ${wall}, which is behind the hub’s time ${own}. Correct the wall clock. If it is right, run \`rollcall hub accept-time\`.`;
+      ? `The wall clock says ${wall}, but the hub’s own time, which it counts from elapsed time, is ${own}. Deadlines follow elapsed time until the wall clock is confirmed. After a leak, the hub answers the old version with 503 once the wall clock is past its deadline, but hosts keep accepting it. If the wall clock is right, run \`rollcall hub accept-time\`, or wait for ${limits.confirmingHosts} hosts with matching clocks to confirm it. If it is wrong, correct it.`
+      : `The wall clock says ${wall}, which is behind the hub’s time ${own}. If the wall clock is wrong, correct it. If it is right, run \`rollcall hub accept-time\`.`;
   // Hub time follows a small jump forward, but not its correction. Hosts with correct clocks are then flagged.
   const isLeftAhead = -offsetMs > limits.unsynchronizedMs;
   return { code: 'hub_time', ok: aheadMs === 0 && !isLeftAhead, hint, isWarning: true };
@@ -256,7 +257,7 @@ async function checkSecrets(hub: Caches, isSilent: boolean): Promise<HubCheck> {
   const hint =
     unreadable.length === 0
       ? 'The hub cannot read its secrets. Check the disk and the file mode of the database.'
-      : `Database rows of ${listNames(unreadable)} are corrupt or were not written by this hub, so these secrets are unusable. Check that the hub has the key-encryption key of this database. If it has, follow docs/operations/backup.md#after-tampering.`;
+      : `Database rows of ${listNames(unreadable)} are corrupt or were not written by this hub, so these secrets are unusable. Check that the hub has the key-encryption key of this database. If the key is correct, follow docs/operations/backup.md#after-tampering.`;
   return { code: 'secret_store', ok: isRead && unreadable.length === 0, hint };
 }
 

@@ -76,7 +76,7 @@ function toRestartNotice(instance: HostInstance): Notice {
   // The host has chosen the words of the cause, so only the number is repeated.
   const [, status] = /status (\d{1,3})\b/.exec(cause) ?? [];
   const exitStatus = status === undefined ? undefined : Number(status);
-  const text = `The service ${toNames([serviceId(host, service)])} ${describeFailure(instance, exitStatus)} Rollcall restarts no other instance. See the program's log, and ${citeCommand('host show', host)}.`;
+  const text = `The service ${toNames([serviceId(host, service)])} ${describeFailure(instance, exitStatus)} Rollcall does not restart any other instance. See the program's log, and ${citeCommand('host show', host)}.`;
   const item = { who: host, code: 'run_restart_failed', address: undefined, userAgent: undefined };
   const items = [{ ...item, tokenFile: tokenFiles[0], service, exitStatus }];
   const key = `${FAULT_KEY}restart ${host} ${id}`;
@@ -94,5 +94,5 @@ function describeFailure({ state, cause = '' }: HostInstance, exitStatus: number
   const how = (what: string): string => (exitStatus === undefined ? '' : `: ${what} exited with status ${exitStatus}`);
   if (cause.startsWith('drain_command')) return `could not be drained for a restart${how('the command')}.`;
   const what = cause.startsWith('restart_command') ? 'the command' : 'it';
-  return `did not come back from a restart${how(what)}.${state === 'lost' ? ' It is not running.' : ''}`;
+  return `did not become healthy after a restart${how(what)}.${state === 'lost' ? ' It is not running.' : ''}`;
 }

@@ -63,10 +63,10 @@ const NAMES_IN_TEXT = 5;
 const REFUSED_RECENTLY_MS = 3_600_000;
 
 const situations: Readonly<Record<Attention['reason'], string>> = {
-  paused: 'has paused itself',
+  paused: 'was paused automatically',
   blocked: 'is blocked',
   unverified: 'needs a decision about unverified items',
-  ready: 'waits for an operator to advance it',
+  ready: 'is waiting for an operator to advance it',
 };
 
 /** Leaves out what ended before `sinceMs`. */
@@ -213,7 +213,7 @@ function toUrgentNeed({ id, phase, pausedBecause }: Rotation, { reason, items }:
     ...need,
     key: `${id} returned ${service}`,
     causes: items.flatMap((item) => causesOf(item, Infinity)),
-    situation: 'has returned its hosts to the old version, and continues when the new one is accepted by',
+    situation: 'has switched its hosts back to the old version, and continues when the new version is accepted by',
   };
 }
 
@@ -329,15 +329,15 @@ async function describeCompromises(hub: Deps): Promise<Notice[]> {
     if (open.length === 0) return [];
     const items = open.slice(0, LISTED_ITEMS).map(({ id, kind }) => ({ who: id, code: kind }));
     const state = open.some(({ kind }) => kind === 'report') ? 'may be' : 'was';
-    const text = `The host ${toNames([host])} ${state} compromised. A person must still handle ${toNames(open.map(({ id }) => id))}. See ${citeCommand('host compromised', host, '--dry-run')}.`;
+    const text = `The host ${toNames([host])} ${state} compromised. An operator must still handle ${toNames(open.map(({ id }) => id))}. See ${citeCommand('host compromised', host, '--dry-run')}.`;
     const data = { host, count: open.length, items };
     return [{ key: `${host} compromised ${reportedAt}`, type: 'host.compromised', text, data, mayClear: true }];
   });
 }
 
 const issuerSituations = {
-  issuer_silent: 'does not report',
-  issuer_problem: 'fails',
+  issuer_silent: 'is not reporting',
+  issuer_problem: 'is failing',
   unknown_credentials: 'has working credentials that the hub does not know',
 } as const;
 

@@ -72,7 +72,10 @@ export function createWebhook(
       const file = port.read();
       const found = describeFiles(file);
       for (const problem of found.filter((one) => !problems.includes(one)))
-        hub.log.warn('a file of the webhook has a problem; fix it, and run `rollcall hub test-webhook`', { problem });
+        hub.log.warn(
+          'one of the webhook’s configuration files has a problem; fix it, and run `rollcall hub test-webhook`',
+          { problem },
+        );
       problems = found;
       keepSenders(fence === undefined ? [] : file.receivers);
       const earlier = errors.splice(0);
