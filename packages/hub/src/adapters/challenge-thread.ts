@@ -34,7 +34,8 @@ export function createChallengeThread(random: Random, log: Pick<Log, 'warn'>): C
         return await thread.run(jobs);
       } catch (error) {
         const code = (error as NodeJS.ErrnoException).code ?? 'internal';
-        if (!hasFailed) log.warn('the thread for challenges failed, so renewals are slower until a restart', { code });
+        if (!hasFailed)
+          log.warn('the worker thread for challenges failed, so renewals are slower until the hub restarts', { code });
         hasFailed = true;
         return [];
       }

@@ -25,6 +25,10 @@ export function giveFile(file: string, { uid, gid }: { readonly uid: number; rea
 }
 
 function foreignLink(file: string): RollcallError {
-  const hint = 'Find out who created it. Then remove it, and repeat the command.';
-  return new RollcallError('file_unwritable', { file, reason: 'it is a link in the directory of another user', hint });
+  const hint = 'Find out who created the link. Then remove it, and repeat the command.';
+  return new RollcallError('file_unwritable', {
+    file,
+    reason: 'it is a link in a directory that another user owns',
+    hint,
+  });
 }

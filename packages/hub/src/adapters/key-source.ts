@@ -53,7 +53,7 @@ function assertMayRun(file: string, bytes: Uint8Array): void {
   const hint = 'Run the command as the owner of the key file, and give the file mode 0600.';
   throw new RollcallError('kek_unreadable', {
     file,
-    reason: 'it names a program, and another user can change it',
+    reason: 'it specifies a program to run, and another user can change the file',
     hint,
   });
 }

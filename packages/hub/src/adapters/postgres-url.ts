@@ -49,11 +49,13 @@ function takeAddresses(authority: string, parameters: URLSearchParams): { host: 
   };
   const hosts = take('host') ?? pairs.map(([, ipv6, name]) => decodeURIComponent(ipv6 ?? name ?? ''));
   const ports = take('port') ?? pairs.map(([, , , port]) => port ?? '');
-  if (ports.length !== 1 && ports.length !== hosts.length) throw new Error('give one port, or one for each host');
+  if (ports.length !== 1 && ports.length !== hosts.length)
+    throw new Error('specify a single port, or one port for each host');
   return hosts.map((host, index) => {
     const port = ports[index] ?? ports[0] ?? '';
     if (port === '') return { host };
-    if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65_535) throw new Error('a port must be 1 to 65535');
+    if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65_535)
+      throw new Error('a port must be between 1 and 65535');
     return { host, port: Number(port) };
   });
 }

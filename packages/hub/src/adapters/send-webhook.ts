@@ -121,7 +121,8 @@ function readSecrets(file: string): Uint8Array[] {
     .map((line) => {
       const encoded = SECRET.exec(line)?.[1];
       if (encoded !== undefined) return Buffer.from(encoded, 'base64');
-      const hint = 'A webhook secret has at least 24 bytes in base64. Create one: openssl rand -base64 32';
+      const hint =
+        'A webhook secret must be at least 24 bytes, encoded in base64. To create one, run: openssl rand -base64 32';
       throw new RollcallError('malformed_file', { file, hint });
     });
 }

@@ -32,7 +32,10 @@ export async function wrapKek(
   const key = openKmsKey(kms);
   const ciphertext = await key.encrypt(kek.reveal());
   if (!equalBytes(await key.decrypt(ciphertext), kek.reveal()))
-    throw new RollcallError('kms_refused', { kms, reason: 'decrypting does not return what was encrypted' });
+    throw new RollcallError('kms_refused', {
+      kms,
+      reason: 'a test decryption did not return the value that was encrypted',
+    });
   const recovery = {
     recoveryPublicKey: encodeBase64url(recipient.bytes),
     recoveryCopy: sealRecoveryCopy(kek, recipient, random),
@@ -46,7 +49,7 @@ export async function unwrapKek(
 ): Promise<SecretBytes<'kek'>> {
   const kek = new SecretBytes('kek', await key.decrypt(wrapped.ciphertext));
   if (equalBytes(utf8(macOf(kek, wrapped)), utf8(wrapped.mac))) return kek;
-  const reason = 'the key file was changed, or the KMS returned another key';
+  const reason = 'the key file was changed, or the KMS returned a different key';
   throw new RollcallError('kms_refused', { kms: wrapped.kms, reason });
 }
 

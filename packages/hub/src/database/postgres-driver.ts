@@ -157,7 +157,7 @@ class Connection implements DatabaseConnection {
 /** A missing privilege, and no schema that the user may use. */
 const NOT_PERMITTED: readonly string[] = ['42501', '3F000'];
 const GRANT =
-  'The hub’s database user must create and own its tables. In that database, run: GRANT USAGE, CREATE ON SCHEMA public TO NAME';
+  'The hub’s database user must be able to create and own the hub’s tables. In that database, run: GRANT USAGE, CREATE ON SCHEMA public TO NAME';
 
 function codeOf(error: unknown): string {
   return (error as { readonly code?: string }).code ?? 'NO_ANSWER';

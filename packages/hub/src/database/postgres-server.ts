@@ -35,7 +35,7 @@ export function createServerCheck(onFailover: (() => void) | undefined): ServerC
     hasFailedOver ||= timeline !== firstTimeline;
     if (!hasFailedOver) return;
     onFailover?.();
-    throw Object.assign(new Error('another server has taken over'), { code: 'FAILOVER' });
+    throw Object.assign(new Error('the database has failed over to another server'), { code: 'FAILOVER' });
   };
   return {
     query: () => query,

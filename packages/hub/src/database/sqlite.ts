@@ -65,7 +65,8 @@ export function mergeWal(file: string): void {
     sqlite.exec('pragma synchronous = FULL; pragma journal_mode = DELETE');
   } catch (cause) {
     if ((cause as { code?: string }).code !== 'SQLITE_BUSY') throw cause;
-    const hint = 'Another program, such as a backup, has the file open. Repeat the command when it has ended.';
+    const hint =
+      'Another program, such as a backup, has the file open. Repeat the command when that program has finished.';
     throw new RollcallError('database_in_use', { file, hint }, { cause });
   } finally {
     sqlite.close();

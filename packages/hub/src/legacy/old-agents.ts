@@ -32,12 +32,16 @@ export async function checkOldAgents(hub: Caches): Promise<{ name: string; ok: b
   });
   const findings = [
     hosts.length > 0 &&
-      `The agent is too old for this hub on ${listNames(hosts)}. These hosts keep their tokens, but get no new ones.`,
+      `The agent is too old for this hub on ${listNames(hosts)}. These hosts keep their current tokens, but receive no new ones.`,
     full.length > 0 &&
-      `The agent on ${listNames(full)} can hold only ${HEADER_LIMIT}, so the hub withholds the others.`,
+      `The agent on ${listNames(full)} can hold only ${HEADER_LIMIT}, so the hub does not deliver the remaining secrets.`,
   ].filter((finding) => finding !== false);
   if (findings.length === 0) return [];
   return [
-    { name: 'old_agents', ok: false, detail: `${findings.join(' ')} Upgrade Rollcall there and restart the agent.` },
+    {
+      name: 'old_agents',
+      ok: false,
+      detail: `${findings.join(' ')} Upgrade Rollcall on these hosts and restart the agent.`,
+    },
   ];
 }

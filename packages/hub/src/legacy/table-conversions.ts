@@ -146,11 +146,11 @@ export const obstacles: readonly { readonly query: string; readonly hint: string
   },
   {
     query: `select 1 from host_tokens where live = 1 and not ${isAccepted('derived')} and ${isAccepted('host-token')}`,
-    hint: 'Random and derived host tokens now share one rule. Start the previous hub, and run its command `rung accept derived` for hosts with a random token. Then upgrade.',
+    hint: 'Random and derived host tokens are now accepted or rejected by a single rule. Start the previous hub, and run its command `rung accept derived` for hosts with a random token. Then upgrade.',
   },
   {
     query: `select 1 from rotations where secret = 'authority' and phase not in ('done', 'rolled_back')`,
-    hint: 'Rotations named authority now replace the certificate authority. Start the previous hub, and finish the rotation of your token of that name. Then upgrade.',
+    hint: 'The rotation name authority is now reserved for the certificate authority. Start the previous hub, and finish the rotation of your token that is named authority. Then upgrade.',
   },
 ];
 

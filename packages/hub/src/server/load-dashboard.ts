@@ -12,7 +12,7 @@ import type { DashboardParts } from './dashboard-listener.ts';
 
 export async function loadDashboard(config: DashboardConfig, log: Log): Promise<DashboardParts> {
   const files = readPageFiles();
-  if (files.size === 0) log.warn('the page of the dashboard is missing; run `npm run build` and restart the hub');
+  if (files.size === 0) log.warn('the files of the dashboard are missing; run `npm run build` and restart the hub');
   const { dashboardUrl: origin, dashboardTrustedProxies: trustedProxies } = config;
   return { files, origin, trustedProxies, tls: readTls(config), oidc: await loadOidc(config) };
 }

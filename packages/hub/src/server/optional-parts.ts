@@ -32,13 +32,17 @@ export function createOptionalParts({ log }: Pick<Basics, 'log'>, isStrict: bool
   const start: OptionalParts['start'] = async (setting, open) => {
     try {
       await open();
-      if (failed.delete(setting)) log.info('the hub has started a part that had failed', { setting });
+      if (failed.delete(setting))
+        log.info('the hub has started an optional component that had failed earlier', { setting });
     } catch (error) {
       if (isStrict) throw error;
       const problem = describeSetupError(isRollcallError(error) ? error : new RollcallError('internal'));
       const fields = { setting, problem, ...describeJobFailure(error) };
       if (failed.get(setting)?.problem !== problem)
-        log.error('the hub runs without a part, and keeps trying to start it; fix the problem', fields);
+        log.error(
+          'an optional component failed to start, so the hub runs without it and keeps retrying; fix the problem',
+          fields,
+        );
       failed.set(setting, { open, problem });
     }
   };
@@ -51,7 +55,7 @@ export function createOptionalParts({ log }: Pick<Basics, 'log'>, isStrict: bool
     },
     checks() {
       const problems = [...failed].map(([setting, { problem }]) => `\`${setting}\` is off: ${problem}`);
-      const hint = `${problems.join(' ')} The hub keeps trying. Only a changed setting needs a restart.`;
+      const hint = `${problems.join(' ')} The hub keeps retrying. You need to restart the hub only if you change a setting.`;
       return failed.size === 0 ? [] : [{ code: 'startup', ok: false, hint, isWarning: true }];
     },
     async stop() {

@@ -69,7 +69,10 @@ export function createReload<Options extends LiveOptions>(
       running = { ...running, ...liveOf(next) };
       log.info('configuration reloaded', { ...changes });
     } catch (error) {
-      log.error('the hub cannot load the file and keeps its configuration; fix the file and reload', describe(error));
+      log.error(
+        'the hub cannot load the configuration file, and keeps its current configuration; fix the file and reload',
+        describe(error),
+      );
     }
   };
   return () => {

@@ -59,17 +59,18 @@ function removeSpareKek({ dir, kek }: HubPaths): void {
   if (isInSecret && exists(spare) && readPublicText(spare).trim() === readPublicText(kek).trim()) removeFile(spare);
 }
 
-const START_OVER = 'To give up the earlier hub, follow docs/operations/kubernetes.md#uninstall-or-start-over.';
+const START_OVER =
+  'To abandon the earlier hub and start over, follow docs/operations/kubernetes.md#uninstall-or-start-over.';
 
 function askForBackup(chart: Chart): string {
   return [
-    `The database is empty. This pod creates no new hub, because \`hub.restore\`, a volume or the ConfigMap ${rootMapOf(chart)} shows an earlier one. It waits for a backup:`,
+    `The database is empty. This pod does not create a new hub, because \`hub.restore\`, a volume or the ConfigMap ${rootMapOf(chart)} shows that a hub existed before. The pod is waiting for you to restore a backup:`,
     `  kubectl exec -i -n ${chart.namespace} ${chart.name}-0 -c prepare -- rollcall hub restore - < rollcall.backup`,
     START_OVER,
   ].join('\n');
 }
 
 function missingKek({ namespace, name, kekSecret }: Chart): RollcallError {
-  const hint = `Create it from your copy: \`kubectl create secret generic -n ${namespace} ${kekSecret} --from-file kek\`, then \`kubectl delete pod -n ${namespace} ${name}-0\`. ${START_OVER}`;
+  const hint = `Create the Secret from your copy of the key-encryption key: \`kubectl create secret generic -n ${namespace} ${kekSecret} --from-file kek\`, then \`kubectl delete pod -n ${namespace} ${name}-0\`. ${START_OVER}`;
   return new RollcallError('kek_secret_missing', { secret: kekSecret, hint });
 }

@@ -21,7 +21,7 @@ export async function reread(hub: Caches, scope: string): Promise<boolean> {
       await read();
     } catch (error) {
       const { code = 'internal' } = error as { readonly code?: string };
-      log.error('the hub cannot read the rows of a change; run `rollcall hub status`', { code });
+      log.error('the hub cannot read a change back from its database; run `rollcall hub status`', { code });
       isRead = false;
     }
   }
@@ -49,9 +49,12 @@ export async function confirmRevocation<Answer>(
     const { writeFailure } = hub.trust;
     return writeFailure === null ? answer : { ...answer, trustRecordError: writeFailure };
   }
-  hub.log.error('the hub stored a revocation, but it is not in effect; run `rollcall status`, then repeat it', {
-    scope,
-  });
+  hub.log.error(
+    'the hub stored a revocation, but it is not in effect; run `rollcall status`, then repeat the revocation',
+    {
+      scope,
+    },
+  );
   throw new RollcallError('revocation_unconfirmed');
 }
 

@@ -71,7 +71,9 @@ export function namesOf({ pools, secrets }: OperatorScope = { pools: [], secrets
 /** A request may have begun before a name left the limits, and went to another team. Throws `out_of_scope`. */
 export function assertLimitsKept(before: OperatorScope | undefined, now: OperatorScope | undefined): void {
   if (now !== undefined && !namesOf(before).every((name) => namesOf(now).includes(name)))
-    throw new RollcallError('out_of_scope', { hint: 'Your limits changed during the request. Repeat the command.' });
+    throw new RollcallError('out_of_scope', {
+      hint: 'The pools or secrets to which your operator token is limited changed during the request. Repeat the command.',
+    });
 }
 
 /** The limits follow the role in its column. In a row of their own, deleting them would give access to everything. */

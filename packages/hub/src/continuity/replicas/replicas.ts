@@ -119,7 +119,9 @@ export async function createReplicas(deps: Deps): Promise<Replicas> {
     for (const other of dead) {
       await tx.deleteFrom('replicas').where('id', '=', other.id).execute();
       if (other.name !== name)
-        log.warn('the hub removed a silent replica; if it should run, read its log', { replica: other.name });
+        log.warn('the hub removed a replica that stopped reporting; if that replica should be running, check its log', {
+          replica: other.name,
+        });
     }
     hasReplaced = true;
     for (const step of lossSteps) await step(tx);
@@ -147,7 +149,7 @@ export async function createReplicas(deps: Deps): Promise<Replicas> {
       return next;
     });
     if (lease !== undefined && lease.holder !== id && decided.holder === id)
-      log.info('this replica now advances rotations', { term: decided.term });
+      log.info('this replica is now the leader, and advances rotations', { term: decided.term });
     lease = decided;
     renewedAtMs = beganAtMs;
   };

@@ -53,8 +53,8 @@ function describeWait({ name, path, secret }: TokenFileReport, holder: string): 
     ...(path && { path }),
     secret,
     code: 'token_file_restart_waiting',
-    message: `The program waits for its turn to restart, until its service is up on ${holder}.`,
-    hint: 'If this persists, run `rollcall agent status` on that host. To continue without it, suspend it or exclude it from the rotation.',
+    message: `The program is waiting for a restart slot, which becomes free when the same service is up on ${holder}.`,
+    hint: 'If this persists, run `rollcall agent status` on that host. To continue without that host, suspend it or exclude it from the rotation.',
   };
 }
 

@@ -61,7 +61,8 @@ export function renewTicket(hub: Using<'keys'>, { body, sender: { entry }, isFol
   if (!isConfirmed || !isFollowed || hub.trust.problem !== null) return '';
   return issueTicket(hub, entry).then(
     ({ membership }) => field('membership', membership),
-    (error: unknown) => field('membership', postpone(hub, 'the hub cannot issue a ticket', entry.id, error)),
+    (error: unknown) =>
+      field('membership', postpone(hub, 'the hub cannot issue a pool membership ticket', entry.id, error)),
   );
 }
 

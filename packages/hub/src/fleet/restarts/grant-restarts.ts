@@ -35,7 +35,7 @@ export function grantRestarts(
   const granted = isFollowed ? hub.restartTurns.take(entry, (write) => queueWrite(hub, write), held, askedTurns) : [];
   if (Array.isArray(granted)) return (body.tokenFiles ?? body.askedTurns) === undefined ? NO_TURNS : answer(granted);
   return granted
-    .catch((error: unknown) => postpone(hub, 'the hub cannot grant a restart', entry.id, error))
+    .catch((error: unknown) => postpone(hub, 'the hub cannot grant a restart slot', entry.id, error))
     .then(answer);
 }
 

@@ -95,7 +95,9 @@ export async function createServerCertificate(parts: ServerCertificateParts): Pr
     issued = await issue();
     hasMissedChange = false;
     for (const show of listeners) show(issued.tls);
-    log.info('the certificate of the listeners was renewed', { until: new Date(issued.notAfterMs).toISOString() });
+    log.info('the hub renewed the TLS certificate of its listeners', {
+      until: new Date(issued.notAfterMs).toISOString(),
+    });
     await storeSpare();
   });
   // After a failure, the `certificate` job tries again and logs the cause.

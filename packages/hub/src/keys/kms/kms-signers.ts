@@ -59,7 +59,7 @@ function createSigner(key: KmsKey, { uri, spki }: KeyReference, ports: WatchPort
     const signature = await key.sign(data, scheme.hash);
     // Someone may have created another key with this name. Its certificates would replace valid ones.
     if (await verifyOnThread(scheme.hash, data, scheme.key, signature)) return signature;
-    throw new RollcallError('kms_refused', { kms: uri, reason: 'the KMS signed with another key' });
+    throw new RollcallError('kms_refused', { kms: uri, reason: 'the KMS signed with a different key than expected' });
   };
   const test = (): Promise<unknown> => sign(TEST_MESSAGE);
   const watched = watchKey(ports, test);

@@ -28,7 +28,7 @@ export function watchKms(hub: Caches, wrapped: WrappedKek | undefined): KmsWatch
       const keys = list();
       const problems = keys.flatMap((one) => {
         const details = one.failure?.details;
-        const effect = one === kek ? 'The hub could not start again' : 'The hub cannot sign certificates';
+        const effect = one === kek ? 'The hub would be unable to restart' : 'The hub cannot sign certificates';
         return details === undefined ? [] : `${effect} with ${String(details['kms'])}: ${String(details['reason'])}.`;
       });
       const hint = `${problems.join(' ').slice(0, 900)} See docs/runbooks/RollcallKmsFails.md.`;

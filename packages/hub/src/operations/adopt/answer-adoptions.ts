@@ -82,7 +82,7 @@ async function answerAll(
         Object.assign(answer, outcome);
       }
     } catch (error) {
-      postpone(hub, 'the hub cannot answer for a Kubernetes Secret', entry.id, error);
+      postpone(hub, 'the hub cannot process an adoption request for a Kubernetes Secret', entry.id, error);
     }
   }
   return { stores: fitNotes(stores), ...(needsKey && { request: await sealKey(hub, entry) }) };

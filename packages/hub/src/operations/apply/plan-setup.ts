@@ -111,7 +111,10 @@ function findOutOfScope(file: FleetFile, scope: OperatorScope | undefined): File
       .filter((name) => !scope[section].includes(name))
       .map((name) => [section, name]),
   );
-  return [...sections, ...names].map((path) => ({ path, text: 'is beyond the limits of your operator token' }));
+  return [...sections, ...names].map((path) => ({
+    path,
+    text: 'is outside the pools and secrets to which your operator token is limited',
+  }));
 }
 
 /** Only an import with an issuer splits a URL into the fields that the issuer needs. */
@@ -122,7 +125,7 @@ async function findPlainLogin({ vault }: Caches, tx: Tx, change: Change): Promis
   if (current === undefined || !/^postgres(?:ql)?:\/\//.test(textOf(current) ?? '')) return [];
   const holders = (await listParticipants(tx, vault, name)).map(showParticipant).join(' ');
   const unassign = holders === '' ? '' : `\`rollcall secret unassign ${name} ${holders}\` and `;
-  const text = `the URL was imported as plain text, which an issuer cannot read. Run ${unassign}\`rollcall secret delete ${name}\`, then apply with --import ${name}=FILE. Hosts lack the secret meanwhile`;
+  const text = `the URL was imported as plain text, which an issuer cannot read. Run ${unassign}\`rollcall secret delete ${name}\`, then apply with --import ${name}=FILE. Hosts do not have the secret between these steps`;
   return [{ path: pathOf(change), text }];
 }
 

@@ -54,7 +54,7 @@ function findConflict(
   { use = 'sent', expires }: Declaration,
 ): Problem | undefined {
   if (issuer !== undefined && (use !== 'sent' || format !== 'none'))
-    return ['issuer', 'requires a secret that is sent, and has no format'];
+    return ['issuer', 'can be set only for a secret that has `use: sent` (the default) and no format'];
   const isScheduled = (policy?.every ?? policy?.schedule) !== undefined;
   const kind = chooseProfile({
     use,
@@ -62,6 +62,9 @@ function findConflict(
     isFromVendor: expires !== undefined,
   });
   if (isScheduled && kind.unsupported.schedule !== undefined)
-    return ['policy', 'the hub cannot rotate a fixed value or a vendor’s key; remove every and schedule'];
+    return [
+      'policy',
+      'the hub cannot rotate a fixed value or a vendor’s key; remove the settings `every` and `schedule`',
+    ];
   return undefined;
 }

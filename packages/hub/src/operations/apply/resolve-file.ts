@@ -51,7 +51,7 @@ function restoreUrls(wanted: FleetFile, present: FleetFile): FileProblem[] {
         verifiers[name] = { ...verifier, url };
         return [];
       }
-      const text = `the hub lacks the redacted part; set it with \`rollcall secret verifier add ${secret} ${name} --url URL\``;
+      const text = `the URL is redacted, and the hub has no matching full URL; set the full URL with \`rollcall secret verifier add ${secret} ${name} --url URL\``;
       return { path: ['secrets', secret, 'verifiers', name, 'url'], text };
     }),
   );

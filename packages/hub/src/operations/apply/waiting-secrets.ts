@@ -34,7 +34,7 @@ export function findStranded({ secrets }: FleetFile, { waiting = [] }: HubSetup)
   return waiting.flatMap((name) => {
     const declared = findNamed(secrets, name);
     if (declared === undefined || (declared.adopt_from?.length && !declared.generate)) return [];
-    const text = `waits for its value from a Kubernetes Secret; keep adopt_from without generate, or first run \`rollcall secret create ${name} --used-by ${declared.used_by?.join(' ') || 'HOST'}\``;
+    const text = `is still waiting for its value from a Kubernetes Secret; keep adopt_from and do not set generate, or first run \`rollcall secret create ${name} --used-by ${declared.used_by?.join(' ') || 'HOST'}\``;
     return { path: ['secrets', name], text };
   });
 }

@@ -46,7 +46,8 @@ export async function planArchive(
   const head = atEnd && toTree({ size, subtrees: atEnd });
   // Stored hashes have no MAC, so the hub signs them only if they lead to the tree in its trust record.
   if (subtrees === undefined || head === undefined || !(await extendsTree(db, head, tree))) {
-    const hint = 'Only the records after the gap can be verified: archive them with --after, and a later --before.';
+    const hint =
+      'Only the records after the gap can be verified. To archive them, skip the gap with --after, and pass a later --before.';
     throw new RollcallError('audit_export_invalid', { reason: 'the database has lost records', hint });
   }
   const checkpoint = signAuditCheckpoint(hub.hubKey, hub.identity.trustDomain, head);

@@ -93,7 +93,7 @@ async function keepWarnings(storage: HubStorage, db: Db, log: Log): Promise<void
       await markUpgradedSecrets(tx, vault);
     else if ((await listUpgradedSecrets(tx, vault)).length === 0)
       log.warn(
-        'no checkpoint confirms the age of this database, so unverified items stop rotations; see the setting `unverified`',
+        'no checkpoint confirms that this database comes from an earlier release, so unverified items stop rotations; see the setting `unverified`',
       );
   });
 }

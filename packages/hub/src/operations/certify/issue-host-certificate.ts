@@ -195,7 +195,7 @@ async function sign(
   };
   if (issued.clamped) {
     hub.log.warn(
-      'a host certificate expires early, together with the certificate authority; replace the intermediate',
+      'a host certificate has a shortened lifetime, because the certificate authority expires first; replace the intermediate',
       {
         code: 'authority_ends',
         host: host.id,

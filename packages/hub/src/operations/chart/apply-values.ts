@@ -44,7 +44,7 @@ export async function applyValues(hub: Deps, values: Values, before: Applied, co
     <Kept>(what: string, kept: Kept) =>
     (error: unknown): Kept => {
       if (!isRollcallError(error)) throw error;
-      problems.push(`The hub has not applied ${what} of the chart’s values. ${describe(error, copy)}`);
+      problems.push(`The hub has not applied ${what} from the Helm chart’s values. ${describe(error, copy)}`);
       return kept;
     };
   const pool = await applyPool(hub, values.chart, before.pool).catch(orKeep('`agent.pool`', before.pool));

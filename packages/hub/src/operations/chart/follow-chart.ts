@@ -52,7 +52,8 @@ export function followChart(
     const next = { ...result, problems };
     if (JSON.stringify(next) !== JSON.stringify(applied)) {
       await transact(db, (tx) => record.write(tx, vault, next));
-      for (const problem of problems) log.warn('the hub cannot follow its chart; run `rollcall status`', { problem });
+      for (const problem of problems)
+        log.warn('the hub cannot apply the values of its Helm chart; run `rollcall status`', { problem });
     }
     applied = next;
     dueAtMs = clock.monotonic() + (problems.length > 0 ? RETRY_MS : RECHECK_MS);
@@ -85,7 +86,7 @@ export function followChart(
     },
     reminders() {
       const extra = applied.problems.length === 0 && applied.fleet?.extra.join(', ');
-      const prune = `The hub keeps what \`fleet\` omits, such as ${extra}. To review and remove that: \`rollcall apply --file ${fleetCopy} --prune\``;
+      const prune = `The hub still has items that the chart’s \`fleet\` value does not list, such as ${extra}. To review and remove them: \`rollcall apply --file ${fleetCopy} --prune\``;
       return [...remindOfKeys(paths), ...(extra ? [prune] : [])];
     },
   };
@@ -113,15 +114,15 @@ function remindOfKeys(paths: HubPaths): string[] {
   return [
     [
       chartPaths(paths).uncopiedKek,
-      'Copy the key-encryption key out of the cluster. No backup opens without it: `(umask 077; set -C; rollcall hub export kek > kek)` `rollcall hub export kek --confirm < kek`',
+      'Copy the key-encryption key out of the cluster. No backup can be decrypted without it: `(umask 077; set -C; rollcall hub export kek > kek)` `rollcall hub export kek --confirm < kek`',
     ],
     [
       paths.offlineKey,
-      'Move the root key to offline storage. It can impersonate the hub: `(umask 077; set -C; rollcall hub export root-key > root-key)` `rollcall hub export root-key --delete < root-key`',
+      'Move the root key to offline storage. Anyone who has it can impersonate the hub: `(umask 077; set -C; rollcall hub export root-key > root-key)` `rollcall hub export root-key --delete < root-key`',
     ],
     [
       certificateRootPath(paths.offlineKey),
-      'Move the certificate root to offline storage: `(umask 077; set -C; rollcall hub export ca-root > root-key.ca.pem)` `rollcall hub export ca-root --delete < root-key.ca.pem`',
+      'Move the CA root to offline storage: `(umask 077; set -C; rollcall hub export ca-root > root-key.ca.pem)` `rollcall hub export ca-root --delete < root-key.ca.pem`',
     ],
   ].flatMap(([file = '', reminder = '']) => (exists(file) ? reminder : []));
 }
@@ -139,7 +140,7 @@ async function publishRoot(cluster: OwnCluster, trust: HubRootFile): Promise<str
       const found = (await cluster.readMap(namespace, name))?.[ROOT_FILE];
       if (found !== undefined && !hasRoot(found, trust))
         problems.push(
-          `The ConfigMap ${namespace}/${name} does not have the root of this hub. If no other hub needs it, run \`kubectl delete configmap -n ${namespace} ${name}\`.`,
+          `The ConfigMap ${namespace}/${name} does not contain the hub root of this hub. If no other hub needs that ConfigMap, run \`kubectl delete configmap -n ${namespace} ${name}\`.`,
         );
       else if (found !== text) await cluster.writeMap(namespace, name, { [ROOT_FILE]: text });
     } catch (error) {

@@ -117,8 +117,8 @@ async function readPlan(hub: Deps, db: Db, host: string, body: CompromiseBody, a
   // The time of a second intrusion would take every undecided host off the first list.
   if (mayMeanNewMachine && body.since !== undefined && sinceMs > base.reportedAtMs)
     throw new RollcallError('usage', {
-      reason: `--since is after the last report of ${host}, so nothing was changed`,
-      hint: 'To lock out the machine that has joined since, add --again. To continue that report, leave out --since.',
+      reason: `--since is later than the last time that ${host} was reported as compromised, so nothing was changed`,
+      hint: 'To lock out the machine that has joined under this id since then, add --again. To continue with the earlier report, omit --since.',
     });
   const dated = { ...base, sinceMs, windowMs: body.windowMs ?? base.windowMs };
   const listed = addSuspects(dated, await listJoins(hub, db, dated));
@@ -189,7 +189,7 @@ async function banHost(hub: Using<'evidence'>, tx: Tx, id: string, actor: Actor)
     const rows = await listHostsIgnoringCase(tx, hub.vault, [id]);
     const other = rows.find(({ host }) => host === 'unreadable' || host.status !== 'removed')?.id;
     if (other !== undefined) {
-      const hint = `${other} has taken the id, and may be the same machine. Run \`rollcall host compromised ${other}\`.`;
+      const hint = `${other} now uses this id with different capitalization, and may be the same machine. Run \`rollcall host compromised ${other}\`.`;
       throw new RollcallError('host_unknown', { host: id, hint });
     }
     // Only a registered host can have a ban.

@@ -51,7 +51,7 @@ export async function guardStart(
  */
 function withoutDeadline(latest: Rotation | null, input: StartInput): StartInput {
   if (input.reason === 'leak' && latest !== null && isRunning(latest)) {
-    const hint = `Data needs both versions until it ends: see \`rollcall rotation status ${input.secret}\`. Then repeat this command, because the new version may have leaked too.`;
+    const hint = `Stored data needs both versions until the running rotation finishes: see \`rollcall rotation status ${input.secret}\`. Then repeat this command, because the new version may have leaked too.`;
     throw new RollcallError('rotation_running', { hosts: [], hint });
   }
   if (input.reason === 'leak') return { ...input, reason: 'planned', deadlineMs: null, auto: input.auto ?? 'all' };
@@ -63,6 +63,6 @@ function withoutDeadline(latest: Rotation | null, input: StartInput): StartInput
 export function assertMayOverwriteKey(hub: Caches, secret: string, overwrite = false): void {
   const need = dataNeedOf(hub, secret);
   if (!overwrite || mayLoseKey(need, { by: 'overwrite' })) return;
-  const hint = `It looks like a key. Take it from the hosts with \`rollcall secret adopt ${secret}\`. If no stored data needs it, run \`rollcall secret declare ${secret} --use sent\` instead. Then repeat the command.`;
+  const hint = `The secret looks like a key, and hosts may have the only copy of its latest version. Recover that version with \`rollcall secret adopt ${secret}\`. If no stored data needs the key, run \`rollcall secret declare ${secret} --use sent\` instead. Then repeat the command.`;
   throw new RollcallError('key_not_overwritten', { secret, ...(need === 'likely' && { hint }) });
 }

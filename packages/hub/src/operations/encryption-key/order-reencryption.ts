@@ -20,6 +20,6 @@ export function orderReencryption(hub: Caches, { sender: { entry }, body, isFoll
     return isPaused ? [] : [{ secret, program: ending.turn.program, order: orderOf(ending.sinceMs) }];
   });
   return Promise.all(orders)
-    .catch((error: unknown) => postpone(hub, 'the hub cannot order a re-encryption', entry.id, error))
+    .catch((error: unknown) => postpone(hub, 'the hub cannot instruct a host to re-encrypt its data', entry.id, error))
     .then((all) => field('reencrypt', all.flat()));
 }

@@ -23,7 +23,9 @@ export function correctAssignments(
   const later = entry.assignments.flatMap(({ wanted }) => (wanted && findLaterVersions(hub, body, wanted)) ?? []);
   const write = (change: () => Promise<void>): Part =>
     queueWrite(hub, () => change().then(() => catchUp(hub)))
-      .catch((error: unknown) => postpone(hub, 'the hub cannot correct an assignment', entry.id, error))
+      .catch((error: unknown) =>
+        postpone(hub, 'the hub cannot correct the secret versions assigned to a host', entry.id, error),
+      )
       .then(() => '');
   if (later.length > 0)
     return write(() => transact(hub.db, (tx) => keepLaterTokens(hub, tx, { host: entry.id, held: later })));

@@ -234,7 +234,7 @@ async function recordClaims(hub: Deps, heartbeat: ReceivedHeartbeat, isFollowed:
   } catch (error) {
     if (findDatabaseFailure((error as { code?: string }).code) !== 'full') throw error;
     // The host still needs its lease, and repeats its claims. It goes offline, so that no phase ends on its old report.
-    postpone(hub, 'the hub cannot store a report', heartbeat.sender.entry.id, error);
+    postpone(hub, 'the hub cannot store the report of a host', heartbeat.sender.entry.id, error);
     return false;
   }
 }

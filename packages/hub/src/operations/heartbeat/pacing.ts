@@ -75,7 +75,7 @@ export class Pacing {
       this.#overload = extendOverload(this.#overload, clock.monotonic());
     const intervalMs = this.intervalMs();
     if (intervalMs > beforeMs)
-      log.warn('the hub is overloaded and increased the heartbeat interval; add a replica if this lasts', {
+      log.warn('the hub is overloaded and increased the heartbeat interval; add a replica if this persists', {
         intervalMs,
       });
     if (intervalMs < beforeMs) log.info('decreased the heartbeat interval', { intervalMs });

@@ -87,7 +87,7 @@ async function evictOutdated(hub: Basics, tx: Tx, host: HostRecord): Promise<Hos
 export async function issueJoinToken(hub: Deps, body: JoinTokenBody, actor: Actor): Promise<JoinTokenAnswer> {
   if (isPoolPattern(body.hosts)) {
     const hint =
-      'Names that are not known in advance need a pool: run `rollcall pool add NAME --hosts PATTERN`, then `rollcall pool token NAME`.';
+      'Hosts whose names are not known in advance must join through a pool: run `rollcall pool add NAME --hosts PATTERN`, then `rollcall pool token NAME`.';
     throw new RollcallError('malformed_host_pattern', { hint });
   }
   const ids = expandHostPattern(body.hosts);

@@ -78,7 +78,7 @@ async function admit(hub: Deps, tx: Tx, join: PoolJoin, key: HostPublicKey): Pro
   const member = await findMember(tx, vault, id);
   let former: HostRecord | undefined;
   for (const { host } of await listHostsIgnoringCase(tx, vault, [id])) {
-    if (host === 'unreadable') return `The row of the host ${id} is damaged.`;
+    if (host === 'unreadable') return `The database record of the host ${id} is damaged.`;
     if (host.status !== 'removed') {
       const isRetry = member?.joined_by === joinedBy && (await isUnfinished(hub, tx, host, key));
       return isRetry ? host : describePoolRefusal(whyRegistered(host, method), pool.name, host.id);
@@ -145,7 +145,7 @@ async function findObstacle(
   if (hub.revocations.isLockedOut(id)) return describePoolRefusal('removed', pool.name, id);
   const issued = await findForeignSecret(hub, tx, join, member);
   if (issued !== undefined)
-    return `The id ${id} is reserved for the issuer of ${issued}, and the pool does not have that secret. Join with another --host. To make that host the issuer, run \`rollcall secret issuer ${issued} NEW_HOST\`.`;
+    return `The id ${id} is reserved for the issuer of ${issued}, and the pool does not have that secret. Join with a different --host. To move the issuer to another host, run \`rollcall secret issuer ${issued} NEW_HOST\`.`;
   return (await countMembers(tx, pool.name)) >= pool.maxHosts ? describePoolRefusal('full', pool.name, id) : undefined;
 }
 
@@ -200,13 +200,13 @@ function whyRegistered({ status, banned }: HostRecord, method: PoolJoin['method'
 }
 
 function objectionOf(pool: Pool, { tokenId, host, pool: { ruleId } }: PoolJoin, nowMs: number): string | undefined {
-  if (!credentialIdsOf(pool).includes(tokenId ?? ruleId)) return 'The token or rule of the pool was replaced.';
+  if (!credentialIdsOf(pool).includes(tokenId ?? ruleId)) return 'The pool token or JWT rule was replaced.';
   if (pool.tokens.some(({ id, expiresAtMs }) => id === tokenId && expiresAtMs <= nowMs))
     return describePoolRefusal('token_ended', pool.name, host);
   // The hub derives the id from a JWT, so the pattern limits only the names that machines choose.
   return tokenId === undefined || matchesPoolPattern(pool.hosts, host)
     ? undefined
-    : `The host id ${host} does not match ${pool.hosts}. Join with another --host.`;
+    : `The host id ${host} does not match ${pool.hosts}. Join with a different --host.`;
 }
 
 /** The response may have been lost. Once the host has used its credentials, a replay must not take the place of a recovery. */

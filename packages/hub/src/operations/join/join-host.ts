@@ -60,7 +60,7 @@ export async function joinHost(
   const entry = await hub.registry.reload(host);
   if (outcome === 'spent') {
     hub.log.warn(
-      'a machine tried to join with a used join token; check that it and the machine that joined are yours',
+      'a machine tried to join with a used join token; check that both this machine and the one that used the token first are yours',
       { host, from },
     );
     if (entry !== undefined) entry.tokenReuseAlertedAt = hub.clock.monotonic();
@@ -154,7 +154,10 @@ async function pinKey(
   const details = { fingerprint, incarnation: after.incarnation, from, replaced };
   await appendAudit(tx, { at, actor, action: 'host.joined', target: host.id, outcome: 'done', details });
   if (alert !== null)
-    hub.log.warn('a host replaced its pin by joining; check that you let it rejoin', { host: host.id, ...alert });
+    hub.log.warn(
+      'a host joined again with a new key, which replaced its pinned key; check that an operator intended this',
+      { host: host.id, ...alert },
+    );
   return after;
 }
 

@@ -96,7 +96,9 @@ async function grantScope(
   { pools, secrets }: OperatorScope,
 ): Promise<OperatorScope> {
   if (role === 'admin')
-    throw new RollcallError('usage', { what: 'an admin cannot be limited; choose the role operator' });
+    throw new RollcallError('usage', {
+      what: 'an admin cannot be limited to pools or secrets; use the role `operator` instead',
+    });
   for (const pool of pools) await readPool(tx, vault, pool);
   const tokens = await listLimitableSecrets(tx);
   const secret = secrets.find((one) => !tokens.includes(one));

@@ -12,7 +12,7 @@ export function isLimited(actor: Actor): boolean {
 /** A damaged or outdated row may hide a ban, which its repair would drop. Throws `out_of_scope`. */
 export function assertMayEvict({ wasOutdated, repaired }: RepairedHost, actor: Actor): void {
   if (isLimited(actor) && (wasOutdated || repaired.includes('hosts')))
-    throw refusal('The host’s row is damaged or outdated.');
+    throw refusal('The host’s database record is damaged or outdated.');
 }
 
 /** Throws `out_of_scope`. */
@@ -30,5 +30,7 @@ export async function assertMayRemove(tx: Tx, found: RepairedHost, actor: Actor)
 }
 
 function refusal(cause: string): RollcallError {
-  return new RollcallError('out_of_scope', { hint: `${cause} Ask an operator without limits.` });
+  return new RollcallError('out_of_scope', {
+    hint: `${cause} Ask an operator whose token is not limited to specific pools or secrets.`,
+  });
 }

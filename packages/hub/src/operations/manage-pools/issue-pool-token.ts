@@ -25,7 +25,9 @@ export async function issuePoolToken(
 ): Promise<PoolTokenAnswer> {
   const { tokenLifetimeMs = DEFAULT_LIFETIME_MS, overlapMs = DEFAULT_OVERLAP_MS } = body;
   if (tokenLifetimeMs > MAX_LIFETIME_MS)
-    throw new RollcallError('pool_invalid', { hint: 'A pool token lasts at most 365d. Choose a shorter --ttl.' });
+    throw new RollcallError('pool_invalid', {
+      hint: 'A pool token can be valid for at most 365d. Choose a shorter --ttl.',
+    });
   return commitChange(hub, async (tx) => {
     const pool = withValidCredentials(hub.trust, await readPool(tx, hub.vault, name));
     const time = hub.clock.read();

@@ -59,7 +59,7 @@ export async function insertPool(hub: Deps, tx: Tx, name: string, settings: Pool
   const pools = await listPools(tx, hub.vault);
   if (typeof pools.get(parseSecretName(name)) === 'object') throw new RollcallError('pool_exists', { name });
   if (!pools.has(name) && pools.size >= MAX_POOLS)
-    throw invalid(`A hub has at most ${MAX_POOLS} pools. Remove one first.`);
+    throw invalid(`A hub can have at most ${MAX_POOLS} pools. Remove one first.`);
   await releaseName(hub, tx, POOL_PREFIX + name, actor);
   const isOldHub = !(await readHubDefaults(tx, hub.vault)).stopsForOrphans;
   const { storesOnlyWarn } = decideStrictness({ setting: hub.settings.unverified, isOldHub });
@@ -137,7 +137,7 @@ export function roleFor({ jwt }: PoolSettings): 'admin' | 'operator' {
 
 function assertSettings({ hosts, expireAfterMs, jwt }: PoolSettings): void {
   if (hosts !== undefined && !isPoolPattern(hosts))
-    throw invalid('Give --hosts a prefix that ends with *, such as web-*.');
+    throw invalid('Set --hosts to a prefix followed by *, such as web-*.');
   if ((expireAfterMs ?? Infinity) < limits.freshMinMs)
     throw invalid(`Set --expire-after to at least ${limits.freshMinMs / 1_000}s.`);
   if (jwt) assertJwtRule(jwt);

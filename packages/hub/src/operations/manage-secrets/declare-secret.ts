@@ -128,7 +128,7 @@ export async function declareNewSecret(
 export async function declareIssued({ vault }: Basics, tx: Tx, secret: string): Promise<void> {
   const { format, ...rest } = await readDeclaration(tx, vault, secret);
   if ((rest.use ?? 'sent') !== 'sent') {
-    const hint = `Only a secret that is sent can have an issuer. If it is one, run \`rollcall secret declare ${secret} --use sent\`.`;
+    const hint = `Only a secret that programs send to authenticate can have an issuer. If programs use this secret that way, run \`rollcall secret declare ${secret} --use sent\`.`;
     throw new RollcallError('declaration_unsupported', { secret, hint });
   }
   if (format !== undefined) await writeDeclaration(tx, vault, secret, rest);
@@ -175,7 +175,7 @@ const schedules = [
 async function assertSchedulesFit(db: Db, secret: string, kind: CredentialKind): Promise<void> {
   for (const { capability, record, only } of schedules) {
     if (whyUnsupported(kind, capability) === undefined || !(await record.listIds(db)).includes(secret)) continue;
-    const hint = `Remove it first: \`rollcall rotation unschedule ${secret}${only}\`.`;
+    const hint = `Remove the schedule first: \`rollcall rotation unschedule ${secret}${only}\`.`;
     throw new RollcallError('declaration_scheduled', { secret, hint });
   }
 }
@@ -189,7 +189,7 @@ async function assertHostsKnown(hub: Using<'evidence'>, db: Db, secret: string):
 
 async function assertAtRest({ vault }: Basics, db: Db, secret: string): Promise<void> {
   if ((await findRunning(db, vault, secret)) === undefined) return;
-  const hint = `Until it ends, you can only change the lifetime, format and expiry, or add a first list. Finish it, or run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
+  const hint = `While the rotation is running, you can only change the lifetime, format and expiry, or add a key list if the secret has none. Finish the rotation, or run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
   throw new RollcallError('rotation_running', { hosts: [], hint });
 }
 

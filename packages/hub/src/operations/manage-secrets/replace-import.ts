@@ -46,7 +46,7 @@ async function assertReplaceable(hub: Using<'evidence'>, tx: Tx, name: string): 
   await readSecret(hub, tx, name);
   const reason = await findReasonToKeep(hub, tx, name);
   if (reason === undefined) return;
-  const hint = `Nothing was changed. Import this value under another name. If nothing needs the present value, remove it with \`rollcall secret delete ${name}\`.`;
+  const hint = `Nothing was changed. Import this value under another name. If nothing needs the current value, remove it with \`rollcall secret delete ${name}\`.`;
   throw new RollcallError('secret_exists', { secret: name, reason, hint });
 }
 

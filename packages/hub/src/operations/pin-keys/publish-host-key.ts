@@ -165,7 +165,7 @@ async function recordPending(
     outcome: 'refused',
     details: { pinned: challenges, published: key.fingerprint, from },
   });
-  hub.log.warn('a host published a key that does not match its pin; run `rollcall pin show HOST`', {
+  hub.log.warn('a host published a key that does not match its pinned key; run `rollcall pin show HOST`', {
     host,
     pinned: challenges,
     published: key.fingerprint,

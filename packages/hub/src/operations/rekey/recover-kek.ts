@@ -34,7 +34,7 @@ export async function recoverKek(source: string, options: RecoverOptions, random
   if (copy === undefined)
     throw new RollcallError('recovery_key_wrong', {
       file: source,
-      reason: 'not a backup or key file of a hub with a KMS',
+      reason: 'not a backup or key file of a hub that uses a KMS',
     });
   const next = await prepareKeyFile(openRecoveryCopy(copy, readRecoveryKey(options.recoveryKeyFile)), options, random);
   await replaceFile(file, encodeKeyFile(next));

@@ -137,7 +137,10 @@ async function rotateDatabase(
 ): Promise<number> {
   await assertKek(tx, keys.from);
   if ((await readSchemaVersion(tx)) !== schemaVersion)
-    throw refused('the database has the schema of another version', 'Start and stop the hub with this version first.');
+    throw refused(
+      'the database has the schema of a different Rollcall version',
+      'Start and stop the hub with this version first.',
+    );
   if (database !== undefined) await assertNoReplica(tx, database);
   const earlier = await tx.selectFrom('audit').select('details').where('action', '=', ACTION).execute();
   if (earlier.some(({ details }) => details.includes(keys.to.fingerprint)))
@@ -153,7 +156,8 @@ async function rotateDatabase(
 async function assertNoReplica(tx: Tx, database: string): Promise<void> {
   const rows = await tx.selectFrom('replicas').select('name').orderBy('name').execute();
   if (rows.length === 0) return;
-  const hint = 'Stop every replica. If one has crashed, run any replica for a minute, and stop it again.';
+  const hint =
+    'Stop every replica. A replica that has crashed still counts as running. To clear its record, run any replica for a minute, and then stop it.';
   throw new RollcallError('database_in_use', { database, replicas: rows.map(({ name }) => name).join(', '), hint });
 }
 
@@ -163,7 +167,7 @@ async function prepareTrustRecord(keys: KeyChange, file: string): Promise<Uint8A
   if (bytes !== undefined && decodeIfValid(keys.to, bytes)) return undefined;
   if (bytes !== undefined && decodeIfValid(keys.from, bytes)) return rekeyTrustRecord(keys, bytes);
   throw refused(
-    `the trust record ${file} is missing, damaged or has another key`,
+    `the trust record ${file} is missing, damaged, or protected by a different key`,
     'Check --kek-file and --trust-record. If the record is lost, start the hub and run `rollcall hub accept-restore`.',
   );
 }

@@ -153,7 +153,7 @@ async function adopt(
 function withHintForKey(hub: Using<'evidence'>, secret: string, error: unknown): unknown {
   if (!isRollcallError(error, 'tokens_unconfirmed') || mayLoseKey(dataNeedOf(hub, secret), { by: 'overwrite' }))
     return error;
-  const hint = `After a restore, run \`rollcall host show HOST\` for each unconfirmed host. If the hub rejects the host, run \`rollcall host rejoin HOST\`. Wait for other offline hosts. If too few got the version, they may have the only copy of this key. If you trust the confirmed hosts, run \`rollcall host suspend HOST\` for each unconfirmed one, repeat this command, and run \`rollcall host resume HOST\` for each (docs/operations/backup.md). If nothing was restored, or no host confirms the version, it may be forged: examine the host that it came from.`;
+  const hint = `After a restore, run \`rollcall host show HOST\` for each unconfirmed host. If the hub rejects the host, run \`rollcall host rejoin HOST\`. Wait for other offline hosts. If too few hosts received the version, those hosts may have the only copy of this key. In that case, if you trust the hosts that confirmed it, run \`rollcall host suspend HOST\` for each unconfirmed host, repeat this command, and then run \`rollcall host resume HOST\` for each suspended host (docs/operations/backup.md). If the hub was not restored, or no host confirms the version, the version may be forged: examine the host that it came from.`;
   return new RollcallError(error.code, { ...error.details, hint });
 }
 

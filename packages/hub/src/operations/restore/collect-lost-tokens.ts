@@ -32,7 +32,9 @@ export function collectLostTokens(hub: Deps, { sender: { entry }, body, isFollow
   if (!mayReceiveSecrets(entry)) return '';
   return storeReplies(hub, entry, body.lostTokens)
     .then(() => askForMissing(hub, entry))
-    .catch((error: unknown) => postpone(hub, 'the hub cannot collect the tokens of a host', entry.id, error))
+    .catch((error: unknown) =>
+      postpone(hub, 'the hub cannot collect from a host the token versions that a restore lost', entry.id, error),
+    )
     .then((asked) => field('lostTokens', asked));
 }
 

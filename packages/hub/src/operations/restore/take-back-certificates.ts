@@ -37,7 +37,12 @@ export function takeBackCertificates(hub: Caches, heartbeat: RecordedHeartbeat):
       return '';
     },
     (error: unknown) => {
-      postpone(hub, 'the hub cannot take back its lost certificates', sender.entry.id, error);
+      postpone(
+        hub,
+        'the hub cannot recover from a host the certificate records that a restore lost',
+        sender.entry.id,
+        error,
+      );
       return request;
     },
   );
@@ -83,7 +88,7 @@ function verifyShown(hub: Caches, { sender }: RecordedHeartbeat, shown: Shown): 
     };
   } catch (error) {
     if (!isRollcallError(error)) throw error;
-    hub.log.debug('the hub ignores a certificate that a host has shown', { host, code: error.code });
+    hub.log.debug('the hub ignores a certificate that a host sent for recovery', { host, code: error.code });
     return undefined;
   }
 }

@@ -49,7 +49,7 @@ export function exchangeLists(hub: Deps, heartbeat: RecordedHeartbeat): Part {
         return sendLists(hub, heartbeat);
       },
       (error: unknown) => {
-        postpone(hub, 'the hub cannot take back its lost revocations', sender.entry.id, error);
+        postpone(hub, 'the hub cannot recover from a host the revocations that a restore lost', sender.entry.id, error);
         return lost.length === 0 ? sendLists(hub, heartbeat) : '';
       },
     );
@@ -87,7 +87,10 @@ async function takeBack(hub: Deps, heartbeat: RecordedHeartbeat, kinds: readonly
     };
   };
   if (!(await hub.revocations.recover((before) => lists.reduce(add, before)))) return;
-  hub.log.info('a host has shown lists that the restore had lost', { host: heartbeat.sender.entry.id, lists: kinds });
+  hub.log.info('the hub recovered from a host signed lists that the restore had lost', {
+    host: heartbeat.sender.entry.id,
+    lists: kinds,
+  });
   hub.nudgeRotation();
 }
 
@@ -120,10 +123,10 @@ function verifyShown(
     const fields = { host: sender.entry.id, code: error.code };
     if (kind === 'lockouts' && error.code === 'unknown_hub_key')
       hub.log.warn(
-        'the hub ignores lockouts that a replaced key has signed; repeat the evictions and revocations since the backup',
+        'the hub ignores lockouts signed by a replaced hub key; repeat all evictions and revocations made since the backup',
         fields,
       );
-    else hub.log.debug('the hub ignores a list without its signature', fields);
+    else hub.log.debug('the hub ignores a list that lacks a valid hub signature', fields);
     return undefined;
   }
 }

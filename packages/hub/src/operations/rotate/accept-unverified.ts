@@ -27,7 +27,7 @@ export async function acceptUnverified(
   await transact(hub.db, async (tx) => {
     if (secret !== AUTHORITY) await readSecret(hub, tx, secret);
     if (body.inAdvance === true && !undo) {
-      if (who.length === 0) throw new RollcallError('risk_invalid', { reason: 'no scope is named' });
+      if (who.length === 0) throw new RollcallError('risk_invalid', { reason: 'no scope is specified' });
       const added = who.map((scope) => ({ code, for: scope, reason }));
       await setRisks(hub, tx, secret, [...(await listRisks(tx, hub.vault, secret)), ...added], actor);
       return;

@@ -29,7 +29,8 @@ import { scheduleRecords, storeRotationSchedule } from './schedules.ts';
 export function listPolicyProblems(secret: string, policy: SecretPolicy, nowMs: number): PolicyProblem[] {
   const problems = findPolicyProblems(secret, policy);
   if (policy.schedule === undefined || findNextMatchMs(policy.schedule, nowMs) !== undefined) return problems;
-  const text = 'The schedule must be a cron expression with five fields that matches some day, such as "0 9 * * 1".';
+  const text =
+    'The schedule must be a cron expression that has five fields and matches at least one date, such as "0 9 * * 1".';
   return [...problems, { field: 'schedule', text }];
 }
 
@@ -106,6 +107,6 @@ export async function showPolicy(hub: Using<'evidence' | 'replicas'>, secret: st
 async function readOrAdvise(hub: Basics, db: Db, secret: string): Promise<SecretPolicy> {
   const policy = await awaitOrUnreadable(readPolicy(hub, db, secret));
   if (policy !== 'unreadable') return policy;
-  const hint = `Replace the policy: add all of its options to \`rollcall secret policy ${secret} --unset all\`.`;
+  const hint = `Replace the whole policy: run this command with every option that the policy should have: \`rollcall secret policy ${secret} --unset all\`.`;
   throw new RollcallError('store_unreadable', { table: 'meta', row: `policy ${secret}`, hint });
 }

@@ -63,7 +63,7 @@ async function reportPause(hub: Deps, pool: string, silent: number): Promise<voi
   await transact(hub.db, (tx) => auditChange(hub, tx, hubActor, 'pool.expiry_paused', pool, { silent }));
   hub.pools.reportedPauses.add(pool);
   hub.log.warn(
-    'many hosts of a pool fell silent at once, so none expires; check the network, then run `rollcall pool show NAME`',
+    'many hosts of a pool stopped sending heartbeats at once, so expiry is paused; check the network, then run `rollcall pool show NAME`',
     { pool, silent },
   );
 }

@@ -10,8 +10,8 @@ import { listTokenNames, listVersions } from '../versions/secrets.ts';
 import { ANY_HOST, showParticipant } from './participants.ts';
 
 const UPGRADE_HINT =
-  `Agents up to 0.3.0 have this limit. Upgrade Rollcall on these hosts for ${limits.namedSecrets} secrets, ` +
-  'or unassign one first (`rollcall secret unassign NAME HOST`).';
+  `Agents up to 0.3.0 have this limit. Upgrade Rollcall on these hosts to allow ${limits.namedSecrets} secrets, ` +
+  'or unassign a secret first (`rollcall secret unassign NAME HOST`).';
 
 /** Checks these hosts, and those that may join the fleet or a pool later. Throws `held_secrets_full`. */
 export async function assertTokenLimit(hub: Caches, db: Db, hosts: readonly string[]): Promise<void> {

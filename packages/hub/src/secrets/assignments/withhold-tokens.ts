@@ -86,7 +86,7 @@ function mayBeOutdated(hub: WithholdingHub, secret: string): boolean {
   const hostAhead = findHostAhead(hub, secret);
   bySecret.set(secret, { atMs, hostAhead });
   if (hostAhead !== undefined && last?.hostAhead === undefined)
-    hub.log.warn('the hub withholds a token, because hosts may have a later one; run `rollcall secret show NAME`', {
+    hub.log.warn('the hub withholds a token, because hosts may have a newer version; run `rollcall secret show NAME`', {
       secret,
     });
   return hostAhead !== undefined;

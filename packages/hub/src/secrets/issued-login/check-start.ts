@@ -86,6 +86,6 @@ export function isTooOld({ registry }: Pick<Caches, 'registry'>, host: string): 
 /** Throws `declaration_unsupported` once an issuer has reported that it creates the versions. */
 export function assertMayExpire(secret: string, issuer: IssuerRecord | undefined): void {
   if ((issuer?.evidence?.kind ?? 'manual') === 'manual') return;
-  const hint = `Its issuer creates each version, so rotate it in time instead: \`rollcall secret policy ${secret} --every 30d\`.`;
+  const hint = `The secret’s issuer creates each version, so schedule rotations instead of declaring an expiry date: \`rollcall secret policy ${secret} --every 30d\`.`;
   throw new RollcallError('declaration_unsupported', { secret, hint });
 }

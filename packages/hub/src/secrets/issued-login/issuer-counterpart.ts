@@ -148,8 +148,8 @@ function issuerBlockers(
 
 const OBSTACLE = {
   code: 'issuer_pending',
-  message: 'The issuer could not create the new version.',
-  hint: 'Fix what the issuer reports, and plan again.',
+  message: 'The issuer would be unable to create the new version.',
+  hint: 'Fix the problem that the issuer reports, and run the plan again.',
 };
 
 function planIssuer(hub: Caches, secret: string, issuer: IssuerRecord, nowMs: number): ReturnType<Counterpart['plan']> {

@@ -104,9 +104,11 @@ function warnOfSecondLogin(
   if (!original?.returns || !original.away.includes(stayingVersion(newest))) return [];
   // After the return, a session with the leaked password would pass for one with the new password.
   const mayLiveOn = newest.reason === 'leak' && evidence.usage?.gaps.some(({ code }) => code === 'sessions_unseen');
-  const first = mayLiveOn ? 'first end the leaked sessions that the issuer cannot see, and then ' : '';
+  const first = mayLiveOn
+    ? 'first close any sessions with the leaked password that the issuer cannot see, and then '
+    : '';
   return [
-    `Programs use a second login. To return to ${original.login}, ${first}run \`rollcall rotation start ${secret}\`.`,
+    `Programs are still using the temporary login. To move them back to ${original.login}, ${first}run \`rollcall rotation start ${secret}\`.`,
   ];
 }
 
@@ -118,9 +120,12 @@ function findProblem(
   if (evidence === undefined || isSilent(evidence, nowMs))
     return {
       code: 'issuer_silent',
-      text: 'no recent report; check that the agent runs and lists this secret under issuers',
+      text: 'no recent report; check that the agent is running and lists this secret under issuers',
     };
-  const text = evidence.problem ?? (failure && `the last rotation got no new version: ${failure}`) ?? evidence.obstacle;
+  const text =
+    evidence.problem ??
+    (failure && `the last rotation could not obtain a new version: ${failure}`) ??
+    evidence.obstacle;
   const unknown = describeUnknown(secret, evidence);
   if (unknown === undefined) return text === undefined ? undefined : { code: 'issuer_problem', text };
   if (text === undefined) return { code: 'unknown_credentials', text: unknown };

@@ -180,7 +180,7 @@ export async function readSecret(hub: { readonly vault: Vault }, db: Db, name: s
   const secret = await findSecret(db, hub.vault, name);
   if (secret !== undefined) return secret;
   const isWaiting = name !== MASTER && (await findMeta(db, hub.vault, `adoption ${name}`)) !== undefined;
-  const hint = `It has no value until a Kubernetes Secret in its adopt_from is adopted. Annotate that with rollcall/secret=${name}, and read its Events.`;
+  const hint = `The secret has no value until the hub adopts one from a Kubernetes Secret listed in its adopt_from. Annotate that Kubernetes Secret with rollcall/secret=${name}, and then check its Events.`;
   throw new RollcallError('secret_unknown', { secret: name, ...(isWaiting && { hint }) });
 }
 

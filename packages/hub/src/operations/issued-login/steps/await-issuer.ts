@@ -43,7 +43,7 @@ export async function awaitValue(hub: Deps, secret: string, id: string): Promise
       const gone = describeGoneIssuer(secret, issuer);
       throw new RollcallError('issuer_pending', {
         ...gone,
-        hint: `${gone.hint} The rotation is stored, and then continues.`,
+        hint: `${gone.hint} The hub has saved the rotation, which continues once you have done that.`,
       });
     }
     const { code, place: cause } = whyNoValue(rotation, issuer);

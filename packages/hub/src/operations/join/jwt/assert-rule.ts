@@ -16,13 +16,14 @@ export function assertJwtRule(rule: JwtRule): void {
 
 function findKeyProblem({ issuer, jwks, jwksUrl, issuerCa }: JwtRule): string | undefined {
   if (jwks !== undefined) {
-    if (jwksUrl !== undefined || issuerCa !== undefined) return '--jwks-file excludes --jwks-url and --issuer-ca-file';
+    if (jwksUrl !== undefined || issuerCa !== undefined)
+      return '--jwks-file cannot be combined with --jwks-url or --issuer-ca-file';
     return isPublicKeySet(jwks) ? undefined : '--jwks-file must be a JSON Web Key Set with only public keys';
   }
   if (!isSafeKeyUrl(jwksUrl ?? issuer)) return 'the hub fetches keys only from an https:// URL without a password';
   return issuerCa === undefined || isCertificate(issuerCa)
     ? undefined
-    : '--issuer-ca-file must have only PEM certificates';
+    : '--issuer-ca-file must contain only PEM certificates';
 }
 
 function isPublicKeySet(text: string): boolean {

@@ -85,7 +85,9 @@ async function discover({ issuer, issuerCa }: JwtRule, fetchJson: KeyPorts['fetc
   const url = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
   const found = (await fetchJson(url, issuerCa)) as { issuer?: unknown; jwks_uri?: unknown } | null;
   if (found?.issuer !== issuer)
-    throw new Error(`${url} names another issuer; compare them, including a trailing slash`);
+    throw new Error(
+      `${url} reports a different issuer than the JWT rule; the two must match exactly, including any trailing slash`,
+    );
   const keysUrl = String(found.jwks_uri);
   const isDowngrade = issuer.startsWith('https:') && !keysUrl.startsWith('https:');
   if (!isSafeKeyUrl(keysUrl) || isDowngrade) throw new Error(`${url} has no https:// URL in jwks_uri`);
