@@ -46,7 +46,7 @@ export function createFileLog(ports: IssuerContext, path: string): LogSource {
       if (typeof isAtEnd === 'string' && isLate) return `${isAtEnd} for ${path}`;
       await clock.sleep(POLL_MS, signal);
     }
-    throw new Error('the issuer has not reached the end of the log yet');
+    throw new Error('the issuer has not finished reading the log yet');
   };
 
   return {

@@ -38,7 +38,7 @@ export function holdOfHealth(
   }
   const obstacle = containers.map(({ state }) => state?.waiting?.reason ?? '').find((one) => CANNOT_START.test(one));
   if (obstacle !== undefined) return { reason: 'unready', name: `${name} has a pod in ${obstacle}`, target };
-  if (isReady(pod)) return { reason: 'rollout', name: `${name} has a recently restarted pod that must first stay up` };
+  if (isReady(pod)) return { reason: 'rollout', name: `${name} has a pod that has not been ready for long enough yet` };
   return { reason: forMs > deadlineMs ? 'unready' : 'rollout', name: `${name} has a pod that is not ready`, target };
 }
 
