@@ -40,8 +40,7 @@ export function runOutboundJobs(
         failures += 1;
         const { waitMs, isLogged } = retryJob(failures);
         const fields = { job: name, ...describeJobFailure(error), failures };
-        if (isLogged)
-          hub.log.error('a background job failed; the hub retries; if it repeats, run `rollcall hub status`', fields);
+        if (isLogged) hub.log.error('a job failed; the hub retries; if it repeats, run `rollcall hub status`', fields);
         await hub.clock.sleep(waitMs, signal);
       }
     }

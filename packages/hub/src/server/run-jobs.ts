@@ -211,7 +211,7 @@ function loop(hub: Using<'wakeups'>, clock: Clock, name: JobName, round: () => P
       // Any job may have loaded something that hosts should get.
       hub.wakeups.check();
       lastRoundAt = clock.monotonic();
-      if (failuresInARow > 0) hub.log.info('a background job recovered', { job: name, failures: failuresInARow });
+      if (failuresInARow > 0) hub.log.info('a job recovered', { job: name, failures: failuresInARow });
       failuresInARow = 0;
       return waitMs;
     } catch (error) {
@@ -219,7 +219,7 @@ function loop(hub: Using<'wakeups'>, clock: Clock, name: JobName, round: () => P
       failuresInARow += 1;
       const { waitMs, isLogged } = retryJob(failuresInARow);
       if (isLogged)
-        hub.log.error('a background job failed; the hub retries; if it repeats, run `rollcall hub status`', {
+        hub.log.error('a job failed; the hub retries; if it repeats, run `rollcall hub status`', {
           job: name,
           ...describeJobFailure(error),
           failures: failuresInARow,

@@ -92,7 +92,9 @@ function withDecision(hub: Using<'evidence'>, view: Inner, state: Cutover): Cuto
   if (!isInCharge) return { ...view, cutover };
   const awaited = decision.is === 'waiting' ? decision.blockers : decision.is === 'failed' ? [decision.failure] : [];
   const isReturning = rotation.phase === 'reverting' && state.step.name !== 'testing';
-  const place = isReturning ? 'runs any set command, and then returns all hosts' : cutoverActivities[state.step.name];
+  const place = isReturning
+    ? 'runs the set command, if any, and then switches all hosts back'
+    : cutoverActivities[state.step.name];
   // This blocker keeps the phase from ending, so those of an ordinary switch can be left out.
   const pending: Blocker = { who: rotation.secret, code: 'cutover_pending', place, sinceMs: state.sinceMs };
   const afterRestore = view.blockers.filter(({ code }) => code === 'host_ahead' || code === 'report_missing');
