@@ -92,7 +92,7 @@ export const pathProblems: ReadonlyMap<string, string> = new Map([
   ['EPERM', 'the operation is not permitted'],
   ['EISDIR', 'it is a directory'],
   ['ENOTDIR', 'a path component is not a directory'],
-  ['EEXIST', 'another file is in its place'],
+  ['EEXIST', 'another file already exists at that path'],
   ['ELOOP', 'too many symbolic links'],
   ['ENAMETOOLONG', 'the name is too long'],
   ['EROFS', 'the file system is read-only'],

@@ -33,12 +33,12 @@ const SETTLE_HEARTBEATS = 6;
 
 const meanings: Readonly<Record<Phase, string>> = {
   planned: 'The new version does not exist yet.',
-  accept: 'Verifiers get the new version.',
+  accept: 'Servers that check the secret start to accept the new version.',
   switch: 'Callers switch to the new version.',
   observe: 'The hub waits until nothing uses the old version.',
-  disable: 'Verifiers drop the old version.',
+  disable: 'Servers that check the secret stop accepting the old version.',
   reverting: 'Callers return to the old version.',
-  withdrawing: 'Verifiers drop the new version.',
+  withdrawing: 'Servers that check the secret stop accepting the new version.',
   done: 'The old version is disabled.',
   rolled_back: 'The old version stays in use.',
 };
@@ -51,9 +51,9 @@ const ONE_TOKEN = 'A program that accepts only one token needs a wrapper: see do
 const fixes: Readonly<Record<string, Text>> = {
   no_service: text`${ADD_PROBE} ${ONE_TOKEN}`,
   probe_missing: text`${ADD_PROBE} Each such Service needs its own Secret. If the unprobed pods only send the token, say so with rollcall/send=KEY. ${ONE_TOKEN}`,
-  version_rejected: text`Its pods must accept each token in the key that rollcall/accept names. If they read another header than X-Node-Token, set rollcall/header. ${ONE_TOKEN}`,
-  list_missing: text`Annotate the Secret with rollcall/accept=KEY:FORMAT, for the variable in which the program takes further keys. Each container that reads the key or that list must read both, and at least one pod or CronJob must do so.`,
-  usage_unreported: text`To report them, wrap the program: see docs/guides/run-in-a-pod.md. To rely on the search for copies, an operator runs ${onHub('rotation accept', SECRET, 'usage_unreported', '--for', 'all', ...WITH_REASON)}.`,
+  version_rejected: text`The pods must accept every token in the Secret key that rollcall/accept specifies. If they read a header other than X-Node-Token, set rollcall/header. ${ONE_TOKEN}`,
+  list_missing: text`Annotate the Secret with rollcall/accept=KEY:FORMAT, where KEY holds the list of additional keys that the program accepts. Each container that reads either the current key or that list must read both, and at least one pod or CronJob must do so.`,
+  usage_unreported: text`To report callers, wrap the program: see docs/guides/run-in-a-pod.md. To rely on the scan for copies of the secret instead, an operator runs ${onHub('rotation accept', SECRET, 'usage_unreported', '--for', 'all', ...WITH_REASON)}.`,
 };
 
 /** `writers` has the id of the agent's host, and its `pool:NAME`. */
@@ -72,7 +72,7 @@ export function describeProgress(
   const blocked = (about: string, text: string): Note => ({
     reason: 'RotationBlocked',
     key: `${key} ${about}`.slice(0, NOTE_CHARACTERS),
-    text: `The rotation of ${secret} waits in phase ${phase}. ${text}`.slice(0, NOTE_CHARACTERS),
+    text: `The rotation of ${secret} is blocked in phase ${phase}. ${text}`.slice(0, NOTE_CHARACTERS),
     warnAfterMs: SETTLE_HEARTBEATS * heartbeatMs,
   });
   const notes: Note[] = [{ reason: 'RotationPhase', key, text: `${title} is in phase ${phase}. ${meanings[phase]}` }];
@@ -92,7 +92,7 @@ export function describeProgress(
     );
   }
   if (own.length === holding.length) return notes;
-  const elsewhere = `Something other than this Secret holds it up. An operator sees what with \`rollcall rotation status ${secret}\`.`;
+  const elsewhere = `The cause is not this Secret. An operator can see the cause with \`rollcall rotation status ${secret}\`.`;
   return [...notes, blocked('elsewhere', elsewhere)];
 }
 

@@ -16,7 +16,7 @@ export function describeRefusals(
   const own = [...new Set(callers.map(({ address }) => address))].filter((one) => one.startsWith(prefix)).sort();
   if (own.length === 0) return [];
   const names = own.slice(0, NAMED).join(', ') + (own.length > NAMED ? ` and ${own.length - NAMED} more` : '');
-  const text = `A caller was refused because it sent a disabled version of ${secret}: ${names}. ${WORKLOAD_FIX} An operator sees more with \`rollcall secret show ${secret}\`.`;
+  const text = `A caller was refused because it sent a disabled version of ${secret}: ${names}. ${WORKLOAD_FIX} An operator can see the details with \`rollcall secret show ${secret}\`.`;
   // Single pods and Jobs get new names, which would use up the Secret's Events.
   const key = `refused ${own.filter(isLastingName).join()}`.slice(0, NOTE_CHARACTERS);
   return [{ reason: 'CallerRefused', key, text: text.slice(0, NOTE_CHARACTERS), warnAfterMs: 0 }];

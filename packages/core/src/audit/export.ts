@@ -147,7 +147,8 @@ class RecordReader {
   #compareHosts(nextRecord?: Buffer): void {
     while (this.#hosts.at(-1)?.size === this.#tree.size) {
       const host = this.#hosts.pop() as HostCheckpoint;
-      if (!equalBytes(host.root, this.#tree.root)) throw differs(host, 'the host saw other records');
+      if (!equalBytes(host.root, this.#tree.root))
+        throw differs(host, 'the records differ from those that the host saw');
       // A hub could show hosts the same old log forever, and stay free to rewrite everything after it.
       const nextAtMs = Date.parse(/"at":"([^"]+)"/.exec(String(nextRecord))?.[1] ?? '');
       if (nextAtMs + limits.auditHiddenMs < (host.checkedAtMs ?? 0)) {

@@ -15,7 +15,7 @@ type Gap = readonly [fact: string, fix: string];
 const states: ReadonlyMap<string, string> = new Map([
   ['outdated', 'has not confirmed the list yet'],
   ['reloading', 'a program has not reloaded yet'],
-  ['unreported', 'asks for no list; upgrade its agent'],
+  ['unreported', 'does not request the list; upgrade its agent'],
 ]);
 
 /** Why a host lacks the list. */
@@ -40,23 +40,23 @@ export function describeListGaps({ incompleteUntil, isCrlCurrent, omitted }: Lis
   const gaps: Gap[] = [];
   if (incompleteUntil !== undefined)
     gaps.push([
-      'The hub cannot revoke certificates that were lost in the restore, unless their hosts have shown them since.',
+      'The hub cannot revoke certificates that were lost in the restore, unless their hosts have presented them to the hub since.',
       `They expire by ${incompleteUntil}. ${REPLACE_ROOT}`,
     ]);
   if (!isCrlCurrent)
-    gaps.push(['The authority has not signed the CRL yet, so proxies lack it.', 'Run `rollcall hub status`.']);
+    gaps.push(['The authority has not signed the CRL yet, so proxies do not have it.', 'Run `rollcall hub status`.']);
   if (omitted > 0)
     gaps.push([
-      `The list is full and lacks ${countOf(omitted, 'certificate')}.`,
-      'To end all certificates, rotate the authority to a new root.',
+      `The list is full and omits ${countOf(omitted, 'certificate')}.`,
+      'To invalidate all certificates, rotate the authority to a new root.',
     ]);
   return gaps;
 }
 
 /** The words for certificates that a restore has lost, and that no host has shown since. */
 export function explainLostCertificates(host: string, until: string): string {
-  return `The hub was restored. Of the certificates that ${host} got in the lost period, the hub revokes only those that the host has shown since. A host shows none if it has not returned or runs an agent before 0.4, and none that it has replaced. Programs may accept those until ${until}.`;
+  return `The hub was restored from a backup, and lost its record of the certificates that it issued to ${host} after that backup. It can revoke only those that the host has presented since the restore. A host presents no certificates if it has not reconnected or runs an agent older than 0.4, and never presents one that it has replaced. Programs may accept the unrevoked certificates until ${until}.`;
 }
 
 export const REPLACE_ROOT =
-  'To end them sooner, replace the root. Run `rollcall authority request > request.pem`, and sign it with --new-root as that command shows. Then run `rollcall authority rotate chain.pem --reason leak --deadline 30m`';
+  'To invalidate them sooner, replace the CA root. Run `rollcall authority request > request.pem`, and sign it with --new-root as that command shows. Then run `rollcall authority rotate chain.pem --reason leak --deadline 30m`';

@@ -34,8 +34,8 @@ export function describeItem(compromise: Compromise, item: Item, facts: Facts): 
     case 'report':
       return item.cause === 'lost'
         ? open(
-            `The restore has lost the list of the compromised host ${name}, so its secrets may still be valid.`,
-            `Run \`rollcall host compromised ${name}\` again. If you have replaced them since the restore, run ${done}`,
+            `The checklist for the compromised host ${name} was lost when the hub was restored, so the host's secrets may still be valid.`,
+            `Run \`rollcall host compromised ${name}\` again. If you have replaced those secrets since the restore, run ${done}`,
           )
         : open(
             `The hub has locked out ${name}, which joined after the restore with a revoked pool token or JWT rule.`,
@@ -44,11 +44,11 @@ export function describeItem(compromise: Compromise, item: Item, facts: Facts): 
     case 'pool-token':
       return open(
         `No new machine can join ${name} with its old pool token.`,
-        `Create another, and give it to your autoscaler: \`rollcall pool token ${name} --token-out NEW_FILE\``,
+        `Create a new pool token, and give it to your autoscaler: \`rollcall pool token ${name} --token-out NEW_FILE\``,
       );
     case 'platform':
       return open(
-        `${name} has a platform identity, and may get JWTs for other names with it.`,
+        `${name} has a platform identity, which the intruder may use to obtain JWTs for other host names.`,
         `Delete the machine at the platform, and revoke its sessions there. Then run ${done}`,
       );
     case 'host':
@@ -58,18 +58,18 @@ export function describeItem(compromise: Compromise, item: Item, facts: Facts): 
       );
     case 'pins':
       return open(
-        `The intruder has the master key, and may own the key that first use pins for ${facts.firstUseHosts.join(', ')}.`,
-        'Run `rollcall pin accept-first-use off`. Compare each pin with its host, then run `rollcall pin confirm HOST --fingerprint FINGERPRINT`. Report each host that differs as compromised.',
+        `The intruder has the master key, and may own the host key that is pinned by trust on first use for ${facts.firstUseHosts.join(', ')}.`,
+        'Run `rollcall pin accept-first-use off`. Compare the fingerprint of each pinned key with the one on its host, then run `rollcall pin confirm HOST --fingerprint FINGERPRINT`. Report each host whose fingerprint differs as compromised.',
       );
     case 'issuer-login':
       return open(
-        `The login of the issuer on ${item.host} can create credentials like ${name}.`,
+        `The intruder can use the login of the issuer on ${item.host} to create credentials like ${name}.`,
         `Replace that login, and delete credentials that you do not recognize. Then run ${done}`,
       );
     case 'issuer':
       return open(
-        `${name} needs an issuer in place of ${item.host}.`,
-        `Add it to \`issuers\` of another agent, and run \`rollcall secret issuer ${name} HOST\``,
+        `${name} needs a new issuer to replace the one on ${item.host}.`,
+        `Add the issuer to \`issuers\` in another agent's configuration, and run \`rollcall secret issuer ${name} HOST\``,
       );
     case 'store-login':
       return open(
@@ -84,8 +84,8 @@ export function describeItem(compromise: Compromise, item: Item, facts: Facts): 
     case 'certificates':
       return {
         state: 'running',
-        text: `Programs that check no revocation list accept ${item.uses.join(', ')} of ${name} until ${toSeconds(item.untilMs)}.`,
-        next: 'See who lacks the list: `rollcall identity revocations`',
+        text: `Programs that do not check the revocation list accept the certificates of ${name} (${item.uses.join(', ')}) until ${toSeconds(item.untilMs)}.`,
+        next: 'See which hosts do not have the list yet: `rollcall identity revocations`',
       };
     case 'root':
       return open(explainLostCertificates(compromise.host, toSeconds(item.untilMs)), REPLACE_ROOT);
@@ -100,7 +100,7 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
   const hasNoDeadline = facts.secrets.get(name)?.hasNoDeadline === true;
   const deadline = hasNoDeadline ? '' : ` --deadline ${Math.ceil(compromise.windowMs / 60_000)}m`;
   const start = (flags = ''): string => `\`rollcall rotation start ${name} --reason leak${deadline}${flags}\``;
-  const another = 'isLast' in step && !step.isLast ? ' Then the hub starts another, for the leak.' : '';
+  const another = 'isLast' in step && !step.isLast ? ' The hub then starts another rotation because of the leak.' : '';
   switch (step.kind) {
     case 'wait': {
       const others = step.items.filter(({ kind }) => kind !== 'host').map(idOf);
@@ -114,8 +114,8 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
     case 'unconfirmed':
       return {
         state: 'running',
-        text: 'The leaked version has ended, but not every host has confirmed that.',
-        next: `See which: \`rollcall rotation status ${name}\``,
+        text: 'The leaked version is disabled, but not every host has confirmed that.',
+        next: `See which hosts: \`rollcall rotation status ${name}\``,
       };
     case 'paused':
       return open(
@@ -125,17 +125,17 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
     case 'fixed':
       return open(
         'The intruder may have this fixed value, which Rollcall never rotates.',
-        `Move its programs to a new secret as their manual says, or accept the risk. Then run \`rollcall host compromised ${compromise.host} --done ${idOf(item)}\``,
+        `Move its programs to a new secret as their documentation describes, or accept the risk. Then run \`rollcall host compromised ${compromise.host} --done ${idOf(item)}\``,
       );
     case 'likely_key':
       return open(
         'The intruder may have this secret. It looks like a key, so a rotation could make data unreadable.',
-        `Declare it as encrypts, signs, sent or fixed, and the hub continues: \`rollcall secret declare ${name} --use USE\``,
+        `Declare its use as encrypts, signs, sent or fixed, so that the hub can continue: \`rollcall secret declare ${name} --use USE\``,
       );
     case 'vendor':
       return open(
         'The intruder may have this key, which works until you revoke it at its vendor.',
-        `Get a new one, run ${start(' --value-file FILE --expires DATE')}, and then revoke the old one`,
+        `Get a new key from the vendor, run ${start(' --value-file FILE --expires DATE')}, and then revoke the old key`,
       );
     case 'canceled':
       return open('The rotation ended without a new version.', `Run ${start()}`);
@@ -144,8 +144,8 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
       const next =
         name === 'master'
           ? 'Once all hosts have switched, run `rollcall rotation retire master --now`'
-          : `Check that no caller is left behind, and whether you can end it sooner: \`rollcall rotation status ${name}\``;
-      return { state: 'running', text: `A rotation ends the old version${until}.${another}`, next };
+          : `Check that every caller has switched, and whether you can disable the old version sooner: \`rollcall rotation status ${name}\``;
+      return { state: 'running', text: `A rotation disables the old version${until}.${another}`, next };
     }
     default: {
       if (refusal === 'issuer_value_missing')
@@ -156,9 +156,9 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
           `The hub keeps trying. For details, run ${start()}`,
         );
       if (hasNoDeadline)
-        return { state: 'running', text: 'A new rotation re-encrypts the data, and then ends the old version.' };
+        return { state: 'running', text: 'A new rotation re-encrypts the data, and then disables the old version.' };
       const which = step.kind === 'start' ? 'A new rotation' : 'The running rotation';
-      return { state: 'running', text: `${which} ends the old version within ${formatSpan(step.inMs)}.${another}` };
+      return { state: 'running', text: `${which} disables the old version within ${formatSpan(step.inMs)}.${another}` };
     }
   }
 }

@@ -42,8 +42,8 @@ export function checkFleetFile({ hosts = [], pools = {}, secrets = {}, operators
   for (const [name, operator] of Object.entries(operators)) {
     const report = below('operators', name);
     if (operator.role === 'admin' && scopeOf(operator))
-      report('an admin cannot be limited; choose the role operator', 'role');
-    if (operator.secrets?.includes('master')) report('must name only shared tokens', 'secrets', 'master');
+      report('an admin cannot be limited to pools or secrets; use the role operator', 'role');
+    if (operator.secrets?.includes('master')) report('must list only shared tokens', 'secrets', 'master');
   }
   return problems;
 }
@@ -70,7 +70,7 @@ function checkSecret(name: string, secret: DeclaredSecret, report: Report): void
   if (secret.generate && secret.issuer !== undefined)
     report('remove it: a secret with an issuer starts with a value that the other system already accepts', 'generate');
   if (secret.generate && secret.variables !== undefined)
-    report('remove it: a secret with `variables` starts with their value', 'generate');
+    report('remove it: a secret with `variables` starts with the values of those variables', 'generate');
   if (secret.database !== undefined && secret.variables === undefined) report('requires `variables`', 'database');
   if (secret.adopt_from !== undefined && secret.issuer !== undefined)
     report('cannot be combined with issuer; list the Secret in token_files of the agent', 'adopt_from');
@@ -83,7 +83,7 @@ function checkSecret(name: string, secret: DeclaredSecret, report: Report): void
   secret.accepted_risks?.forEach((risk, at) => {
     const found = findRiskProblem(risk);
     if (found !== undefined) report(found.problem, 'accepted_risks', String(at), found.field);
-    else if (seen.has(keyOfRisk(risk))) report('repeats an earlier risk', 'accepted_risks', String(at));
+    else if (seen.has(keyOfRisk(risk))) report('duplicates an earlier accepted risk', 'accepted_risks', String(at));
     seen.add(keyOfRisk(risk));
   });
 }

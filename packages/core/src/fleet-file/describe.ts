@@ -29,14 +29,14 @@ export function describeChanges(changes: readonly Change[], hub: HubSetup): Show
   const noteOn = (change: Change): string | undefined => {
     const { kind, action, key, waitsFor } = change;
     if (waitsFor && action === 'remove')
-      return `waits for ${list(waitsFor)} to drop the secret. The name is not free until you then repeat the command`;
+      return `waits for ${list(waitsFor)} to remove the secret. Repeat the command afterwards to free the name`;
     if (waitsFor) return `waits for ${list(waitsFor)} to return`;
     if (kind === 'assignment' && action === 'add')
       return newUsers.get(change.name)?.[0] === change ? describeEarlierValue(change.name, hub) : undefined;
     if (kind === 'issuer' && action === 'change')
       return 'cancels a rotation that waits for its new version, unless the old host is evicted, suspended or removed';
     if (action !== 'remove') return describeHiddenRemoval(change);
-    if (kind === 'adoption') return 'an adopted Secret keeps its token, and gets no later version';
+    if (kind === 'adoption') return 'an adopted Secret keeps its token, and receives no later versions';
     if (kind === 'operator') return 'also revokes the pool tokens and join tokens that the operator has issued';
     const hosts = members.get(poolNamedBy(key) ?? '');
     if (hosts) return `the pool has ${list(hosts)}`;
@@ -65,13 +65,13 @@ function describeEarlierValue(name: string, { file, waiting }: HubSetup): string
     secrets?.includes(name) ? id : [],
   );
   return [
-    `${name} already exists without users, and keeps its earlier value.`,
+    `${name} already exists, is not assigned to any host or caller, and keeps its earlier value.`,
     // A limited operator does not see the others.
     file.operators === undefined
-      ? 'Other limited operators may have it.'
-      : `Limited operators that have it now: ${list(limited) || 'none'}.`,
+      ? 'Other limited operators may have access to it.'
+      : `Limited operators that can access it now: ${list(limited) || 'none'}.`,
     `For a fresh secret, choose another name, or run \`rollcall secret delete ${name}\` and apply again.`,
-    `If it has users by then, first run \`rollcall secret unassign ${name} HOST\` for each.`,
+    `If it is assigned by then, first run \`rollcall secret unassign ${name} HOST\` for each host.`,
   ].join(' ');
 }
 

@@ -133,8 +133,8 @@ export function describeHiddenRemoval({
   leaves,
   revokesToken,
 }: Change): string | undefined {
-  if (leaves !== undefined) return `takes the host out of the pool ${leaves}`;
-  if (revokesToken) return 'takes access away, and so revokes the token of the operator';
+  if (leaves !== undefined) return `removes the host from the pool ${leaves}`;
+  if (revokesToken) return 'reduces the access of the operator, and so revokes their token';
   if (kind !== 'operator' || action !== 'change') return undefined;
   const [old, next] = [before, value] as [DeclaredOperator, DeclaredOperator];
   return old.pools && !next.pools ? 'removes the limits of the operator' : undefined;

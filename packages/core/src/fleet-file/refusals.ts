@@ -58,12 +58,12 @@ function findMistake(change: Change, attempt: Attempt): string | undefined {
   if (kind === 'operator' && (action === 'remove' || change.revokesToken)) {
     if (name === attempt.self) return 'would revoke your own token; let another admin apply this';
     if (isAdmin(before) && !keepsAdmin(attempt))
-      return `would leave no admin with a token; add another first, or run \`rollcall operator remove ${name}\``;
+      return `would leave no admin with a token; add another admin first, or run \`rollcall operator remove ${name}\``;
   }
   if (kind === 'issuer' && action === 'remove')
-    return `a secret cannot lose its issuer; add \`issuer: ${before as string}\``;
+    return `the issuer of a secret cannot be removed; add \`issuer: ${before as string}\``;
   if (kind === 'identity' && action === 'add' && attempt.hub.hosts.get(key)?.status === 'evicted')
-    return 'the host is evicted; take it out of this list until it has rejoined';
+    return 'the host is evicted; remove it from this list until it has rejoined';
   const removal = describeHiddenRemoval(change);
   return removal === undefined || attempt.prune ? undefined : `${removal}; this needs --prune`;
 }
@@ -128,7 +128,7 @@ export function findObstacles({ hub, changes }: Attempt, rotating: readonly stri
   const findObstacle = (change: Change): string | undefined => {
     const secret = rotating.find((one) => disturbs(change, one));
     if (secret !== undefined)
-      return `must wait for the running rotation: \`rollcall rotation status ${secret}\`. If that waits for a host that is gone, run \`rollcall rotation exclude ${secret} HOST --reason TEXT\``;
+      return `must wait for the running rotation: \`rollcall rotation status ${secret}\`. If the rotation waits for a host that no longer exists, run \`rollcall rotation exclude ${secret} HOST --reason TEXT\``;
     if (change.kind !== 'pool' || change.action !== 'remove') return undefined;
     const isUsed = [...hub.hosts].some(
       ([id, { pool, status }]) => pool === change.name && status !== 'away' && !moved.has(id),

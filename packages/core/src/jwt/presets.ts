@@ -49,7 +49,7 @@ export const presets: Readonly<Record<Platform, Preset>> = {
     hints: new Map([
       [
         'instance',
-        'only the role of an EC2 instance has it, so use a pool token for tasks, and --platform kubernetes for pods',
+        'only EC2 instance roles have this claim, so use a pool token for tasks, and --platform kubernetes for pods',
       ],
     ]),
   },

@@ -84,8 +84,8 @@ export function isEnvFile(bytes: Uint8Array): boolean {
 /** The last assignment wins, unless it may not take effect. */
 function override(earlier: EnvVariable | undefined, { reading, isSpaced }: Assignment, hasCommands: boolean): Reading {
   if (earlier === undefined || reading.value === null || earlier.value === reading.value) return reading;
-  if (isSpaced) return doubt(`systemd reads the spaces around =, but a shell keeps the value of line ${earlier.line}`);
-  if (hasCommands) return doubt(`line ${earlier.line} sets another value, and the script may choose either`);
+  if (isSpaced) return doubt(`systemd allows spaces around =, but a shell keeps the value from line ${earlier.line}`);
+  if (hasCommands) return doubt(`line ${earlier.line} sets another value, and the script may use either value`);
   return reading;
 }
 
@@ -114,7 +114,10 @@ function readUnquoted(written: string, isShell: boolean): Reading {
   const value = written.replace(/;$/, '');
   if (!/[;&|<>()]|(?:^|:)~/.test(value)) return { value };
   if (isShell || /;\w+=/.test(value)) return READ_DIFFERENTLY;
-  return { value, note: 'the value is read as by systemd and Docker; a shell may interpret some of its characters' };
+  return {
+    value,
+    note: 'the value is read as systemd and Docker read it; a shell may interpret some of its characters',
+  };
 }
 
 function readQuoted(single: string | undefined, double = '', isShell = false): Reading {

@@ -34,7 +34,7 @@ function whyNoToken(text: string): string | undefined {
   if (text === '') return 'the token is empty';
   if (text.includes('\n')) return `it has ${text.split('\n').length} lines`;
   if (text.length > most) return `the token has ${text.length} characters, and the limit is ${most}`;
-  if (/^(?:Authorization: *)?Bearer /i.test(text)) return 'it has the start of an HTTP header before the token';
+  if (/^(?:Authorization: *)?Bearer /i.test(text)) return 'the token is preceded by the start of an HTTP header';
   if (/[ \t]/.test(text)) return 'the token contains a space, which a bearer token cannot have';
   return /[^\x21-\x7e]/.test(text) ? 'the token contains a character that is not visible ASCII' : undefined;
 }

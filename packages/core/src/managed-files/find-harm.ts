@@ -47,14 +47,15 @@ export function findHarm(text: string, slot: Slot, slots: readonly Slot[], next:
   if (lacksUser || (next.system !== undefined && system !== next.system))
     return 'another login seems to have the same password';
   if (next.rest && value.rest?.some((field) => field !== '' && !next.rest?.includes(field) && text.includes(field)))
-    return 'a field besides the user and the secret changes';
+    return 'a field other than the user name and the secret would change';
   if (value.user === next.user || (hasUserElsewhere && !user)) return undefined;
   if (isPgpassOnly(text, slot))
-    return 'the user changes, but programs do not take their user from .pgpass: use PGUSER and PGPASSWORD in one file';
-  if (user === undefined) return 'the user changes, but no single user stands beside the password';
-  if (namesNoDatabase(text, slot, next)) return 'the URL names no database, so that would change with the user';
+    return 'the user changes, but programs do not read the user name from .pgpass: use PGUSER and PGPASSWORD in one file';
+  if (user === undefined) return 'the user changes, but no single user name was found next to the password';
+  if (namesNoDatabase(text, slot, next))
+    return 'the URL specifies no database, so the database would change with the user name';
   const left = findUnpaired(text, slot, value.user).find(({ from }) =>
     slots.every((one) => one.user?.from !== from && one.from !== from),
   );
-  return left && `the user changes, but line ${lineAt(text, left.from)} names it again`;
+  return left && `the user changes, but line ${lineAt(text, left.from)} also contains the user name`;
 }

@@ -48,7 +48,9 @@ function findMentions(text: string, password: Spelled, user: string): Mention[] 
   const ofPassword = nameAt(text, password.from);
   const all = user === '' ? [] : findSpelled(text, user).filter(({ to }) => !/[\w.-]/.test(text.charAt(to)));
   if (all.length > MAX_MENTIONS)
-    throw new RollcallError('managed_file_unsupported', { cause: `it names the user more than ${MAX_MENTIONS} times` });
+    throw new RollcallError('managed_file_unsupported', {
+      cause: `the user name occurs more than ${MAX_MENTIONS} times`,
+    });
   return all.flatMap((found) => {
     const { from, to } = found;
     const lead = leadOf(text, from);

@@ -45,7 +45,7 @@ export function rewrite(
     };
     const write = (value: string, escapes: Escapes, lead: string): string =>
       spell(value, { escapes, lead, path: syntaxOf(copy, path), hadIt: (word) => had.has(digestOf(word)) }) ??
-      refuse('the value has a character that may need an escape');
+      refuse('the value contains a character that may need escaping');
 
     const beside = copies.filter((one) => one.layer === layer);
     const harm = isComment ? undefined : findHarm(layer.text, copy, beside, next);
@@ -94,13 +94,13 @@ function separatorOf(copy: Copy, list: ValueList | undefined): string | undefine
 function editHash(copy: Copy, next: Value, hashes: Sought['hashes']): Edit {
   if (hashes !== undefined && isHashable(next))
     return editOf(copy, renewHash(copy.layer.text.slice(copy.from, copy.to), next.secret, hashes.bcrypt));
-  const cause = `line ${copy.line}: a hash needs a value without a user, and with 22 characters or more`;
+  const cause = `line ${copy.line}: only a value with no user name and at least 22 characters can be hashed`;
   throw new RollcallError('managed_file_unsupported', { cause });
 }
 
 function editUser(copy: Copy, { user }: Value): Edit {
   if (isPlainUser(user)) return editOf(copy, user);
-  throw new RollcallError('managed_file_unsupported', { cause: `line ${copy.line}: the user may need an escape` });
+  throw new RollcallError('managed_file_unsupported', { cause: `line ${copy.line}: the user name may need escaping` });
 }
 
 function editOf({ layer, from, to, opening }: Copy, text: string): Edit {

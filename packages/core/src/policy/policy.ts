@@ -64,7 +64,7 @@ export function findPolicyProblems(secret: string, typed: Policy): PolicyProblem
   check('switch', isShared, 'The master key needs no cutover, because the hub accepts both versions.');
   check('switch', policy.batch === undefined, 'Set either `switch` or `batch`: a cutover switches all hosts at once.');
   for (const field of ['auto', 'batch'] as const) {
-    check(field, isShared, `The master key takes no \`${field}\`: all hosts switch by themselves.`);
+    check(field, isShared, `\`${field}\` does not apply to the master key: all hosts switch automatically.`);
     check(field, !isShared || isScheduled(policy), `\`${field}\` needs a period or a schedule.`);
   }
   return problems;

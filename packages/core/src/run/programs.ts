@@ -97,7 +97,7 @@ export function followPrograms<P extends Program>(
   const isShutDown = (id: string): boolean =>
     shutDown.has(id) && !known.some((one) => one.id === id && ['failed', 'crashed', 'lost'].includes(one.state));
   const excuse = (one: P): P =>
-    isShutDown(one.id) ? { ...one, state: 'stopped', cause: 'stopped with its host' } : one;
+    isShutDown(one.id) ? { ...one, state: 'stopped', cause: 'stopped when its host shut down' } : one;
   const before = known.map((one) => (one.state === 'starting' ? one : excuse(one)));
   const reported = named.map(excuse);
   const reports = new Map(reported.map((report) => [report.id, report]));
@@ -143,7 +143,7 @@ function toUnreported<P extends Program>(last: P): P {
 export function describePrograms(programs: readonly Program[]): string {
   const describe = ({ service, state, cause }: Program): string =>
     hasEnded(state)
-      ? `${service} ${cause ?? 'has ended'}, and is not running`
-      : `${service} ${cause ?? 'did not come back'}`;
+      ? `${service} ${cause ?? 'has exited'}, and is not running`
+      : `${service} ${cause ?? 'did not become healthy'}`;
   return programs.map(describe).join('; ').slice(0, limits.placeCharacters);
 }

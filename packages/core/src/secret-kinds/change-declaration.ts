@@ -33,8 +33,8 @@ export function assertDeclaration(declared: Declaration): void {
   if (typeof format === 'object' && hasSeparator(declared, format.join('')))
     throw invalid(
       'list',
-      'the format has a comma, which separates the keys of the list',
-      'Remove the comma from the alphabet, or use a list in json.',
+      'the format can produce a comma, which separates the keys in the list',
+      'Remove the comma from the alphabet, or use the list format json.',
     );
 }
 
@@ -60,7 +60,7 @@ function assertList(declared: Declaration): void {
     throw invalid(
       'list',
       'the list must be comma, space or json, optionally after VARIABLE=',
-      'A part of the variable’s name must end in KEY, KEYS, SECRET or SECRETS, as in SECRET_KEY_FALLBACKS=json.',
+      'One part of the variable’s name must end in KEY, KEYS, SECRET or SECRETS, as in SECRET_KEY_FALLBACKS=json.',
     );
 }
 
@@ -69,7 +69,7 @@ function assertExpiry(declared: Declaration): void {
   if (!takes(declared, 'expires') || declared.format !== undefined)
     throw invalid(
       'expires',
-      'a vendor’s key with an expiry date cannot have a format, sign or encrypt',
+      'a vendor’s key with an expiry date cannot have a format, and cannot be declared to sign or encrypt',
       'If Rollcall should generate its values, remove the date with `--expires none`.',
     );
   expiryMsOf(declared.expires);
@@ -98,10 +98,14 @@ export function assertValueFits(declared: Declaration, value: string): void {
     throw invalid(
       'use',
       'the value is already a list of several keys',
-      'A version is one key, and Rollcall builds the list. Finish your own rotation until nothing needs the other keys, then import only the first. Until then, declare the use as fixed.',
+      'Each version must be a single key, because Rollcall builds the list itself. Finish your manual rotation so that nothing needs the other keys, then import only the first key. Until then, declare the use as fixed.',
     );
   if (hasSeparator(declared, value))
-    throw invalid('list', 'a value has a comma, which separates the keys of the list', 'Use a list in json or space.');
+    throw invalid(
+      'list',
+      'a value contains a comma, which separates the keys in the list',
+      'Use the list format json or space.',
+    );
 }
 
 /** No value has a space, and JSON escapes its separators. */
@@ -115,7 +119,11 @@ function takes(declared: Declaration, field: KindProfile['takes'][number]): bool
 
 function notTaken(field: 'lifetime' | 'list'): RollcallError {
   const uses = nameUsesTaking(field);
-  return invalid(field, `only the use ${uses} has a ${field}`, `Remove the ${field}, or set the use to ${uses}.`);
+  return invalid(
+    field,
+    `a ${field} applies only to the use ${uses}`,
+    `Remove the ${field}, or set the use to ${uses}.`,
+  );
 }
 
 function invalid(field: keyof Declaration, reason: string, hint: string): RollcallError {

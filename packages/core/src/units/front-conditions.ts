@@ -47,8 +47,8 @@ export function findFrontConflict(server: Properties, front?: PresentFront): str
   const { TriggeredBy = '', DefaultDependencies, PrivateNetwork, NetworkNamespacePath } = server;
   const filter = findMissingFilter(server, front);
   const conflicts = [
-    [filter !== undefined, `a front beside it would not have its ${filter}`],
-    [/\.socket\b/.test(TriggeredBy), 'a socket unit has its port'],
+    [filter !== undefined, `a front would not be covered by its ${filter}`],
+    [/\.socket\b/.test(TriggeredBy), 'a socket unit listens on its port'],
     [PrivateNetwork === 'yes' || NetworkNamespacePath !== undefined, 'it has a network namespace of its own'],
     [DefaultDependencies === 'no', 'it starts earlier at boot than a front can'],
   ] as const;

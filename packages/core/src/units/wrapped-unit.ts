@@ -40,5 +40,5 @@ export function listUnhonored(settings: readonly (readonly [key: string, value: 
 /** It ends with a command. */
 export function describeUnhonored(unit: string, names: readonly string[]): string {
   const word = unit.includes('\\') ? `'${unit}'` : unit;
-  return `The wrapper of ${unit} restarts its program without ${names.map((name) => `${name}=`).join(' and ')}. To let systemd restart it, run this on its host: rollcall service connect ${word} --unwrap`;
+  return `The wrapper of ${unit} restarts its program without applying ${names.map((name) => `${name}=`).join(' and ')}. To let systemd restart it, run this on its host: rollcall service connect ${word} --unwrap`;
 }

@@ -42,7 +42,9 @@ export function quoteResponse(body: string, url: string): string {
 /** A Teams workflow accepts any body and fails later, so no answer reveals this mistake. */
 export function doubtFormat({ isAssumed, url }: Receiver): string | null {
   const likely = isAssumed ? likelyFormatOf(url) : undefined;
-  return likely ? `This URL may need the format ${likely}. Write ${likely} or standard before it.` : null;
+  return likely
+    ? `This URL may need the format ${likely}. Write the format name, ${likely} or standard, before the URL.`
+    : null;
 }
 
 export function adviseOnAnswer(receiver: Receiver, answer: Answer): string | null {
@@ -50,10 +52,10 @@ export function adviseOnAnswer(receiver: Receiver, answer: Answer): string | nul
   if (status === null) return 'Check the URL, and the hub’s network and proxy.';
   if (isAccepted(answer))
     return receiver.format === 'teams'
-      ? 'Teams answers before its workflow runs. Check the channel.'
+      ? 'Teams responds before its workflow runs, so check that the message arrived in the channel.'
       : doubtFormat(receiver);
-  if (status < 400) return 'The hub follows no redirect. Use the final URL.';
+  if (status < 400) return 'The hub does not follow redirects. Use the final URL.';
   if (status === 400) return `The receiver may need another format. ${NAME_A_FORMAT}`;
-  if (status === 429 || status >= 500) return doubtFormat(receiver) ?? 'Check the receiver if this lasts.';
+  if (status === 429 || status >= 500) return doubtFormat(receiver) ?? 'Check the receiver if the problem persists.';
   return `Check that the URL is still valid${receiver.format === 'standard' ? ', and that the receiver has the secret' : ''}.`;
 }

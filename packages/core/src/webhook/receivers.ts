@@ -47,7 +47,8 @@ export function parseReceivers(text: string, canSign: boolean): ReceiverList {
     else if (!receivers.has(found.owner)) receivers.set(found.owner, found);
     else problems.push(`Line ${index + 1}: Keep one line for each owner, and one without an owner.`);
   }
-  if (!receivers.has(undefined)) problems.push('Add a URL without an owner, for the events that reach no owner.');
+  if (!receivers.has(undefined))
+    problems.push('Add a URL without an owner, for events that are not sent to any owner.');
   return { receivers: [...receivers.values()], problems };
 }
 
@@ -74,12 +75,14 @@ function parseLine(line: string, canSign: boolean, isOnlyLine: boolean): Receive
   if (url === null || !isSafe || url.username !== '' || url.password !== '')
     return 'End the line with an https:// URL without a user name. Only loopback may use http://.';
   const named = formats.find((one) => one === word?.toLowerCase());
-  if (word !== undefined && named === undefined) return `${NAME_A_FORMAT} An owner needs a colon and a space.`;
+  if (word !== undefined && named === undefined)
+    return `${NAME_A_FORMAT} An owner must be followed by a colon and a space.`;
 
   const likely = recognize(likelyUrls, url);
   const known = named ?? recognize(certainUrls, url) ?? (canSign ? undefined : likely);
   // One URL with a secret is a setup of 0.3.0, which must keep its body.
-  if (known === undefined && likely !== undefined && !isOnlyLine) return `Write ${likely} or standard before the URL.`;
+  if (known === undefined && likely !== undefined && !isOnlyLine)
+    return `Write the format name, ${likely} or standard, before the URL.`;
   const format = known ?? 'standard';
   if (format === 'standard' && !canSign) return NEEDS_SECRET;
   // Otherwise Discord also reports success for a message that it has not saved.

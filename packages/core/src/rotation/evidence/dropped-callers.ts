@@ -5,7 +5,7 @@ import { isEvicted } from '../model/registry.ts';
 
 type Drop = CoverageGap & { readonly who: string; readonly warning?: string };
 
-const NO_WAY_BACK = 'A rotation with a deadline has no rollback, so it continues.';
+const NO_WAY_BACK = 'A rotation with a deadline cannot be rolled back, so it continues.';
 
 /** A stop helps only while a rollback can bring those callers back. */
 export function findDrops({ phase, terms, excluded }: Rotation, participants: readonly Participant[]): Drop[] {

@@ -8,7 +8,7 @@ interface LoginItem {
   readonly warning?: string | undefined;
 }
 
-const UNTESTED = 'Its programs may have another network than the agent, or a client certificate.';
+const UNTESTED = 'Its programs may use a different network than the agent, or a client certificate.';
 const OLD_ISSUER =
   'The issuer was set before Rollcall 0.4.0. To make this item stop rotations, set `unverified: stop` on the hub.';
 /** Rotations of 0.3 passed without these questions. */

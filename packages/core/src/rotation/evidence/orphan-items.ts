@@ -30,7 +30,7 @@ export interface OrphanEvidence {
 }
 
 const ON_OLDER_HUB =
-  'The hub is older than Rollcall 0.4.0. To make such stores stop rotations, set `unverified: stop` on the hub.';
+  'The hub was set up before Rollcall 0.4.0. To make such stores stop rotations, set `unverified: stop` on the hub.';
 
 /** Without `rotation`: what the next one would find in any phase. */
 export function findOrphanItems(evidence: OrphanEvidence, rotation?: Rotation): OrphanItem[] {
@@ -117,7 +117,7 @@ export function describeRule(pool: string, rule: PoolRule = 'stop'): string | un
   return {
     stop: undefined,
     warn: 'The pool has the rule `--vanished-hosts warn`.',
-    unset: `The hub is older than Rollcall 0.4.0, so rotations go on. ${optIn}`,
+    unset: `The hub was set up before Rollcall 0.4.0, so rotations continue. ${optIn}`,
     deleted: 'An operator has removed the pool.',
   }[rule];
 }

@@ -22,7 +22,7 @@ interface ReaderItem {
 type Reader = NonNullable<HostScan['unconnected']>[number];
 
 const OLD_SETUP =
-  'The secret is older than Rollcall 0.6.0. To make this item stop rotations, set `unverified: stop` on the hub.';
+  'The secret was created before Rollcall 0.6.0. To make this item stop rotations, set `unverified: stop` on the hub.';
 const NAMED_READERS = 5;
 /** A rotation can wait days for its new value. */
 const RECENT_MS = 600_000;

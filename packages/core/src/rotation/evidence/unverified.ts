@@ -158,7 +158,7 @@ function byPool(items: readonly Item[], { ephemeralHosts, acceptances }: TokenEv
 const warningReasons = {
   setting: 'The hub has the setting `unverified: warn`. To make such items stop rotations, set `unverified: stop`.',
   upgrade:
-    'The secret is older than Rollcall 0.3.0. To make such items stop rotations, set `unverified: stop` on the hub.',
+    'The secret was created before Rollcall 0.3.0. To make such items stop rotations, set `unverified: stop` on the hub.',
 } as const;
 
 /** These items show that callers fail now or at the switch, so they stop a rotation even where other items only warn. */

@@ -47,7 +47,7 @@ function findOwnCredentialRefusal({ secret }: Rotation, { kind }: ReopenFacts): 
   if (kind === 'master_key')
     return noRollback(
       'master_key',
-      'Hosts never return to an older master key. A host that missed the rotation recovers when it returns, and `rollcall status` lists any that need approval.',
+      'Hosts never return to an older master key. A host that missed the rotation recovers when it reconnects, and `rollcall status` lists the hosts whose recovery needs approval.',
     );
   if (kind === 'authority')
     return noRollback(
@@ -67,7 +67,7 @@ function findExposureRefusal({ secret, from, reason }: Rotation, facts: ReopenFa
     return new RollcallError('version_exposed', { version: from, host: exposure.host, hint });
   const isUnknown = reason !== 'leak' && exposure?.cause === 'lost_history';
   const doubt = isUnknown
-    ? 'A restore has lost a part of the history of this secret, so the hub cannot rule out a leak. '
+    ? 'Part of the history of this secret was lost in a restore, so the hub cannot rule out a leak. '
     : '';
   return new RollcallError('version_leaked', { version: from, hint: doubt + hint });
 }

@@ -11,7 +11,7 @@ export const BUNDLE_REFRESH_MS = 300_000;
 /** A verifier can miss two refreshes. */
 export const PUBLISH_AHEAD_MS: number = 3 * BUNDLE_REFRESH_MS;
 
-const WARNING = 'To make rotations of the authority ask about such items, set `unverified: stop` on the hub.';
+const WARNING = 'To make such items stop rotations of the authority, set `unverified: stop` on the hub.';
 
 type Item = Pick<Unverified, 'who' | 'code' | 'untilMs'>;
 

@@ -54,7 +54,8 @@ export function decideAdoption({ send, offered, highest, holders, rotations }: A
     if (version > highest + limits.lostVersions) throw mismatch(`version ${version} is too high`);
   }
   if (rotations.some((rotation) => rotation.reason === 'leak' && isRunning(rotation))) {
-    const hint = 'Adopting would end the rotation after a leak. Finish that rotation: `rollcall rotation status`.';
+    const hint =
+      'Adopting would cancel a running leak rotation. Finish that rotation first: `rollcall rotation status`.';
     throw new RollcallError('rotation_running', { hint });
   }
   const confirmations = offered.map(({ version }) => confirmationOf(version, holders));

@@ -73,7 +73,7 @@ export function hintAfterLeak({ secret, phase, pausedBecause }: Rotation): { rea
   const next = isBeforeDisable(phase)
     ? `Give the old version a deadline: \`rollcall rotation set-deadline ${secret} --until 10m\`. ` +
       'If the leak includes the new version, repeat this command after the deadline.'
-    : `It ends when no host blocks it: see \`rollcall rotation status ${secret}\`. To stop waiting for a host, run ` +
+    : `The running rotation finishes when no host blocks it: see \`rollcall rotation status ${secret}\`. To stop waiting for a host, run ` +
       `\`rollcall rotation exclude ${secret} HOST --reason leak\`. Then repeat this command.`;
   return { hint: resume + next };
 }

@@ -12,7 +12,7 @@ export const encryptionKey: KindProfile<'encryption_key'> = {
   },
   takes: ['list'],
   unsupported: {
-    rehearse: { code: 'not_supported', reason: 'data under the trial key would outlast the rehearsal' },
+    rehearse: { code: 'not_supported', reason: 'data encrypted with the trial key would remain after the rehearsal' },
   },
 
   source: 'hub',

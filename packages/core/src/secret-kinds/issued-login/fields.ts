@@ -66,7 +66,9 @@ export function assertSuccessor(current: string, next: string): void {
   if (namesOf(current) !== namesOf(next))
     throw malformed(`it must have the fields of the current version: ${namesOf(current) || 'none'}`);
   if (layoutOf(current) !== layoutOf(next))
-    throw malformed('it must have the shape of the current version, and a URL must keep its scheme and its parameters');
+    throw malformed(
+      'it must have the same structure as the current version, and a URL must keep its scheme and its parameters',
+    );
   if (secretOf(current) === secretOf(next)) throw malformed('it has the same secret as the current version');
 }
 

@@ -51,12 +51,12 @@ export function wantsTls(value: string): boolean {
 /** Changes every field that has the user or the password. Throws `credential_malformed`. */
 export function withLogin(value: string, next: Account): string {
   const named = namedOf(value);
-  if (named === undefined) throw malformed('it is one word, and has no user and password');
+  if (named === undefined) throw malformed('it is a single value, not a user name and password');
   if (hasLoginFields(value)) return encodeCredential({ ...named.members, user: next.user, password: next.password });
   const { members, secret } = named;
   const before = loginIn(named);
   if (before.user === '' && next.user !== 'default')
-    throw malformed('it names no user, so programs cannot switch to another; import it with its user');
+    throw malformed('it has no user name, so programs cannot switch to another user; import it with its user name');
   const holders = Object.keys(members).filter(
     (name) => name === secret || (secretIn(members[name]) === before.password && rankOf(name, members[name]) >= 0),
   );

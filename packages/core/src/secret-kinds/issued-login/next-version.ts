@@ -42,7 +42,7 @@ export function whyNoValue(rotation: Rotation, issuer: IssuerState): Reason {
   const { evidence, failure } = issuer;
   if (failure !== undefined) return { code: 'issued_value_unusable', place: failure };
   if (evidence?.kind === 'manual')
-    return { code: 'issuer_problem', place: 'create: repeat the start with --value-file' };
+    return { code: 'issuer_problem', place: 'create: start the rotation again with --value-file' };
   const place = evidence?.failedRequest === rotation.id ? evidence.problem : whyKeepDisabled(rotation, issuer);
   return place !== undefined && hasAnsweredCheck(issuer)
     ? { code: 'issuer_problem', place }

@@ -56,7 +56,8 @@ export function parseValue(text: string, answers: Answers = {}, name: string = U
     const member = MEMBER_NAME.test(name) ? name : UNNAMED;
     return encode('url', JSON.stringify({ [member]: text }), member, answers);
   }
-  if ((answers.secretField ?? answers.database) !== undefined) throw malformed('it is one word, and has no fields');
+  if ((answers.secretField ?? answers.database) !== undefined)
+    throw malformed('it is a single value, and has no fields');
   return parseUnshaped(text);
 }
 

@@ -21,14 +21,14 @@ interface Findings {
 export function describeUnknown(secret: string, { unknown = [], problem }: Findings = {}): string | undefined {
   const held = unknown.filter(({ isHeld, isRetiring }) => isHeld && isRetiring !== true);
   if (held.length > 0)
-    return `still valid, but lost by the hub: ${listNames(held)}. If hosts are ahead, run \`rollcall secret adopt ${secret}\`. Otherwise run \`rollcall rotation start ${secret}\`, which ends lost versions with the old one`;
+    return `still valid, but lost by the hub: ${listNames(held)}. If hosts have a newer version than the hub, run \`rollcall secret adopt ${secret}\`. Otherwise run \`rollcall rotation start ${secret}\`, which disables the lost versions together with the old version`;
   const lost = unknown.filter(({ isHeld }) => isHeld);
   // A rotation ends a lost version only after it has created a new one.
   if (lost.length > 0 && problem?.startsWith('create:'))
-    return `still valid, but lost by the hub: ${listNames(lost)}. If the other system has no room for a new credential, revoke by hand the one that no host sends`;
+    return `still valid, but lost by the hub: ${listNames(lost)}. If the other system has no room for a new credential, manually revoke the credential that no host sends`;
   const others = unknown.filter(({ isHeld }) => !isHeld);
   if (others.length === 0) return undefined;
-  return `valid, but unknown to the hub: ${listNames(others)}. If hosts are ahead, run \`rollcall secret adopt ${secret}\`. Otherwise check for callers, and revoke by hand in the other system`;
+  return `valid, but unknown to the hub: ${listNames(others)}. If hosts have a newer version than the hub, run \`rollcall secret adopt ${secret}\`. Otherwise check that no caller uses these credentials, and revoke them manually in the other system`;
 }
 
 function listNames(credentials: readonly UnknownCredential[]): string {

@@ -22,7 +22,7 @@ export const sentToken: KindProfile<'shared_token'> = {
   isAlwaysStrict: false,
 };
 
-const BY_HAND = 'a person must create and revoke each version';
+const BY_HAND = 'an operator must create and revoke each version';
 const needsPerson: Readonly<Record<'rehearse' | 'schedule', Unsupported>> = {
   rehearse: { code: 'issuer_not_rehearsed', reason: BY_HAND },
   schedule: { code: 'not_supported', reason: BY_HAND },

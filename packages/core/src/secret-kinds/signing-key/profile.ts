@@ -11,7 +11,10 @@ export const signingKey: KindProfile<'signing_key'> = {
   },
   takes: ['lifetime', 'list'],
   unsupported: {
-    rehearse: { code: 'not_supported', reason: 'signatures of the trial key would outlast the rehearsal' },
+    rehearse: {
+      code: 'not_supported',
+      reason: 'signatures made with the trial key would still be in use after the rehearsal',
+    },
   },
 
   source: 'hub',
