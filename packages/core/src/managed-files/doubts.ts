@@ -11,14 +11,17 @@ const BEFORE_LOGIN = /(?:\s-u|--user)[\s="']*[^\s:]+:$|^(?:[^\s:]+:)+$/;
 export function findDoubt(copy: Copy, all: readonly Copy[], isKey = false, isKnown = false): string | undefined {
   if (copy.isList) return undefined;
   // A program may use the SHA-256 of a secret as its encryption key, which it cannot do with bcrypt.
-  if (copy.hash) return copy.hash === 'sha256' && isKeyFromHash(copy) ? 'it may be a key' : undefined;
+  if (copy.hash)
+    return copy.hash === 'sha256' && isKeyFromHash(copy) ? 'it may be used as an encryption key' : undefined;
   if (mayBeWord(copy)) return 'it may be an ordinary word';
   const others = all.filter(
     ({ name, isComment, isList, hash }) => !isComment && !isList && !hash && name !== copy.name.replace(/^#/, ''),
   );
   if (others.length > 0 && (isKey || isNamedAsKey(copy))) return 'it may have another purpose';
   const differs = others.some(({ value }) => value.secret !== copy.value.secret);
-  return differs && !isKnown && !isNamedAsCredential(copy) ? 'it has another version' : undefined;
+  return differs && !isKnown && !isNamedAsCredential(copy)
+    ? 'it contains a different version of the secret'
+    : undefined;
 }
 
 /** Data may depend on a key, so overwriting one by mistake cannot be undone. */

@@ -116,7 +116,7 @@ function bound(column: MapColumn, drafts: Draft[]): Draft[] {
     column,
     kind: 'more',
     name: `${format(total(cohorts))} more`,
-    place: 'Too many to draw',
+    place: 'Too many to show',
     state: rest[0]?.state ?? 'ordinary',
     ...(unusual > 0 && { note: `${format(unusual)} to check` }),
     cohorts,

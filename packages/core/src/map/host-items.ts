@@ -150,14 +150,14 @@ export function scanItems(
     const remark: Remark =
       pid === undefined
         ? { state: version === arriving ? 'ordinary' : 'warn', note: 'Rollcall does not update it' }
-        : { state: version === wanted?.send ? 'ordinary' : 'warn', note: 'Keeps it until a restart' };
+        : { state: version === wanted?.send ? 'ordinary' : 'warn', note: 'Keeps it until restarted' };
     return {
       ...itemAt(id, pool, 'copy', nameCopy(place, pid !== undefined), [version], remark),
       seenAtMs: scan.askedAtMs,
     };
   });
   const isCut = scan.more > 0 && scan.moreOf?.length !== 0;
-  return isCut || findScanGap(scan) !== null || scan.gaps?.length ? [...items, gap('The scan has gaps')] : items;
+  return isCut || findScanGap(scan) !== null || scan.gaps?.length ? [...items, gap('The scan is incomplete')] : items;
 }
 
 function judgeHealth({ health, problem, isAccepted }: Dependent, host: MappedHost | undefined): Remark | undefined {

@@ -35,19 +35,20 @@ const untilOverdue: Wait = { text: 'until it is overdue', ms: (caller) => caller
 const untilItSwitches: Wait = { text: 'until it sends the new version', ms: () => Infinity };
 
 const untilOverdueAnd = (leastMs: number): Wait => ({
-  text: `until it is overdue, and at least ${leastMs / DAY_MS} days`,
+  text: `until it is overdue, and for at least ${leastMs / DAY_MS} days`,
   ms: (caller) => Math.max(caller.overdueMs, leastMs),
 });
 
 /** Like any forgotten job, a proven second program needs a fix. */
 const asksAfterAlternating: Wait = {
-  text: 'for one quiet window, if it alternated',
+  text: 'for one quiet window, if it alternated between the versions',
   ms: (caller) => (caller.hasAlternated && caller.isRecent ? 0 : Infinity),
 };
 
 const notSwitched: SettlingRule = {
   name: 'not_switched',
-  condition: 'It has sent the old version during this rotation, and has neither switched nor been replaced.',
+  condition:
+    'The caller has sent the old version during this rotation, and has neither switched to the new version nor been replaced.',
   applies: () => true,
   wait: untilItSwitches,
   patience: { text: 'at once', ms: () => 0 },
@@ -56,13 +57,14 @@ const notSwitched: SettlingRule = {
 export const settlingRules: readonly SettlingRule[] = [
   {
     name: 'ended',
-    condition: 'It has ended with its pool host or its pod.',
+    condition: 'The caller cannot call again, because its host has left the pool or its pod has terminated.',
     applies: (caller) => caller.hasEnded,
     wait: none,
   },
   {
     name: 'stopped_service',
-    condition: 'It is a stopped Compose service that would start with the new version, and has made no late call.',
+    condition:
+      'The caller is a stopped Compose service that would start with the new version. It has not sent the old version since all hosts switched.',
     // A late call shows that it gets the old version from somewhere else.
     applies: (caller) => caller.isStoppedService && !caller.wasLate,
     wait: none,
@@ -71,7 +73,8 @@ export const settlingRules: readonly SettlingRule[] = [
   // Its last call had the new version. A removed copy only ends the minimum, because another job may have a copy too.
   {
     name: 'alternated',
-    condition: 'It has alternated between the versions, no copy was removed, and the rotation is attended.',
+    condition:
+      'The caller has alternated between the old and the new version, no copy of the old version has since been removed from its host, and the rotation is attended by an operator.',
     applies: (caller) =>
       caller.mayBeTwoPrograms && caller.hasAlternated && !caller.isCopyRemoved && !caller.isUnattended,
     // The person who attends can end this wait.
@@ -81,7 +84,8 @@ export const settlingRules: readonly SettlingRule[] = [
   },
   {
     name: 'maybe_monthly_job',
-    condition: 'It may be two programs, one with an unknown rhythm, and no copy was removed.',
+    condition:
+      'The caller may be two programs with the same address and name, and it is unknown how often the one with the old version runs. No copy of the old version has since been removed from its host.',
     applies: (caller) => caller.mayBeTwoPrograms && !caller.isRhythmKnown && !caller.isCopyRemoved,
     wait: untilOverdueAnd(OVER_A_MONTH_MS),
     patience: asksAfterAlternating,
@@ -89,7 +93,8 @@ export const settlingRules: readonly SettlingRule[] = [
   },
   {
     name: 'maybe_two_programs',
-    condition: 'It may be two programs, of which only one has switched.',
+    condition:
+      'The caller may be two programs with the same address and name, of which only one has switched to the new version.',
     applies: (caller) => caller.mayBeTwoPrograms,
     wait: untilOverdue,
     patience: asksAfterAlternating,
@@ -97,14 +102,15 @@ export const settlingRules: readonly SettlingRule[] = [
   },
   {
     name: 'switched_late',
-    condition: 'It is steady and has switched after a late call, and the rotation is unattended.',
+    condition:
+      'The caller calls steadily and now sends the new version, but it still sent the old version after all hosts had switched. The rotation is unattended.',
     applies: (caller) => caller.hasSwitched && caller.wasLate && caller.isSteady && caller.isUnattended,
     // The late call may have come from a job that runs beside the steady program.
     wait: untilOverdue,
   },
   {
     name: 'switched',
-    condition: 'It has switched.',
+    condition: 'The caller has switched to the new version.',
     applies: (caller) => caller.hasSwitched,
     wait: none,
   },
@@ -112,26 +118,28 @@ export const settlingRules: readonly SettlingRule[] = [
   // Another caller of its workload sends the new version. But this one may be a job between two runs.
   {
     name: 'restarted',
-    condition: 'It was replaced, is steady, and has never paused. After a late call, it also has a successor.',
+    condition:
+      'The caller called steadily, never paused, and was replaced by another caller of the same program. If it sent the old version after all hosts had switched, a replacement must also have started just as it stopped.',
     applies: (caller) =>
       caller.isReplaced && caller.isSteady && !caller.hasPaused && (!caller.wasLate || caller.hasSuccessor),
     wait: { text: 'until it has missed two calls', ms: (caller) => caller.twoCallsMs },
   },
   {
     name: 'maybe_weekly_job',
-    condition: 'It was replaced, but is not steady, and has called during this rotation.',
+    condition:
+      'The caller was replaced by another caller of the same program, but it did not call steadily, and it sent the old version during this rotation.',
     applies: (caller) => caller.isReplaced && !caller.isSteady && caller.wasSeenInRotation,
     // A pod that lived for an hour looks the same.
     wait: untilOverdueAnd(OVER_A_WEEK_MS),
     // A late call was a blocker that named the caller, so the hub does not ask about it a second time.
     patience: {
-      text: 'once it is overdue, unless it was late',
+      text: 'once it is overdue, unless it sent the old version after all hosts had switched',
       ms: (caller) => (caller.wasLate ? Infinity : caller.overdueMs),
     },
   },
   {
     name: 'replaced',
-    condition: 'It was replaced by another caller of its workload.',
+    condition: 'The caller was replaced by another caller of the same program, which sends the new version.',
     applies: (caller) => caller.isReplaced,
     wait: untilOverdue,
   },
@@ -139,14 +147,15 @@ export const settlingRules: readonly SettlingRule[] = [
   // Nothing shows that it has the new version.
   {
     name: 'idle',
-    condition: 'It has not called during this rotation, which is unattended.',
+    condition: 'The caller sent the old version only before this rotation started, and the rotation is unattended.',
     // An attended rotation does not judge such a caller at all: see `findOldCallers`.
     applies: (caller) => !caller.wasSeenInRotation,
     wait: untilOverdue,
   },
   {
     name: 'next_run_awaited',
-    condition: 'It has made no late call, so its next run may be correct, and the rotation is unattended.',
+    condition:
+      'The caller has not sent the old version since all hosts switched, so its next run may use the new version. The rotation is unattended.',
     applies: (caller) => !caller.wasLate && caller.isUnattended,
     wait: untilItSwitches,
     patience: { text: 'once it is overdue', ms: (caller) => caller.overdueMs },
@@ -161,5 +170,5 @@ export function findSettlingRule(caller: CallerFacts): SettlingRule {
 /** The condition and the wait of the row with this name. `undefined` for a row that only a newer hub has. */
 export function explainSettlingRule(name: string): string | undefined {
   const rule = settlingRules.find((one) => one.name === name);
-  return rule && `${rule.condition} It holds the rotation ${rule.wait.text}.`;
+  return rule && `${rule.condition} It blocks the rotation ${rule.wait.text}.`;
 }
