@@ -44,7 +44,7 @@ export function parseGivenSuccessor(current: string, given: string): string {
     return isJson ? encodeCredential(membersOf(text)) : parseUnshaped(isAssignment(text) ? onlyValueIn(text) : text);
   }
   if (text.startsWith('{"') && !current.startsWith('{'))
-    throw malformed('it must be a single value without spaces, like the current version');
+    throw malformed('it must be a single value like the current version, not a JSON object');
   if (isEnvFile(utf8(current))) return text;
   if (isAssignment(text)) return onlyValueIn(text);
   if (/^[A-Z_]+=[^=]/.test(text)) throw malformed('the file must contain only the value, without NAME=');
