@@ -82,7 +82,7 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'rotation',
-    summary: 'Rotate a secret without rejecting a valid request',
+    summary: 'Start, follow and roll back rotations of secrets',
     load: async () => (await import('./rotation/rotation.ts')).rotationNoun,
   },
   {

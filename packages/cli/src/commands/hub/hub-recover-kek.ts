@@ -20,7 +20,7 @@ export const recoverKek: Verb = defineVerb<RecoverOptions>({
   options: [
     { flags: '--recovery-key-file <file>', description: 'the offline recovery key', required: true },
     { flags: '--new-kek-file <file>', description: 'where to write the key file', required: true },
-    { flags: '--kms <uri>', description: 'KMS key that wraps the new file (default: none)' },
+    { flags: '--kms <uri>', description: 'KMS key that encrypts the new key file (default: none)' },
   ],
   run: async (context, [file = ''], { recoveryKeyFile, newKekFile, kms }) => {
     const hub = await loadHub(context.io);

@@ -13,7 +13,10 @@ export const rotateKek: Verb = defineVerb<
   examples: ['rollcall hub rotate-kek --config /etc/rollcall/hub.yaml \\', '    --new-kek-file /etc/rollcall/kek.new'],
   options: [
     ...storageOptions,
-    { flags: '--new-kek-file <file>', description: 'where to write the new key, or the file from an earlier run' },
+    {
+      flags: '--new-kek-file <file>',
+      description: 'where to write the new key, or the key file that an earlier run wrote',
+    },
     { flags: '--kms <uri>', description: 'KMS key that wraps the new key, or none (default: as for the old key)' },
     {
       flags: '--recovery-key-file <file>',
@@ -36,12 +39,14 @@ export const rotateKek: Verb = defineVerb<
     const isFirstReplica = storage.database !== undefined && rows !== null;
     const text = [
       ...(result.usedExistingKey ? [`Used the existing key in ${newKekFile}. No new key was created.`] : []),
-      rows === null ? 'The database already has the new key.' : `Verified ${rows} rows and moved them to the new key.`,
+      rows === null
+        ? 'The database already has the new key.'
+        : `Verified ${rows} rows and re-encrypted them with the new key.`,
       `The database, the trust record and the checkpoint now need ${newKekFile}.`,
       ...(result.kms === undefined ? [] : [`The new key is wrapped by ${result.kms}.`]),
       ...(result.recoveryKeyFile === undefined
         ? []
-        : [`Move the recovery key offline now. It opens every later backup: ${result.recoveryKeyFile}`]),
+        : [`Move the recovery key offline now. It can decrypt every later backup: ${result.recoveryKeyFile}`]),
       'Earlier backups still need the old key, and anyone who has that key can read them.',
       ...oldCopies.map((copy) => `Delete this earlier copy of the database: ${copy}`),
       '',

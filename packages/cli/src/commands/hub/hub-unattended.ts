@@ -12,14 +12,14 @@ const outcomes = {
   created: 'Created the hub. Move its root keys to offline storage: see `rollcall hub export --help`.',
   replica_added: 'Prepared another replica of the running hub.',
   trust_record_missing:
-    'The database has a hub, but this directory has no trust record and no replica is running. After the start, run `rollcall hub accept-restore`.',
+    'The database contains a hub, but this directory has no trust record and no replica is running. After the hub starts, run `rollcall hub accept-restore`.',
 } as const;
 
 export const prepare: Verb = defineVerb<SettingOptions>({
   usage: 'prepare <host:port>',
   summary: 'Create the hub or a replica, unless it exists',
   details:
-    'For an init container. Takes the address that hosts connect to, and the settings of `hub start`. Outside the Helm chart, the key-encryption key must exist: 32 random bytes in base64url.',
+    'Intended for an init container. Pass the address that hosts connect to, and the same settings as for `hub start`. Unless you use the Helm chart, first create the key-encryption key: 32 random bytes in base64url.',
   examples: ['rollcall hub prepare hub.example.org:7443 --config /etc/rollcall/hub.yaml'],
   options: [
     ...storageOptions,
@@ -47,16 +47,19 @@ const files = ['hub-root', 'root-key', 'ca-root', 'kek'] as const;
 
 export const exportFile: Verb = defineVerb<SettingOptions>({
   usage: 'export <name>',
-  summary: 'Print the hub-root file or a key, where there is no shell',
+  summary: 'Print the hub-root file or a key, for containers without a shell',
   details:
-    'The name is hub-root, which is public, one of the offline keys root-key and ca-root, or kek for the key-encryption key.',
+    'Specify hub-root (the public hub-root file), root-key or ca-root (the keys to keep offline), or kek (the key-encryption key).',
   examples: [
     'rollcall hub export root-key --dir /var/lib/rollcall',
     'rollcall hub export root-key --dir /var/lib/rollcall --delete',
   ],
   options: [
     ...storageOptions,
-    { flags: '--delete', description: 'read your copy from standard input, and delete the key if they match' },
+    {
+      flags: '--delete',
+      description: 'read your copy from standard input, and delete the key from the hub if the copy matches',
+    },
     { flags: '--confirm', description: 'read your copy of kek from standard input, and check it' },
   ],
   run: async (context, [given], options) => {

@@ -28,7 +28,8 @@ import { exportFile, prepare } from './hub-unattended.ts';
 export const start: Verb = defineVerb<SettingOptions>({
   usage: 'start',
   summary: 'Run the hub in the foreground',
-  details: 'Finds the configuration from `hub init`: /etc/rollcall/hub.yaml, or DIR.config.yaml with --dir.',
+  details:
+    'By default, reads the configuration file that `hub init` wrote: /etc/rollcall/hub.yaml, or DIR.config.yaml with --dir.',
   examples: [
     'rollcall hub start',
     'rollcall hub start --dir ./hub',
@@ -92,7 +93,7 @@ const acceptTime = defineVerb<DirOptions & { readonly yes?: boolean }>({
   options: [dirOption, yesOption],
   run: async (context, _args, { dir, yes }) => {
     const question =
-      'Is the hub’s clock correct? If it moved backward, this revokes all join tokens and turns off first use.';
+      'Is the hub’s clock correct? If it moved backward, this revokes all join tokens and turns off trust on first use.';
     await context.confirm(question, yes === undefined ? {} : { yes });
     const answer = await context.hub({ dir }).call(routes.acceptTime);
     const closed = [
@@ -115,7 +116,7 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
   usage: 'accept-restore',
   summary: 'Review and accept a restored database',
   details:
-    'Lists what may be lost, what the trust record and hosts have of it, and who receives tokens and service certificates. Then asks for confirmation. The hub removes verifiers and assignments again if the trust record has their removal. Without that record, --yes fails while the database has verifier URLs.',
+    'Lists the changes that the restore may have lost, what the trust record and the hosts still know about them, and who will receive tokens and service certificates. Then asks for confirmation. The trust record is a file outside the database that records changes such as evictions. If it shows that a verifier or assignment was removed, the hub removes it again. If the trust record is missing or unreadable, --yes fails as long as the database contains verifier URLs.',
   examples: ['rollcall hub accept-restore', 'rollcall hub accept-restore --yes'],
   options: [dirOption, yesOption],
   run: async (context, _args, { dir, yes }) => {
@@ -134,9 +135,9 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
     ];
     const question = [
       ...differences,
-      'Accepting replaces the checkpoint. If a failover lost hosts or versions, answer no and restore a backup first.',
+      'Accepting overwrites the checkpoint, which is the hub’s automatic copy of its database. If a failover lost hosts or versions, answer no and restore a backup first.',
       'To remove a verifier or an assignment, answer no and remove it first.',
-      'Accept this database? This makes the changes above, stops any rollout, turns off first use, and revokes all join tokens, unused key approvals and the credentials of earlier incarnations.',
+      'Accept this database? This makes the changes above, stops any rollout, turns off trust on first use, and revokes all join tokens, unused key approvals and the credentials of hosts’ earlier incarnations.',
     ].join('\n');
     // Without a terminal, nobody sees the question.
     if (yes !== true && !context.io.stdin.isTerminal) for (const line of differences) context.progress(line);
@@ -147,7 +148,7 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
       text: [
         ...differences,
         'The hub accepted the restored database, and revoked all unused join tokens.',
-        'Later schedules may be lost: see `rollcall rotation calendar`.',
+        'Schedules set after the backup may be lost: see `rollcall rotation calendar`.',
         'If audit records were lost, hosts raise the audit alarm within minutes.',
         ...formatEndings(answer.endings, context.view),
       ],

@@ -43,7 +43,7 @@ const show = defineVerb({
 
 const bundle = defineVerb({
   usage: 'bundle',
-  summary: 'Print the trusted roots in PEM',
+  summary: 'Print the trusted root certificates in PEM format',
   examples: ['rollcall authority bundle > bundle.pem'],
   run: async ({ hub }) => {
     const { bundle: pem } = await hub().call(routes.showAuthority);
@@ -65,7 +65,9 @@ const request = defineVerb<{ readonly kms?: string }>({
       ? hub().call(routes.requestAuthority)
       : hub().call(routes.requestKmsAuthority, { body: { kms } }));
     const notes = [
-      ...(answer.leavesKms ? ['warning: this key is in the hub. To stay in the KMS, repeat with --kms URI.'] : []),
+      ...(answer.leavesKms
+        ? ['warning: the new key is stored in the hub. To keep using a KMS, repeat the command with --kms URI.']
+        : []),
       `Key: ${printable(answer.key)}`,
       'Next, on the machine that has the CA root:',
       '  rollcall authority sign request.pem --root FILE > chain.pem',
@@ -107,7 +109,7 @@ const sign = defineVerb<SignOptions>({
       `Key: ${signed.key}`,
       'Use this chain only if `rollcall authority request` printed the same key.',
       `The intermediate expires at ${formatInstant(signed.expiresAt, context.view.nowMs)}.`,
-      ...(signed.expiresWithRoot ? ['warning: the root expires then too. Replace it with --new-root.'] : []),
+      ...(signed.expiresWithRoot ? ['warning: the root expires at the same time. Replace it with --new-root.'] : []),
       'Next: rollcall authority rotate chain.pem --auto',
     ];
     return { json: signed, text: linesOf(signed.chain), notes };

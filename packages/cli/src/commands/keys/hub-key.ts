@@ -31,7 +31,7 @@ const show = defineVerb({
 
 const request = defineVerb({
   usage: 'request',
-  summary: 'Create the next keys and announce them',
+  summary: 'Create the next keys and announce them to the hosts',
   details: 'Replaces any pending keys. The private keys never leave the hub.',
   examples: ['rollcall hub-key request'],
   run: async (context) => {
@@ -47,7 +47,10 @@ const sign = defineVerb<{ readonly rootKeyFile: string; readonly serial?: string
   examples: ['rollcall hub-key sign PUBLIC_KEY --root-key-file /mnt/offline/root-key'],
   options: [
     rootKeyOption,
-    { flags: '--serial <n>', description: 'must exceed all earlier serials (default: the Unix time)' },
+    {
+      flags: '--serial <n>',
+      description: 'serial number of the key, which must exceed all earlier ones (default: the Unix time)',
+    },
   ],
   run: async (context, [hex = ''], options) => {
     // A counter would repeat a serial after the hub's database was restored.
@@ -71,7 +74,9 @@ const rotate = defineVerb<{ readonly now?: boolean }>({
   summary: 'Switch to the pending keys',
   details: 'Deletes the old keys. Exits 3 while an online host does not know the new TLS key.',
   examples: ['rollcall hub-key rotate SIGNATURE'],
-  options: [{ flags: '--now', description: 'do not wait for hosts, after a leak or a restore' }],
+  options: [
+    { flags: '--now', description: 'do not wait for hosts to confirm the new TLS key; use after a leak or a restore' },
+  ],
   run: async (context, [signature = ''], { now = false }) => {
     const [, serial, rootSig] = /^([1-9]\d{0,14})\.([\w-]{86})$/.exec(signature) ?? [];
     if (rootSig === undefined) throw usageError('invalid signature', 'Pass the output of `rollcall hub-key sign`.');

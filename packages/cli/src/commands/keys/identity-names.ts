@@ -19,7 +19,7 @@ const add = defineVerb({
   usage: 'add-name <holder> <name...>',
   summary: 'Put DNS names or IP addresses in certificates',
   details:
-    'The holder is a host, pool:NAME or /service/NAME. Hosts get the names in their listener certificate. In a DNS name, {host} stands for the host id.',
+    'The holder is a host, pool:NAME or /service/NAME. For a host or pool, the names are added to the certificate of each agent’s HTTPS listener. In a DNS name, {host} stands for the host id.',
   examples: [
     'rollcall identity add-name db-1 db-1.example.com 10.0.0.5',
     "rollcall identity add-name pool:cache '{host}.cache.example.com'",

@@ -17,7 +17,7 @@ const WAIT = { polls: 8, everyMs: 250 } as const;
 
 export const revocationsVerb: Verb = defineVerb({
   usage: 'revocations',
-  summary: 'List revoked certificates, and who lacks them',
+  summary: 'List revoked certificates, and hosts that may still accept them',
   details: 'Exits with 1 while a host may still accept a revoked certificate.',
   examples: [COMMAND],
   run: async ({ hub, view }) => {

@@ -48,10 +48,10 @@ const unassign = defineVerb({
       .sort()
       .at(-1);
     const lines = [
-      `${body.identity} is not assigned to ${body.hosts.length === 1 ? 'this host' : 'these hosts'} now.`,
+      `${body.identity} is no longer assigned to ${body.hosts.length === 1 ? 'this host' : 'these hosts'}.`,
       last === undefined
         ? 'These hosts had no valid certificate for this identity.'
-        : `Each agent deletes its key after the next heartbeat. Programs that check no revocation list accept a copy of a key until ${last}.`,
+        : `Each agent deletes its key after the next heartbeat. Programs that do not check a revocation list still accept a copy of the key until ${last}.`,
     ];
     return { json: answer, text: lines.flatMap((line) => wrap(line, context.view.width)) };
   },

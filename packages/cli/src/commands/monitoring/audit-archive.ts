@@ -19,8 +19,14 @@ export const archive: Verb = defineVerb<{ readonly before?: string; readonly aft
     'Continues where the last archive ended. The hub deletes the records after this command has verified the file.',
   examples: ['rollcall audit archive audit-2027-01.jsonl --before 90d'],
   options: [
-    { flags: '--before <time>', description: 'archive records before this time, or older than this (default: 90d)' },
-    { flags: '--after <seq>', description: 'after a gap in the log: leave the records up to this one in the hub' },
+    {
+      flags: '--before <time>',
+      description: 'archive records that are older than this time or duration (default: 90d)',
+    },
+    {
+      flags: '--after <seq>',
+      description: 'if the log has a gap: start after this sequence number, and leave earlier records in the hub',
+    },
   ],
   run: async (context, [file = ''], options) => {
     if (isStandardInput(file)) throw usageError('an archive must be a file', 'Pass the path of a new file.');

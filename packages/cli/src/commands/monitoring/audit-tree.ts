@@ -39,7 +39,7 @@ interface HostStatus extends HostCheckpoint {
 
 const checkpoint = defineVerb({
   usage: 'checkpoint',
-  summary: 'Show the signed size and root of the log',
+  summary: 'Show the signed record count and root hash of the log',
   examples: ['rollcall audit checkpoint'],
   run: async (context) => {
     const { size, root, checkpoint: signed } = await context.hub().call(routes.auditCheckpoint, { query: {} });
@@ -86,7 +86,7 @@ const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly
   usage: 'verify <export> [host-status...]',
   summary: 'Verify an export offline',
   details:
-    'Needs --hub-root-file, and no hub. To check that the hub itself has not rewritten the log, also pass the output of `rollcall agent status --json` from some hosts. Save that output before you export.',
+    'Requires --hub-root-file, and does not contact the hub. To check that the hub itself has not rewritten the log, also pass the output of `rollcall agent status --json` from some hosts. Save that output before you export.',
   examples: ['rollcall audit verify audit.jsonl web-1.json --hub-root-file hub-root.json'],
   options: [
     { flags: '--after <seq>', description: 'accept an export that was made with this --after' },
@@ -119,7 +119,7 @@ const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly
     const witnessed = hosts.reduce((most, host) => Math.max(most, host.size), 0);
     const byHosts =
       hosts.length === 0
-        ? 'No host was compared, so the hub itself could have rewritten them. To check that, first save `rollcall agent status --json` on a host. Then export again, and pass both files.'
+        ? 'The records were not compared with any host’s audit checkpoint, so the hub itself could have rewritten them. To check that, first save `rollcall agent status --json` on a host. Then export again, and pass both files.'
         : `They match the audit checkpoints of ${countOf(hosts.length, 'host')}, up to record ${witnessed}.`;
     return {
       json: {
@@ -150,8 +150,9 @@ function describeReport({ report, later }: VerifiedReport): string[] {
 
 const signReset = defineVerb<{ readonly rootKeyFile: string }>({
   usage: 'sign-reset <head>',
-  summary: 'Accept lost records with the hub root',
-  details: 'Needs no hub and no network. Take the head from `rollcall audit checkpoint`. The clock must be right.',
+  summary: 'Sign an audit reset, which tells hosts to accept lost records',
+  details:
+    'Signs with the hub root key, and needs no hub or network. Copy the head from `rollcall audit checkpoint`. The clock of this machine must be correct.',
   examples: ['rollcall audit sign-reset HEAD --root-key-file /mnt/offline/root-key'],
   options: [rootKeyOption],
   run: async (context, [head = ''], { rootKeyFile }) => {
@@ -167,8 +168,9 @@ const signReset = defineVerb<{ readonly rootKeyFile: string }>({
 
 const reset = defineVerb({
   usage: 'reset <reset>',
-  summary: 'End the alarm of all hosts after a restore',
-  details: 'Takes the output of `rollcall audit sign-reset`. Hosts verify it, and follow the restored log.',
+  summary: 'Clear the audit alarm on all hosts after a restore',
+  details:
+    'Pass the output of `rollcall audit sign-reset`. Hosts verify its signature, and then accept the restored log.',
   examples: ['rollcall audit reset RESET'],
   run: async (context, [text = '']) => {
     const answer = await context.hub().call(routes.resetAudit, { body: { reset: text } });

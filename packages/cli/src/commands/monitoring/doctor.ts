@@ -61,7 +61,7 @@ interface Diagnosis {
 export const doctorVerb: Verb = defineVerb<DoctorOptions>({
   usage: 'doctor',
   summary: 'Diagnose a hub or agent on this machine',
-  details: `Prints a fix for each finding, but changes nothing. A running hub or agent tries its KMS keys, stores and issuers with its own credentials. Without options, it checks $ROLLCALL_DIR and $ROLLCALL_STATE, or else the hub and the agent that are set up on this host, and the settings of the host that interfere with them. Uses ${DEFAULT_HUB_CONFIG} if --dir is the directory in that file. Exits 3 if there are findings.`,
+  details: `Prints a fix for each finding, but changes nothing. If the hub or agent is running, it tests its KMS keys, stores and issuers with its own credentials. Without options, the command checks the directories in $ROLLCALL_DIR and $ROLLCALL_STATE. If neither is set, it checks the hub and agent that are installed on this host, and any host settings that interfere with them. It reads ${DEFAULT_HUB_CONFIG} if --dir is the data directory specified in that file. Exits 3 if there are findings.`,
   examples: [
     'rollcall doctor',
     'rollcall doctor --dir /var/lib/rollcall',

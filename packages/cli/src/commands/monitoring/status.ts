@@ -42,7 +42,7 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
   usage: 'status',
   summary: 'Summarize the hub, running rotations and the local agent',
   details:
-    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a paused rotation, an expired key, a problem of an issuer or the agent, a service that rejects or accepts the wrong token, a host that needs attention (unless it is only offline), or hosts that are ahead of the hub or may still accept a disabled token.',
+    'Exits 1 if the hub or agent cannot be queried. Exits 3 if it finds a failed health check, an unresponsive replica, a pending change of a host key, a paused rotation, an expired key, a problem with an issuer or the agent, a service that rejects a valid token or accepts an invalid one, a host that needs attention (unless it is only offline), or a host that has a newer version than the hub or may still accept a disabled token.',
   examples: ['rollcall status', 'rollcall status --dir ./hub --state ./agent-1'],
   options: [{ flags: '--dir <dir>', description: 'data directory of the hub, instead of --hub' }, stateOption],
   run: async (context, _args, options) => {

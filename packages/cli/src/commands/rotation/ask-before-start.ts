@@ -14,11 +14,11 @@ import { foreseeStops, type Offer } from './foreseen-stops.ts';
 const REASON = 'Answered at the start of a rotation';
 const CAUTIONS: Readonly<Record<string, string>> = {
   no_service:
-    'Nothing would test this rotation. If a server knows one version, requests will fail until it and its callers have switched, and for good if it never gets the new one. To get a test, press Enter, and connect that server with `rollcall service connect` on its host. If it has no agent, add --check to one of its clients. A vendor cannot know a generated value.',
+    'Rollcall cannot test whether any server accepts the new version. If a server accepts only one version, requests will fail until the server and its callers have all switched. If the server never receives the new version, they will keep failing. To set up a test, press Enter, and run `rollcall service connect` on the server’s host. If that host has no agent, connect one of the server’s clients with --check. A vendor’s server will not accept a value that Rollcall generates.',
   one_version:
-    'Requests to this server will fail until it and its callers have all switched. A cutover keeps that short: all hosts switch and restart at the same moment, whatever the restart budget. If a check then fails, they all return to the old version.',
+    'Requests to this server will fail until it and its callers have all switched. A cutover keeps the interruption short: all hosts switch and restart at the same moment, regardless of the restart budget. If a check then fails, all hosts return to the old version.',
   list_missing:
-    'With one key, each rotation ends the sessions and tokens that it has signed. While hosts switch, they also refuse each other’s.',
+    'If programs load only one key, each rotation invalidates the sessions and tokens that the old key has signed. During the switch, hosts that use different keys also reject each other’s sessions and tokens.',
 };
 
 interface Plan extends PlanAnswer {
@@ -52,7 +52,11 @@ export async function askBeforeStart(
   }
   for (const { secret, items } of toFix) {
     const causes = groupBlockers(items).map((cause) => ({ ...cause, label: cause.code }));
-    tell(context, ['', `${secret} will stop until you fix this:`, ...formatProblems(causes, secret, view)]);
+    tell(context, [
+      '',
+      `The rotation of ${secret} will stop until you fix this:`,
+      ...formatProblems(causes, secret, view),
+    ]);
   }
   if (attended.length + offers.length + toFix.length > 0) tell(context, ['']);
 }
@@ -83,7 +87,7 @@ async function askToTrustAgents(context: Context, plans: readonly Plan[]): Promi
       ? 'scheduled rotations'
       : `scheduled rotations and each rotation of ${selfReported.join(', ')}`;
   const undo = formatFix({ command: 'secret policy', args: [secrets[0] ?? '', '--no-unattended'] });
-  const text = `For ${secrets.join(', ')}, agents report who still uses the old version, and the hub cannot check their reports. So ${waiting} wait for you before the last step. If you trust the agents, the hub disables the old version without you, and a compromised host could make that happen too early. This lasts for later rotations, until you withdraw it, as with \`${undo}\`.`;
+  const text = `For ${secrets.join(', ')}, agents report who still uses the old version, and the hub cannot verify those reports. For that reason, ${waiting} wait for your confirmation before the old version is disabled. If you trust the reports, the hub disables the old version without asking, and a compromised host could make that happen too early. Your answer also applies to later rotations. You can undo it for each secret, for example with \`${undo}\`.`;
   tell(context, ['', ...wrap(text, context.view.width)]);
   if (!(await askYesOrNo(context, 'Trust the reports of agents?'))) return false;
   for (const name of secrets)
@@ -93,7 +97,7 @@ async function askToTrustAgents(context: Context, plans: readonly Plan[]): Promi
 
 async function askToSwitchTogether(context: Context, offer: Offer): Promise<void> {
   explain(context, offer);
-  if (!(await askYesOrNo(context, 'Use a cutover, also for later rotations?'))) return;
+  if (!(await askYesOrNo(context, 'Use a cutover for this and later rotations?'))) return;
   for (const { secret: name } of offer.secrets)
     await context
       .hub()
@@ -102,7 +106,8 @@ async function askToSwitchTogether(context: Context, offer: Offer): Promise<void
 
 async function askToAccept(context: Context, offer: Offer): Promise<void> {
   explain(context, offer);
-  if (await askYesOrNo(context, 'Accept this risk, also for later rotations and hosts?')) await accept(context, offer);
+  if (await askYesOrNo(context, 'Accept this risk, including for later rotations and for hosts that join later?'))
+    await accept(context, offer);
 }
 
 /** Accepts `no_service` for one secret, and only if the operator types its name. A rotation without a test can lock callers out. */

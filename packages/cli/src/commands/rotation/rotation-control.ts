@@ -51,7 +51,7 @@ export const resume: Verb = defineVerb({
 
 export const exclude: Verb = defineVerb<{ readonly reason: string }>({
   usage: 'exclude <rotation> <host...>',
-  summary: 'Continue a rotation without some hosts',
+  summary: 'Let a rotation continue without waiting for some hosts',
   details: 'The status of the rotation lists them as excluded.',
   examples: ["rollcall rotation exclude master agent-9 agent-12 --reason 'gone since May'"],
   options: [{ flags: '--reason <text>', description: 'reason for the audit log', required: true }],
@@ -77,7 +77,7 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
   usage: 'rollback <rotation>',
   summary: 'Undo a rotation that is running or has finished',
   details:
-    'Callers return to the old version, and then servers reject the new one. If the rotation has finished, servers first accept the old version again. That works for the latest rotation of a secret without an issuer, while the hub keeps the old version, and unless that version has leaked or a host that had it was evicted. You cannot roll back a rotation that has a deadline or is in the disable phase, or a rotation of the master key.',
+    'Callers return to the old version, and then servers reject the new version. If the rotation has finished, servers first accept the old version again. You can roll back a finished rotation only if it is the latest one of its secret, the secret has no issuer, the hub still stores the old version, that version has not leaked, and no host that received it was evicted. You cannot roll back a rotation that has a deadline or is in the disable phase, or a rotation of the master key.',
   examples: ["rollcall rotation rollback fleet-token --reason 'breaks the deploy job'"],
   options: [
     { flags: '--reason <text>', description: 'reason for the audit log', required: true },
@@ -111,7 +111,7 @@ export const setDeadline: Verb = defineVerb<DeadlineOptions>({
   usage: 'set-deadline [rotation]',
   summary: 'Set an earlier deadline for the old version',
   details:
-    'Callers that have not switched by then are locked out. From now on, the rotation advances as with --auto. Defaults to the only running rotation.',
+    'At the deadline, callers that still send the old version are rejected. After this command, the rotation advances automatically, as with --auto. Defaults to the only running rotation.',
   examples: [
     'rollcall rotation set-deadline --until 10m',
     'rollcall rotation set-deadline master --until 2h --exclude agent-9',

@@ -23,9 +23,9 @@ interface RehearseOptions {
 
 export const rehearse: Verb = defineVerb<RehearseOptions>({
   usage: 'rehearse <secret>',
-  summary: 'Find out who a rotation would cut off, then roll it back',
+  summary: 'Run a trial rotation that finds problems and always rolls back',
   details:
-    'For shared tokens. The hub continues if you interrupt this command. Exits 3 unless the rehearsal completes without findings.',
+    'Finds the callers of a shared token that a real rotation would cut off. The hub continues the rehearsal if you interrupt this command. Exits 3 unless the rehearsal completes without findings.',
   examples: [
     'rollcall rotation rehearse fleet-token --observe 30m',
     "rollcall rotation rehearse fleet-token --schedule '0 9 1 * *'",
@@ -96,7 +96,8 @@ function isWithdrawalLate(
 export const rehearsals: Verb = defineVerb({
   usage: 'rehearsals [rehearsal]',
   summary: 'List rehearsals, or show the report of one',
-  details: 'Takes a rehearsal id or a secret name. A report exits 3 unless the rehearsal completed without findings.',
+  details:
+    'To show a report, specify a rehearsal id or a secret name. The command then exits 3 unless the rehearsal completed without findings.',
   examples: ['rollcall rotation rehearsals', 'rollcall rotation rehearsals fleet-token'],
   run: async (context, [id]) => {
     if (id !== undefined) return toReport(context, await context.hub().call(routes.showRehearsal, { params: { id } }));

@@ -20,9 +20,9 @@ import { type Context, defineVerb, type Verb } from '../../verb.ts';
 
 export const report: Verb = defineVerb<{ readonly archive?: readonly string[] }>({
   usage: 'report <rotation>',
-  summary: 'Print the proof of a rotation for an auditor',
+  summary: 'Print a verifiable report of a rotation for an auditor',
   details:
-    'Takes a rotation id, or a secret name for its newest rotation. Prints one HTML page, or JSON with --json. `rollcall audit verify --report` checks either against the audit log.',
+    'Specify a rotation id, or a secret name for its newest rotation. Prints one HTML page, or JSON with --json. `rollcall audit verify --report` checks either format against the audit log.',
   examples: ['rollcall rotation report fleet-token > report.html'],
   options: [
     { flags: '--archive <file...>', description: 'the audit archives since the rotation started, oldest first' },

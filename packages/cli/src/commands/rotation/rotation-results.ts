@@ -16,12 +16,12 @@ import type { Context, Result, VerbOptions } from '../../verb.ts';
 
 export const excludeOption: VerbOptions = {
   flags: '--exclude <host...>',
-  description: 'continue without these hosts',
+  description: 'continue without waiting for these hosts',
 };
 
 export const overwriteOption: VerbOptions = {
   flags: '--overwrite',
-  description: 'last resort after a restore: move hosts that are ahead of the hub back',
+  description: 'last resort after a restore: overwrite the versions on hosts that are newer than those of the hub',
 };
 
 /** `id` is a rotation id, or a secret name for that secret's newest rotation. */

@@ -33,7 +33,10 @@ export async function scheduleRotations(
     (flag) => !WITH_SCHEDULE.includes(flag) && declared.some(({ flags }) => flags.split(' ')[0] === flag),
   );
   if (other !== undefined)
-    throw usageError(`--schedule and ${other} cannot be combined`, 'A schedule takes only --auto and --batch.');
+    throw usageError(
+      `--schedule and ${other} cannot be combined`,
+      'You can combine --schedule only with --auto and --batch.',
+    );
   const { schedule: cron = '', auto, batch } = options;
   const body: RotationScheduleBody = {
     secret,
@@ -57,7 +60,13 @@ export const unschedule: Verb = defineVerb<{ readonly only?: 'rotations' | 'rehe
   summary: 'Remove the schedules of a secret',
   details: 'A running rotation or rehearsal continues.',
   examples: ['rollcall rotation unschedule fleet-token'],
-  options: [{ flags: '--only <kind>', description: 'keep the other schedule', choices: ['rotations', 'rehearsals'] }],
+  options: [
+    {
+      flags: '--only <kind>',
+      description: 'remove only this schedule, and keep the other',
+      choices: ['rotations', 'rehearsals'],
+    },
+  ],
   run: async (context, [secret], { only }) => {
     const hub = context.hub();
     const params = { name: parseSecretName(secret) };

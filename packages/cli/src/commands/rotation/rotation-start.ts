@@ -45,7 +45,7 @@ export const deadlineOption: VerbOptions = {
 
 export const autoOption: VerbOptions = {
   flags: '--auto [mode]',
-  description: 'advance automatically, but stop before disable unless the mode is all',
+  description: 'advance automatically; wait for you before the disable phase, unless the mode is all',
   choices: ['to_disable', 'all'],
 };
 
@@ -56,7 +56,7 @@ export const start: Verb = defineVerb<CommandOptions>({
   usage: 'start <secret...>',
   summary: 'Create and roll out a new version of a secret',
   details:
-    'With several names, starts an ordinary rotation of each, also if the hub refuses another. With --reason leak, lists the verifier URLs that will receive the new token, and asks if there are any.',
+    'With several names, starts a separate rotation for each secret. If the hub refuses one of them, the others still start. With --reason leak, if the hub will send the new token to any verifier URLs, lists them and asks for confirmation.',
   examples: [
     'rollcall rotation start master',
     'rollcall rotation start master --exclude agent-9 agent-12',
@@ -76,9 +76,15 @@ export const start: Verb = defineVerb<CommandOptions>({
       description: 'for a shared token: how many callers switch at a time (default: 1, 2, 4, up to a quarter)',
     },
     scheduleOption,
-    { flags: '--value-file <file>', description: 'the new version, if you created it by hand; - for standard input' },
+    {
+      flags: '--value-file <file>',
+      description: 'file with the new value, if you created it yourself; - for standard input',
+    },
     { flags: '--expires <date>', description: 'with --value-file: when that version expires, or never' },
-    { flags: '--ask', description: 'with --auto all, on a terminal: first ask about what would stop it' },
+    {
+      flags: '--ask',
+      description: 'with --auto all, on a terminal: before the start, ask about each risk that would stop the rotation',
+    },
     overwriteOption,
     yesOption,
   ],
@@ -92,7 +98,7 @@ export const start: Verb = defineVerb<CommandOptions>({
     if (options.expires !== undefined && options.valueFile === undefined)
       throw usageError('--expires requires --value-file');
     if (others.length > 0) {
-      if (options.valueFile !== undefined) throw usageError('--value-file takes one secret');
+      if (options.valueFile !== undefined) throw usageError('--value-file cannot be used with several secrets');
       // A misspelled name starts none.
       for (const name of [first, ...others]) await context.hub().call(routes.showSecret, { params: { name } });
     }
@@ -179,7 +185,7 @@ function warnOfUndeclared(
 
 /** Only for an encryption key does a leak start a planned rotation. */
 const LEAKED_KEY =
-  'This key encrypts data, so it rotates as planned and has no deadline. Programs keep the leaked version until the data is re-encrypted. That version can still decrypt backups and stolen copies.';
+  'This key encrypts data, so it gets a planned rotation without a deadline. Programs keep the leaked version until the data is re-encrypted. The leaked version can still decrypt backups and stolen copies.';
 
 /** Omits the blockers: right after the start, every host is one. */
 function formatStarted(status: StartRotationAnswer, view: View): string[] {

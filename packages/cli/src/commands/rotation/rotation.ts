@@ -34,9 +34,9 @@ export const plan: Verb = defineVerb<{ readonly batch?: string }>({
   usage: 'plan <secret>',
   summary: 'Show what a rotation would depend on',
   details:
-    'Runs the checks of a start, and changes nothing. Lists who checks the secret, who sends it, what is unverified, and how long it takes.',
+    'Runs the same checks as `rollcall rotation start`, but changes nothing. Lists the programs that check the secret and those that send it, what Rollcall cannot verify, and how long the rotation would take.',
   examples: ['rollcall rotation plan fleet-token', 'rollcall rotation plan authority'],
-  options: [{ flags: '--batch <n>', description: 'estimate for this many hosts at a time' }],
+  options: [{ flags: '--batch <n>', description: 'estimate the duration if this many hosts switch at a time' }],
   run: async (context, [name = ''], { batch }) => {
     const query = batch === undefined ? {} : { batch: String(wholeNumber('--batch', batch, 1)) };
     const params = { name: isDisabling(name) ? name : parseSecretName(name) };
@@ -51,25 +51,26 @@ export const accept: Verb = defineVerb<{
   readonly undo?: boolean;
 }>({
   usage: 'accept <secret> <code> [who...]',
-  summary: 'Accept unverified items for all rotations',
+  summary: 'Accept the risk of unverified items in all rotations of a secret',
   details:
-    'They no longer stop automatic advancing. With --for, this also covers later hosts and items. Otherwise it covers the items that have the code now, or the named ones. A token file or service is named HOST/NAME, and a program by its address. To accept only the last call of one caller, name it as "ADDRESS USER-AGENT at TIME", as `rollcall rotation status` prints it. `rollcall rotation plan SECRET` lists what is accepted.',
+    'An unverified item is something that a rotation depends on, but that Rollcall cannot observe. Accepted items no longer stop a rotation from advancing automatically. The command accepts the items that you specify, or otherwise all items that currently have this code. With --for, it also covers hosts and items that appear later. Specify a token file or service as HOST/NAME, and a program by its address. To accept only the last call of one caller, specify it as "ADDRESS USER-AGENT at TIME", as `rollcall rotation status` prints it. `rollcall rotation plan SECRET` lists what is accepted.',
   examples: [
     'rollcall rotation accept api log_truncated --for pool:web --reason logrotate',
     'rollcall rotation accept fleet-token caller_unseen caller:ci --reason hook',
     "rollcall rotation accept fleet-token no_service --undo --reason 'new API'",
   ],
   options: [
-    { flags: '--reason <text>', description: 'reason for the status and the audit log', required: true },
+    { flags: '--reason <text>', description: 'reason to show in the status and the audit log', required: true },
     {
       flags: '--for <scope...>',
       description:
-        'accept in advance for all, service:NAME, pool:NAME[/SERVICE], HOST[/SERVICE], caller:NAME or verifier:NAME',
+        'accept current and future items in this scope: all, service:NAME, pool:NAME[/SERVICE], HOST[/SERVICE], caller:NAME or verifier:NAME',
     },
-    { flags: '--undo', description: 'ask about these items again' },
+    { flags: '--undo', description: 'withdraw the acceptance, so that rotations ask about these items again' },
   ],
   run: async (context, [name = '', code = '', ...who], { reason, for: scopes, undo = false }) => {
-    if (scopes !== undefined && who.length > 0) throw usageError('put all names after --for, or none');
+    if (scopes !== undefined && who.length > 0)
+      throw usageError('specify the names either as arguments or after --for, but not both');
     if (reason.trim() === '') throw usageError('--reason must not be empty');
     const params = { name: parseSecretName(name) };
     const body = { code, who: [...(scopes ?? who)], reason, undo, ...(scopes && { inAdvance: true }) };
@@ -103,9 +104,9 @@ const list = defineVerb({
 const status = defineVerb<{ readonly verbose?: boolean }>({
   usage: 'status [rotation]',
   summary: 'Show what a rotation needs from you',
-  details: 'Takes a rotation id or a secret name. Defaults to the running rotation.',
+  details: 'Specify a rotation id or a secret name. Defaults to the running rotation.',
   examples: ['rollcall rotation status', "rollcall rotation status master --json | jq '.blockers'"],
-  options: [{ flags: '--verbose', description: 'also show the evidence, and all that needs only time' }],
+  options: [{ flags: '--verbose', description: 'also show the evidence, and the waits that need no action from you' }],
   run: async (context, [id], { verbose: isVerbose = false }) => {
     const answer = await readRotation(context, await chooseRotation(context, 'status', id));
     const { view, global } = context;
@@ -123,8 +124,12 @@ const watch = defineVerb<WatchOptions>({
   details: 'Defaults to the running rotation. Exits 3 on a timeout or if the rotation ends early.',
   examples: ['rollcall rotation watch', 'rollcall rotation watch master --until disable --timeout 15m'],
   options: [
-    { flags: '--until <phase>', description: 'stop at this phase (default: done)', choices: phaseOrder.slice(1) },
-    { flags: '--timeout <duration>', description: 'give up after this time' },
+    {
+      flags: '--until <phase>',
+      description: 'stop watching at this phase (default: done)',
+      choices: phaseOrder.slice(1),
+    },
+    { flags: '--timeout <duration>', description: 'stop watching after this time' },
   ],
   run: async (context, [id], { until, timeout }) => {
     const timeoutMs = timeout === undefined ? undefined : durationOption('--timeout', timeout);
@@ -143,7 +148,7 @@ const advance = defineVerb<AdvanceOptions>({
   usage: 'advance [rotation]',
   summary: 'Move a rotation to its next phase',
   details:
-    'Defaults to the only running rotation. Exits 3 and lists the blockers if there are any. Asks first if anything is unverified.',
+    'Defaults to the only running rotation. Exits 3 and lists the blockers if there are any. Asks for confirmation if the phase depends on anything that Rollcall cannot verify.',
   examples: ['rollcall rotation advance', 'rollcall rotation advance fleet-token --from switch'],
   options: [
     {
@@ -185,7 +190,10 @@ async function confirmAdvance(context: Context, id: string, options: AdvanceOpti
   );
   if (risks.length === 0) return phase;
   for (const line of risks) context.progress(line);
-  const step = phase === 'observe' ? `Disable version ${from} of ${secret}` : `End the ${phase} phase without proof`;
+  const step =
+    phase === 'observe'
+      ? `Disable version ${from} of ${secret}`
+      : `Finish the ${phase} phase although these items are unverified`;
   await context.confirm(`${step}?`, options);
   return phase;
 }
@@ -203,7 +211,7 @@ const retire = defineVerb<RetireOptions>({
   run: async (context, [id = 'master'], options) => {
     const { now = false, exclude = [] } = options;
     const body = { now, exclude: exclude.map(parseExcluded) };
-    const effect = now ? 'This locks out callers that still send it.' : 'This destroys its value.';
+    const effect = now ? 'Callers that still send it will be rejected.' : 'This destroys its value.';
     await context.confirm(`Retire the old version of ${id}? ${effect}`, options);
     return withBlockers(context, id, async () => {
       const answer = await context.hub().call(routes.retireRotation, { params: { id }, body });

@@ -10,9 +10,9 @@ import { defineVerb, yesOption } from '../../verb.ts';
 
 export const adopt = defineVerb<{ readonly file?: string; readonly yes?: boolean }>({
   usage: 'adopt <secret>',
-  summary: 'After a restore, take over the tokens that hosts use',
+  summary: 'After a restore, copy the tokens that hosts use to the hub',
   details:
-    'The agents return their tokens to the hub, and more than half of the hosts must confirm each one. Ends a running rotation of the secret, unless it follows a leak.',
+    'The agents send their tokens to the hub, and more than half of the hosts must confirm each token. Adopting stops a running rotation of the secret. The command fails if that rotation was started because of a leak.',
   examples: ['rollcall secret adopt fleet-token', 'rollcall secret adopt fleet-token --file ./tokens.json'],
   options: [
     {
@@ -50,7 +50,7 @@ export const adopt = defineVerb<{ readonly file?: string; readonly yes?: boolean
         `Version ${send} of ${secret} is current.`,
         ...enabled.flatMap(({ version, verifyUntil }) => [
           `Version ${version} is accepted until ${formatInstant(verifyUntil, context.view.nowMs)}.`,
-          'When `rollcall secret show` lists no sender of it, disable it:',
+          'When `rollcall secret show` lists no caller that sends it, disable it:',
           `  rollcall secret disable ${secret} --version ${version}`,
         ]),
       ],

@@ -17,7 +17,10 @@ export const useOptions: readonly VerbOptions[] = [
     flags: '--lifetime <duration>',
     description: `with --use ${nameUsesTaking('lifetime')}: how long a session stays valid`,
   },
-  { flags: '--list <list>', description: 'how programs get a second key: [VARIABLE=]comma, space or json' },
+  {
+    flags: '--list <list>',
+    description: 'list format in which programs receive a second key: [VARIABLE=]comma, space or json',
+  },
   { flags: '--format <format>', description: 'format of new values, such as keep, hex:32, base64:32 or uuid' },
 ];
 
@@ -30,7 +33,7 @@ export const declare: Verb = defineVerb<Declaration & YesOptions & { readonly re
   usage: 'declare <secret>',
   summary: 'Declare the use, format, expiry or revocation of a secret',
   details:
-    'Omitted options stay as they are. The value none removes a list, a format or an expiry. A new use or list can restart programs. After --revoked, you cannot roll back to that version.',
+    'Settings that you omit are unchanged. To remove a setting, pass `none` to --list, --format or --expires. Changing --use or --list can restart programs. After --revoked, you cannot roll back to that version.',
   examples: [
     'rollcall secret declare session-key --use signs --lifetime 14d',
     'rollcall secret declare data-key --use encrypts --list comma',
@@ -59,7 +62,7 @@ export const declare: Verb = defineVerb<Declaration & YesOptions & { readonly re
       const versions = [error.details['versions']].flat().join(', ');
       warn(
         context,
-        `the hub then destroys old versions of ${name} (${versions}), at once if they were disabled over 30 days ago. Data and backups that need them become unreadable.`,
+        `after this change, the hub destroys the old versions of ${name} (${versions}). It destroys them immediately if they were disabled over 30 days ago. Data and backups that need those versions become unreadable.`,
       );
       await context.confirm(`Change the use of ${name}?`, options);
       return sendDeclaration(context, name, { ...body, destroysOldVersions: true });

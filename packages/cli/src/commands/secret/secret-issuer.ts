@@ -24,7 +24,7 @@ export const issuer = defineVerb<YesOptions>({
   usage: 'issuer <secret> <host>',
   summary: 'Choose the host that manages a database login or an API key',
   details:
-    'The agent of that host needs an entry in `issuers`. This also cancels a rotation that waits for its new version.',
+    'The agent on that host needs an entry for the secret under `issuers` in its configuration. If a rotation is waiting for the issuer to create the new version, this command cancels the rotation.',
   examples: ['rollcall secret issuer app-db db-2'],
   options: [yesOption],
   run: async (context, [name, id], options) => {
@@ -68,7 +68,7 @@ export async function importIssued(
 
 function describeReading(value: string): string[] {
   const named = namedOf(value);
-  if (named === undefined) return ['The secret is the whole value, as one word.'];
+  if (named === undefined) return ['The whole value is the secret; it has no separate fields.'];
   const { members, secret } = named;
   const isInUrl = shapedOf(value) !== undefined && urlWithPassword(members[secret]) !== undefined;
   return [
@@ -82,7 +82,7 @@ async function setIssuer(context: Context, name: string, host: string): Promise<
   const canceled =
     json.canceled === undefined
       ? []
-      : ['Canceled the rotation that waited for its new version. Start it again if needed.'];
+      : ['Canceled the rotation that was waiting for its new version. Start it again if needed.'];
   return {
     json,
     text: [...canceled, `The issuer runs on ${host}. To see whether it works:`, `  rollcall secret show ${name}`],

@@ -12,7 +12,7 @@ export const list: Verb = defineVerb<VerboseOptions>({
   usage: 'list',
   summary: 'List secrets with their age and problems',
   details:
-    'Shows the versions, and then each secret: its owner, its age, its next rotation, and the outcome of `rotation plan`. Secrets that need a person come first. In a pipe, these facts are further columns of the current version.',
+    'Lists the versions of all secrets. Then shows the owner, age and next rotation of each secret, and the outcome of `rotation plan`. Secrets that need action from an operator come first. If the output is not a terminal, these details appear as extra columns in the row of the current version.',
   examples: ['rollcall secret list'],
   options: [verboseOption],
   run: async (context, _args, { verbose = false }) => {

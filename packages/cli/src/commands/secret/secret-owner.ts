@@ -17,7 +17,7 @@ export const owner = defineVerb<OwnerOptions>({
   usage: 'owner <secret> [place]',
   summary: 'Record where new machines get a secret from',
   details:
-    'If a host comes back with an older version than it had, the hub reports it as reverted and names this place. Without a place, lists the owners.',
+    'The place is a file, image or repository that contains the secret, and is called an owner of the secret. If a host reports an older version than it had before, the hub marks the host as reverted, and shows this place as the likely source. Without a place, lists the recorded owners.',
   examples: [
     'rollcall secret owner fleet-token terraform/web/user-data.yaml \\',
     "    --kind cloud-init --hosts 'web-*'",
@@ -25,9 +25,9 @@ export const owner = defineVerb<OwnerOptions>({
     'rollcall secret owner fleet-token terraform/web/user-data.yaml --remove',
   ],
   options: [
-    { flags: '--kind <kind>', description: 'what the place is', choices: ownerKinds },
+    { flags: '--kind <kind>', description: 'type of the place', choices: ownerKinds },
     { flags: '--hosts <list>', description: 'host ids or prefixes with *, separated by commas (default: all hosts)' },
-    { flags: '--remove', description: 'remove the owner with this place' },
+    { flags: '--remove', description: 'remove this place from the recorded owners' },
   ],
   run: async (context, [secretName, place], options) => {
     const params = { name: parseSecretName(secretName) };
@@ -44,11 +44,11 @@ export const owner = defineVerb<OwnerOptions>({
 function toBody(place: string | undefined, { kind, hosts, remove }: OwnerOptions): OwnersBody | undefined {
   if (place === undefined && (kind ?? hosts ?? remove) === undefined) return undefined;
   if (place === undefined || place.trim() === '' || place.length > limits.ownerPlaceCharacters) {
-    const hint = 'Name the file, image or repository that has the value.';
+    const hint = 'Specify the file, image or repository that contains the value.';
     throw usageError(`the place must have 1 to ${limits.ownerPlaceCharacters} characters`, hint);
   }
   if (remove === true) {
-    if ((kind ?? hosts) !== undefined) throw usageError('--remove takes neither --kind nor --hosts');
+    if ((kind ?? hosts) !== undefined) throw usageError('--remove cannot be combined with --kind or --hosts');
     return { remove: place };
   }
   if (kind === undefined) throw usageError('a new owner requires --kind', `Choose from ${ownerKinds.join(', ')}.`);

@@ -16,8 +16,8 @@ interface PolicyOptions extends Omit<SecretPolicy, 'batch'> {
 
 export const policy: Verb = defineVerb<PolicyOptions>({
   usage: 'policy <secret>',
-  summary: 'Show or set when a secret rotates by itself',
-  details: 'Fields that you leave out stay as they are. A change also applies to a running rotation.',
+  summary: 'Show or set when a secret rotates automatically',
+  details: 'Settings that you omit are unchanged. A change also applies to a running rotation.',
   examples: [
     'rollcall secret policy fleet-token --every 30d --unattended --owner payments',
     "rollcall secret policy fleet-token --allowed-hours 'Mon-Thu 09:00-16:00' \\",
@@ -26,15 +26,28 @@ export const policy: Verb = defineVerb<PolicyOptions>({
     'rollcall secret policy fleet-token --unset allowed-hours',
   ],
   options: [
-    { flags: '--owner <text>', description: 'the team or person that notifications name' },
+    { flags: '--owner <text>', description: 'team or person that is shown as the owner in notifications' },
     { flags: '--every <duration>', description: 'rotate this long after the last rotation started' },
-    { flags: '--schedule <cron>', description: 'rotate at these times instead (five fields)' },
-    { flags: '--allowed-hours <range...>', description: 'when the hub may start, switch and disable by itself' },
-    { flags: '--time-zone <name>', description: 'of the schedule and the allowed hours (default: UTC)' },
-    { flags: '--quiet-window <duration>', description: 'how long the old version must be unused' },
-    { flags: '--unattended', description: 'let the reports of agents suffice to disable the old version' },
-    { flags: '--no-unattended', description: 'withdraw --unattended' },
-    { flags: '--switch <how>', description: 'switch and restart all hosts at the same moment', choices: ['together'] },
+    { flags: '--schedule <cron>', description: 'rotate on this cron schedule (five fields), instead of --every' },
+    {
+      flags: '--allowed-hours <range...>',
+      description: 'when the hub may automatically start a rotation, switch callers and disable the old version',
+    },
+    { flags: '--time-zone <name>', description: 'time zone of the schedule and the allowed hours (default: UTC)' },
+    {
+      flags: '--quiet-window <duration>',
+      description: 'how long the old version must be unused before it can be disabled',
+    },
+    {
+      flags: '--unattended',
+      description: 'let the hub disable the old version based only on reports from agents, without an operator',
+    },
+    { flags: '--no-unattended', description: 'turn off --unattended' },
+    {
+      flags: '--switch <how>',
+      description: 'use a cutover: switch and restart all hosts at the same moment, which briefly interrupts callers',
+      choices: ['together'],
+    },
     { flags: '--batch <n>', description: 'how many hosts switch at a time in scheduled rotations' },
     { flags: '--unset <field...>', description: 'remove these fields', choices: [...policyFields.map(toFlag), 'all'] },
   ],

@@ -73,7 +73,7 @@ export async function proposeFleetFile(
     text: formatProposal(proposal, envFile),
     notes: [
       `Proposed ${countOf(ready.length, 'secret')}, ${scheduled} with a schedule. Nothing is imported yet.`,
-      ...(leftOut.length > 0 ? [`note: left out ${leftOut.join(', ')}; the comments say why`] : []),
+      ...(leftOut.length > 0 ? [`note: left out ${leftOut.join(', ')}; the comments in the fleet file say why`] : []),
       ...(options.usedBy ? [] : ['note: all hosts would get these secrets; --used-by limits them']),
       ...(isDialog(context) ? ['To answer questions and import them now, add --ask.'] : []),
     ],

@@ -37,7 +37,7 @@ export async function importOrReplace(
     });
   if (before === undefined) return send({});
   assertUnused(before);
-  const question = `Delete the present value of ${name}, and import this one?`;
+  const question = `Delete the current value of ${name}, and import this one?`;
   await confirmChange(context, { deleteSecret: name }, options, question);
 
   // The operator may have taken long to answer.
@@ -69,7 +69,7 @@ async function unassignAndReplace(context: Context, { name, usedBy = [] }: Secre
     await change({ add: usedBy });
     if (!isRollcallError(error, 'secret_received')) throw error;
     const hint =
-      'These hosts did not confirm that they dropped the value, so nothing was replaced. Repeat the command when their agents run.';
+      'These hosts did not confirm that they deleted the old value, so nothing was replaced. Repeat the command when their agents are running.';
     throw new RollcallError(error.code, { ...error.details, hint });
   }
 }
@@ -89,7 +89,7 @@ function findUse({
   unreported = [],
   ahead = [],
 }: SecretRow): string | undefined {
-  if (versions.length > 1) return 'it has been rotated, so it is no mistaken import';
+  if (versions.length > 1) return 'it has already been rotated';
   if (dependents === undefined || unreported.length + ahead.length > 0) return 'the hub cannot tell what depends on it';
   const user = dependents.find(({ kind }) => kind !== 'issuer');
   if (user !== undefined) return `${nameDependent(user)} depends on it`;
@@ -113,7 +113,7 @@ async function replaceWhenDropped(
     }
     if (attempt === 1)
       context.progress(
-        `Waiting until the hosts have dropped the present value. If this command is interrupted, repeat it, or undo it with \`rollcall secret assign ${name} ${usedBy.join(' ')}\`.`,
+        `Waiting until the hosts have deleted the current value. If this command is interrupted, repeat it, or undo it with \`rollcall secret assign ${name} ${usedBy.join(' ')}\`.`,
       );
     await clock.sleep(RETRY_MS);
   }

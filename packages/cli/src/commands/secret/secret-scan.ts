@@ -25,7 +25,7 @@ export const scan = defineVerb<ScanOptions>({
   usage: 'scan [secret]',
   summary: 'Find copies of a shared token',
   details:
-    'Searches the hosts to which the token is assigned, or a local repository. Without a name, it searches the hosts for all secrets, and lists the programs that have them. Exits 3 if it finds copies or the search is incomplete.',
+    'Searches the hosts to which the token is assigned, or a local repository. Without a name, searches the hosts for all secrets, and lists the programs that have a copy. Exits 3 if it finds copies or the search is incomplete.',
   examples: [
     'rollcall secret scan',
     'rollcall secret scan fleet-token',

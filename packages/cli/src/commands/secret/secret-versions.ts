@@ -26,7 +26,7 @@ export const enable = defineVerb<VersionOptions & YesOptions & { readonly for: s
   usage: 'enable <secret>',
   summary: 'Temporarily accept a disabled version again',
   details:
-    'If programs use the database login of that version, they first move to the second login, which takes a quiet window. Warns, and asks on a terminal, if the version may have leaked in a period that a restore has lost.',
+    'A database login has only one password. So if programs currently use the login that this version belongs to, Rollcall first moves them to the second login, which lasts a full quiet window. If the hub was restored from a backup and cannot rule out that the version leaked, the command warns you, and on a terminal asks for confirmation.',
   examples: ['rollcall secret enable fleet-token --version 1 --for 24h'],
   options: [
     versionOption,
@@ -38,7 +38,7 @@ export const enable = defineVerb<VersionOptions & YesOptions & { readonly for: s
     const body = { version: readVersion(options), forMs: durationOption('--for', options.for) };
     const shown = await context.hub().call(routes.showSecret, { params: { name: secret } });
     if (find(shown, body.version)?.mayHaveLeaked === true) {
-      const risk = `version ${body.version} of ${secret} may have leaked. A restore has lost why hosts moved to a newer version. If that was a leak, enabling this one lets the intruder in again.`;
+      const risk = `version ${body.version} of ${secret} may have leaked. The hub was restored from a backup, and has no record of why hosts moved to a newer version. If the reason was a leak, enabling this version gives the attacker access again.`;
       await confirmRisk(context, risk, options);
     }
     const answer = await withRotationHints(secret, () =>
@@ -48,7 +48,7 @@ export const enable = defineVerb<VersionOptions & YesOptions & { readonly for: s
     if (shown.use === 'encrypts')
       warn(
         context,
-        `programs lose version ${body.version} when this time ends, and no --verify runs first. Re-encrypt all data that needs this version before then.`,
+        `programs lose version ${body.version} when the --for period expires, and the --verify command does not run first. Re-encrypt all data that needs this version before then.`,
       );
     return {
       json: answer,
@@ -66,7 +66,8 @@ export const enable = defineVerb<VersionOptions & YesOptions & { readonly for: s
 export const disable = defineVerb<VersionOptions & YesOptions>({
   usage: 'disable <secret>',
   summary: 'Disable a temporarily enabled version',
-  details: 'Asks first if token files are outdated, or if a service has reported callers that last sent this version.',
+  details:
+    'Asks for confirmation if token files are outdated, or if a service has reported callers that last sent this version.',
   examples: ['rollcall secret disable fleet-token --version 1'],
   options: [versionOption, yesOption],
   run: async (context, [name], options) => {
@@ -101,7 +102,8 @@ export const disable = defineVerb<VersionOptions & YesOptions>({
 export const destroy = defineVerb<VersionOptions & YesOptions>({
   usage: 'destroy <secret>',
   summary: 'Permanently destroy a disabled version',
-  details: 'Otherwise the hub destroys it after 30 days, unless the secret encrypts or is fixed.',
+  details:
+    'Without this command, the hub destroys a disabled version after 30 days, unless the secret is an encryption key, looks like a key, or is a fixed value.',
   examples: ['rollcall secret destroy fleet-token --version 1 --yes'],
   options: [versionOption, yesOption],
   run: async (context, [name], options) => {
@@ -121,7 +123,7 @@ export const destroy = defineVerb<VersionOptions & YesOptions>({
 export const deleteSecret = defineVerb<YesOptions>({
   usage: 'delete <secret>',
   summary: 'Delete a secret that no host has',
-  details: 'A credential with an issuer stays valid in the system that checks it.',
+  details: 'Deleting does not revoke a database login or API key. It stays valid in the system that checks it.',
   examples: ['rollcall secret delete fleet-token --yes'],
   options: [yesOption],
   run: async (context, [name], options) => {

@@ -59,7 +59,7 @@ const create = defineVerb<CreateOptions>({
   examples: ['rollcall secret create master', 'rollcall secret create fleet-token --used-by all caller:deploy'],
   options: [
     participantsOption,
-    { flags: '--variable <name>', description: 'variable that `rollcall run` sets' },
+    { flags: '--variable <name>', description: 'environment variable in which `rollcall run` passes the secret' },
     ...useOptions,
   ],
   run: async (context, [name], options) => {
@@ -68,7 +68,7 @@ const create = defineVerb<CreateOptions>({
     if (variable !== undefined && !VARIABLE.test(variable))
       throw usageError('--variable must be the name of an environment variable');
     if (options.format === 'keep')
-      throw usageError('a new secret has no format to keep', 'Name one, such as --format hex:32.');
+      throw usageError('a new secret has no format to keep', 'Specify a format, such as --format hex:32.');
     const body = {
       name: parseSecretName(name),
       ...readParticipants(name, usedBy),
@@ -84,7 +84,7 @@ const importSecret = defineVerb<ImportOptions>({
   usage: 'import [name]',
   summary: 'Import a secret that the fleet already uses',
   details:
-    'Without a name, it finds all secrets of --env-file, and prints a fleet file for `rollcall apply`. With --ask, it asks what they are for, and imports them. With a name, --ask asks for the line of --env-file, or without a file for the value.',
+    'With a name, imports one secret. If you add --ask, the command asks which line of --env-file contains the secret, or prompts for the value if you pass no file. Without a name, finds all secrets in --env-file and prints a fleet file for `rollcall apply`, but imports nothing. If you add --ask, the command instead asks what each secret is for, and imports them.',
   examples: [
     'rollcall secret import --env-file /etc/gitea/app.ini --ask',
     'rollcall secret import --env-file app.env --issuer db-1 > fleet.yaml',
@@ -108,7 +108,8 @@ const importSecret = defineVerb<ImportOptions>({
     { flags: '--env-file <file>', description: 'environment file, or any configuration file of a program' },
     {
       flags: '--variable <name>',
-      description: 'variable, key or line number in --env-file or --store; for an issuer also A,B',
+      description:
+        'variable, key or line number to read from --env-file or --store; with --issuer, you can list several as A,B',
     },
     ...storeOptions,
     {
@@ -123,8 +124,8 @@ const importSecret = defineVerb<ImportOptions>({
     issuerOption,
     ...answerOptions,
     { flags: '--weak', description: 'allow a guessable shared token (under 22 characters)' },
-    { flags: '--ask', description: 'ask about the secrets of --env-file; without a file, ask for the value' },
-    { flags: '--replace', description: 'correct an earlier import of this name, if nothing depends on it' },
+    { flags: '--ask', description: 'ask about the secrets in --env-file; without a file, prompt for the value' },
+    { flags: '--replace', description: 'replace a wrongly imported secret of this name, if nothing depends on it' },
     yesOption,
   ],
   groups: {
@@ -203,9 +204,9 @@ const unassign = defineVerb<YesOptions>({
 
 const retireDependent: Verb = defineVerb<{ readonly reason: string }>({
   usage: 'retire-dependent <secret> <dependent...>',
-  summary: 'Forget what has lost its agent',
+  summary: 'Stop tracking a store, service or issuer whose agent is gone',
   details:
-    'Name a store by its URI or as HOST/NAME, a service as HOST/NAME, all vanished services of a pool as pool:POOL, or the issuer as issuer. A store keeps its value. Without an issuer, the secret cannot be rotated.',
+    'A dependent is a store, service or issuer that relies on the secret. Specify a store by its URI or as HOST/NAME, a service as HOST/NAME, all vanished services of a pool as pool:POOL, or the issuer with the word `issuer`. A retired store keeps its current value. After you retire the issuer, the secret cannot be rotated until you choose another one.',
   examples: [
     'rollcall secret retire-dependent api vault://secret/ci --reason unused',
     "rollcall secret retire-dependent api pool:web --reason 'scaled in'",
@@ -256,7 +257,7 @@ async function propose(context: Context, options: ImportOptions): Promise<Result
   if (envFile === undefined || [...ofOneSecret, ...Object.values(pickDeclaration(options))].some(Boolean))
     throw usageError(
       'the name of the secret is missing',
-      'Put it after `import`. For all secrets of a file, pass only --env-file, --ask, --issuer and --used-by.',
+      'Put the name after `import`. To import all secrets in a file, pass no options other than --env-file, --ask, --issuer and --used-by.',
     );
   // Other commands start faster without the YAML library.
   const { proposeFleetFile } = await import('./secret-propose.ts');
@@ -331,7 +332,7 @@ function readParticipants(
 }
 
 function sharedTokensOnly(what: string): Error {
-  return usageError(`${what} only to shared tokens`, 'Name a shared token. The master key needs no assignment.');
+  return usageError(`${what} only to shared tokens`, 'Specify a shared token. The master key needs no assignment.');
 }
 
 /** An unknown host is often a program such as a deploy job, so the hint explains `caller:NAME`. */
