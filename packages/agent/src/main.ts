@@ -46,7 +46,9 @@ export async function runAgent(options: AgentOptions, control: AgentControl = {}
     const loaded = await loadState(place);
     lock.runsOn(loaded?.inForce, async () => (await loadState(place))?.inForce);
     if (loaded?.damaged !== undefined) {
-      log.warn('a state file is damaged, so the agent uses the other one; check the disk', { file: loaded.damaged });
+      log.warn('a state file is damaged, so the agent uses the other state file; check the disk', {
+        file: loaded.damaged,
+      });
     }
     tolerateAbsent(read, loaded?.state.assignments.has('master') ?? false, log);
     const { workloadApi = [] } = options;

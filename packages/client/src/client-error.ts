@@ -10,7 +10,7 @@ const hints = {
   sign_on_wrong_audience:
     'Get a new token for this host, from an operator that `sign_on_from` lists in the agent’s configuration.',
   sign_on_expired: 'Get a new token. If that fails too, correct the host’s clock.',
-  sign_on_used: 'Get a new token. Each works once.',
+  sign_on_used: 'Get a new token. Each token can be used only once.',
 } as const;
 
 interface Failure {

@@ -16,7 +16,7 @@ export async function* followEvents(
 ): AsyncGenerator<FleetEvent> {
   const known = new Set<string>();
   for (let retryMs = FIRST_RETRY_MS; !signal.aborted; retryMs = Math.min(retryMs * 2, LONGEST_RETRY_MS)) {
-    let error = failure('unreachable', 'The hub ended the event stream.');
+    let error = failure('unreachable', 'The hub closed the event stream.');
     try {
       for await (const event of withMissedRemovals(connect(), known)) {
         if (event.type === 'synced') retryMs = FIRST_RETRY_MS;

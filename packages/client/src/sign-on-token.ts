@@ -35,7 +35,7 @@ export function verifySignOnToken(token: unknown, { audiences, keys }: SignOnKey
   const [, signed, payload = '', signature = ''] = /^([\w-]+\.([\w-]+))\.([\w-]{86})$/.exec(text) ?? [];
   if (signed === undefined) throw failure('sign_on_invalid', 'The sign-on token is missing or malformed.');
   if (!keys.some((key) => verify(null, Buffer.from(signed), key, Buffer.from(signature, 'base64url'))))
-    throw failure('sign_on_invalid', 'No key of this host has signed the sign-on token.');
+    throw failure('sign_on_invalid', 'The sign-on token was not signed with any of this host’s sign-on keys.');
   const claims = JSON.parse(Buffer.from(payload, 'base64url').toString()) as SignOnClaims;
   if (!audiences.includes(claims.aud))
     throw failure('sign_on_wrong_audience', `This host does not accept sign-on tokens for ${claims.aud}.`);

@@ -31,7 +31,7 @@ export function planRelocation(directory: string, read: (at: number, length: num
     SEGMENT.bytes,
   );
   const segmentOf = (type: number): { at: number; address: number; content: Buffer } => {
-    const found = segments.find((one) => one.readUInt32LE() === type) ?? refuse('the executable is static');
+    const found = segments.find((one) => one.readUInt32LE() === type) ?? refuse('the executable is statically linked');
     const at = numberAt(found, SEGMENT.offset);
     return { at, address: numberAt(found, SEGMENT.address), content: read(at, numberAt(found, SEGMENT.size)) };
   };

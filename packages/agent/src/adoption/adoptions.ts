@@ -66,10 +66,10 @@ export function createAdoptions(ports: AdoptionPorts, { namespaces, configured, 
     let room = Math.min(share - asking(within(namespace)), share * namespaces.length - asking(all.values()));
     const findObstacle = (one: AnnotatedSecret): string | undefined => {
       if (clashes(one.uri))
-        return `The agent has this Secret, or the name ${tokenFileNameOf(one.uri)}, in token_files. Remove that entry or the annotations.`;
+        return `The agent's token_files setting already lists this Secret, or the name ${tokenFileNameOf(one.uri)}. Remove either that entry or the annotations.`;
       return room > 0 || one.secret()
         ? undefined
-        : `The agent takes at most ${share} Secrets from this namespace. Remove unused annotations.`;
+        : `The agent can adopt at most ${share} Secrets from this namespace. Remove unused annotations.`;
     };
     for (const one of within(namespace)) {
       const secret = present.get(one.uri);

@@ -150,7 +150,7 @@ export class AnnotatedSecret {
     if (this.hasLostAnnotations() && this.adoption?.stamp !== '') this.#release('rollcall/secret was removed');
     const wish = readWish(secret);
     if (wish === undefined) return undefined;
-    if (wish.secret !== this.adoption?.wish.secret) this.#release('rollcall/secret names another secret');
+    if (wish.secret !== this.adoption?.wish.secret) this.#release('rollcall/secret now specifies another secret');
     if (obstacle !== undefined) {
       this.adoption = undefined;
       refuse(obstacle);

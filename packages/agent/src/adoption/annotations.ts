@@ -15,10 +15,10 @@ const PREFIX = 'rollcall/';
 export const PROBE = /^(?:(https?):\/\/)?([a-z0-9-]{1,63})(:(?=[\d-]*[a-z])[a-z0-9-]{1,63})?(\/[!-"$-~]{0,127})?$/;
 const forms = {
   secret: [/^[a-z0-9-]{1,64}$/, 'the name of a secret in the fleet file'],
-  send: [/^[\w.-]{1,200}(?:, ?[\w.-]{1,200}){0,15}$/, 'one or more keys, with commas between them'],
+  send: [/^[\w.-]{1,200}(?:, ?[\w.-]{1,200}){0,15}$/, 'one or more keys, separated by commas'],
   accept: [
     /^[\w.-]{1,200}:(?:comma|lines|space|json)$/,
-    'KEY:comma, KEY:lines, KEY:space or KEY:json, as your program splits its list of tokens',
+    'KEY:comma, KEY:lines, KEY:space or KEY:json, depending on how your program splits its list of tokens',
   ],
   probe: [PROBE, 'SERVICE/PATH or SERVICE:PORT_NAME/PATH for a Service in this namespace, such as api/nodes'],
   header: [/^[A-Za-z][A-Za-z0-9-]{0,63}$/, 'the name of a request header, such as Authorization'],
@@ -66,7 +66,7 @@ export function readWish(secret: Secret): Wish | undefined {
   for (const [name, text] of given) {
     if (name === 'restart') refuse('Move rollcall/restart to the Deployment, StatefulSet or DaemonSet.');
     if (!Object.hasOwn(forms, name))
-      refuse(`Remove the unknown annotation ${PREFIX}${name}. The names are: ${Object.keys(forms).join(', ')}.`);
+      refuse(`Remove the unknown annotation ${PREFIX}${name}. The valid names are: ${Object.keys(forms).join(', ')}.`);
     const [pattern, form] = forms[name as keyof typeof forms];
     if (!pattern.test(text)) refuse(`Set ${PREFIX}${name} to ${form}.`);
   }
@@ -94,13 +94,13 @@ export function findLayout(secret: Secret, wish: Wish): Layout {
   const likely = listed.length > 0 ? others.filter((key) => listed.includes(texts.get(key)?.trim() ?? '')) : others;
   const choice = `Its keys are: ${others.slice(0, 20).join(', ') || 'none'}.`;
   if (wish.send === undefined && listed.length === 0 && likely.length !== 1)
-    refuse(`Name the key with the token: annotate the Secret with rollcall/send=KEY. ${choice}`);
+    refuse(`Specify which key contains the token: annotate the Secret with rollcall/send=KEY. ${choice}`);
   const sent = wish.send?.split(/, ?/) ?? likely;
   for (const key of sent) {
-    if (key === listKey) refuse('Name different keys in rollcall/send and rollcall/accept.');
+    if (key === listKey) refuse('Specify different keys in rollcall/send and rollcall/accept.');
     if (!texts.get(key)?.trim())
       refuse(
-        `The Secret has no value in ${key}. ${choice} Correct rollcall/send, or put the token back: deploy the annotations together with the key. If Helm has removed it, \`helm rollback\` restores it.`,
+        `The Secret has no value in ${key}. ${choice} Correct rollcall/send, or restore the token by deploying the key together with the annotations. If Helm removed the key, \`helm rollback\` restores it.`,
       );
   }
   const keys = listKey === undefined ? sent : [...sent, listKey];
@@ -123,14 +123,14 @@ export function readTokens(secret: Secret, { content, spelling }: Layout): strin
       text.length <= limits.importedTokenMaxCharacters && /^[!-~]+$/.test(text);
     if (!found.every(isToken) || (content[key] === 'send' && found.length > 1))
       refuse(
-        `The key ${key} must have only the token: up to ${limits.importedTokenMaxCharacters} ASCII characters without spaces. Give the token its own key.`,
+        `The key ${key} must contain only the token: up to ${limits.importedTokenMaxCharacters} ASCII characters without spaces. Give the token its own key.`,
       );
     return found.filter((token) => !isHandOver(token));
   });
   const distinct = [...new Set(tokens)];
   if (distinct.length > limits.acceptedVersions)
     refuse(
-      'The annotated keys have several different tokens. Move the tokens that Rollcall should not replace to other keys.',
+      'The annotated keys contain too many different tokens. Move the tokens that Rollcall should not replace to other keys.',
     );
   return distinct;
 }
@@ -143,7 +143,7 @@ export function hasLogin(secret: Secret, { content }: Layout): boolean {
 function assertWritable({ immutable, type = 'Opaque', metadata }: Secret): void {
   if (immutable) refuse('The Secret is immutable. Create it again without `immutable: true`, and restart its pods.');
   if (/^(?:bootstrap\.)?kubernetes\.io\/(?!basic-auth$)/.test(type))
-    refuse(`A Secret of type ${type} has no shared token. Remove the annotations.`);
+    refuse(`A Secret of type ${type} does not contain a shared token. Remove the annotations.`);
   const owner = metadata.ownerReferences?.find(({ controller }) => controller);
   if (owner !== undefined)
     refuse(
@@ -158,7 +158,7 @@ function textsOf({ data = {} }: Secret): ReadonlyMap<string, string> {
 function split(text: string | undefined, separator: string): string[] {
   return (
     splitTokens(text, separator) ??
-    refuse('The key in rollcall/accept has no JSON list of strings. Correct it or the annotation.')
+    refuse('The key in rollcall/accept does not contain a JSON list of strings. Correct its value or the annotation.')
   );
 }
 

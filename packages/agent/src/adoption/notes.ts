@@ -17,15 +17,17 @@ function note(reason: string, text: string, warnAfterMs?: number): Note {
 
 export function adoptedNote({ wish, layout }: Adoption, isOutdated: boolean): Note {
   const keys = Object.keys(layout.content).join(', ');
-  const change = isOutdated ? ' The Secret had no accepted version, so it gets the current one.' : '';
+  const change = isOutdated
+    ? ' The Secret contained no accepted version, so Rollcall writes the current version to it.'
+    : '';
   return note(
     'Adopted',
-    `Rollcall keeps ${wish.secret} in ${keys}.${change} Your manifests no longer need those keys. Keep them there only if Rollcall runs with webhook.enabled.`,
+    `Rollcall keeps ${wish.secret} up to date in these keys: ${keys}.${change} Your manifests no longer need those keys. Keep them in the manifests only if Rollcall runs with webhook.enabled.`,
   );
 }
 
 export function releasedNote({ uri, wish: { secret } }: Adoption, because: string): Note {
-  const next = `Rotations wait until it is adopted again, or an operator runs \`rollcall secret retire-dependent ${secret} ${uri} --reason TEXT\`.`;
+  const next = `Rotations wait until the Secret is adopted again, or an operator runs \`rollcall secret retire-dependent ${secret} ${uri} --reason TEXT\`.`;
   return note('Released', `Rollcall no longer updates ${secret} in this Secret, because ${because}. ${next}`, 0);
 }
 
@@ -45,7 +47,7 @@ export function hubRefusedNote(secret: string, code: string): Note {
 
 export const unansweredNote: Note = note(
   'AdoptionPending',
-  'The hub has not decided yet. It may be down, just restored, or older than the agent. An operator sees why with `rollcall status`.',
+  'The hub has not yet decided whether to adopt this Secret. The hub may be down, recently restored from a backup, or older than the agent. An operator can find the cause with `rollcall status`.',
   60_000,
 );
 
@@ -63,6 +65,6 @@ export function describeRepair(
   { repairedAtMs, otherWriter = 'another writer' }: Pick<TokenFileState, 'repairedAtMs' | 'otherWriter'> = {},
 ): Note[] {
   if (repairedAtMs === undefined || nowMs - repairedAtMs >= REPAIR_MS) return [];
-  const text = `The Secret had lost the current token to ${otherWriter}, and Rollcall wrote it again. To prevent that, ask an admin for webhook.enabled, or take Rollcall's keys out of your manifests.`;
+  const text = `The current token in the Secret was overwritten or removed by ${otherWriter}, and Rollcall restored it. To prevent that, ask an admin to set webhook.enabled in Rollcall's chart, or remove the keys that Rollcall manages from your manifests.`;
   return [{ reason: 'Repaired', key: `repaired ${Math.floor(repairedAtMs / REPAIR_MS)}`, text, warnAfterMs: 0 }];
 }

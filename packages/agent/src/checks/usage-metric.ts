@@ -44,7 +44,7 @@ export async function calibrate(ports: CalibrationPorts): Promise<{ baseline: nu
     if (after.value !== undefined && after.value > (before.value ?? 0)) return { baseline: after.value };
     cause =
       after.value === undefined
-        ? 'the page has no such series'
+        ? 'the metrics page has no such series'
         : 'the counter did not rise after a request with the secondary token';
   }
   return { cause };

@@ -129,7 +129,7 @@ function judgeSlots({ directory, slots, uid, identity }: ObservedAgent): Finding
       ? torn.map(({ path }) => ({
           code: 'slot_torn',
           about: path,
-          text: 'This state file is damaged. The agent uses the other one until its next write. Check the disk.',
+          text: 'This state file is damaged. The agent uses the other state file until its next write. Check the disk.',
           remedy: `dmesg --level=err,warn | tail; rollcall agent status --state ${word}`,
         }))
       : []),
@@ -211,7 +211,7 @@ function judgeConnection({ url, failure }: ProbedHub, directory: string): Findin
 function judgeClock({ url, dateMs, localMs }: ProbedHub): Finding[] {
   const skewMs = dateMs === null ? 0 : localMs - dateMs;
   if (Math.abs(skewMs) <= limits.clockSkewMs) return [];
-  const text = `The clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} the hub at ${url}. If this clock is right, correct the hub’s, then run \`rollcall hub accept-time\`.`;
+  const text = `The clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} the hub at ${url}. If this clock is right, correct the hub’s clock, then run \`rollcall hub accept-time\`.`;
   return [{ code: 'clock_skew', about: 'the clock of this machine', text, remedy: 'timedatectl set-ntp true' }];
 }
 

@@ -13,7 +13,7 @@ export function uncheckedPlatforms(
 ): PlatformCheck[] {
   const reason = isRunning
     ? 'the agent did not run the check; if it is an older release, restart it'
-    : 'only the running agent has its credentials';
+    : 'the agent is not running, and the check needs its credentials';
   return [
     ...issuers.map(({ secret }) => issuerName(secret)),
     ...tokenFiles.map(({ path }) => path).filter(isStoreUri),

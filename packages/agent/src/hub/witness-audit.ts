@@ -97,7 +97,8 @@ export function describeAudit({ witness: { kept, alarm }, checkedAtMs }: AuditMe
 /** The line has both audit checkpoints, so that the evidence outlives a reset. */
 function alarmLines(before: Witness, { kept, alarm }: Witness): LogAction[] {
   if (alarm === before.alarm) return [];
-  if (alarm === undefined) return [{ type: 'log', level: 'info', message: 'the hub proved its audit log again' }];
+  if (alarm === undefined)
+    return [{ type: 'log', level: 'info', message: 'the hub has again proved that its audit log is unchanged' }];
   const code = alarmCode(alarm.reason);
   const { text, hint } = errorTable[code];
   const fields = { code, hint, kept: kept?.signed?.note ?? '', shown: alarm.shown?.note ?? '' };
@@ -111,7 +112,7 @@ function resetLines(before: Witness, after: Witness): LogAction[] {
     {
       type: 'log',
       level: 'warn',
-      message: 'an operator reset the audit log with the hub root; check that your team signed the reset',
+      message: 'an operator reset the audit log with the hub’s root key; check that your team signed the reset',
       fields,
     },
   ];

@@ -38,7 +38,7 @@ export function applyRevocations(
   } catch (error) {
     if (!isRollcallError(error)) throw error;
     const message =
-      'the agent rejected a revocation list and keeps its own; look up the code in docs/reference/errors.md';
+      'the agent rejected a revocation list and keeps its current list; look up the code in docs/reference/errors.md';
     return { next: durable, logs: [{ type: 'log', level: 'warn', message, fields: { code: error.code } }] };
   }
 }

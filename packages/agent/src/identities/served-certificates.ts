@@ -89,6 +89,6 @@ function judgeServed(served: Served, id: string, issuer: Uint8Array): Finding {
   if ('cause' in served)
     return { result: 'failed', cause: served.cause.slice(0, limits.placeCharacters).replaceAll(/[^ -~]/g, '?') };
   if (!served.subjectAltName?.split(', ').includes(`URI:${id}`))
-    return { result: 'failed', cause: 'the certificate is of another identity' };
+    return { result: 'failed', cause: 'the certificate belongs to another identity' };
   return { result: served.verify(new X509Certificate(issuer).publicKey) ? 'current' : 'outdated' };
 }

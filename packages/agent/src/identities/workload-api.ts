@@ -95,7 +95,10 @@ async function jwtResponse(request: Uint8Array, { held, fetchJwt }: Served): Pro
   if (held === undefined) return NOT_READY;
   if (held === 'unassigned' || (strings?.get(2)?.at(-1) || held.id) !== held.id) return UNASSIGNED;
   if (fetchJwt === undefined)
-    return { status: PERMISSION_DENIED, message: 'The identity listener gets no JWT. Use caller or /service/NAME.' };
+    return {
+      status: PERMISSION_DENIED,
+      message: 'No JWT is issued for the identity "listener". Use caller or /service/NAME.',
+    };
   const token = await fetchJwt(audience);
   if (token === undefined) return { status: UNAVAILABLE, message: errorTable.jwt_svid_unavailable.text };
   return frame(field(1, field(1, utf8(held.id)), field(2, utf8(token))));

@@ -26,7 +26,7 @@ export async function checkIssuer(
   const [current] = situation === undefined ? [] : valuesInUse(situation);
   const checks =
     situation === undefined || current === undefined
-      ? [unchecked('access', 'the issuer has no credential from the hub yet')]
+      ? [unchecked('access', 'the issuer has not received a credential from the hub yet')]
       : await tryIssuer(situation, current);
   return problem === undefined ? checks : [...checks, failed('finish its last run', problem)];
 }
@@ -40,10 +40,10 @@ async function tryIssuer(situation: Situation, current: string): Promise<IssuerC
       (error: unknown) => failed(action, tidy(redact(describeError(error)), limits.issuerWarningCharacters)),
     );
   const login = await attempt('use the current credential', async () => {
-    if (!(await issuer.test(current))) throw new Error('it is refused');
+    if (!(await issuer.test(current))) throw new Error('the credential is rejected');
   });
   if (issuer.changes === undefined) return [login];
-  const changes = unchecked('create, disable and destroy', 'only a rotation would tell');
+  const changes = unchecked('create, disable and destroy', 'only a rotation can test this');
   // A check may log in again, which could count toward a lockout.
   if (issuer.check === undefined || login.result === 'failed' || issuer.hasCheck?.() === false) return [login, changes];
   if (soleValue(situation) === undefined)

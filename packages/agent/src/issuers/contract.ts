@@ -51,7 +51,7 @@ const POLL_MS = 1_000;
 
 const cases: Readonly<Record<string, (trial: Trial) => Outcome>> = {
   'test accepts the current credential': async ({ issuer, current }) =>
-    demand(await issuer.test(current), 'it is refused'),
+    demand(await issuer.test(current), 'the current credential is rejected'),
   'no obstacle is reported': async ({ issuer, current }) => issuer.check?.(current) ?? UNSUPPORTED,
   'list has only the current credential': (trial) => expectListed(trial, 0),
   // Nobody uses a credential whose answer was lost, and an issuer may rely on that. So no test precedes the repetition.
@@ -66,7 +66,7 @@ const cases: Readonly<Record<string, (trial: Trial) => Outcome>> = {
   }),
   // Failed logins can lock a credential, so this uses the current one only if there is no other.
   'test refuses a wrong secret': async ({ issuer, current, created: [value = current] }) =>
-    demand(!(await issuer.test(withWrongSecret(value))), 'it is accepted'),
+    demand(!(await issuer.test(withWrongSecret(value))), 'a wrong secret is accepted'),
   'list reports the new credential as unknown': (trial) => expectListed(trial, 1),
   'disable works, also when repeated': changing(async (trial, changes, value) => {
     for (const isUrgent of [false, true]) await end(trial, changes, 'disable', value, isUrgent);
@@ -88,7 +88,7 @@ const cases: Readonly<Record<string, (trial: Trial) => Outcome>> = {
     const unseen = gaps.find(({ code }) => code === 'logins_unseen');
     if (other === undefined && unseen !== undefined)
       throw new Limited(`short connections may be missed: ${unseen.place}`);
-    return demand(other === undefined, `it is incomplete: ${other?.code}`);
+    return demand(other === undefined, `the usage data is incomplete: ${other?.code}`);
   },
   'enable works, also when repeated': changing(async (trial, changes, value) => {
     await changes.enable(value);
@@ -184,7 +184,7 @@ async function cleanUp(trial: Trial): Promise<void> {
   if (trial.isCreating)
     demand(
       (await expectListed(trial, 0)) !== UNSUPPORTED,
-      'create may have left a credential; look for it in the other system',
+      'create may have left a credential behind; look for it in the system that checks the credential',
     );
 }
 

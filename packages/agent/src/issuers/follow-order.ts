@@ -368,7 +368,7 @@ async function create(pass: Pass): Promise<string | undefined> {
   await save();
   const attempt = { ...journal.pending, ...(order.isLeak === true && { isLeak: true }) };
   const value = attempt.value ?? (await changes.create(current, attempt));
-  if (keep.map(secretOf).includes(secretOf(value))) throw new Error('the result is the current credential');
+  if (keep.map(secretOf).includes(secretOf(value))) throw new Error('it returned a credential that is already in use');
   noteReusedLogin(journal, current, value);
   journal.pending = { ...journal.pending, value, ...(request === null && { isUnwanted: true }) };
   await save();
@@ -391,7 +391,7 @@ async function assertWorks(pass: Pass, { id, goal, value = '' }: OrderedVersion)
   if (journal.destroyed.includes(id))
     throw new Error('it was destroyed, so the hub may have been restored from a backup');
   if (goal === 'enabled') await issuer.changes?.enable(value);
-  if (!(await issuer.test(value))) throw new Error('it is refused');
+  if (!(await issuer.test(value))) throw new Error('the credential is rejected');
   const isNew = order.phase === 'accept';
   if (isNew && (await issuer.test(withWrongSecret(value))))
     throw new Error('a wrong secret is accepted too, so the test proves nothing');

@@ -39,7 +39,7 @@ export async function foresee(
     .warn?.(current, { returns: endsOnOriginal(situation), isLenient: order.isStrict !== true })
     .catch((error: unknown) =>
       obstacle === undefined
-        ? [`The issuer could not find out what a new login would break: ${describeError(error)}`]
+        ? [`The issuer could not determine what switching to a new login would break: ${describeError(error)}`]
         : [],
     );
   return { obstacle, warnings };

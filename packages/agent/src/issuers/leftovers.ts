@@ -19,7 +19,8 @@ export async function setAside({ issuer, journal }: Ports, leftover: Leftover, e
 export async function retryLeftover({ issuer, journal }: Ports, leftover: Leftover, ending: Ending): Promise<void> {
   try {
     if (!leftover.hasLostLogin) await issuer.changes?.destroy(leftover.value, ending);
-    else if (await issuer.test(leftover.value)) throw new Error('a newer version has its login; revoke it by hand');
+    else if (await issuer.test(leftover.value))
+      throw new Error('a newer version uses the same login; revoke it by hand');
     journal.leftovers = journal.leftovers?.filter((other) => other !== leftover);
   } catch (error) {
     leftover.cause = describeError(error);

@@ -81,7 +81,7 @@ export function runIssuers(ports: IssuerPorts, configs: readonly IssuerConfig[],
       slot.nonce = newNonce();
       slot.wakeup.notify();
     } catch (error) {
-      log.warn('the agent refused an order for an issuer; run `rollcall agent status`', {
+      log.warn('the agent rejected the hub’s instruction for an issuer; run `rollcall agent status`', {
         secret,
         cause: causeOf(error),
       });
@@ -185,12 +185,12 @@ async function work(ports: IssuerPorts, slot: Slot, hurry: () => void, signal: A
       const news = JSON.stringify([accepts, refuses, problem, obstacle, unknown]);
       if (!signal.aborted && (before?.held !== held || before.news !== news)) {
         if (problem === undefined)
-          log.info('the issuer has followed its order', {
+          log.info('the issuer has reached the desired state', {
             of: secret,
             accepts: accepts.join(),
             refuses: refuses.join(),
           });
-        else log.error('the issuer has a problem, and retries; fix its cause', { of: secret, cause: problem });
+        else log.error('the issuer failed and will retry; fix the reported cause', { of: secret, cause: problem });
         hurry();
       }
       before = { held, news };

@@ -45,7 +45,7 @@ export function whyUnwrapped(pod: Pod): string | undefined {
   if (missed === undefined) return undefined;
   return missed === 'declined'
     ? 'not wrapped: see its annotation rollcall/not-wrapped'
-    : 'not wrapped: replace it while the webhook runs';
+    : 'not wrapped: recreate the pod while the webhook is running';
 }
 
 /** A pod that is not ready need not answer. If it does, the answer counts, because it can get traffic at any time. */
@@ -55,7 +55,7 @@ export async function probeEach(
 ): Promise<ProbeResult> {
   const unknown = { outcome: 'unknown', problem: 'service_unreachable' } as const;
   if (endpoints.some(({ port }) => port === undefined))
-    return { ...unknown, cause: 'name one port of the Service in probe_endpoints, as NAMESPACE/SERVICE:PORT_NAME' };
+    return { ...unknown, cause: 'specify one port of the Service in probe_endpoints, as NAMESPACE/SERVICE:PORT_NAME' };
   const instances: ProbeResult[] = [];
   const waiting = endpoints.values();
   const work = async (): Promise<void> => {

@@ -163,7 +163,7 @@ export function continueTokenCounters(
   try {
     return createTokenCounters(random, kept, isNamed, clock);
   } catch (error) {
-    log.warn('the agent cannot read the stored request counts and counts from zero; check the disk', {
+    log.warn('the agent cannot read the stored request counts, so it restarts them at zero; check the disk', {
       ...about,
       code: causeOf(error),
     });

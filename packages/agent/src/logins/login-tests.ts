@@ -117,8 +117,16 @@ function logOutcome(
 ): void {
   if (result === 'accepted') log.info('the new login works from this host', { of, version });
   else if (result === 'refused')
-    log.warn('only the old login works from this host; let the database admit the new one', { of, version, cause });
-  else log.warn('the agent cannot log in with either version, so this host switches untested', { of, version, cause });
+    log.warn('only the old login works from this host; configure the database to allow the new login', {
+      of,
+      version,
+      cause,
+    });
+  else
+    log.warn(
+      'the agent cannot log in with either version, so this host switches to the new one without a successful test',
+      { of, version, cause },
+    );
 }
 
 function changeOf({ secret, epoch, accept, send }: Assignment): Change | undefined {

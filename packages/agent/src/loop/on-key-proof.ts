@@ -90,7 +90,10 @@ export function onKeyProof(before: AgentState, now: Moment, body: Uint8Array): T
     ...(confirmation && { confirmation: confirmRecovered(confirmation, durable.assignments, next.assignments) }),
     keyProof: { purpose: memory.purpose, seq: memory.seq, failures: 0, successes, nextAtMs },
   };
-  const message = nextKey === undefined ? 'recovered by proof of the host key' : 'the host key was rotated';
+  const message =
+    nextKey === undefined
+      ? 'the agent recovered its credentials by proving that it has the host key'
+      : 'the host key was rotated';
   const secrets = applied.map(({ secret }) => secret);
   return write(state, { ...writing(now), next, secrets, refusedBefore: before.refused }, [
     { type: 'log', level: 'info', message, fields: { fingerprint } },

@@ -61,7 +61,7 @@ export function onPersistFailed(
     sentEarly: false,
     refused: refuseUnwritten(before.refused, writing.refusedBefore, writing.secrets, code),
   };
-  const message = 'the agent failed to write the state and keeps the previous one; check the disk';
+  const message = 'the agent failed to write its state and keeps the previous state; check the disk';
   // A broken disk fails on every heartbeat. Log an error the first time, and whenever a delivery is lost.
   const isKnown = before.diskProblem === code && writing.secrets.length === 0;
   const log: LogAction = { type: 'log', level: isKnown ? 'debug' : 'error', message, fields: { code, cause } };
@@ -110,7 +110,9 @@ function appliedLines({ next, secrets }: Write): readonly LogAction[] {
     return {
       type: 'log',
       level: 'info',
-      message: isDropped ? 'a secret was removed from this host' : 'a delivery was applied',
+      message: isDropped
+        ? 'a secret was removed from this host'
+        : 'the agent applied a delivery of secrets from the hub',
       fields: { of: secret, epoch, revision, ...(isDropped ? {} : { send }) },
     };
   });

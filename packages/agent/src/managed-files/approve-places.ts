@@ -73,7 +73,7 @@ export function approvePlaces(
   const rest = all.filter(({ name }) => !skipped.includes(name));
   const judged = found.map((copy): JudgedCopy => {
     if (surplus.some(({ name, line }) => name === copy.name && line === copy.line))
-      return { ...copy, doubt: 'a new copy has this skipped name', verdict: 'undecided' };
+      return { ...copy, doubt: 'a new copy has the same name as a skipped copy', verdict: 'undecided' };
     const same = found.filter(({ name }) => name === copy.name);
     const [doubt] = same.flatMap((one) => findDoubt(one, rest, held.isKey) ?? []);
     const wasApproved = (former?.places.filter(({ name }) => name === copy.name).length ?? 0) >= same.length;

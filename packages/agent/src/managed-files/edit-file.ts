@@ -92,11 +92,11 @@ function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, so
     !outsideOf(next, written).equals(outsideOf(content, changing)) ||
     written.some((copy) => copy.words.length !== countKeys(copy))
   )
-    refuse('the new version could not be told from the text around it');
+    refuse('the new version could not be distinguished from the surrounding text');
   // A file without an approval would follow such a copy.
   const isNew = ({ digest }: Earlier): boolean => earlier.every((one) => one.digest !== digest);
   const stray = inferred && after.find(({ name, digests }) => !names.includes(name) && digests.some(isNew));
-  if (stray) refuse(`line ${stray.line} already has the new version`);
+  if (stray) refuse(`line ${stray.line} already contains the new version`);
   return {
     content: next,
     copies: written,

@@ -133,7 +133,7 @@ function findUnreachable(content: Uint8Array, sought: Sought): RollcallError | u
   const search = createWordSearch(distinct.map(({ secret }) => Buffer.from(secret)));
   let error: RollcallError | undefined;
   visitLayers(mask(content, findCopies(content, sought), ' '), (piece) => {
-    const cause = 'it has a compressed or wrapped copy, or a short password in an unknown setting';
+    const cause = 'it contains a compressed or wrapped copy of the secret, or a short password in an unknown setting';
     if (search(piece).size > 0) error = new RollcallError('managed_file_unsupported', { cause });
     return error !== undefined;
   });

@@ -56,7 +56,8 @@ export function findSecondaryProblem(
   known: { readonly values: readonly Value[]; readonly earlier: readonly Earlier[] },
 ): RollcallError | undefined {
   const refuse = (cause: string) => new RollcallError('managed_file_secondary_unusable', { cause: `${path} ${cause}` });
-  if (secondary.uid !== primary.uid && secondary.uid !== 0) return refuse('has another owner than the primary file');
+  if (secondary.uid !== primary.uid && secondary.uid !== 0)
+    return refuse('has a different owner than the primary file');
   if (hasMoreReaders(secondary, primary)) return refuse('is readable by more users than the primary file');
   const token = secondary.content.toString().trim();
   const isKnown =

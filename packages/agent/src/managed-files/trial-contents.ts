@@ -51,7 +51,7 @@ export function assertRotatable(path: string, content: Uint8Array, held: FileAss
     if (isRollcallError(error, 'managed_file_no_copy')) return;
     if (!isRollcallError(error, 'managed_file_unsupported')) throw error;
     const names = [...new Set(approval.places.map(({ name }) => name))].join(', ');
-    const hint = `A rotation of ${held.secret} could not write its next version here. Edit that line, or use --skip with a setting that must keep its value (${names}).`;
+    const hint = `A rotation of ${held.secret} would not be able to write the next version to this file. Edit that line, or use --skip to exclude a setting that must keep its value (${names}).`;
     throw new RollcallError(error.code, { ...error.details, hint });
   }
 }

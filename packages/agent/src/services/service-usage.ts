@@ -137,7 +137,7 @@ export function readKeptService(kept: JsonValue | undefined, log: Log, service: 
   try {
     return keptService(kept, 'service');
   } catch (error) {
-    log.warn('the agent cannot read the stored usage of a service and counts from zero; check the disk', {
+    log.warn('the agent cannot read the stored usage of a service, so it restarts the counts at zero; check the disk', {
       service,
       cause: causeOf(error),
     });

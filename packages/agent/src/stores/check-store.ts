@@ -26,8 +26,8 @@ export async function checkStore(
       read = failed('read', error);
     }
     // After a refused login, another call could count toward a lockout.
-    if (read.result === 'failed') return [read, unchecked('write', 'the read has failed')];
-    if (store.checkAccess === undefined) return [read, unchecked('write', 'only a write would tell')];
+    if (read.result === 'failed') return [read, unchecked('write', 'reading failed, so writing was not checked')];
+    if (store.checkAccess === undefined) return [read, unchecked('write', 'only an actual write can test this')];
     const needs = { isEmpty, retiresVersions: store.setState !== undefined && !config.store?.keepsVersions };
     const permissions = [
       ...(await store.checkAccess(needs, signal)),

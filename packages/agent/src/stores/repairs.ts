@@ -24,7 +24,7 @@ export function mayRepair(record: StoreRecord, nowMs: number): boolean {
 export function describeRepairs({ histories, otherWriter = 'someone else' }: StoreRecord): string {
   return histories === undefined
     ? `repaired ${REPAIRS_PER_HOUR} times within an hour`
-    : `${otherWriter} keeps resetting it; make that tool leave the keys alone, or set webhook.enabled in Rollcall's chart`;
+    : `${otherWriter} keeps resetting it; stop that tool from changing the keys, or set webhook.enabled in Rollcall's chart`;
 }
 
 /** A writer that keeps bringing the earlier version back does no harm while that is accepted, so the rotation must wait. */

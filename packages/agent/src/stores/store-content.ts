@@ -77,7 +77,7 @@ export function assertContent(config: TokenFileConfig, projection: Projection): 
   const missing = Object.values(contentFor(config, content) ?? {}).find((file) => !content.has(file));
   if (missing !== undefined)
     throw new RollcallError('store_misconfigured', {
-      cause: `content must name one of: ${[...content.keys()].join(', ')}`,
+      cause: `content must specify one of: ${[...content.keys()].join(', ')}`,
     });
 }
 

@@ -173,7 +173,7 @@ export function createStoreDestination(
   ): Promise<void> {
     if (isRepair) await record.update({ repairsAtMs: [...recentRepairs(record.get(), clock.now()), clock.now()] });
     else if (displacedVersion(record.get(), found) === undefined) return;
-    log.warn('a store has lost the current value, so the agent writes it again; stop the other writer', {
+    log.warn('a store no longer contains the current value, so the agent writes it again; stop the other writer', {
       tokenFile: name,
     });
   }

@@ -55,7 +55,7 @@ export function createDirectoryDestination(
       } finally {
         await clearLeftovers(ports, record).catch(warn);
       }
-      log.warn('the agent emptied a token file that had a revoked token; check its configuration and program', {
+      log.warn('the agent emptied a token file that contained a revoked token; check its configuration and program', {
         path,
       });
       const emptied = { ...record, ...(written && { written: { ...written, directory } }), isEmptied: true };

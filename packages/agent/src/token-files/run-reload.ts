@@ -165,7 +165,7 @@ async function drain(
       if (!isRevoked && !signal.aborted) return failure;
       const reason = isRevoked ? 'it has a revoked token' : 'the agent is stopping';
       const fields = { tokenFile: config.name, code: failure.problem, cause: failure.cause };
-      ports.log.warn(`the agent restarts an undrained program because ${reason}; fix drain_command`, fields);
+      ports.log.warn(`the agent restarts a program whose drain failed, because ${reason}; fix drain_command`, fields);
     }
     return undefined;
   } finally {

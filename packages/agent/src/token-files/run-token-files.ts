@@ -232,9 +232,9 @@ export function createTokenFiles(
       for (const { config } of memories) {
         if (!paths.has(config.path)) {
           const left = config.store
-            ? 'its store stays as it is'
+            ? 'its store is left unchanged'
             : config.inPlace
-              ? 'the file stays as it is'
+              ? 'the file is left unchanged'
               : 'its files stay until their token is disabled';
           log.info(`a token file is no longer configured; ${left}`, {
             tokenFile: config.name,

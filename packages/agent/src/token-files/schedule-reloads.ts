@@ -105,7 +105,7 @@ export function createReloads(ports: RunReloadPorts & RecordPorts & { readonly r
     // A reload counts only for the content that was current when it started.
     if (destination.storedVersion(config) !== version) return;
     await destination.markLoaded(config);
-    log.info('reloaded the program of a token file', { tokenFile: config.name, by: config.reload?.by });
+    log.info('reloaded the program that reads a token file', { tokenFile: config.name, by: config.reload?.by });
   }
 
   return {
@@ -134,7 +134,8 @@ export function createReloads(ports: RunReloadPorts & RecordPorts & { readonly r
     },
     async finish() {
       for (const { tokenFile, key } of finishing.signal.aborted ? [] : running.values()) {
-        if (key !== undefined) log.info('the agent waits for a restart before it stops', { tokenFile });
+        if (key !== undefined)
+          log.info('the agent waits for a program to finish restarting before the agent exits', { tokenFile });
       }
       finishing.abort();
       await Promise.all(running.keys());

@@ -55,7 +55,7 @@ export class KeyCommands {
     const status = await systemd.runBeside({ unit, script, contents: contentsOf(key, run), isLogged }, signal);
     if (status !== 0 && isLogged)
       log.warn(`the ${run.command} command of a unit failed; see journalctl -u 'rollcall-command-*'`, { unit });
-    if (status === undefined) throw new Error('the command has not run to its end');
+    if (status === undefined) throw new Error('the command did not run to completion');
     return status === 0;
   }
 }
@@ -65,10 +65,10 @@ function contentsOf({ files, other }: UnitKey, { keys }: CommandRun): Map<string
   const contents = new Map<string, Uint8Array>();
   for (const { path, inFile } of files) {
     if (inFile === undefined || other === undefined || inFile.holding !== inFile.wanted)
-      throw new Error('a file does not have the current keys');
+      throw new Error('a file does not contain the current keys');
     if (keys === 'both') continue;
     const content = inFile.contentWith(keys === 'staying' ? versionIn(inFile.wanted) : other);
-    if (content === undefined) throw new Error('a file cannot take a single key');
+    if (content === undefined) throw new Error('a file cannot be written with only one key');
     contents.set(path, content);
   }
   return contents;

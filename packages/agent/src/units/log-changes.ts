@@ -10,7 +10,7 @@ export function logChanges(log: Log, unit: string, last: UnitMemory, next: UnitM
   const { problem: code, cause } = describeFailure(next) ?? {};
   if (cause !== undefined && cause !== failureOf(last.state)?.cause) {
     if (code === 'run_drain_failed') log.warn('the drain command of a unit failed; correct it', { unit, code, cause });
-    else log.warn('a unit did not come back from its restart; see its journal', { unit, code, cause });
+    else log.warn('a unit did not become healthy after its restart; see its journal', { unit, code, cause });
   }
   if (next.traits.includes('savesAtStop') && !last.traits.includes('savesAtStop'))
     log.info('a unit overwrites its file when it stops, so the agent now writes that file while the unit is stopped', {

@@ -49,7 +49,7 @@ export interface Reader {
 /** systemd's default is 90 seconds. */
 const LONG_STOP_MS = 120_000;
 const UNHEALTHY: Obstacle = { problem: 'compose_unusable', cause: 'it fails its health check' };
-const EMPTY: Obstacle = { problem: 'run_daemon_gone', cause: 'it has no process left' };
+const EMPTY: Obstacle = { problem: 'run_daemon_gone', cause: 'it has no running process' };
 
 export function programIdOf({ unit }: UnitConfig): string {
   return programIdOfUnit(unit);

@@ -164,7 +164,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
         // A front opens its port again if its orders pause.
         if (projectOf(unit) !== undefined && !isHolding(unit) && some.some(isHolding)) continue;
         await look(unit, signal).catch((error: unknown) => {
-          log.error('the agent failed unexpectedly to follow a unit; report this bug', { cause: causeOf(error) });
+          log.error('the agent failed unexpectedly while managing a unit; report this bug', { cause: causeOf(error) });
         });
       }
     };

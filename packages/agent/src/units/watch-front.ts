@@ -112,7 +112,7 @@ export class FrontWatch {
     const show = async (): Promise<Properties | undefined> => (text === undefined ? undefined : systemd.show(front));
     try {
       if (await fronts.putFilter(front, text)) {
-        log.info('gave a front the network filters of its server', { front });
+        log.info('copied the network filters of a server to its front', { front });
         this.#reloadedFor = undefined;
       } else {
         const shown = await show();
@@ -123,7 +123,7 @@ export class FrontWatch {
       await fronts.reloadUnitFiles();
       this.#reloadedFor = text;
     } catch (error) {
-      log.warn('cannot give a front the network filters of its server', { front, cause: causeOf(error) });
+      log.warn('cannot copy the network filters of a server to its front', { front, cause: causeOf(error) });
     }
     return show();
   }

@@ -22,7 +22,7 @@ export function findPort(pod: Pod, probe: string, services: readonly Service[]):
   const { ports = [] } = service.spec;
   const [only, another] = ports.filter((one) => portName === undefined || portName === `:${one.name}`);
   if (only === undefined || another !== undefined)
-    refuse(`Name one port of service/${name} on the Secret: rollcall/probe=${name}:PORT_NAME${path}`);
+    refuse(`Specify one port of service/${name} in the Secret's annotation: rollcall/probe=${name}:PORT_NAME${path}`);
   const found = { service, path, hasTls: scheme === 'https' };
   for (const container of pod.spec.containers) {
     const declared = container.ports?.find((one) => [one.name, one.containerPort].includes(only.targetPort));
@@ -43,11 +43,11 @@ export function choosePort(pod: Pod, served: ServedPort, wish: RunWish, around: 
   if (listen === port) return listen;
   const containers = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])];
   if (containers.some(({ ports }) => ports?.some(({ containerPort }) => containerPort === listen)))
-    refuse(`The pod uses port ${listen}. Put a free one into ${RUN}: --listen=:PORT.`);
+    refuse(`The pod already uses port ${listen}. Choose a free port for the wrapper in ${RUN}: --listen=:PORT.`);
   const bound = findBoundToNumber(pod, served, listen, around);
   if (bound === undefined) return listen;
   return refuse(
-    `${bound} needs the port number ${port}. Move the program with its own variable, as in ${RUN}: "PORT=${WRAPPER_PORT} --to=:${WRAPPER_PORT}".`,
+    `${bound} depends on the port number ${port}, so the wrapper must listen there. Move the program to another port with its own variable, for example with ${RUN}: "PORT=${WRAPPER_PORT} --to=:${WRAPPER_PORT}".`,
   );
 }
 

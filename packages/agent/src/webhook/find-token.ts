@@ -38,12 +38,12 @@ export function findToken(pod: Pod, { secrets, services }: Surroundings, chosen:
   const uses = probed.flatMap((secret) => usesIn(secret, pod, services));
   if (uses.length === 0)
     refuse(
-      `Set rollcall/probe on secret/${probed[0]?.metadata.name} to a Service that leads to the container with the token.`,
+      `Set rollcall/probe on secret/${probed[0]?.metadata.name} to a Service that routes to the container with the token.`,
     );
   const [use, another] = uses.filter(({ variable }) => variable === (chosen ?? variable));
   if (use !== undefined && another === undefined) return use;
   const choices = uses.map(({ variable }) => `--secret=${variable}`).join(' or ');
-  return refuse(`Name the variable with the token that the program checks: put ${choices} into ${RUN}.`);
+  return refuse(`Specify which variable contains the token that the program checks: add ${choices} to ${RUN}.`);
 }
 
 function usesIn(secret: Secret, pod: Pod, services: Surroundings['services']): TokenUse[] {
@@ -55,7 +55,7 @@ function usesIn(secret: Secret, pod: Pod, services: Surroundings['services']): T
   const keys = Object.keys(content);
   const keyWith = (role: string): string =>
     keys.find((key) => content[key] === role) ??
-    refuse(`Give secret/${name} a key with only the token, and name it in rollcall/send.`);
+    refuse(`Give secret/${name} a key that contains only the token, and list that key in rollcall/send.`);
   const common = {
     ...served,
     secret: name,

@@ -17,7 +17,7 @@ export function findObstacle(
   const { container, variable } = use;
   const { env = [], volumeMounts = [], startupProbe, readinessProbe, livenessProbe, lifecycle } = container;
   const probes = [startupProbe, readinessProbe, livenessProbe];
-  if (spec.hostNetwork) return 'The agent asks no pod on the network of its node. Remove hostNetwork.';
+  if (spec.hostNetwork) return 'The agent does not query pods that use the network of their node. Remove hostNetwork.';
 
   const taken = [
     ...[...spec.containers, ...(spec.initContainers ?? []), ...(spec.volumes ?? [])].map(({ name }) => name),
@@ -29,14 +29,14 @@ export function findObstacle(
   const gets = probes.map((probe) => probe?.httpGet).filter((get) => isAtPort(get, use));
   const guarded = flagOf(wish, '--ready-path') ?? use.path;
   if (gets.some(({ path, httpHeaders }) => path === guarded && httpHeaders === undefined))
-    return `The kubelet reads ${guarded} without the token. In rollcall/probe on secret/${use.secret}, name a path that needs it.`;
+    return `The kubelet requests ${guarded} without the token. In rollcall/probe on secret/${use.secret}, specify a path that requires the token.`;
   const hasTls = use.hasTls || gets.some(({ scheme }) => scheme === 'HTTPS');
   if (hasTls && flagOf(wish, '--tls-cert') === undefined)
-    return `The wrapper must end TLS. Let the program serve plain HTTP, and put --tls-cert=FILE --tls-key=FILE into ${RUN}.`;
+    return `The wrapper must terminate TLS. Configure the program to serve plain HTTP, and add --tls-cert=FILE --tls-key=FILE to ${RUN}.`;
 
   const references = JSON.stringify([env, probes, lifecycle]).matchAll(/\$[({]?(\w+)/g);
   if ([...references].some(([, name]) => name === variable))
-    return `Only the program will get ${variable}. Take it out of the container's other variables, probes and hooks.`;
+    return `The wrapper passes ${variable} only to the program. Remove references to it from the container's other variables, probes and hooks.`;
   if ([...env, ...wish.variables].findLast(({ name }) => name === 'LD_PRELOAD')?.value)
     return `LD_PRELOAD would apply to the wrapper. Set ${RUN} to "LD_PRELOAD= -- env LD_PRELOAD=LIBRARY PROGRAM".`;
 
@@ -54,7 +54,7 @@ export function findUnnamedProxy(ingresses: readonly Ingress[], use: TokenUse, w
     ),
   );
   if (found === undefined || flagOf(wish, '--trusted-proxy') !== undefined) return undefined;
-  return `Requests come through ingress/${found.metadata.name}. Put the network of its proxies into ${RUN}, as in --trusted-proxy=10.0.0.0/8.`;
+  return `Requests come through ingress/${found.metadata.name}. Add the address range of its proxies to ${RUN}, for example --trusted-proxy=10.0.0.0/8.`;
 }
 
 function bytesOf(quantity: string): number {

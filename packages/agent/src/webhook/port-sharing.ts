@@ -8,7 +8,7 @@ const GRPC_HEALTH = '/grpc.health.v1.Health/Check';
 /** The API server may cut a warning after 256 characters. */
 export function describeLoopback({ sharesPort }: RunWish): string {
   return sharesPort
-    ? `Every caller reaches the program from 127.0.0.1, also one without the token. If the program trusts that address for any path, put ${NO_SHARING} into ${RUN}.`
+    ? `Every caller reaches the program from 127.0.0.1, even a caller without the token. If the program trusts that address for any path, add ${NO_SHARING} to ${RUN}.`
     : 'Callers with the token, and all callers of an --exempt-path, reach the program from 127.0.0.1.';
 }
 
@@ -27,5 +27,5 @@ export function findRefusedProbe(served: ServedPort, { sharesPort, flags }: RunW
     .map((path) => `--exempt-path=${path.replace(/\?.*/s, '').replace(/^\/?/, '/')}`)
     .filter((flag) => !flags.includes(flag));
   if (missing.length === 0) return undefined;
-  return `With ${NO_SHARING}, the wrapper would refuse the kubelet. Put ${[...new Set(missing)].join(' ')} into ${RUN}.`;
+  return `With ${NO_SHARING}, the wrapper would reject the kubelet's requests. Add ${[...new Set(missing)].join(' ')} to ${RUN}.`;
 }

@@ -80,7 +80,7 @@ function adviceFor(error: unknown): string {
   if (isPlatformError(error)) return `Restart the workload once the webhook can read the namespace: ${error.message}`;
   if (!isRollcallError(error)) throw error;
   const { cause, reason, option, hint = error.row.hint } = error.details as Partial<Record<string, string>>;
-  return cause ?? `Correct ${RUN}: ${reason ?? `${option} has a wrong value`}. ${hint}`;
+  return cause ?? `Correct ${RUN}: ${reason ?? `${option} has an invalid value`}. ${hint}`;
 }
 
 function patchOf(before: object, after: object): Verdict['patch'] {

@@ -36,7 +36,9 @@ export function readRunWish(text: string, syntax: RunSyntax): RunWish {
   });
   const entrypoint = words.slice(dashesAt + 1);
   if (/^-|[\s"',=[]/.test(entrypoint[0] ?? ''))
-    refuse(`After the two dashes in ${RUN}, write the program and its arguments as words: -- /bin/server --verbose`);
+    refuse(
+      `After the two dashes in ${RUN}, write the program and its arguments separated by spaces, for example: -- /bin/server --verbose`,
+    );
   const given = words.slice(flagsAt, dashesAt);
   const flags = syntax.normalize(given.filter((word) => word !== NO_SHARING));
   const sharesPort = !given.includes(NO_SHARING);

@@ -124,7 +124,7 @@ function failRollback<Versions>(
 ): Transition<Versions> {
   const { baseline } = attempt;
   const first: Failure = { ...attempt.failure, run: observation.facts.invocation };
-  const cause = `${first.cause}, and does not work with the previous one either`;
+  const cause = `${first.cause}, and does not work with the previous version either`;
   // A front must never be what keeps its server down, so the first such failure is retried at once with a closed port.
   const wasHeld = observation.front !== undefined && holdsRequests(first, goal.needsClosedPort);
   const hasOtherCause = (first.tiedUnit ?? tiedUnit) !== undefined || first.of === 'check' || of !== 'restart';

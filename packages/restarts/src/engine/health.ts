@@ -81,7 +81,7 @@ export function isNewRun(from: string, { facts }: ProgramObservation): boolean {
 
 /** Returns what the program lacks of its expected activity, or `undefined` if it lacks nothing. */
 export function findMissingActivity(expected: Activity, actual: Activity | undefined): string | undefined {
-  if (expected.hasProcesses && actual?.hasProcesses !== true) return 'has no process left';
+  if (expected.hasProcesses && actual?.hasProcesses !== true) return 'has no running process';
   // A fixed port in the kernel's range looks like a random one. Only the number of those ports stays the same.
   const { first = Number.POSITIVE_INFINITY, count = 0 } = expected.ephemeral ?? {};
   const hasAsManyEphemeral = (actual?.ephemeral?.count ?? 0) >= count;
@@ -102,7 +102,7 @@ function testReadiness(from: string, expected: Activity, program: ProgramObserva
   const isNew = isNewRun(from, program);
   const exited: Readiness = { is: 'failed', cause: ending?.exit ?? 'did not stay up' };
   if (isNew && facts.hasCrashed) return exited;
-  if (isNew && facts.hangsForMs > timings.startedWithinMs) return { is: 'failed', cause: 'did not finish its start' };
+  if (isNew && facts.hangsForMs > timings.startedWithinMs) return { is: 'failed', cause: 'did not finish starting' };
   // The supervisor applies the program's own limits to its stop and its start.
   if (facts.isQueued || facts.state === 'starting' || facts.state === 'stopping') return { is: 'changing' };
   if (!hasProcess(facts)) {

@@ -177,7 +177,7 @@ function followIneffectiveReload<Versions>(context: Context<Versions>): StepResu
     return {
       is: 'failed',
       of: 'reload',
-      cause: 'did not follow a reload as it did before, so check its configuration',
+      cause: 'ignored a reload, although reloads worked before, so check its configuration',
     };
   return { ...restartInstead, learned: 'ignoresReload' };
 }

@@ -83,7 +83,9 @@ function checkArguments({ command, files, isQuiet }: RunPlan, values: readonly V
     warn('run_secret_in_arguments');
   }
   if (hasPlaceholder(command) && !isQuiet)
-    say('every user of this host can read a secret in arguments; prefer a variable, or hide this warning with --quiet');
+    say(
+      'every user of this host can read a secret that is passed in command-line arguments; prefer an environment variable, or hide this warning with --quiet',
+    );
 }
 
 /** The program of a front's unit, and its first arguments, beginning with its name. */

@@ -18,8 +18,11 @@ export function hasLiteral([, ...args]: RunPlan['command'], values: readonly Val
 export function fillArguments([file, ...args]: RunPlan['command'], variables: Variables): RunPlan['command'] {
   const fill = (placeholder: string, name: string): string => {
     if (Object.hasOwn(variables, name)) return variables[name] ?? '';
-    const hint = `Name the variable of the secret, or set it with --secret ${name || 'VARIABLE'}=NAME.`;
-    throw new RollcallError('usage', { reason: `${placeholder} names no variable of the program`, hint });
+    const hint = `Use the name of the variable that contains the secret, or define this variable with --secret ${name || 'VARIABLE'}=NAME.`;
+    throw new RollcallError('usage', {
+      reason: `${placeholder} does not refer to a variable that the program receives`,
+      hint,
+    });
   };
   return [file, ...args.map((text) => text.replaceAll(PLACEHOLDER, fill))];
 }

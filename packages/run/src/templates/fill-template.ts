@@ -76,7 +76,7 @@ export function fillTemplate(
     if (part.name === 'version') return listed.map(({ version }) => String(version));
     if (!isPlain(part) && !part.steps.some(({ escapes }) => escapes))
       throw unusable(
-        'the token has characters other than letters, digits and _.+/=-; add the filter json, url or base64',
+        'the token contains characters other than letters, digits and _.+/=-; add the filter json, url or base64',
       );
     return listed.map(({ token }) => (part.steps[0]?.selects ? token : sentTextOf(token)));
   };
@@ -157,7 +157,9 @@ function parseLine(line: string, number: number, isCompact: boolean): Line {
   }
   const repeating = placeholdersOf(parts).filter(repeatsLine);
   if (repeating.some(({ name }) => name !== repeating[0]?.name))
-    throw unusable(`line ${number}: {{accept}} and {{accept | others}} each repeat the line; give each its own`);
+    throw unusable(
+      `line ${number}: {{accept}} and {{accept | others}} each repeat the line; put them on separate lines`,
+    );
   return [...parts, line.slice(end)];
 }
 
@@ -204,7 +206,7 @@ function encoding(encode: (value: string) => string): Filter {
 
 function hashPasswords(values: readonly string[], _argument: string, saltSeeds: readonly string[]): string[] {
   if (values.some((value) => Buffer.byteLength(value) > BCRYPT_MAX_BYTES))
-    throw unusable(`bcrypt takes at most ${BCRYPT_MAX_BYTES} bytes; use a shorter value`);
+    throw unusable(`bcrypt accepts at most ${BCRYPT_MAX_BYTES} bytes; use a shorter value`);
   return values.map((value, at) => bcrypt(value, saltSeeds[at] ?? ''));
 }
 
@@ -212,7 +214,7 @@ function readField(token: string, name: string): string {
   const fields = fieldsOf(token) ?? {};
   if (Object.hasOwn(fields, name)) return fields[name] ?? '';
   throw unusable(
-    `field must be the first filter, and name one of these fields: ${Object.keys(fields).join(', ') || 'none'}`,
+    `field must be the first filter, and must specify one of these fields: ${Object.keys(fields).join(', ') || 'none'}`,
   );
 }
 

@@ -52,7 +52,7 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
   const namespaces = [...new Set(given)];
   const remembered = await readAdoptions(ports).catch((error: unknown) => {
     if (systemCode(error) !== 'ENOENT')
-      log.warn('the agent cannot read its adoptions, so it asks the hub again; check the disk', {
+      log.warn('the agent cannot read its record of adopted Secrets, so it asks the hub again; check the disk', {
         cause: causeOf(error),
       });
     return [];
@@ -141,8 +141,8 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
     const view = viewOf(namespace, process.env);
     const noticed = new Map<string, Secret>();
     const cannot = (what: string): string =>
-      `the agent cannot ${what} in ${namespace}; check its role and the API server`;
-    const hurry = repeat(cannot('follow the Secrets'), LIST_EVERY_MS, signal, () =>
+      `the agent cannot ${what} in ${namespace}; check its RBAC role and the API server`;
+    const hurry = repeat(cannot('track changes to Secrets'), LIST_EVERY_MS, signal, () =>
       look(namespace, view, noticed, signal),
     );
     followers.push(repeat(cannot('create Events'), RETRY_MS, signal, () => publish(namespace, signal)));
@@ -186,7 +186,9 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
     async run(stop) {
       const signal = AbortSignal.any([stop]);
       setMaxListeners(0, signal);
-      followers.push(repeat('the agent cannot store its adoptions; check the disk', LIST_EVERY_MS, signal, save));
+      followers.push(
+        repeat('the agent cannot store its record of adopted Secrets; check the disk', LIST_EVERY_MS, signal, save),
+      );
       for (const namespace of namespaces) follow(namespace, signal);
       await Promise.all(running);
     },
@@ -213,7 +215,7 @@ function confineStore(store: SecretStore, keys: readonly string[]): SecretStore 
     async read(...args) {
       const found = await store.read(...args);
       if (found === undefined)
-        throw new PlatformError('refused', 'the Secret was deleted; create it again, or take it out of adopt_from');
+        throw new PlatformError('refused', 'the Secret was deleted; create it again, or remove it from adopt_from');
       return { ...found, entries: new Map([...found.entries].filter(([key]) => keys.includes(key))) };
     },
   };

@@ -36,7 +36,7 @@ export async function findLostAddress(unit: string): Promise<Obstacle | undefine
     if (first === undefined) continue;
     const subject = known.unit === unit ? 'its address' : `the address of ${known.unit}`;
     const names = `${first.Names?.[0]?.slice(1) ?? first.Id}${others.length > 0 ? ` and ${others.length} more` : ''}`;
-    const cause = `${subject} in ${known.network} has changed; restart ${names}, or delete ${addressRecordOf(unit)} if nothing uses the old one`;
+    const cause = `${subject} in ${known.network} has changed; restart ${names}, or delete ${addressRecordOf(unit)} if nothing uses the old address`;
     return { problem: 'compose_unusable', cause };
   }
   return undefined;

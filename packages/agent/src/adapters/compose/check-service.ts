@@ -148,7 +148,7 @@ function findLostFile(files: readonly ServiceFile[], { wanted, unmounted }: Read
   const [lost] = [...Map.groupBy(files, ({ secret }) => secret)].flatMap(([secret, same]) => {
     return isMounted(secret) || same.some((file) => hasHolding(wanted, file)) ? [] : same;
   });
-  return lost && `it does not get each version of ${lost.secret} that ${lost.path} has`;
+  return lost && `it would not receive every version of ${lost.secret} that ${lost.path} contains`;
 }
 
 /** A new container would have a login's password with another user. */
@@ -157,20 +157,20 @@ function findLostUser(files: readonly ServiceFile[], { wanted, unmounted }: Read
   const isSettled = (file: ServiceFile): boolean =>
     files.every(({ secret, holding }) => secret !== file.secret || holding === file.holding);
   const lost = unmounted.find((file) => isSettled(file) && !hasUser(wanted, file, file.holding));
-  return lost && `it does not get the user that belongs to the password of ${lost.secret}`;
+  return lost && `it would not receive the user name that goes with the password of ${lost.secret}`;
 }
 
 async function findTie(target: Target): Promise<string | undefined> {
   const { containers } = target;
   if (containers.some(({ State }) => State.Status === 'paused')) return 'it is paused';
   if (findTeamCommand(subjectOf(target)) === 'attaches')
-    return 'a `docker compose up` without -d runs its project, and could end with its container; start the project with -d';
+    return 'its project runs under `docker compose up` without -d, which could exit when the container stops; start the project with -d';
   const names = containers.flatMap(({ Id, Name }) => [Id, Name.slice(1)]).map((one) => `container:${one}`);
   const all = await listContainers();
   const sharer = all.find(({ HostConfig: { NetworkMode, PidMode, IpcMode } }) =>
     [NetworkMode, PidMode, IpcMode].some((mode) => names.includes(mode)),
   );
-  return sharer && `${sharer.Name.slice(1)} shares its network or processes, and would lose them`;
+  return sharer && `${sharer.Name.slice(1)} shares its network, PID or IPC namespace, and would lose it in a restart`;
 }
 
 /** Compose judges the files as they would be with the container's own secrets. */
@@ -193,7 +193,7 @@ async function findEdit(
   if (editedFile !== undefined) return differs(`${editedFile} has changed`);
   const proxy = reading.project && findOtherProxy({ wanted, actual }, image.Config.Env ?? [], await readProxies());
   if (proxy !== undefined)
-    return unusable(`root's settings of Docker would change its ${proxy}; set that in the Compose file`);
+    return unusable(`root's Docker configuration would change its ${proxy}; set that variable in the Compose file`);
   const inHooks = [...formerSettings].flatMap(([key, former]) => {
     const text = wanted.get(key) ?? '';
     return files.some((file) => versionsIn(new Map([[key, text]]), file).length > 0) ? [[text, former] as const] : [];
@@ -213,7 +213,7 @@ async function findEdit(
   const network = reading.project && findAddedNetwork(target, config);
   return network === undefined
     ? undefined
-    : unusable(`it would lose the network ${network}; add that to its Compose file`);
+    : unusable(`it would lose the network ${network}; add that network to its Compose file`);
 }
 
 /** Resolves to the image that the container's settings name, unless that differs from what the container runs. */

@@ -191,7 +191,7 @@ function isBeingReplaced({ state }: UnitMemory): boolean {
 }
 
 function notRenewed(target: Target): Obstacle {
-  const cause = `Compose could not create it again; see ${logOf(target)}, and run \`docker compose up --no-start ${target.service}\``;
+  const cause = `Compose could not recreate it; see ${logOf(target)}, and run \`docker compose up --no-start ${target.service}\``;
   return { problem: 'compose_unusable', cause };
 }
 

@@ -191,9 +191,12 @@ function verifyPeer(socket: TLSSocket, judge: Exclude<PeerTrust, { kind: 'anyone
   // The certificate of a replaced key stays valid for a while, so a valid chain is not enough.
   judgeHubSpki({ leaf: chain[0] ?? new Uint8Array(), spki: knownSpki });
   if (!judged.datesTrusted) {
-    log.warn('the hub’s certificate is expired or not yet valid; the agent accepts its known key; check both clocks', {
-      code: 'hub_certificate_dates',
-    });
+    log.warn(
+      'the hub’s certificate is expired or not yet valid; the agent accepts it because it knows the hub’s key; check the clocks of this host and the hub',
+      {
+        code: 'hub_certificate_dates',
+      },
+    );
   }
 }
 

@@ -101,7 +101,8 @@ function answerOnce(stream: ServerHttp2Stream, method: UnaryMethod, served: () =
   stream.on('data', (chunk: Buffer) => {
     size += chunk.length;
     if (size <= REQUEST_MAX_BYTES) chunks.push(chunk);
-    else send(stream, { status: RESOURCE_EXHAUSTED, message: `A request may have ${REQUEST_MAX_BYTES} bytes.` });
+    else
+      send(stream, { status: RESOURCE_EXHAUSTED, message: `A request may have at most ${REQUEST_MAX_BYTES} bytes.` });
   });
   stream.once('end', () => void answer().catch(() => stream.destroy()));
 }

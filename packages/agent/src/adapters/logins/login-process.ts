@@ -22,7 +22,7 @@ export const tryLoginInProcess: TryLogin = (target, signal) =>
     child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk));
     child.once('close', (status, endedBy) => {
       if (status === 0) resolve(Buffer.concat(chunks).toString());
-      else reject(new Error(`the test ended with ${endedBy ?? `status ${status}`}`));
+      else reject(new Error(`the test process exited with ${endedBy ?? `status ${status}`}`));
     });
     child.stdin.on('error', () => undefined);
     // Other processes can read arguments and environments.

@@ -18,13 +18,13 @@ import { type InTurn, takeTurns } from '../../stores/take-turns.ts';
 
 const READ = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const CAUSES: Readonly<Record<string, string>> = {
-  EBUSY: 'it is a mount point; mount its folder instead',
+  EBUSY: 'it is a mount point; mount its directory instead',
   EDQUOT: 'its disk quota is full',
   ENOSPC: 'its disk is full',
   EPERM: 'it is immutable, or the agent may not replace it or set its owner',
-  ELOOP: 'its path has a symbolic link',
+  ELOOP: 'its path contains a symbolic link',
   ENOENT: 'it does not exist',
-  EROFS: 'its folder is read-only for the agent',
+  EROFS: 'its directory is read-only for the agent',
 };
 
 /** A file can have several secrets. */
@@ -49,10 +49,10 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   await using file = handle;
   const stats = await file.stat({ bigint: true });
   if (!stats.isFile()) throw unusable('it is not a regular file');
-  if (stats.nlink > 1n) throw unusable('it has a second name, which would keep the old version');
+  if (stats.nlink > 1n) throw unusable('it has another hard link, which would keep the old version');
   if (stats.size > limits.tokenFileMaxBytes)
     throw unusable(
-      `it has more than ${limits.tokenFileMaxBytes} bytes; move the secret into a smaller file that this one includes`,
+      `it is larger than ${limits.tokenFileMaxBytes} bytes; move the secret into a smaller file that this one includes`,
     );
   const { buffer, bytesRead } = await file.read(Buffer.alloc(Number(stats.size)));
   // cron, and patterns such as *.conf, pass over this name.
@@ -104,7 +104,7 @@ export async function makeFileLike(path: string, model: string): Promise<void> {
   if ((await readlink(within)) !== dirname(path)) throw unusable('ELOOP');
   await using file = await open(`${within}/${basename(path)}`, READ | constants.O_CREAT, 0o600);
   const stats = await file.stat();
-  if (!stats.isFile() || stats.nlink > 1) throw unusable('it is not a regular file with one name');
+  if (!stats.isFile() || stats.nlink > 1) throw unusable('it is not a regular file, or it has another hard link');
   await copyPermissions(source, await source.stat({ bigint: true }), file);
 }
 

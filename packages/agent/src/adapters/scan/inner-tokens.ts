@@ -119,7 +119,7 @@ export class InnerTokens {
   }
 
   #warn(error: unknown): void {
-    this.#sources.log.warn('the agent cannot keep its record of inner tokens; check the disk', {
+    this.#sources.log.warn('the agent cannot store its record of inner tokens; check the disk', {
       cause: causeOf(error),
     });
   }

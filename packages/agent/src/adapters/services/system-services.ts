@@ -59,7 +59,9 @@ export async function createSystemServices(
   const transports = { known: createTlsTransport({ clock, log }), unknown: createTlsTransport({ clock, log }) };
   const kept = await readKeptCounters(place, SERVICES).catch((error: unknown) => {
     const code = isRollcallError(error) ? error.code : 'internal';
-    log.warn('the agent cannot read the stored service usage and counts from zero; check the disk', { code });
+    log.warn('the agent cannot read the stored service usage, so it restarts the counts at zero; check the disk', {
+      code,
+    });
     return undefined;
   });
   let podKey: Promise<KeyObject> | undefined;

@@ -28,7 +28,7 @@ export const systemFronts: FrontPorts = {
     return replaceAtomically(systemWrites, path, Buffer.from(text), { prepare: ({ handle }) => handle.chmod(0o644) });
   },
   async reloadUnitFiles() {
-    if ((await systemctl(['daemon-reload'])) === undefined) throw new Error('systemctl daemon-reload has failed');
+    if ((await systemctl(['daemon-reload'])) === undefined) throw new Error('systemctl daemon-reload failed');
   },
   readLocalRanges,
   readPathFault,

@@ -34,7 +34,7 @@ export async function runUserSystemctl(
   limit: Limit = { timeoutMs: TIMEOUT_MS, signal: new AbortController().signal },
 ): Promise<RunOutcome & { readonly output?: string }> {
   const owner = await findRunningOwner(unit);
-  if (owner === undefined) return { kind: 'not_started', cause: 'the systemd of its user is not running' };
+  if (owner === undefined) return { kind: 'not_started', cause: 'the systemd user manager of its user is not running' };
   const name = newSideUnitName();
   // The output includes the unit's variables, so only root may open it.
   const directory = `/run/${name}`;

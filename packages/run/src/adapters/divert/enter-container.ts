@@ -36,7 +36,7 @@ async function watchStarts(unit: string, signal: AbortSignal): Promise<{ readonl
   const service = parseComposeUnit(unit);
   const query = filterQuery({ type: ['container'], event: ['start'], label: service ? labelsOf(service) : [] });
   const events = await openEngine(`/events?${query}`, signal);
-  if (events === undefined) throw new Error('Docker has no events');
+  if (events === undefined) throw new Error('cannot read the event stream of Docker');
   return { started: new Promise((end) => events.on('data', end).on('error', end).on('close', end)) };
 }
 

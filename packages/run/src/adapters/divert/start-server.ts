@@ -16,6 +16,6 @@ export async function startKeptDownServer(unit: string): Promise<void> {
     await systemctl('start', '--no-block');
     say(`starting ${unit}, which could not start without its front`);
   } catch (error) {
-    warn('unit_state_unknown', `${unit}: ${(error as { stderr?: string }).stderr?.trim() || 'systemctl has failed'}`);
+    warn('unit_state_unknown', `${unit}: ${(error as { stderr?: string }).stderr?.trim() || 'systemctl failed'}`);
   }
 }

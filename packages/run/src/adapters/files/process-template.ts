@@ -33,7 +33,7 @@ export async function readTemplate(path: string): Promise<ProcessTemplate> {
     explained(() => {
       // The process claims both versions of such a key, and the rotation relies on that.
       if (held.list !== undefined && !listsAcceptedTokens(text))
-        throw unusable('the key has a list, so the template needs {{accept}}');
+        throw unusable('the key is declared with --list, so the template needs {{accept}}');
       return fillTemplate(text, held.other ? [held, held.other] : [held], { saltSeed });
     });
   return { render, open: (held, command) => explained(() => openRendering(render(held), command)) };

@@ -51,7 +51,7 @@ export class KeyCommands {
   }
 
   async #run(key: RunSecret, { command, keys, mayFail }: CommandRun): Promise<boolean> {
-    if (this.#isClosed) throw new Error('the program has ended');
+    if (this.#isClosed) throw new Error('the program has exited');
     if (command === 'reencrypt' && !this.#plan.isQuiet) say(`re-encrypting the data of ${key.secret}`);
     const script = `exec </dev/null${mayFail ? ' >/dev/null 2>&1' : ''}; ${this.#commands[command]}`;
     // With the same marks, nothing would tell the orphans of a command from those of the program.

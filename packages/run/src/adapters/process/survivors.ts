@@ -21,7 +21,7 @@ export class Survivors {
       const pids = this.#claim(credential, programs);
       if (pids.length > 0)
         say(
-          `the unit's KillMode leaves processes running that may have version ${credential.version} of ${credential.secret}: ${pids.join(', ')}; a rotation waits until they end`,
+          `the unit's KillMode leaves processes running that may still use version ${credential.version} of ${credential.secret}: ${pids.join(', ')}; a rotation waits until they exit`,
         );
     }
   }

@@ -61,7 +61,7 @@ export function connectTrusted(
     if (event !== 'secureConnect') return emit(event, ...args);
     const certificate = socket.getPeerX509Certificate();
     if (certificate !== undefined && isTrusted(certificate)) return emit(event, ...args);
-    socket.destroy(Object.assign(new Error('the server has another key'), { code: 'ERR_SERVER_KEY' }));
+    socket.destroy(Object.assign(new Error('the server uses a different TLS key'), { code: 'ERR_SERVER_KEY' }));
     return false;
   };
   return socket;
