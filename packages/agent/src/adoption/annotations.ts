@@ -130,7 +130,8 @@ export function readTokens(secret: Secret, { content, spelling }: Layout): strin
   const distinct = [...new Set(tokens)];
   if (distinct.length > limits.acceptedVersions)
     refuse(
-      'The annotated keys contain too many different tokens. Move the tokens that Rollcall should not replace to other keys.',
+      'The annotated keys contain too many different tokens. ' +
+        'Move the tokens that Rollcall should not replace to other keys.',
     );
   return distinct;
 }

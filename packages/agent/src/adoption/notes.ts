@@ -47,7 +47,8 @@ export function hubRefusedNote(secret: string, code: string): Note {
 
 export const unansweredNote: Note = note(
   'AdoptionPending',
-  'The hub has not yet decided whether to adopt this Secret. The hub may be down, recently restored from a backup, or older than the agent. An operator can find the cause with `rollcall status`.',
+  'The hub has not yet decided whether to adopt this Secret. The hub may be down, recently restored from a backup, ' +
+    'or older than the agent. An operator can find the cause with `rollcall status`.',
   60_000,
 );
 

@@ -40,7 +40,7 @@ async function tryIssuer(situation: Situation, current: string): Promise<IssuerC
       (error: unknown) => failed(action, tidy(redact(describeError(error)), limits.issuerWarningCharacters)),
     );
   const login = await attempt('use the current credential', async () => {
-    if (!(await issuer.test(current))) throw new Error('the credential is rejected');
+    if (!(await issuer.test(current))) throw new Error('it is refused');
   });
   if (issuer.changes === undefined) return [login];
   const changes = unchecked('create, disable and destroy', 'only a rotation can test this');

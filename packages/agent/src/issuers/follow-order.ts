@@ -391,7 +391,7 @@ async function assertWorks(pass: Pass, { id, goal, value = '' }: OrderedVersion)
   if (journal.destroyed.includes(id))
     throw new Error('it was destroyed, so the hub may have been restored from a backup');
   if (goal === 'enabled') await issuer.changes?.enable(value);
-  if (!(await issuer.test(value))) throw new Error('the credential is rejected');
+  if (!(await issuer.test(value))) throw new Error('it is refused');
   const isNew = order.phase === 'accept';
   if (isNew && (await issuer.test(withWrongSecret(value))))
     throw new Error('a wrong secret is accepted too, so the test proves nothing');

@@ -81,7 +81,8 @@ export function createAccessLog(
       wasLost ||= lines === 'lost';
       usage.interrupt();
       log.warn(
-        'the agent lost its position in an access log, so it may have missed requests; keep rotated files in the same directory, either uncompressed or compressed with gzip or zstd',
+        'the agent lost its position in an access log, so it may have missed requests; ' +
+          'keep rotated files in the same directory, either uncompressed or compressed with gzip or zstd',
         { service },
       );
     },

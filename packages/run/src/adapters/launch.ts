@@ -84,7 +84,8 @@ function checkArguments({ command, files, isQuiet }: RunPlan, values: readonly V
   }
   if (hasPlaceholder(command) && !isQuiet)
     say(
-      'every user of this host can read a secret that is passed in command-line arguments; prefer an environment variable, or hide this warning with --quiet',
+      'every user of this host can read a secret that is passed in command-line arguments; ' +
+        'prefer an environment variable, or hide this warning with --quiet',
     );
 }
 

@@ -164,7 +164,10 @@ async function findTie(target: Target): Promise<string | undefined> {
   const { containers } = target;
   if (containers.some(({ State }) => State.Status === 'paused')) return 'it is paused';
   if (findTeamCommand(subjectOf(target)) === 'attaches')
-    return 'its project runs under `docker compose up` without -d, which could exit when the container stops; start the project with -d';
+    return (
+      'its project runs under `docker compose up` without -d, which could exit when the container stops; ' +
+      'start the project with -d'
+    );
   const names = containers.flatMap(({ Id, Name }) => [Id, Name.slice(1)]).map((one) => `container:${one}`);
   const all = await listContainers();
   const sharer = all.find(({ HostConfig: { NetworkMode, PidMode, IpcMode } }) =>

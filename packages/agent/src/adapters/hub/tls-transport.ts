@@ -192,7 +192,8 @@ function verifyPeer(socket: TLSSocket, judge: Exclude<PeerTrust, { kind: 'anyone
   judgeHubSpki({ leaf: chain[0] ?? new Uint8Array(), spki: knownSpki });
   if (!judged.datesTrusted) {
     log.warn(
-      'the hub’s certificate is expired or not yet valid; the agent accepts it because it knows the hub’s key; check the clocks of this host and the hub',
+      'the hub’s certificate is expired or not yet valid; the agent accepts it because ' +
+        'it knows the hub’s key; check the clocks of this host and the hub',
       {
         code: 'hub_certificate_dates',
       },
