@@ -67,7 +67,7 @@ async function read(path: string): Promise<ConfigFile | undefined> {
 async function edit(path: string, content: Buffer, change: (file: FileHandle) => Promise<unknown>): Promise<void> {
   await using file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   if ((await file.stat()).size !== content.length || !content.equals(await file.readFile()))
-    throw usageError(`${path} has changed since the plan`, 'Repeat the command.');
+    throw usageError(`${path} has changed since the plan was made`, 'Repeat the command.');
   await change(file);
   await file.sync();
 }
@@ -91,7 +91,7 @@ async function grant(path: string, { owner = '', group }: NonNullable<ConfigFile
   const accounts = group === undefined ? owner : `${owner}:${group}`;
   if (accounts === '') return;
   await promisify(execFile)('chown', ['--', accounts, path]).catch(() => {
-    throw usageError(`cannot give a file to ${accounts}`, 'Check --owner and --group.');
+    throw usageError(`cannot change the owner of a file to ${accounts}`, 'Check --owner and --group.');
   });
   if (group !== undefined) await chmod(path, 0o640);
 }

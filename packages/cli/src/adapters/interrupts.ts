@@ -10,7 +10,7 @@ export function areInterruptsHeld(): boolean {
 
 export function holdInterrupts(): Disposable {
   const notice = (signal: NodeJS.Signals): void => {
-    process.stderr.write('The command ends once its change is complete or undone. A second Ctrl-C ends it now.\n');
+    process.stderr.write('The command exits once its change is complete or undone. Press Ctrl-C again to exit now.\n');
     // A unit may take any time to stop.
     if (signal === 'SIGINT') process.off(signal, notice);
   };

@@ -78,7 +78,7 @@ export function chooseOneError(
   return usageError(listed === '' ? reason : `${reason}. Candidates: ${listed}`, hint);
 }
 
-const TYPE_IT = 'Use the file of a client, or type the value: `rollcall secret import NAME --ask`.';
+const TYPE_IT = 'Use the configuration file of a client, or type the value: `rollcall secret import NAME --ask`.';
 
 /** Asks for a line. The operator may also choose one that is not listed. */
 export function askForLine(context: Context, choices: readonly Choice[]): Promise<Choice> {

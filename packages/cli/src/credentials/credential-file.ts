@@ -175,7 +175,9 @@ function openVariables(
     };
   const [user] = namesFor('user', Object.fromEntries([...all.keys()].map((name) => [name, ''])), variable ?? '');
   if (user !== undefined)
-    context.progress(`note: ${user} is not imported; a login needs --variable ${user},${variable}`);
+    context.progress(
+      `note: ${user} is not imported; to import both the user and the password, use --variable ${user},${variable}`,
+    );
   return { parse: (answers) => parseValue(text, answers, variable), asBefore: readAsBefore(text, 'variable') };
 }
 

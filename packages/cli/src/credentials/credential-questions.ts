@@ -5,7 +5,11 @@ import type { Context, VerbOptions } from '../verb.ts';
 
 export const answerOptions: readonly VerbOptions[] = [
   { flags: '--secret-field <name>', description: 'for an issuer: the field or variable that is the secret' },
-  { flags: '--database <kind>', description: 'for an issuer: the system of a login that names none', choices: systems },
+  {
+    flags: '--database <kind>',
+    description: 'for an issuer: the kind of database, if the login does not show it',
+    choices: systems,
+  },
 ];
 
 /** The user's command with these answers as flags. */
@@ -37,7 +41,7 @@ interface Doubt {
 
 function hintOf({ question, choices }: Doubt, answers: Answers, commandWith: CommandWith): string {
   if (question === 'literal')
-    return `If it is a variable, begin the line with "export". If all of it is the secret: \`${commandWith({ literal: true })}\``;
+    return `If the line sets a variable, begin it with "export". If the whole line is the secret: \`${commandWith({ literal: true })}\``;
   const commandOf = (choice: string): string => `\`${commandWith({ ...answers, [question]: choice })}\``;
   // A single example would be pasted, and only deleting the secret undoes the wrong database.
   if (question === 'database') return choices.map((choice) => `For ${choice}: ${commandOf(choice)}.`).join(' ');

@@ -84,7 +84,7 @@ function reconcile(asShell: EnvVariable, parsed: EnvVariable | undefined, format
   if (parsed === undefined || asShell.value === null || format === 'yaml') return asShell;
   if (parsed.value === asShell.value) return { ...asShell, note: asShell.note ?? parsed.note };
   return format === 'ini' && parsed.value === null
-    ? { ...asShell, note: `check the length: ${parsed.problem}` }
+    ? { ...asShell, note: `check the length of the imported value: ${parsed.problem}` }
     : parsed;
 }
 

@@ -108,7 +108,7 @@ export async function readInnerToken(
   const input: Input = {
     commandWith: (name) => `add --inner-token-variable ${name}`,
     flags: { value: '--inner-token-file alone', variable: '--inner-token-variable', envFile: '--inner-token-variable' },
-    orLiteral: "If all of the text is the token, write it as TOKEN='…' and name that variable.",
+    orLiteral: "If all of the text is the token, write it as TOKEN='…' and pass the name of that variable.",
     bytes: await readSecretFile(context, path),
     note: (text) => context.progress(`note: ${text}`),
   };

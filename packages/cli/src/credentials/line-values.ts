@@ -198,7 +198,7 @@ function findInWord(key: string, word: Word, syntax: Syntax, isFirst: boolean, t
     return query.map(([, name = '', inner = '']) => ({
       key: name,
       text: inner,
-      problem: /[%+]/.test(inner) ? 'it has an escape' : undefined,
+      problem: /[%+]/.test(inner) ? 'it contains an escape sequence' : undefined,
     }));
   const [, name, assigned] = ASSIGNED.exec(text) ?? [];
   const parts =
@@ -252,13 +252,17 @@ function toValue({ key, text, isLikely = false, problem }: Found, line: number, 
 
 function findMarkup(written: string, isXml: boolean): string | undefined {
   if (written.includes('<![CDATA[')) return 'it is in a CDATA section';
-  return isXml && written.replaceAll(ENTITY, '').includes('&') ? 'it has an entity that the file defines' : undefined;
+  return isXml && written.replaceAll(ENTITY, '').includes('&')
+    ? 'it contains an XML entity that the file defines'
+    : undefined;
 }
 
 function findProblem(value: string, isXml: boolean): string | undefined {
   if (value.includes(UNDECODED)) return 'the value is not UTF-8';
   if (/\$\{|\{\{.*\}\}|%\(\w+\)s|^\{\w+\}$/.test(value)) return 'the program replaces it with another value';
-  return !isXml && (/\\|%%/.test(value) || decodeEntities(value) !== value) ? 'it has an escape' : undefined;
+  return !isXml && (/\\|%%/.test(value) || decodeEntities(value) !== value)
+    ? 'it contains an escape sequence'
+    : undefined;
 }
 
 function decodeEntities(text: string): string {

@@ -59,7 +59,7 @@ export function diagnoseKernel({ hasTcpTimestamps }: ObservedKernel): Finding[] 
     {
       code: 'tcp_timestamps_off',
       about: 'net.ipv4.tcp_timestamps',
-      text: 'Without TCP timestamps, a front cannot reuse a source port for a minute. It can then open only about 68 connections a second for IPv6, and 478 for IPv4. Also correct this setting in /etc/sysctl.d.',
+      text: 'Without TCP timestamps, a front cannot reuse a source port for a minute. It can then open only about 68 connections a second for IPv6, and 478 for IPv4. To make the fix permanent, also correct this setting in /etc/sysctl.d.',
       remedy: 'sysctl -w net.ipv4.tcp_timestamps=1',
     },
   ];
@@ -83,18 +83,18 @@ function diagnoseSettings({ plan, server, front, localRanges, listeners }: Obser
   if (filter !== undefined)
     return {
       ...finding,
-      text: `Its front lacks its ${filter}, so a denied host can get in. A running agent copies that setting to the front.`,
+      text: `This unit’s front lacks the unit’s ${filter}, so a host that the unit denies can connect through the front. A running agent copies that setting to the front.`,
       remedy: 'systemctl restart rollcall-agent',
     };
   const conflict =
     findFrontConflict(server, present) ??
     [...listeners].map(([port, all]) => findSocketObstacle(port, all)).find(Boolean);
   if (conflict === undefined) return undefined;
-  const text = `Its front no longer fits it, because ${conflict}. Undo that change, or remove the unit from Rollcall and connect it again.`;
+  const text = `This unit no longer works with its front, because ${conflict}. Undo that change, or remove the unit from Rollcall and connect it again.`;
   return guards(plan)
     ? {
         ...finding,
-        text: `${text} Between those two commands, only the server checks the token.`,
+        text: `${text} Between removing and reconnecting the unit, only the server itself checks the token.`,
         remedy: `systemctl edit ${shellWord(plan.unit)}`,
       }
     : { ...finding, text, remedy: `rollcall service remove ${shellWord(plan.unit)}` };
@@ -107,22 +107,22 @@ function diagnosePath(observed: ObservedFront, { firewalls }: ObservedKernel): F
   if (deniesLoopback(server) && (fault !== undefined || front['ActiveState'] !== 'active'))
     return {
       ...finding,
-      text: 'Its IPAddressDeny blocks loopback, through which its front connects to it.',
+      text: 'This unit’s IPAddressDeny blocks loopback, which the front uses to connect to the unit.',
       remedy: `systemctl set-property ${shellWord(plan.unit)} IPAddressAllow=localhost`,
     };
   if (deniesLoopbackInterface(server) && (fault !== undefined || front['ActiveState'] !== 'active'))
     return {
       ...finding,
-      text: 'Its RestrictNetworkInterfaces blocks loopback, through which its front connects to it. Allow the interface lo in that setting.',
+      text: 'This unit’s RestrictNetworkInterfaces blocks loopback, which the front uses to connect to the unit. Allow the interface lo in that setting.',
       remedy: `systemctl edit ${shellWord(plan.unit)}`,
     };
   if (fault === undefined) return undefined;
-  const text = `Its front cannot connect to it: ${fault}.`;
+  const text = `The front cannot connect to this unit: ${fault}.`;
   if (!fault.includes('firewall') || firewalls.length === 0)
     return { ...finding, text, remedy: `journalctl -u ${shellWord(plan.front)} -n 20` };
   return {
     ...finding,
-    text: `${text} This command allows all traffic on loopback until the firewall is reloaded. Also add that rule to its configuration.`,
+    text: `${text} The command below allows all traffic on loopback until the firewall is reloaded. Also add that rule to the firewall’s configuration.`,
     remedy: firewalls.map((name) => ALLOW_LOOPBACK[name]).join('; '),
   };
 }
@@ -141,12 +141,12 @@ function diagnoseState({ plan, server, front, trialFailure }: ObservedFront): Fi
     return {
       code: 'front_blocks_server',
       about: plan.unit,
-      text: `It is down, because it must not start without ${plan.front}, which ${isRunning ? 'was not running then' : 'does not run'}.`,
+      text: `This unit is down, because it must not start without ${plan.front}, which ${isRunning ? 'was not running at that time' : 'is not running'}.`,
       // A front that starts also starts its server.
       remedy: isRunning ? startServer : startFront,
     };
   if (isRunning || plan.isOnDemand) return undefined;
   const effect = guards(plan) ? 'refuses every caller' : 'cannot restart without losing requests';
-  const text = `This front does not run, so ${plan.unit} ${effect}.`;
+  const text = `This front is not running, so ${plan.unit} ${effect}.`;
   return { code: 'front_stopped', about: plan.front, text, remedy: startFront };
 }

@@ -65,7 +65,7 @@ function describeUnreadable(name: string): Finding {
   return {
     code: 'unit_state_unknown',
     about: `${PLANS}/${name}`,
-    text: 'This file is damaged, or systemd does not answer, so its front cannot be examined.',
+    text: 'This file is damaged, or systemd is not responding, so the front that the file describes cannot be examined.',
     remedy: "systemctl status 'rollcall-front-*'",
   };
 }

@@ -16,7 +16,7 @@ export async function checkNeedrestart(io: Io): Promise<Finding[]> {
     {
       code: 'needrestart_unconfigured',
       about: RULE_FILE,
-      text: 'This file is missing, so needrestart can restart every front and every unit with a wrapper after a package upgrade. That closes their connections outside any restart slot.',
+      text: 'This file is missing, so needrestart can restart every front and every unit with a wrapper after a package upgrade. Rollcall does not coordinate those restarts, and they close open connections.',
       remedy: `printf '%s\\n' ${shellWord(NEEDRESTART_RULE)} > ${RULE_FILE}`,
     },
   ];

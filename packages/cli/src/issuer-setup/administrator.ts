@@ -12,7 +12,7 @@ export interface AdminOptions {
 }
 
 const HINT =
-  'Check that the server runs. Name its administrator with --admin USER, and give the password with --admin-password-file FILE. If the server is a Compose service, add --env-file with the project’s file that contains the login. Nothing was changed.';
+  'Check that the database server is running. Specify its administrator with --admin USER, and give the password with --admin-password-file FILE. If the server is a Compose service, add --env-file with the project’s file that contains the login. Nothing was changed.';
 
 export async function readAdministrator(
   context: Context,
@@ -43,5 +43,5 @@ export async function readAdministrator(
 function passwordIn(text: string): string {
   const password = text.trim();
   if (/^.+$/.test(password)) return password;
-  throw usageError('--admin-password-file must have one line', 'Put only the password into it.');
+  throw usageError('--admin-password-file must have one line', 'Put only the password in that file.');
 }

@@ -38,7 +38,7 @@ export function planDropIn(
   if (rival !== undefined)
     throw usageError(
       `the issuer of ${rival.secret} already rotates this login`,
-      `Give the programs ${rival.secret}, or a login of their own.`,
+      `Connect the programs to ${rival.secret}, or give them a separate login.`,
     );
   return { dropIn: { file, text }, config };
 }
@@ -56,7 +56,7 @@ export async function reloadWith(
   const agent = await loadAgent(io);
   if (dropIn === undefined) {
     if (!(await agent.reloadAgent(stateDir)).needRestart.includes('issuers')) return;
-    throw setupFailure('the running agent is too old to reload issuers', 'Restart it.');
+    throw setupFailure('the running agent is too old to reload issuers', 'Restart the agent.');
   }
   await io.configFiles.put({ path: dropIn.file, text: dropIn.text });
   // An error that another file causes is thrown by the second reload.
@@ -65,7 +65,7 @@ export async function reloadWith(
   await io.configFiles.remove(dropIn.file);
   await agent.reloadAgent(stateDir);
   throw setupFailure(
-    `the running agent did not take ${dropIn.file}`,
-    'Restart an agent that was upgraded, or pass the file that it was started with as --config. Then repeat the command.',
+    `the running agent did not load ${dropIn.file}`,
+    'If the agent was upgraded, restart it. Otherwise, pass the configuration file that it was started with as --config. Then repeat the command.',
   );
 }

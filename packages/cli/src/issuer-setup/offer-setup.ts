@@ -18,7 +18,7 @@ export async function offerLocalSetup(
   const host = logins.length === 0 ? undefined : await findOwnHost(context);
   const left: Entry[] = [];
   const setUp = async ({ name, secret }: Entry): Promise<boolean> => {
-    tell(context, ['', `This machine is ${host}. You will see the statements before they run.`]);
+    tell(context, ['', `This machine is ${host}. You will see the database statements before they run.`]);
     if (!(await askYesOrNo(context, `Set up the issuer of ${name} now?`).catch(() => false))) return false;
     const { setUpIssuer } = await import('./set-up-issuer.ts');
     const { text: credential } = readFirstText(valuesOf(readings), secret);

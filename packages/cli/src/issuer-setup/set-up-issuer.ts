@@ -47,8 +47,8 @@ export async function setUpIssuer(
   const provider = settings ? issuerProviderOf(settings) : issuerProviders.find(({ chosenBy }) => chosenBy === system);
   if (provider?.prepare === undefined)
     throw usageError(
-      `found no login of PostgreSQL, MySQL or Redis for ${secret}`,
-      'Name the application’s login with --env-file FILE --variable NAME, and add --database if it names no system. For another format, put a URL such as mysql://USER:PASSWORD@HOST/DB into a file, and use --file.',
+      `found no PostgreSQL, MySQL or Redis login for ${secret}`,
+      'Specify the application’s login with --env-file FILE --variable NAME. Add --database if the value does not show the kind of database. For another format, put a URL such as mysql://USER:PASSWORD@HOST/DB into a file, and use --file.',
     );
   if (credential !== undefined && system !== provider.chosenBy)
     throw usageError(
@@ -59,7 +59,7 @@ export async function setUpIssuer(
   if (passwordFile === undefined)
     throw usageError(
       `the issuer of ${secret} has no password_file`,
-      'Add that setting. This command creates the file.',
+      'Add that setting to the issuer’s configuration, and repeat this command, which creates the file.',
     );
 
   const ownUser = ownUserOf(secret, (await readStatus(context, setup.stateDir)).fingerprint);
@@ -88,13 +88,16 @@ export async function setUpIssuer(
   // After a failed repair, the steps are still what the operator needs.
   const ran = await offerRepair(context, repair).then(
     (isDone) => (isDone ? { ...remarks, steps: [] } : remarks),
-    (error: unknown) => ({ ...remarks, warnings: [...remarks.warnings, `That has failed: ${describeError(error)}.`] }),
+    (error: unknown) => ({
+      ...remarks,
+      warnings: [...remarks.warnings, `The repair failed: ${describeError(error)}.`],
+    }),
   );
   const issuer = await agent.openSystemIssuer(config, MARK, signal);
   const tried = await tryIssuer(issuer, secret, credential, settings === undefined).catch(failureOf);
   await issuer.close?.();
   if (tried instanceof Error) {
-    const kept = `The user ${ownUser} and ${passwordFile} stay for the next attempt. If you give up, delete both.`;
+    const kept = `The user ${ownUser} and ${passwordFile} are kept for the next attempt. If you do not try again, delete both.`;
     const left = { secret, steps: ran.steps, warnings: [...ran.warnings, ...(settings ? [] : [kept])] };
     return { json: left, text: formatRemarks(left, context.view), failure: tried };
   }
@@ -105,7 +108,7 @@ export async function setUpIssuer(
   const json = { secret, steps, warnings: [...ran.warnings, ...tried.warnings] };
   const text = formatRemarks(json, context.view);
   if (steps.length > 0) return { json, text, failure: new RollcallError('issuer_setup_incomplete') };
-  const next = `Once the login is imported with this host as its issuer: \`rollcall rotation plan ${secret}\``;
+  const next = `After you import the login with this host as its issuer, run \`rollcall rotation plan ${secret}\``;
   return {
     json,
     text: [
@@ -138,9 +141,9 @@ function formatPlan({ statements }: Preparation, config: IssuerConfig, dropIn: C
   const block = (title: string, lines: readonly string[]): string =>
     `${title}:\n${lines.map((line) => `  ${printable(line)}\n`).join('')}\n`;
   const settings = dropIn
-    ? block(`This goes into ${dropIn.file}`, dropIn.text.trim().split('\n'))
+    ? block(`These settings will be written to ${dropIn.file}`, dropIn.text.trim().split('\n'))
     : 'The settings of the issuer stay as they are.\n';
-  return block(`This runs at ${serverOf(config)}`, statements) + settings;
+  return block(`These statements will run on ${serverOf(config)}`, statements) + settings;
 }
 
 /** Further lines of a remark are for copying, so they are never wrapped. */

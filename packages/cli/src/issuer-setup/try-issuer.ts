@@ -26,7 +26,7 @@ export async function tryIssuer(
   };
   if (credential === undefined) return untested;
   if (!(await issuer.test(credential)))
-    throw new Error('the server refuses the application’s login; give the one that programs use now');
+    throw new Error('the server refuses the application’s login; specify the login that programs currently use');
   // The check would advise disabling the other version.
   if (!isNew && (await issuer.list?.([credential]))?.some(({ isKnown }) => !isKnown)) return untested;
   const obstacle = await issuer.check?.(credential).then(() => undefined, describeError);

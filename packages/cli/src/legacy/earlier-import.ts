@@ -37,7 +37,7 @@ export async function importOrFallBack<Result>(
       ? importOrFallBack(context, credential, send, { database: 'other' })
       : send(asBefore));
     const flag = lacksSystem ? '--database other' : '--literal';
-    context.progress(`warning: the credential was read as with ${flag}: ${cause}. ${ADVICE}`);
+    context.progress(`warning: the credential was read as if you had passed ${flag}: ${cause}. ${ADVICE}`);
     return result;
   }
 }

@@ -11,7 +11,7 @@ export interface Wrappers {
   readonly readFiles: readonly string[];
 }
 
-const BY_WRAPPER = 'a wrapper restarts the program by itself';
+const BY_WRAPPER = 'the program runs under `rollcall run`, which restarts it independently of the agent';
 
 /** Returns the program if a pause stops every write, reload and restart of it. Throws `pause_unsupported` or `pause_unknown`. */
 export function requirePausable(name: string, program: Program | undefined, wrappers: Wrappers): Program {
@@ -24,12 +24,15 @@ export function requirePausable(name: string, program: Program | undefined, wrap
   );
   if (wrapped !== undefined)
     throw unsupported(
-      `${wrapped.unit} has a wrapper, which restarts the program by itself`,
-      `To take over by hand, run ${citeCommand('service remove', wrapped.unit)}. The unit then restarts without its wrapper.`,
+      `${wrapped.unit} runs under the \`rollcall run\` wrapper, which restarts the program independently of the agent`,
+      `To manage the program yourself, run ${citeCommand('service remove', wrapped.unit)}. The unit then restarts without its wrapper.`,
     );
   if (program === undefined) throw new RollcallError('pause_unknown');
   if (tokenFiles.some(({ run, path }) => run !== undefined || wrappers.readFiles.includes(path)))
-    throw unsupported(BY_WRAPPER, 'To take over by hand, stop `rollcall run`, and start the program without it.');
+    throw unsupported(
+      BY_WRAPPER,
+      'To manage the program yourself, stop `rollcall run`, and start the program without it.',
+    );
   const store = tokenFiles.find((one) => one.store !== undefined);
   if (store !== undefined)
     throw unsupported(

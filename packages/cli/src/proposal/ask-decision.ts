@@ -27,16 +27,16 @@ const USES = [
 ] as const;
 
 const CHECKERS = [
-  ['sent', 'my own server, which has it or its hash in a file'],
-  ['login', 'another server; it rotates once it has an issuer'],
+  ['sent', 'my own server, which reads the password or its hash from a file'],
+  ['login', 'another server; rotating the password then requires an issuer'],
   ['skip', 'do not import it'],
 ] as const;
 
 const LISTS = [
-  ['none', 'it takes only one key'],
-  ['comma', 'the same setting takes several keys, with commas'],
-  ['space', 'the same, with spaces'],
-  ['json', 'the same, as a JSON list'],
+  ['none', 'it accepts only one key'],
+  ['comma', 'the same setting accepts several keys, separated by commas'],
+  ['space', 'the same setting, separated by spaces'],
+  ['json', 'the same setting, as a JSON list'],
 ] as const;
 
 /** `undefined`: the operator skips this secret. */
@@ -53,7 +53,12 @@ export async function askDecision(context: Context, entry: Entry, known: Known):
   }
   if (entry.asToken !== undefined) return askChecker(context, variable);
   const use = isUseOpen
-    ? await askToChoose(context, `What is ${variable} for? If it also encrypts, choose 4.`, USES, 'fixed')
+    ? await askToChoose(
+        context,
+        `What is ${variable} for? If it encrypts data in addition to another use, choose 4.`,
+        USES,
+        'fixed',
+      )
     : secret.use;
   if (use === 'skip') return undefined;
   if (use !== 'signs' && use !== 'encrypts') return use === undefined ? {} : { use };
@@ -82,7 +87,7 @@ async function askIssuer(context: Context, variable: string, { hosts }: Known): 
   const question = `Which host manages the login in ${variable}? Its agent creates the new passwords, so choose the database’s own host if you can.`;
   const listed = hosts.slice(0, limits.outputListRows).map((host) => [host, ''] as const);
   const more = hosts.length > listed.length ? ' You can also type the id of another host.' : '';
-  const choices = [...listed, ['none', 'decide later; until then it is not rotated'] as const];
+  const choices = [...listed, ['none', 'decide later; until then, the login is not rotated'] as const];
   const chosen = await askToChoose(context, question + more, choices, 'none', (text) =>
     hosts.find((host) => host === text),
   );
@@ -102,7 +107,7 @@ function askLifetime(context: Context): Promise<string> {
 }
 
 async function askList(context: Context, variable: string): Promise<string | undefined> {
-  const question = `How does the program take a second key beside ${variable}? For a setting of its own, type its name and form, such as OLD_KEYS=comma.`;
+  const question = `How does the program accept a second key in addition to ${variable}? If it uses a separate setting, type the name and list format of that setting, such as OLD_KEYS=comma.`;
   const list = await askToChoose<string>(context, question, LISTS, 'none', (text) => parseKeyList(text) && text);
   return list === 'none' ? undefined : list;
 }

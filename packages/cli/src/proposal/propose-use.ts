@@ -18,7 +18,7 @@ export interface Proposed {
 export const MONTHLY = { every: '30d' } as const;
 
 const IF_SENT =
-  'Decide who checks it. Your own services: set `use: sent`. A vendor or another server: also replace `format` with `expires: never` or a date. Keep it fixed if it may sign or encrypt.';
+  'Decide who checks this secret. If your own services do, set `use: sent`. If a vendor or another server does, also replace `format` with `expires: never` or a date. If it may be used to sign or encrypt, keep `use: fixed`.';
 
 export function proposeUse(variables: readonly string[], values: Members): Proposed {
   const [name = ''] = variables;
@@ -46,10 +46,10 @@ export function proposeUse(variables: readonly string[], values: Members): Propo
       secret: { use: 'signs', lifetime: '31d', list, ...format, policy: { every: '90d' } },
       isUseOpen: true,
       comment:
-        'A session key, as in Django or Flask. Check that no session outlasts `lifetime`, that it encrypts nothing, and that the program reads the list from its environment.',
+        'A session key, as in Django or Flask. Check that no session outlasts `lifetime`, that the key encrypts nothing, and that the program reads the list from its environment.',
     };
   const undecided = open(
-    `Decide what it protects. Only sessions or messages: set \`use: signs\`, and their \`lifetime\`, such as 14d. Stored data: set \`use: encrypts\`. Both need the \`list\` in which the program takes a second key, such as ${list ?? 'OLD_KEYS=comma'}${format ? '' : ', and a `format`, such as hex:32'}.`,
+    `Decide what this key protects. If it protects only sessions or messages, set \`use: signs\` and their \`lifetime\`, such as 14d. If it protects stored data, set \`use: encrypts\`. In both cases, also set the \`list\` from which the program reads a second key, such as ${list ?? 'OLD_KEYS=comma'}${format ? '' : ', and a `format`, such as hex:32'}.`,
   );
   return { ...undecided, ...(list && { list }) };
 }

@@ -51,7 +51,7 @@ export interface Proposal {
 
 /** A scan would find a shorter word in unrelated files. */
 const SHORTEST_SECRET = 9;
-const TOO_SHORT = 'The value is too short to search for. If it is a secret, replace it.';
+const TOO_SHORT = 'The value is too short to search for. If it is a secret, replace it with a longer one.';
 
 export function propose(application: Application): Proposal {
   // Other text before `=` may be a secret, such as the last line of a PEM key.
@@ -90,7 +90,7 @@ function proposeInProject(group: Group, groups: readonly Group[], values: Member
   const { variable, unit } = role;
   const password = values[variable] ?? '';
   if (!names.includes(variable))
-    return leftOut(names, `It contains the password in ${variable}, and changes with that.`);
+    return leftOut(names, `It contains the password in ${variable}, and changes when that password does.`);
   if (password.length < SHORTEST_SECRET) return leftOut(names, TOO_SHORT);
   const { format } = proposeUse([variable], values).secret;
   return {
@@ -110,7 +110,10 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
   if (isPasswordHash(first))
     return leftOut(variables, 'The value is a password hash. Import the password itself, from the file of a client.');
   if (hasInnerPassword(first) && !urlWithPassword(first))
-    return leftOut(variables, 'Write it as a URL with one host, and with %XX for special characters.');
+    return leftOut(
+      variables,
+      'Write the value as a URL with a single host, and percent-encode (%XX) special characters.',
+    );
   const database = group.find(({ system }) => system !== undefined && system !== 'other')?.system;
   if (database === undefined && group[0].login.password.length < SHORTEST_SECRET) return leftOut(variables, TOO_SHORT);
   const source = { variables, ...(database && { database }) };
@@ -137,7 +140,7 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
       );
     const { secret, ...proposed } = proposeLogin(group, groups, application);
     const comment =
-      'Decide which database it is for: uncomment it, and add `database: postgres`, mysql, redis or other.';
+      'Decide which kind of database this login is for. Then uncomment this entry, and add `database: postgres`, mysql, redis or other.';
     return { ...proposed, secret: { variables, ...secret }, comment, isLeftOut: true, isDatabaseOpen: true };
   }
 }
@@ -151,22 +154,27 @@ function proposeLogin(group: Group, groups: readonly Group[], ofDatabase: Applic
   const issuer = ofDatabase?.issuer;
   const undecided = (doubt: string): Proposed => ({
     secret: {},
-    comment: `${doubt} It stays fixed until you add \`issuer: HOST\`.`,
+    comment: `${doubt} The login is not rotated until you add \`issuer: HOST\`.`,
   });
-  if (ofDatabase === undefined) return undecided('Decide whether a command or a person will issue this login.');
+  if (ofDatabase === undefined)
+    return undecided('Decide whether a command or an operator will create new passwords for this login.');
   const twin = groups.find((other) => other !== group && other[0].login.password === group[0].login.password);
   if (twin !== undefined)
-    return undecided(`${twin[0].name} has the same password. Give each its own before you apply.`);
+    return undecided(
+      `${twin[0].name} has the same password. Give each login its own password before you apply this file.`,
+    );
   const differs = (part: 'host' | 'port'): boolean => new Set(group.flatMap(({ login }) => login[part] || [])).size > 1;
   if (differs('host') || differs('port'))
-    return undecided('Decide whether these addresses share their users. If not, split this entry before you apply.');
+    return undecided(
+      'Check whether the servers at these addresses share the same user accounts. If not, split this entry before you apply this file.',
+    );
   const [{ login }] = group;
   const server = `${login.host} ${login.port || group[0].system}`;
   if (issuer === undefined) return { ...undecided('Decide which host manages this login.'), server };
   return {
     server,
     secret: { issuer, policy: MONTHLY },
-    comment: 'Check that nothing outside `used_by` has this login.',
+    comment: 'Check that nothing outside `used_by` uses this login.',
   };
 }
 
@@ -175,7 +183,7 @@ function whyUnread(names: readonly string[], { variables, isConfig }: Applicatio
   if (read?.value !== null) return undefined;
   if (isConfig)
     return `Line ${read.line} is ambiguous: ${read.problem}. If it is a secret, import the value that the program uses with --file.`;
-  return `Line ${read.line} is ambiguous: ${read.problem}. Unless it only repeats other variables, put it in single quotes, and propose again.`;
+  return `Line ${read.line} is ambiguous: ${read.problem}. Unless it only repeats other variables, put it in single quotes, and repeat the import command.`;
 }
 
 function leftOut(variables: string[], comment: string): Unnamed {

@@ -16,19 +16,20 @@ type Kind = keyof PreviewBody;
 type Change = { [One in Kind]: Required<Pick<PreviewBody, One>> }[Kind];
 
 const losesToken =
-  'this takes the token from the following. Services then reject every caller, programs have no token to send, and stores get no new version';
+  'this removes the token from the services, programs and stores listed below. The services will reject every caller, the programs will have no token to send, and the stores will receive no new versions';
 
 const effects: Readonly<Record<Kind, string>> = {
-  hosts: 'the hub can then no longer update or check the following',
+  hosts: 'after this change, the hub can no longer update or check the following',
   rejoin: 'the host is online. If another machine joins with this token, the hub can no longer update the following',
   unassign: losesToken,
-  endVersion: 'the following last had this version, and no newer one',
+  endVersion: 'the following had this version when they last reported, and no newer version',
   deleteSecret: 'the following still depend on the secret, and the hub will forget them',
   setIssuer: 'this replaces a working issuer. No rotation can finish until the new one works',
-  removeVerifier: 'rotations then no longer wait for the following to accept a new version',
+  removeVerifier: 'after this change, rotations no longer wait for the following to accept a new version',
   moveHosts: losesToken,
-  expirePool: 'the following may still run on the silent hosts, and get no new version',
-  removePool: 'the hosts of the following can then no longer return',
+  expirePool:
+    'the following may still be running on the hosts that stopped sending heartbeats, and will receive no new versions',
+  removePool: 'after this change, the hosts that run the following can no longer rejoin',
 };
 
 /** The change itself fails in the same way, with a better message. */
@@ -83,8 +84,9 @@ async function readNames(context: Context, body: Change): Promise<string[]> {
     return groupDependents(sorted, () => null).map(nameWithSecret);
   } catch (error) {
     if (!isRollcallError(error)) throw error;
-    const cause = error.code === 'not_found' ? 'it is older than this program' : error.code;
-    if (!repeatedByChange.includes(error.code)) warn(context, `the hub cannot list what this cuts off (${cause}).`);
+    const cause = error.code === 'not_found' ? 'the hub is older than this rollcall command' : error.code;
+    if (!repeatedByChange.includes(error.code))
+      warn(context, `the hub cannot list the programs and stores that this change affects (${cause}).`);
     return [];
   }
 }

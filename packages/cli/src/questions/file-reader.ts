@@ -27,7 +27,7 @@ export async function withReader(context: Context, setup: AgentSetup, target: Ta
   if (servers.length === 0 || (await findReaders([path])).get(path)?.length) return target;
   const choice = await askToChoose(
     context,
-    `Rollcall cannot tell which program reads ${printable(path)}. Choose it, or type the name of another unit.`,
+    `Rollcall cannot tell which program reads ${printable(path)}. Choose the program, or type the name of another unit.`,
     [
       [JOB, 'a job or script, which reads the file at each run'],
       ...servers.map((unit) => [unit, printable(unit)] as const),

@@ -27,7 +27,7 @@ export async function askForUse(
   if (answer === '') return {};
   const chosen = uses.find((one, at) => answer === one || answer === String(at + 1));
   if (chosen === undefined)
-    throw usageError('the answer is none of the four uses', 'Nothing was imported. Repeat the command.');
+    throw usageError('the answer is not one of the four listed uses', 'Nothing was imported. Repeat the command.');
   if (chosen !== 'signs') return { use: chosen };
   return { use: chosen, lifetime: (await io.stdin.ask('How long must a signature stay valid, such as 14d? ')).trim() };
 }

@@ -13,7 +13,7 @@ const NO = /^(?:|no?)$/i;
 
 /** Resolves to the flags `--secondary` and `--usage-metric`, as far as the answers give them. */
 export async function askForSecondary(context: Context, name: string, ports: readonly ServerPort[]): Promise<Flags> {
-  const lead = `Can ${name} accept a second token beside the first? It then rejects no caller in a rotation. If not, press Enter. If so, say where it reads that token:`;
+  const lead = `Can ${name} accept two tokens at the same time? That lets it accept both the old and the new token during a rotation. If it cannot, press Enter. If it can, type where it reads the second token, in one of these forms:`;
   tell(context, [
     '',
     ...wrap(lead, context.view.width),
@@ -28,12 +28,12 @@ export async function askForSecondary(context: Context, name: string, ports: rea
   if (secondary === '') return {};
   const [page] = await findMetricsPages(ports);
   if (page === undefined) return { secondary };
-  const question = `Does ${page.url} count the requests that use the second token? Rollcall then disables an old token only after that counter has stopped rising. If not, press Enter. If so, type its name and labels, as in token_hits_total{kind="secondary"}.`;
+  const question = `Does ${page.url} count the requests that use the second token? With such a counter, Rollcall disables an old token only after the counter has stopped rising. If there is none, press Enter. Otherwise, type the name and labels of the metric, as in token_hits_total{kind="secondary"}.`;
   tell(context, ['', ...wrap(question, context.view.width)]);
   const usageMetric = await askUntilValid(
     context,
     'Counter: ',
-    'Type a name with its labels, or press Enter.',
+    'Type a metric name with its labels, or press Enter.',
     (answer) => (NO.test(answer) ? '' : parseMetricSelector(answer) && answer),
   );
   return { secondary, ...(usageMetric !== '' && { usageMetric }) };

@@ -36,7 +36,7 @@ export async function withSetCommand(context: Context, setup: AgentSetup, target
     tell(context, ['That command also succeeds with a wrong value, so it cannot verify a version.']);
     return undefined;
   }
-  const lead = `No file of ${server.name} contains ${secret}, so the server stores it itself. Type a command that makes it accept the value in the file "$SECRET_FILE". The present value is in "$OLD_SECRET_FILE". The command runs in each rotation, and not now. To cancel, press Enter.`;
+  const lead = `No file of ${server.name} contains ${secret}, so Rollcall assumes that the server stores the secret itself. Type a command that makes the server accept the new value, which is in the file "$SECRET_FILE". The current value is in the file "$OLD_SECRET_FILE". The command does not run now, but in each rotation. To cancel, press Enter.`;
   tell(context, ['', ...wrap(lead, context.view.width)]);
   const help = 'Type a command that uses "$SECRET_FILE" or "$SECRET", or press Enter.';
   const setCommand = await askUntilValid(context, 'Set command: ', help, (answer) =>

@@ -161,6 +161,6 @@ export function describeRole(command: string): string {
   const names = commandRoutes[command];
   if (names === undefined) throw new Error(`Add "${command}" to packages/cli/src/reference/command-roles.ts.`);
   const [role, toChange] = new Set(names.map((name) => `\`${routes[name].auth}\``));
-  if (role === undefined) return 'none; it works on this machine';
+  if (role === undefined) return 'none; it runs locally';
   return toChange === undefined ? role : `${role} to list, ${toChange} to change`;
 }

@@ -9,7 +9,7 @@ export function describeProgram(): Promise<Command> {
   return createProgram({ version: 'VERSION' } as Io, async () => undefined);
 }
 
-const ROLES = `Each command names the lowest role that may run it. From lowest to highest, the roles are \`viewer\`, \`control-plane\`, \`operator\`
+const ROLES = `Each command lists the lowest role that may run it. From lowest to highest, the roles are \`viewer\`, \`control-plane\`, \`operator\`
 and \`admin\`. Anyone who can open the hub's operator socket is an \`admin\`.`;
 
 export async function renderCommands(): Promise<string> {

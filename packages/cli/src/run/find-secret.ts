@@ -65,7 +65,7 @@ async function findTokenFile(
     if (variable === undefined && waitedMs < VARIABLE_WAIT_MS) continue;
     if (variable === undefined)
       context.progress(
-        `note: the hub has not named the variable of ${secret}, so the default applies; use --secret VARIABLE=${secret}`,
+        `note: the hub has not reported a variable name for ${secret}, so the default name is used; to choose one, use --secret VARIABLE=${secret}`,
       );
     return {
       secret,
@@ -117,7 +117,7 @@ async function notGranted(
     : 'Run';
   const hint =
     io.configFiles.uid === 0
-      ? `Run \`rollcall agent join\` first, or name the agent with --state DIR. For a container, run ${command} on its host, and mount the token files.`
+      ? `Run \`rollcall agent join\` first, or pass the agent’s state directory with --state DIR. For a container, run ${command} on the container’s host, and mount the token files.`
       : `${first} this once as root: ${command}.`;
   return new RollcallError('run_not_granted', { secret, hint });
 }

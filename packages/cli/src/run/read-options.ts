@@ -60,7 +60,7 @@ const NAME_CHARACTERS = 64;
 export function readSecrets(options: RunOptions): WantedSecret[] {
   const { listen, tlsIdentity: identity } = options;
   if (options.secret === undefined)
-    throw usageError('--secret is missing', 'Name one: `rollcall run --secret NAME -- PROGRAM`.');
+    throw usageError('--secret is missing', 'Specify a secret: `rollcall run --secret NAME -- PROGRAM`.');
   checkCombination(options);
   check('identity', '--tls-identity', identity);
   check('name', '--name', options.name);
@@ -73,9 +73,12 @@ export function readSecrets(options: RunOptions): WantedSecret[] {
     const [, secret = '', version] = /^(.*?)(?:@([1-9]\d{0,4}))?$/s.exec(named) ?? [];
     check('secret', 'the name of a secret', secret, hint);
     if (secret === 'master')
-      throw usageError('programs cannot get the master key', 'Name a shared token or an issued secret.');
+      throw usageError('programs cannot get the master key', 'Specify a shared token, a database login or an API key.');
     if (version !== undefined && isDaemon(options))
-      throw usageError('only a job can name a version', 'Remove @VERSION. A daemon always gets the current versions.');
+      throw usageError(
+        'only a job can request a specific version',
+        'Remove @VERSION. A daemon always gets the current versions.',
+      );
     if (version !== undefined) return { secret, variable, pinned: Number(version) };
     if (at > 0 || listen === undefined) return { secret, variable };
     return { secret, variable, service: { name: serviceNameOf(options), identity } };
@@ -106,7 +109,7 @@ export function readKeyCommands({ reencrypt, verify, acceptFile, name }: RunOpti
   if (acceptFile !== undefined) throw usageError('--reencrypt needs an agent on this host', 'Remove --accept-file.');
   // The hub remembers data by this name, and programs that start through `python3` would share their default.
   if (name === undefined)
-    throw usageError('--reencrypt requires --name', 'Name the service that has the data: --name web.');
+    throw usageError('--reencrypt requires --name', 'Specify the service that owns the encrypted data: --name web.');
   if (reencrypt?.trim() && verify?.trim()) return { reencrypt, verify };
   throw usageError(
     '--reencrypt and --verify each need a command',
@@ -119,7 +122,7 @@ export function readTemplatePath({ template }: RunOptions, args: readonly string
   if (args.some((text) => text.includes('{template}'))) return resolve(template);
   throw usageError(
     '--template requires {template} in the arguments of the program',
-    'Write it where the program takes the path of that file: `-- PROGRAM --config {template}`.',
+    'Put {template} where the program expects the path of the rendered file: `-- PROGRAM --config {template}`.',
   );
 }
 
@@ -131,7 +134,7 @@ export function readService(options: RunOptions, program: string): Pick<RunPlan,
   const { maxUnavailable: budget = DEFAULT_BUDGET } = options;
   if (!BUDGET_PATTERN.test(budget))
     throw usageError(
-      '--max-unavailable must be a number from 1 to 99999, or a share from 1% to 100%',
+      '--max-unavailable must be a number from 1 to 99999, or a percentage from 1% to 100%',
       'Write --max-unavailable 2 or --max-unavailable 25%.',
     );
   return { restarts: isDaemon(options), service: serviceNameOf(options, program), budget };

@@ -5,7 +5,7 @@ import type { Address, Places, Port, PortPlan, ProxyPlan } from '@rollcall/run/i
 import { usageError } from '../usage-error.ts';
 import { check, DEFAULTS, type RunOptions, readAddress, readListen, readTimeout } from './read-options.ts';
 
-const TO_HINT = 'Let the program listen on loopback, and name that address: --to 127.0.0.1:8081.';
+const TO_HINT = 'Make the program listen on a loopback address, and pass that address: --to 127.0.0.1:8081.';
 const SOCKET_PATH_BYTES = 107;
 
 export function readProxy(options: RunOptions, args: readonly string[] = []): ProxyPlan | undefined {
@@ -45,7 +45,7 @@ function readPlaces({ header, basicUser, queryParameter, cookie, bodyField, hmac
   if (bodyField?.some((path) => !path.split('.').every((step) => /^(?:\*|[\w@:-]+(?:\[[a-z_]\w*\])*)$/i.test(step))))
     throw usageError(
       '--body-field must be a name, or a path with dots',
-      'Write token, auth.key or params.0. A * stands for any one step.',
+      'Write token, auth.key or params.0. A * matches any one segment of the path.',
     );
   if (bodyField !== undefined && hmacHeader !== undefined)
     throw usageError(
@@ -63,12 +63,15 @@ function readPorts(flag: string, addresses: readonly string[], options: RunOptio
   if (options.to === undefined && !args.some((text) => text.includes('{port}')))
     throw usageError(
       `${flag} requires --to, or {port} in the arguments of the program`,
-      `${TO_HINT} If it can run twice, let it listen at 127.0.0.1:{port} instead.`,
+      `${TO_HINT} If two instances of the program can run at the same time, make it listen at 127.0.0.1:{port} instead.`,
     );
   const forEachPort = (name: string, values: readonly string[] = []): readonly (string | undefined)[] => {
     if (values.length <= 1 || listens.length === 1) return listens.map(() => values.at(-1));
     if (values.length === listens.length) return values;
-    throw usageError(`specify ${name} once, or once for each ${flag}`, 'They belong together in their order.');
+    throw usageError(
+      `specify ${name} once, or once for each ${flag}`,
+      'Repeated flags are paired in the order in which you specify them.',
+    );
   };
   const tos = forEachPort('--to', options.to).map((text) => (text === undefined ? undefined : readTo(text)));
   const readyPaths = forEachPort('--ready-path', options.readyPath);
@@ -79,7 +82,7 @@ function readPorts(flag: string, addresses: readonly string[], options: RunOptio
   )
     throw usageError(
       `${flag} and --to are the same address`,
-      'Move the program to another port, and name that in --to.',
+      'Move the program to another port, and pass that port in --to.',
     );
   for (const path of readyPaths) if (path !== undefined) checkPath(parseReadyRequest(path).path.replace('?', ''));
   if (!/^\d{1,6}$/.test(holdLimit)) throw usageError('--hold-limit must be a whole number below a million');

@@ -31,7 +31,7 @@ export function isRegistered(setup: AgentSetup, wanted: WantedSecret, grant?: Gr
   if (isForeign || own.secret !== wanted.secret || own.run !== (wanted.service ? 'proxy' : 'environment')) {
     const rename = wanted.service ? 'Choose another name with --name, or remove' : 'Remove';
     throw usageError(
-      `the service ${name} exists for another secret, user or program`,
+      `the service ${name} already exists for another secret, user or program`,
       `${rename} it: ${citeCommand('service remove', name)}.`,
     );
   }

@@ -20,7 +20,7 @@ export async function checkSites(
   } catch (error) {
     // The probes need only the agent's socket.
     if (!isRollcallError(error)) throw error;
-    const text = `If a proxy checks this token, its site is unchecked (${error.code}). Run this command as the agent’s user, with its --config.`;
+    const text = `If a proxy checks this token, the proxy’s site configuration was not checked (${error.code}). Run this command as the agent’s user, and pass the agent’s --config.`;
     return () => ({ problem: null, warnings: [text] });
   }
 }

@@ -21,12 +21,17 @@ const REPEAT = errorTable.proxy_site_harmed.hint;
 export function judgeSite(site: SeenSite, secret: string): SiteVerdict {
   const { uses, unread, findings, outdated, hasFormerLines } = site;
   if (unread !== undefined) {
-    const risks = hasFormerLines ? ' The lines of 0.3.0 can turn off its own login, headers and log.' : '';
-    const text = `The site is unchecked: ${unread}.${risks} Repeat \`rollcall service add\` with --proxy-config FILE.`;
+    const risks = hasFormerLines
+      ? ' The configuration lines from Rollcall 0.3.0 can turn off the site’s own authentication, headers and logging.'
+      : '';
+    const text = `The proxy’s site configuration was not checked: ${unread}.${risks} Repeat \`rollcall service add\` with --proxy-config FILE.`;
     return { problem: null, warnings: [text] };
   }
   if (uses === 'none')
-    return { problem: null, warnings: [`${site.config[0]} has no lines for this service. ${REPEAT}`] };
+    return {
+      problem: null,
+      warnings: [`${site.config[0]} does not contain Rollcall’s lines for this service. ${REPEAT}`],
+    };
   // A site that passed this check with 0.3.0 still passes.
   const fails = ({ level }: Finding): boolean =>
     uses === 'fitted' ? level !== 'risk' : level === 'fault' && !hasFormerLines;
@@ -59,7 +64,7 @@ function exposedBackends({ backends, openPorts }: SeenSite): string[] {
         ? []
         : `${file}:${line}: The service listens at ${address}, ${bypass} unless a firewall stops them.`;
     return openPorts.includes(Number(port))
-      ? `${file}:${line}: The service listens on port ${port} of every address, ${bypass}. Let it listen only on loopback.`
+      ? `${file}:${line}: The service listens on port ${port} of every address, ${bypass}. Make it listen only on loopback.`
       : [];
   });
 }

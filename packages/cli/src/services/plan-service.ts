@@ -52,7 +52,7 @@ export function planService(setup: AgentSetup, wanted: WantedService): ServicePl
   if (reload === undefined)
     throw usageError(
       `the agent must reload ${proxy} when the token changes`,
-      `Say how, for example with \`${proxies[proxy].reloadFlag}\`.`,
+      `Specify how to reload it, for example with \`${proxies[proxy].reloadFlag}\`.`,
     );
   const account = setup.hasSystemd && reload.by === 'unit' ? proxies[proxy].packaged.group : undefined;
   if (account !== undefined && owner !== account && (group !== account || (tokenFile.mode & 0o040) === 0)) {
@@ -63,7 +63,7 @@ export function planService(setup: AgentSetup, wanted: WantedService): ServicePl
     throw usageError('--keep-authorization would pass the shared token to the service', 'Use --inner-token-file.');
   for (const path of wanted.exemptPaths ?? []) assertExemptable(path, service.probeUrl);
   if ((wanted.exemptPaths ?? []).join().length > EXEMPT_CHARACTERS)
-    throw usageError(`the exempt paths have more than ${EXEMPT_CHARACTERS} characters together`);
+    throw usageError(`the exempt paths have more than ${EXEMPT_CHARACTERS} characters in total`);
   const { files, additions } = configureProxy(proxy, proxied);
   return { ...plan, proxied, proxyFiles: withReaders(files, tokenFile), additions };
 }
@@ -126,7 +126,7 @@ function assertComplete(wanted: WantedService): void {
   const restarts = settings['restart_unit'] !== undefined;
   if (roles > 1 || (roles === 0 && !restarts && wanted.isKey !== true)) {
     const hint =
-      'Use --url for a service that checks the token, and --send-only for a program that only sends it. A key that signs or encrypts needs neither, once the agent has it.';
+      'Use --url for a service that checks the token, and --send-only for a program that only sends it. A key that signs or encrypts needs neither flag, once the agent has received the key.';
     throw usageError('specify one of --url, --probe-command and --send-only', hint);
   }
   if (proxy !== undefined && settings['probe_url'] === undefined) throw usageError('--proxy requires --url');
@@ -135,7 +135,7 @@ function assertComplete(wanted: WantedService): void {
   if (proxy === undefined && (exemptPaths ?? proxyConfig) !== undefined)
     throw usageError('--exempt-path and --proxy-config require --proxy');
   if (proxy !== 'haproxy' && (proxyConfig ?? []).length > 1)
-    throw usageError('--proxy-config takes only the main file');
+    throw usageError('--proxy-config accepts only one file, the proxy’s main configuration');
 }
 
 function defaultsOf({ home, isPackaged, hasSystemd }: AgentSetup, { name, settings, proxy }: WantedService): Settings {

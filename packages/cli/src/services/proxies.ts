@@ -75,7 +75,7 @@ export const proxies: Readonly<Record<ProxyName, ProxyRow>> = {
     },
     activate: (log, hasSystemd) =>
       hasSystemd
-        ? `HAProxy cannot write a log file. Run \`systemctl edit haproxy\`, add \`StandardOutput=append:${log}\` and \`ExecStartPre=-/bin/${setAside(log)}\` under [Service], and run \`systemctl restart haproxy\` once, which closes open connections. Later, a reload is enough.`
+        ? `HAProxy cannot write a log file. Run \`systemctl edit haproxy\`, add \`StandardOutput=append:${log}\` and \`ExecStartPre=-/bin/${setAside(log)}\` under [Service], and run \`systemctl restart haproxy\` once, which closes open connections. After that, a reload is enough.`
         : `HAProxy logs to its standard output. Before each start, run \`${setAside(log)}\`. Then let a new process take over, while the old one finishes its requests: \`haproxy -W -db -f CONFIG -sf OLD_PID >> ${log} &\``,
     unquotable: { inPath: / / },
   },
@@ -93,7 +93,7 @@ export const proxies: Readonly<Record<ProxyName, ProxyRow>> = {
       group: 'caddy',
     },
     activate: () =>
-      'Then reload Caddy. The global line moves the admin endpoint to a socket, so the first time, name the former one: `caddy reload --config CADDYFILE --address localhost:2019`.',
+      'Then reload Caddy. The line in the global options moves Caddy’s admin endpoint to a socket, so for the first reload, specify the previous address: `caddy reload --config CADDYFILE --address localhost:2019`.',
     unquotable: { inToken: /[{}`]/ },
   },
 };

@@ -12,29 +12,39 @@ export type Settings = Readonly<Record<string, unknown>>;
 /** The common settings have a flag. `--set` reaches all of them. */
 export const settingFlags: Readonly<Record<string, VerbOptions>> = {
   secret: { flags: '--secret <name>', description: 'name of the shared token', required: true },
-  probe_url: { flags: '--url <url>', description: 'harmless URL that requires the token; with --proxy, at the proxy' },
+  probe_url: {
+    flags: '--url <url>',
+    description: 'URL without side effects that requires the token; with --proxy, a URL of the proxy',
+  },
   probe_command: {
     flags: '--probe-command <command>',
-    description: 'instead of --url: tests the token on its standard input',
+    description: 'instead of --url: command that reads a token from standard input and tests it',
   },
   send_only: { flags: '--send-only', description: 'instead of --url: the program only sends the token' },
   header: {
     flags: '--header <name>',
-    description: 'header with the token; Authorization means Bearer (default: X-Node-Token)',
+    description:
+      'header that carries the token; for Authorization, it is sent as a Bearer token (default: X-Node-Token)',
   },
-  basic_user: { flags: '--basic-user <user>', description: 'the token is the Basic password of this user' },
+  basic_user: { flags: '--basic-user <user>', description: 'the token is the HTTP Basic password of this user' },
   query_parameter: { flags: '--query-parameter <name>', description: 'the token is in this query parameter' },
   owner: { flags: '--owner <user>', description: 'user that reads the token file' },
   group: { flags: '--group <group>', description: 'group that reads the token file' },
-  template: { flags: '--template <file>', description: 'also write the tokens in this format' },
+  template: { flags: '--template <file>', description: 'also write the tokens to a file rendered from this template' },
   reload_unit: { flags: '--reload-unit <unit>', description: 'reload this systemd unit when the token changes' },
-  reload_pid_file: { flags: '--reload-pid-file <file>', description: 'or send SIGHUP to this process' },
-  reload_command: { flags: '--reload-command <command>', description: 'or run this command, without a shell' },
+  reload_pid_file: {
+    flags: '--reload-pid-file <file>',
+    description: 'when the token changes, send SIGHUP to the process in this PID file',
+  },
+  reload_command: {
+    flags: '--reload-command <command>',
+    description: 'when the token changes, run this command, without a shell',
+  },
   reload_haproxy_socket: {
     flags: '--reload-haproxy-socket <file>',
-    description: 'or update HAProxy through its stats socket',
+    description: 'when the token changes, update HAProxy through this stats socket',
   },
-  restart_unit: { flags: '--restart-unit <unit>', description: 'or restart this systemd unit' },
+  restart_unit: { flags: '--restart-unit <unit>', description: 'restart this systemd unit when the token changes' },
 };
 
 /** How the user names a setting on the command line. */
@@ -86,7 +96,7 @@ export function parseSetting(key: string, text: string): unknown {
   const value = readings.find((reading) => reading !== undefined && kind.parse(reading) !== undefined);
   if (value !== undefined) return value;
   const hint = key.endsWith('_command')
-    ? `Write plain words, or a list: '["/usr/bin/program", "one argument"]'.`
+    ? `Write the command as plain words, or as a JSON list: '["/usr/bin/program", "one argument"]'.`
     : undefined;
   throw usageError(`${flagOf(key)} ${kind.accepts}`, hint);
 }

@@ -25,7 +25,7 @@ export async function checkSelinux(io: Pick<Io, 'files'>): Promise<Finding[]> {
     {
       code: 'selinux_module_missing',
       about: EXECUTABLE,
-      text: 'While SELinux is enforcing, the hub, the agent, fronts and wrappers crash at their start, because the policy denies them execmem. They need Rollcall’s policy module, and its label on this file.',
+      text: 'While SELinux is enforcing, the hub, the agent, fronts and wrappers crash on startup, because the policy denies them execmem. They need Rollcall’s policy module, and this file needs the label that the module defines.',
       remedy: `semodule -i ${MODULE} && restorecon ${EXECUTABLE}`,
     },
   ];
