@@ -33,9 +33,10 @@ export async function offerHttpsFront(
   if (survey.kind !== 'usable') return explain(obstacleError(plain, port, survey));
   const found = await findKeyFile(context, words.paths, survey.certificate);
   let lead = `
-A front can accept both versions at port ${port}, so that no caller is rejected
-during a rotation. It serves TLS with the server's certificate and private key.
-${found === undefined ? 'Type the path of that key, or press Enter to go without.' : 'Press Enter to use this key file, or type another path, or "no" to go without.'}`;
+Rollcall can put a front, a small proxy, on port ${port}. The front accepts both
+the old and the new version of the secret during a rotation. It serves TLS with
+the server's certificate and private key.
+${found === undefined ? 'Type the path of that key, or press Enter to continue without a front.' : 'Press Enter to use this key file, or type another path, or "no" for no front.'}`;
   for (let attempt = 1; ; attempt += 1) {
     const prompt = found === undefined ? 'Private key: ' : `Private key [${printable(found)}]: `;
     const tlsKey = (await context.io.stdin.ask(`${lead}\n${prompt}`)).trim().replace(/^y(?:es)?$/i, '') || found;

@@ -80,7 +80,7 @@ const add = defineVerb<AddOptions>({
     {
       flags: '--proxy-config <file...>',
       description:
-        'configuration files of the proxy; the command fails if adding Rollcall would change how the site behaves (default: find them)',
+        'configuration files of the proxy; with this flag, the command fails if checking the token would change how the site works (default: find them)',
     },
     { flags: '--exempt-path <path...>', description: 'exact path that needs no token, such as /healthz' },
     ...Object.values(settingFlags),

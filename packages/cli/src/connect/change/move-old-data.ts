@@ -9,9 +9,9 @@ export async function moveOldData(
   { unit: { id: unit }, options }: UnitSurvey,
   { secret, version, variablesWith }: LateKey,
 ): Promise<string | undefined> {
-  const danger = `Warning: data of ${unit} may still need version ${version} of ${secret}, and becomes unreadable when that version ends.`;
+  const danger = `Warning: data of ${unit} may still need version ${version} of ${secret}, and becomes unreadable when that version is disabled.`;
   if (options.verify === undefined)
-    return `${danger} Re-encrypt it before then, with the user and variables of the unit.`;
+    return `${danger} Re-encrypt the data before then, as the unit's user and with its variables.`;
   context.progress(`Re-encrypting the data of ${unit}, which has missed a rotation of ${secret}.`);
   const { reencrypt } = await import('@rollcall/run/internal/reencrypt');
   const state = await reencrypt(async ({ command, keys }) => {
@@ -27,6 +27,6 @@ export async function moveOldData(
   const cause =
     state === 'failed'
       ? '--reencrypt has failed'
-      : `--verify ${state === 'unproven' ? 'passes with either key' : 'fails without it'}`;
-  return `${danger} ${cause}. Re-encrypt it yourself before then, with the user and variables of the unit.`;
+      : `--verify ${state === 'unproven' ? 'passes with either key' : 'fails without that version'}`;
+  return `${danger} ${cause}. Re-encrypt the data yourself before then, as the unit's user and with its variables.`;
 }

@@ -118,6 +118,6 @@ function assertOtherSource(found: FoundUnit, leftOut: readonly FoundFile[]): voi
   const file = leftOut.find(({ secrets }) => secrets.some(isMissing));
   if (file === undefined) return;
   const path = printable(file.path);
-  const hint = `If the program reads its settings from that file, name it, with your other flags: ${citeCommand('service connect', unit.id, path)}.`;
+  const hint = `If the program reads its settings from that file, specify the file explicitly, along with your other flags: ${citeCommand('service connect', unit.id, path)}.`;
   throw new RollcallError('unit_file_may_be_data', { file: path, hint });
 }

@@ -59,7 +59,9 @@ export async function readIfFile({ io }: Context, path: string, owner?: Account)
 export async function readUnit(context: Context, name: string): Promise<Unit> {
   const given = unitIdOf(name);
   if (given.endsWith('@.service'))
-    throw new RollcallError('unit_unknown', { hint: 'Connect each instance of a template by itself, such as web@1.' });
+    throw new RollcallError('unit_unknown', {
+      hint: 'Connect each instance of a template unit separately, such as web@1.',
+    });
   const owner = await readOwner(given);
   if (!/^\w[\w:.@\\-]{0,254}$/.test(given) || !(owner ?? (await context.io.machine.hasUnit(given))))
     throw new RollcallError('unit_unknown');
@@ -135,8 +137,8 @@ export function assertConnectable({ id, owner, properties: { LoadState, NeedDaem
   const obstacles: [applies: boolean, reason: string, hint: string][] = [
     [
       LoadState === MANAGER_STOPPED,
-      'the systemd of its user is not running',
-      `Run \`systemctl start user@${owner?.uid}\`, and repeat the command. With \`loginctl enable-linger\`, it also runs after a boot.`,
+      'the systemd instance of its user is not running',
+      `Run \`systemctl start user@${owner?.uid}\`, and repeat the command. With \`loginctl enable-linger\`, that instance also starts at boot.`,
     ],
     [LoadState !== 'loaded', `its state is ${LoadState}`, `See \`${systemctl('status')}\`.`],
     [

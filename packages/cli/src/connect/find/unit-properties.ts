@@ -35,6 +35,6 @@ export async function reloadUnitFiles({ io }: Context, id: string): Promise<void
 async function readUserProperties(id: string): Promise<Properties> {
   const properties = await (await import('@rollcall/agent/internal/units')).systemd.show(id);
   if (properties !== undefined) return properties;
-  const hint = `Check that the user exists, and that \`${systemctlWords('status', id).map(shellWord).join(' ')}\` answers.`;
-  throw new RollcallError('unit_state_unknown', { cause: `${id}: systemctl does not answer`, hint });
+  const hint = `Check that the user exists, and that \`${systemctlWords('status', id).map(shellWord).join(' ')}\` works.`;
+  throw new RollcallError('unit_state_unknown', { cause: `${id}: systemctl does not respond`, hint });
 }

@@ -64,6 +64,6 @@ export function findFileRefusal(
   if (file.uid === owner.uid || named.includes(file.path)) return undefined;
   return {
     cause: `it does not belong to ${owner.name}`,
-    hint: `If the unit is meant to use that file, name it without a link: ${citeCommand('service connect', unit, printable(file.path))}.`,
+    hint: `If the unit is meant to use that file, specify its real path, without a symbolic link: ${citeCommand('service connect', unit, printable(file.path))}.`,
   };
 }

@@ -40,17 +40,17 @@ export async function chooseWay(
   if (options.tlsCert !== undefined && unwrappable !== undefined)
     throw new RollcallError('unit_unsupported', {
       reason: `--tls-cert needs a wrapper, and \`rollcall run\` cannot start it, because ${unwrappable}`,
-      hint: 'If the server terminates TLS itself, leave out --tls-cert and --to. With --tls-key alone, it gets a front.',
+      hint: 'If the server terminates TLS itself, leave out --tls-cert and --to. With only --tls-key, Rollcall uses a front instead of a wrapper.',
     });
   if (front !== undefined && unwrappable !== undefined)
     throw new RollcallError('unit_unsupported', {
-      reason: `it can have no front, because ${front}, and no wrapper, because ${unwrappable}`,
+      reason: `it cannot use a front, because ${front}, and it cannot use a wrapper, because ${unwrappable}`,
     });
   const refusal = { reason: reason.replace(/\.$/, '') };
   if (options.drain !== undefined)
     throw new RollcallError('unit_needs_wrapper', {
       ...refusal,
-      hint: `A wrapper runs no drain command. ${survey.from?.isWrapped ? 'Add --unwrap' : 'Remove that cause'}, or leave out --drain.`,
+      hint: `--drain does not work with a wrapper (\`rollcall run\`). ${survey.from?.isWrapped ? 'Add --unwrap' : 'Remove that cause'}, or leave out --drain.`,
     });
   if (options.unwrap) throw new RollcallError('unit_needs_wrapper', refusal);
   if ((await readFront(context, setup, unit.id)) !== undefined)

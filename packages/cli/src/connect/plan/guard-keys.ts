@@ -42,7 +42,7 @@ export async function guardFileKeys(
     const { path, secrets } = plan;
     for (const held of keys.filter(({ secret }) => secrets.includes(secret))) {
       const [lost] = findLostInFile(held, plan, await readIfFile(context, path));
-      if (lost !== undefined) throw refusal(held, lost, `the agent would replace that in ${path}`);
+      if (lost !== undefined) throw refusal(held, lost, `the agent would replace that key in ${path}`);
     }
   }
 }
@@ -84,7 +84,8 @@ export async function guardUnitKey(
   const isSeen = Boolean(own) || listPresent(key, contents).length > 0;
   if (!isSeen && verify !== undefined) return guardUnseenKey(context, unit, key, verify, () => run(verify, staying));
   if (first === undefined) return;
-  if (verify === undefined) throw refusal(key, first, 'the command has no --verify');
+  if (verify === undefined)
+    throw refusal(key, first, 'you did not pass --verify to test whether its data needs that key');
 
   context.progress(`Running --verify without ${nameOf(key, first)}.`);
   const status = await run(verify, staying);
@@ -98,7 +99,7 @@ export async function guardUnitKey(
   if (!mayLose(key, { proof })) throw refusal(key, first, describeVerify(status));
   if (needsRestart(unit.properties) && !kept.includes(own ?? '')) {
     const hint = `--verify passes now. Run \`systemctl stop ${unit.id}\`, repeat this command, and start the unit.`;
-    throw refusal(key, first, 'the running program may still encrypt with it', hint);
+    throw refusal(key, first, 'the running program may still encrypt with that key', hint);
   }
 }
 
@@ -119,7 +120,7 @@ async function guardUnseenKey(
     );
     return;
   }
-  const hint = 'Add the file that has its key to the command.';
+  const hint = 'Add the file that contains the program’s key to the command.';
   throw refusal(key, { token: '' }, `--verify passes only without Rollcall's ${key.variable}`, hint);
 }
 
@@ -139,7 +140,7 @@ function runInUnit(
 function describeVerify(status: number | null): string {
   return status === 0
     ? '--verify also passes with a random key'
-    : `--verify fails without it (status ${status ?? 'unknown'})`;
+    : `--verify fails without that key (status ${status ?? 'unknown'})`;
 }
 
 function nameOf({ secret }: HeldSecret, { version }: OldKey): string {
@@ -155,17 +156,17 @@ function refusal(
   remedy: string = adviseKeeping(held, lost),
 ): RollcallError {
   const hint = `${remedy} If no data needs the key, add --drop-old-key. See docs/reference/key-gate.md.`;
-  return new RollcallError('key_still_needed', { cause: `it has ${nameOf(held, lost)}, and ${because}`, hint });
+  return new RollcallError('key_still_needed', { cause: `it uses ${nameOf(held, lost)}, and ${because}`, hint });
 }
 
 function adviseKeeping({ secret, assignment: { list, accept } }: HeldSecret, { version }: OldKey): string {
   if (list === undefined)
     return `The program needs a list of keys. On the hub, run \`rollcall secret declare ${secret} --use encrypts --list VARIABLE=FORMAT\`.`;
   if (version === undefined)
-    return 'If it is an old version, enable that on the hub with `rollcall secret enable`. Otherwise import it as a secret of its own.';
+    return 'If the value is an old version, enable that version on the hub with `rollcall secret enable`. Otherwise, import the value as a separate secret.';
   if (accept.some((one) => one.version === version))
-    return `Add the line ${list.variable}= to the file, and do not skip it.`;
-  return `On the hub, run \`rollcall secret enable ${secret} --version ${version} --for 1d\`, and connect the unit with --reencrypt and --verify, which moves its data. Otherwise re-encrypt it yourself within that day.`;
+    return `Add the line ${list.variable}= to the file, and do not exclude that line with --skip.`;
+  return `On the hub, run \`rollcall secret enable ${secret} --version ${version} --for 1d\`, and connect the unit with --reencrypt and --verify, which re-encrypts its data. Otherwise, re-encrypt the data yourself within that day.`;
 }
 
 /** Throws `key_still_needed` for a unit without a wrapper. Call it before the agent manages the unit's files. */

@@ -25,7 +25,7 @@ export async function guardList(
   const { hasUnreadList, readDotenv } = await import('@rollcall/run/internal/launch');
   const refusal = (remedy: string): RollcallError =>
     new RollcallError('key_still_needed', {
-      cause: `Rollcall's ${name} would hide the keys in ${path}`,
+      cause: `the variable ${name} that Rollcall sets would override the keys in ${path}`,
       hint: `${remedy} If no data needs them, add --drop-old-key.`,
     });
   if (hasUnreadList(text, name)) throw refusal(`Write the keys themselves in one line, as ${name}='KEYS'.`);

@@ -24,7 +24,8 @@ export async function assertNotRotating(context: Context, setup: AgentSetup, fro
 export function assertFrontsStay(connections: readonly Connection[], paths: readonly string[]): void {
   const { unit } = connections.find((one) => hasFront(one) && one.needs.every((need) => paths.includes(need))) ?? {};
   const hint =
-    unit && `That would also end its front. Remove the unit first: \`rollcall service remove ${shellWord(unit)}\`.`;
+    unit &&
+    `That would also remove the unit's front. Remove the unit first: \`rollcall service remove ${shellWord(unit)}\`.`;
   if (hint) throw new RollcallError('unit_depends', { hint });
 }
 

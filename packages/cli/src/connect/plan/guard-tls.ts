@@ -58,7 +58,7 @@ export function tlsServerError(
   const command = formatFix(fixOf({ unit, paths }, choice));
   return new RollcallError('unit_serves_tls', {
     cause: `${unit} answers a TLS handshake at port ${port}`,
-    hint: `${isComposeUnit(unit) ? 'Run' : "Add --tls-key with the server's private key file. Or run"} \`${command}\` on a terminal, without --listen or other flags. It asks for a request that tests the token, and whether the server accepts a second one. In a script, that is --check and --secondary.`,
+    hint: `${isComposeUnit(unit) ? 'Run' : "Add --tls-key with the server's private key file. Or run"} \`${command}\` on a terminal, without --listen or other flags. The command then asks for a request that tests the token, and whether the server accepts a second token. In a script, use --check and --secondary instead.`,
   });
 }
 

@@ -19,7 +19,7 @@ export function assertUserUnitFlags(unit: string, paths: readonly string[], opti
     reason: `${flag} is not available for a user unit`,
     hint: isForFront
       ? `Run ${instead}. To test its server in each rotation, add --check.`
-      : `Run the program in a system unit with User=, and connect that. Without ${flag}, run ${instead}.`,
+      : `Run the program in a system unit with User=, and connect that unit. To connect the user unit without ${flag}, run ${instead}.`,
   });
 }
 

@@ -18,13 +18,13 @@ export function assertOnDemand({ onDemand, listen, hold }: Options, { wrapperRea
   const refuse = (reason: string, hint?: string): never => {
     throw new RollcallError('on_demand_unsupported', { reason, ...(hint && { hint }) });
   };
-  if (listen !== undefined) refuse('--listen must see each request, also between restarts');
-  if (hold === undefined) refuse('the command names no port to hold', 'Add --hold and the address of the server.');
+  if (listen !== undefined) refuse('--listen needs a front that runs all the time, to check every request');
+  if (hold === undefined) refuse('the command specifies no port to hold', 'Add --hold and the address of the server.');
   if (wrapperReason !== undefined) refuse(`the unit needs a wrapper, because ${wrapperReason.replace(/\.$/, '')}`);
   // Such a server does not start without its diversion, which only a lasting front keeps installed.
   if (from !== undefined && guards(from))
     refuse(
-      'its front may be the only check of its token',
+      'its front may be the only component that checks the token of requests',
       'If the server needs no such check, run the command once without --on-demand, and then with it.',
     );
 }

@@ -28,11 +28,14 @@ export function findPortObstacle({ listen: { host, port }, listeners }: WantedPo
   const addresses = ownAddressesOf(listeners);
   const isAsNamed = host === undefined ? addresses.some((one) => ALL.includes(one)) : addresses.includes(host);
   const obstacles = [
-    [own.length === 0, `it does not listen at port ${port}`],
-    [listeners.some(({ isOwn, address }) => !isOwn && addresses.includes(address)), `it shares port ${port}`],
+    [own.length === 0, `it does not listen on port ${port}`],
+    [
+      listeners.some(({ isOwn, address }) => !isOwn && addresses.includes(address)),
+      `it shares port ${port} with another program`,
+    ],
     [
       !isAsNamed || (host !== undefined && !ALL.includes(host) && addresses.some((one) => ALL.includes(one))),
-      `it listens at ${addresses.join(' and ')}, and the command names another address`,
+      `it listens at ${addresses.join(' and ')}, and the command specifies a different address`,
     ],
     [own.some(({ options }) => options === undefined), `the kernel does not show its socket at port ${port}`],
   ] as const;
@@ -42,7 +45,7 @@ export function findPortObstacle({ listen: { host, port }, listeners }: WantedPo
 /** Returns the option of the unit's sockets at this port that keeps a front from working. */
 export function findSocketObstacle(port: number, listeners: readonly PortListener[]): string | undefined {
   const own = listeners.flatMap(({ isOwn, options }) => (isOwn && options ? options : []));
-  if (own.some(({ hasDevice }) => hasDevice)) return `it takes port ${port} on one interface only`;
+  if (own.some(({ hasDevice }) => hasDevice)) return `it binds port ${port} on one interface only`;
   if (own.every(({ reusesAddress }) => reusesAddress)) return undefined;
   return `it binds port ${port} without SO_REUSEADDR, so held connections would keep it from starting`;
 }

@@ -108,7 +108,7 @@ export async function planForSecrets(
     allowTrackedFile || !hasSecret || entriesOf(setup, path).some((one) => !hasOnlyUsers(one.approval?.places))
       ? 'untracked'
       : askGit(path);
-  const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };
+  const cause = git === 'unknown' && { cause: 'it is in a repository, and Git does not report whether it is tracked' };
   if (git !== 'untracked') throw new RollcallError('managed_file_tracked', { file: path, ...cause });
 
   assertRestartable(setup, path, settings);
@@ -170,7 +170,7 @@ async function assertWrappersLeave(
   const grants = tokenFilesOf(setup).flatMap((one) => (one.run !== undefined && one.secret === secret ? one.path : []));
   const pids = (await import('@rollcall/run/internal/launch')).findStaleWrappers(grants, { path, places, left });
   if (pids.length === 0) return;
-  const hint = `Stop it, repeat the command, and start it again. To find its unit: \`systemctl status ${pids.join(' ')}\`.`;
+  const hint = `Stop the program that uses the file, repeat the command, and start the program again. To find its unit: \`systemctl status ${pids.join(' ')}\`.`;
   throw new RollcallError('managed_file_in_use', { file: path, hint });
 }
 
@@ -192,10 +192,11 @@ function assertOneSecretEach(
     .flatMap(({ copies }) => copies)
     .find((copy) => all.filter((one) => owns(one, copy)).length > 1);
   if (shared === undefined) return;
-  const hint = 'Connect the file once for each, with --secret NAME, and with --skip for the copies of the other.';
+  const hint =
+    'Connect the file once for each secret, with --secret NAME, and with --skip for the copies of the other secret.';
   throw new RollcallError('managed_file_ambiguous', {
     file,
-    cause: `two secrets have the value of ${shared.name}`,
+    cause: `two secrets match the value of ${shared.name}`,
     hint,
   });
 }
@@ -205,7 +206,10 @@ function assertLeftOut(file: string, { copies }: Proposal, isManaged: boolean): 
   const cause = copies.flatMap(({ line, name, doubt }) => (doubt ? `line ${line}, ${name}: ${doubt}` : [])).join('; ');
   if (hint !== undefined) throw new RollcallError('managed_file_ambiguous', { file, cause, hint });
   if (isManaged)
-    throw usageError('--skip leaves a managed file without a place', 'Run `rollcall service remove FILE` first.');
+    throw usageError(
+      '--skip would leave no setting to update in a managed file',
+      'Run `rollcall service remove FILE` first.',
+    );
 }
 
 /** A misspelled --skip would let a rotation overwrite what it was meant to keep. */
@@ -213,8 +217,8 @@ export function assertChoicesUsed({ place = [], skip = [] }: Choices, plans: rea
   const names = [...new Set(plans.flatMap(({ copies, skipped }) => [...copies.map(({ name }) => name), ...skipped]))];
   const hint = names.length > 0 ? `The copies are: ${printable(names.join(', '))}.` : undefined;
   if ([...place, ...skip].some((name) => !names.includes(name)))
-    throw usageError('--place or --skip names no copy', hint);
-  if (place.some((name) => skip.includes(name))) throw usageError('--place and --skip name the same copy');
+    throw usageError('--place or --skip does not match any copy of the secret', hint);
+  if (place.some((name) => skip.includes(name))) throw usageError('--place and --skip specify the same copy');
 }
 
 async function planDropIn(
@@ -254,13 +258,13 @@ function assertRestartable(setup: AgentSetup, path: string, settings: Settings):
   if (unit === undefined) return;
   if (/\/systemd\/system\//.test(path))
     throw usageError(
-      'a restart does not read a unit file again',
-      'Move the secret to an EnvironmentFile, and connect that.',
+      'systemd does not reread a unit file when it restarts the unit',
+      'Move the secret to an EnvironmentFile, and connect that file.',
     );
   if (entriesOf(setup, path).some(({ reload }) => reload?.by === 'unit' && reload.unit !== unit))
     throw usageError(
       'this file already restarts or reloads another unit',
-      'Remove it first with `rollcall service remove FILE`. For both units, connect each by its name, or name a target.',
+      'Remove it first with `rollcall service remove FILE`. If both units use the file, connect each unit by its name, or specify a systemd target.',
     );
 }
 
@@ -272,5 +276,5 @@ function askForChoice(copies: readonly JudgedCopy[]): string | undefined {
   const flags = [...names].map((name) => `--skip ${printable(shellWord(name))}`).join(' ');
   return names.size === 0
     ? undefined
-    : `Repeat the command with ${flags}. Write --place instead for a copy that must change.`;
+    : `Repeat the command with ${flags}. For a copy that rotations must update, use --place instead of --skip.`;
 }

@@ -59,7 +59,7 @@ export async function planChecked(
   if (setCommand !== undefined) assertVerifiable(subject, triedCheck, (named ?? present) !== undefined);
   if (triedCheck.isHealthOnly && (named ?? present) !== undefined)
     throw refuseCheck(
-      'the command also succeeds with a wrong value, so it cannot prove a secondary',
+      'the check command also succeeds with a wrong value, so it cannot show that the server accepts a second token',
       'Choose a request that needs the token. With curl, add -f.',
     );
   const request = { ...given, target: { ...given.target, triedCheck } };
@@ -132,7 +132,7 @@ function chooseReload(
   if (unitId !== undefined && (earlier !== undefined || hasReload) && !isRestarted) {
     if (!wantsRestart) return {};
     throw refuseCheck(
-      `${unitId} is connected with a reload`,
+      `${unitId} is already connected, and set to reload instead of restart`,
       `Run ${citeCommand('service remove', earlier ? unitId : (entries[0]?.path ?? unitId))} first.`,
     );
   }
@@ -154,7 +154,7 @@ async function planReloaded(
   const sharesFile = subject.otherSources.some(({ path }) => paths.includes(path));
   if (sharesFile && connection?.secrets.includes(held.secret))
     throw refuseCheck(
-      `${connection.unit} restarts for several secrets in one file`,
+      `${connection.unit} is already set to restart for several secrets that share one file`,
       `Run ${citeCommand('service remove', connection.unit)}, repeat the command, and then connect the unit again for its other secrets.`,
     );
   const restarted = connection?.secrets.includes(held.secret) ? unitId : '';
@@ -186,7 +186,10 @@ async function planMetric(
   const [, url, usageMetric = flag] = /^(https?:\/\/[^#\s]+)#(.*)$/s.exec(flag) ?? [];
   const selector = parseMetricSelector(usageMetric);
   if (selector === undefined)
-    throw usageError('--usage-metric names no counter', `Write 'NAME{LABEL="VALUE"}', or 'URL#NAME{LABEL="VALUE"}'.`);
+    throw usageError(
+      '--usage-metric is not a valid counter',
+      `Write 'NAME{LABEL="VALUE"}', or 'URL#NAME{LABEL="VALUE"}'.`,
+    );
   if (!hasSecondary) throw usageError('--usage-metric requires --secondary');
   if (url !== undefined) return { metricsUrl: url, usageMetric };
   const pages = await findMetricsPages(await listServerPorts(context, { unit: unitId }));
@@ -194,6 +197,6 @@ async function planMetric(
   if (page !== undefined) return { metricsUrl: page.url, usageMetric };
   throw new RollcallError('usage_metric_unproven', {
     cause: 'no port of the program serves metrics at /metrics without a token',
-    hint: `Put the address of the page before the counter: --usage-metric 'http://127.0.0.1:9100/metrics#${selector.name}'.`,
+    hint: `Put the URL of the metrics page before the counter: --usage-metric 'http://127.0.0.1:9100/metrics#${selector.name}'.`,
   });
 }

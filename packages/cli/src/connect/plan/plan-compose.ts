@@ -40,7 +40,7 @@ export async function planCompose(context: Context, setup: AgentSetup, found: Fo
   if ('problem' in reading) throw new RollcallError(reading.problem, { cause: reading.cause });
   const obstacle = await findObstacle(target, files, reading);
   if (obstacle !== undefined) {
-    const hint = `Undo the change, or deploy it: \`docker compose up -d --force-recreate ${target.service}\`. A variable of your shell must be in the file .env.`;
+    const hint = `Undo the change, or deploy it: \`docker compose up -d --force-recreate ${target.service}\`. If a value comes from a shell variable, move it to the file .env.`;
     throw new RollcallError(obstacle.problem, {
       cause: obstacle.cause,
       ...(obstacle.problem === 'compose_differs' && { hint }),
@@ -51,7 +51,7 @@ export async function planCompose(context: Context, setup: AgentSetup, found: Fo
   const discards = [...agreed, ...losses].sort();
   if (discards.length > MAX_DISCARDS)
     throw new RollcallError('compose_data_at_risk', {
-      cause: `it has ${losses.slice(0, 3).join(', ')}, and many more`,
+      cause: `it contains ${losses.slice(0, 3).join(', ')}, and many more`,
       hint: 'Move the data to a volume.',
     });
   const config = { ...configOf(plain.to), secrets: plain.to.secrets, ...(discards.length > 0 && { discards }) };
@@ -93,7 +93,7 @@ async function planOwnFront(
   const front = countReplicas(containers) > 1 ? 'it has several containers' : await planFront(context, setup, survey);
   if (typeof front === 'string')
     throw new RollcallError('compose_unusable', {
-      cause: `it can have no front, because ${front}`,
+      cause: `it cannot use a front, because ${front}`,
       hint: 'Remove that cause, or leave out --listen.',
     });
   return front;
@@ -115,7 +115,7 @@ async function listServiceFiles({ files, held }: UnitSurvey): Promise<ServiceFil
 export function findDataRisk({ losses, options }: ComposePlan): RollcallError | undefined {
   if (losses.length === 0 || options.discardContainerData) return undefined;
   return new RollcallError('compose_data_at_risk', {
-    cause: `it has ${losses.join(', ')}`,
-    hint: 'Move the data to a volume. If it may be lost, repeat the command with --discard-container-data.',
+    cause: `it contains ${losses.join(', ')}`,
+    hint: 'Move the data to a volume. If you can afford to lose it, repeat the command with --discard-container-data.',
   });
 }

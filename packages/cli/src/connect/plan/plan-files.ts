@@ -52,7 +52,7 @@ export async function planFiles(
   const given = readSettingFlags(rest, []);
   if (paths.some(isUnitFile) && given['reload_command'] === undefined)
     throw usageError(
-      'systemd would keep the old secret of a unit file',
+      'systemd would keep using the old secret, because it does not reread a changed unit file',
       "Connect the unit by its name. For a job, you can add --reload-command '/bin/systemctl daemon-reload' instead.",
     );
   const connections = await readConnections(context, setup);
@@ -73,7 +73,7 @@ export async function planFiles(
     );
   assertChoicesUsed(options, plans);
   if (plans.some((plan) => plan.secrets.length === 0))
-    throw usageError('--skip leaves a file without a place', 'Leave that file out.');
+    throw usageError('--skip would leave no setting to update in one of the files', 'Leave that file out.');
   const dropIns = plans.flatMap((plan) => plan.dropIns);
   const formerOf = (path: string) => setup.dropIns.find(({ file }) => file === path);
   const changes = dropIns.filter(

@@ -53,12 +53,13 @@ export function planPlain(
   const lost = from?.isWrapped ? from.secrets.find((secret) => !secrets.includes(secret)) : undefined;
   if (lost !== undefined) {
     const hint =
-      'Put the secret into an EnvironmentFile of the unit, or name the file from which its program reads it.';
-    throw new RollcallError('unit_needs_wrapper', { reason: `no file of the unit has ${lost}`, hint });
+      'Put the secret into an EnvironmentFile of the unit, or specify the file from which its program reads it.';
+    throw new RollcallError('unit_needs_wrapper', { reason: `no file of the unit contains ${lost}`, hint });
   }
   const refusal = ['RefuseManualStart', 'RefuseManualStop'].find((key) => unit.properties[key] === 'yes');
   if (refusal !== undefined && !isJob(unit.properties)) {
-    const hint = 'Connect its file with --reload-unit, or with the --restart-unit that may restart it.';
+    const hint =
+      'Connect its file with --reload-unit, or with --restart-unit and a unit that is allowed to restart it.';
     throw new RollcallError('unit_unsupported', { reason: `it has ${refusal}=yes`, hint });
   }
   const { name = serviceNameOf(unit), maxUnavailable, startTimeout, reencrypt, verify } = options;
@@ -90,7 +91,7 @@ export function planPlain(
   const reasons = [
     from?.isWrapped && 'to start without its wrapper',
     stale && `to load ${stale.path}`,
-    watched.length > 0 && `to see that it reads ${watched.join(' and ')}`,
+    watched.length > 0 && `to verify that it reads ${watched.join(' and ')}`,
   ];
   // The proof of a secondary restarts the unit itself, and shows more than this restart would.
   const mayRestart = needsRestart(unit.properties) && (options.plannedSecondary === undefined || lines.length > 0);

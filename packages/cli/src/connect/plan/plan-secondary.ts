@@ -46,8 +46,8 @@ export async function locateSecondary(
   // The file gets the owner of the primary, and the user of a user unit could have pointed its folder anywhere.
   if (isUserUnit(subject.unitId ?? '') && secondary.kind === 'file' && secondary.path !== resolve(options.secondary))
     throw refuseCheck(
-      `the path ${resolve(options.secondary)} has a symbolic link`,
-      'Check where it points, and name the file without a link.',
+      `the path ${resolve(options.secondary)} contains a symbolic link`,
+      'Check where it points, and specify the real path of the file.',
     );
   const { secret } = subject.held;
   const { path } = choosePrimary(subject.sources, secondary);
@@ -60,7 +60,7 @@ export async function locateSecondary(
   const isTaken = (file: string): boolean => entriesOf(setup, file).length > 0 || primaryFileOf(setup, file) !== file;
   if (present === undefined && secondary.kind === 'file' && isTaken(secondary.path))
     throw refuseCheck(
-      `${secondary.path} is connected already`,
+      `${secondary.path} is already connected`,
       `Run ${citeCommand('service remove', secondary.path)}, and repeat the command.`,
     );
   return { path, secret, secondary: present ?? secondary };
@@ -75,7 +75,7 @@ async function readSecondaryFlag(context: Context, text: string): Promise<Second
   const inRealFolder = join(await realPathOf(context, dirname(secondary.path)), basename(secondary.path));
   // The service's user could have pointed a link at any file, which would then get the owner of the primary.
   if ((await realPathOf(context, inRealFolder)) !== inRealFolder)
-    throw refuseCheck(`${secondary.path} is a symbolic link`, 'Check where it points, and name that file instead.');
+    throw refuseCheck(`${secondary.path} is a symbolic link`, 'Check where it points, and specify that file instead.');
   return { kind: 'file', path: inRealFolder };
 }
 
@@ -86,17 +86,21 @@ function assertMayHaveSecondary({ unitId, unit, connection, held }: CheckSubject
     [
       held.assignment.isKey === true,
       `${held.secret} is a key`,
-      'A key has a list instead: docs/guides/rotate-a-key.md.',
+      'For a key, use a list of keys instead of --secondary. See docs/guides/rotate-a-key.md.',
     ],
     [held.versions.some(({ token }) => secretOf(token) !== token), `${held.secret} has several fields`, leaveOut],
-    [listen !== undefined, 'a server with a secondary needs no front', 'Leave out --listen.'],
-    [unitId?.startsWith('compose:') === true, 'a Compose service can have no secondary', leaveOut],
+    [listen !== undefined, 'a server that accepts a second token does not need a front', 'Leave out --listen.'],
+    [unitId?.startsWith('compose:') === true, '--secondary is not supported for a Compose service', leaveOut],
     [unit !== undefined && isJob(unit.properties), 'a job accepts no requests', leaveOut],
-    [restartUnit !== undefined, '--restart-unit does not prove a restart', 'Name the unit itself, and add --restart.'],
-    [to !== undefined, 'a unit with a wrapper can have no secondary', 'Leave out --to.'],
+    [
+      restartUnit !== undefined,
+      '--restart-unit does not verify that a restart succeeded',
+      'Specify the unit itself, and add --restart.',
+    ],
+    [to !== undefined, '--secondary is not supported for a unit with a wrapper', 'Leave out --to.'],
     [
       connection?.isWrapped === true,
-      'a unit with a wrapper can have no secondary',
+      '--secondary is not supported for a unit with a wrapper',
       `Run ${citeCommand('service remove', unitId ?? '')} first.`,
     ],
   ];
@@ -115,7 +119,7 @@ function choosePrimary(sources: readonly Source[], secondary: Secondary): Source
   if (secondary.kind !== 'variable' || sources.length === 0) throw new RollcallError('unit_secret_missing');
   throw refuseCheck(
     `no file with the token contains ${secondary.variable}`,
-    `Add that setting with an empty value to ${sources[0]?.path}, and repeat the command. Write a file with a slash, as in ./token.`,
+    `Add that setting with an empty value to ${sources[0]?.path}, and repeat the command. If you meant a file, include a slash in its path, as in ./token.`,
   );
 }
 
@@ -167,7 +171,7 @@ async function readSecondToken(
   const names = [...new Set(places.map(({ name }) => name))].join(', ');
   throw refuseCheck(
     `${path} contains the token in these settings: ${names}`,
-    `Name the one setting that takes a list, as in --secondary list:${secondary.format}:NAME.`,
+    `Specify the one setting that accepts a list, as in --secondary list:${secondary.format}:NAME.`,
   );
 }
 
@@ -176,5 +180,8 @@ async function readSecondFile(context: Context, path: string): Promise<string | 
   if (found === undefined) return undefined;
   const content = await readIfFile(context, path);
   if (found.kind === 'file' && content.length === found.size) return content.toString().trim();
-  throw refuseCheck(`${path} is no file with a token`, 'Name the file from which the server reads its second token.');
+  throw refuseCheck(
+    `${path} is not a regular file that contains a token`,
+    'Specify the file from which the server reads its second token.',
+  );
 }

@@ -18,7 +18,7 @@ type Subject = Pick<UnitSurvey, 'unit' | 'files'>;
 type Obstacle = Exclude<Survey, { kind: 'usable' }>;
 
 const OBSTACLES = {
-  no_handshake: 'completes no handshake with TLS 1.2 or 1.3 at its first address',
+  no_handshake: 'does not complete a TLS 1.2 or 1.3 handshake at its first address',
   http3: 'also listens for UDP, so callers with HTTP/3 would bypass the front',
 } as const;
 
@@ -34,7 +34,7 @@ export async function withServerTls(
 ): Promise<FrontPlan> {
   const tlsKey = resolve(keyFile);
   const key = await readKey(context, tlsKey);
-  if (key === undefined) throw keyError(`${tlsKey} contains no private key in PEM without a passphrase`);
+  if (key === undefined) throw keyError(`${tlsKey} does not contain an unencrypted private key in PEM format`);
   const paths = subject.files.map(({ path }) => path);
   const words = await readConfigWords(context, subject.unit, paths);
   const ports: FrontPort[] = [];
@@ -47,10 +47,10 @@ export async function withServerTls(
   }
   if (ports.every(({ tls }) => tls === undefined))
     throw usageError(
-      `--tls-key alone is for a server that terminates TLS itself, and ${subject.unit.id} answers no TLS handshake`,
+      `--tls-key alone is for a server that terminates TLS itself, and ${subject.unit.id} does not answer a TLS handshake`,
       from?.check === undefined
-        ? 'Leave it out. To let Rollcall add TLS to a plain server, also give --tls-cert.'
-        : `Its present front may hide the server. Remove that first: \`${formatFix({ command: 'service remove', args: [subject.unit.id] })}\`.`,
+        ? 'Leave out --tls-key. To let Rollcall add TLS to a server without TLS, also pass --tls-cert.'
+        : `Its current front may hide the server's TLS. Remove the front first: \`${formatFix({ command: 'service remove', args: [subject.unit.id] })}\`.`,
     );
   return { ...to, ports, tlsKey };
 }
@@ -90,7 +90,7 @@ export function obstacleError(subject: Subject, port: number, obstacle: Obstacle
       hint: adviseCutover(subject),
     });
   if (obstacle.kind === 'several_keys')
-    return unsupportedError(subject, `${at} has a certificate with another key for ${obstacle.callers}`);
+    return unsupportedError(subject, `${at} presents a certificate with a different key to ${obstacle.callers}`);
   return unsupportedError(subject, `${at} ${OBSTACLES[obstacle.kind]}`);
 }
 
@@ -102,11 +102,11 @@ function adviseCutover({ unit, files }: Subject): string {
   const [secret = 'NAME'] = files.flatMap(({ secrets }) => secrets);
   const connect = formatFix({ command: 'service connect', args: [unit.id, ...files.map(({ path }) => path)] });
   const policy = formatFix({ command: 'secret policy', args: [secret, '--switch', 'together'] });
-  return `Use a coordinated cutover instead. Run \`${connect}\` on a terminal, or with --check in a script. Then run \`${policy}\` on the hub.`;
+  return `Use a cutover instead, in which all hosts switch at the same moment and callers are briefly interrupted. Run \`${connect}\` on a terminal, or with --check in a script. Then run \`${policy}\` on the hub.`;
 }
 
 function keyError(cause: string): RollcallError {
   const hint =
-    "Set --tls-key to the key file in the server's configuration. If that is newer than the server's certificate, reload the server first.";
+    "Set --tls-key to the key file in the server's configuration. If that file is newer than the server's certificate, reload the server first.";
   return new RollcallError('run_tls_unusable', { cause, hint });
 }

@@ -36,7 +36,7 @@ export async function chooseSetCommand(
   if (versions.some(({ token }) => command.includes(secretOf(token))))
     throw usageError(
       'the set command contains the secret itself',
-      'Make the command read the present value from "$OLD_SECRET_FILE" instead.',
+      'Make the command read the current value from "$OLD_SECRET_FILE" instead.',
     );
   if (assignment.isKey)
     throw refuseCheck(
@@ -45,7 +45,10 @@ export async function chooseSetCommand(
     );
   const { listIssuedSecrets } = await import('@rollcall/agent/internal/checks');
   if ((await listIssuedSecrets(setup.stateDir)).includes(secret))
-    throw refuseCheck(`${secret} has an issuer`, 'Leave out --set-command. The issuer gives the server each version.');
+    throw refuseCheck(
+      `${secret} has an issuer`,
+      'Leave out --set-command. The issuer sets each new version on the server.',
+    );
   return command;
 }
 
@@ -67,7 +70,7 @@ export function assertVerifiable(subject: CheckSubject, tried: TriedCheck, hasSe
   if (hasSecondary) throw refuseBothVersions(subject, 'a secondary');
   if (tried.rejectsSentVersion && subject.earlier?.setCommand === undefined)
     throw refuseCheck(
-      'the server accepts another version than this host sends, so the set command would run at once',
+      'the server accepts a different version from the one that this host sends, so the set command would run immediately',
       'Finish the rotation or roll it back, and repeat the command.',
     );
 }
@@ -85,16 +88,16 @@ export function planWithoutFiles(subject: CheckSubject, request: Request): Files
   if (unit === undefined || paths.length > 0)
     throw usageError(
       `${paths.join(' and ')} does not contain ${held.secret}`,
-      'Name the file from which a client reads the secret, or name only the unit of the server.',
+      'Specify the file from which a client reads the secret, or specify only the unit of the server.',
     );
   const options = optionsOf(request);
   if (options.listen !== undefined) throw refuseBothVersions(subject, '--listen');
   const runKeys = request.runFlags.map(optionKeyOf).filter((key) => !['secret', 'state', 'config'].includes(key));
   const stray = [...FILE_FLAGS, ...runKeys].find((key) => key in options);
-  const reason = `no file of ${unitId} contains ${held.secret}, so Rollcall connects only its check`;
+  const reason = `no file of ${unitId} contains ${held.secret}, so Rollcall connects only its check command`;
   if (stray !== undefined) throw usageError(reason, `Leave out --${stray.replaceAll(/[A-Z]/g, '-$&').toLowerCase()}.`);
   if (options.secret?.join() !== held.secret)
-    throw usageError(reason, `Name only that secret: --secret ${held.secret}.`);
+    throw usageError(reason, `Specify only that secret: --secret ${held.secret}.`);
   return NO_FILES;
 }
 
@@ -120,7 +123,7 @@ export function assertNoFrontWithSetCommand(plan: Plan): void {
 
 function refuseBothVersions({ earlier }: Pick<CheckSubject, 'earlier'>, what: string): Error {
   return refuseCheck(
-    `with ${what}, the server accepts both versions, and needs no set command`,
+    `with ${what}, the server accepts both versions, so it does not need a set command`,
     earlier?.setCommand === undefined
       ? 'Leave out --set-command.'
       : `To drop its set command, run ${citeCommand('service remove', earlier.unit ?? earlier.name)} first.`,

@@ -50,7 +50,7 @@ export async function proveFiles(
     if (clock.monotonic() < endMs) continue;
     throw new RollcallError('managed_file_no_copy', {
       file: lost.path,
-      hint: `The file lost the secret when ${unit} restarted, so the unit is not connected. Give it the secret in a file that it does not rewrite, such as an EnvironmentFile, and repeat the command.`,
+      hint: `The file lost the secret when ${unit} restarted, so the unit is not connected. Put the secret in a file that the program does not rewrite, such as an EnvironmentFile, and repeat the command.`,
     });
   }
 }

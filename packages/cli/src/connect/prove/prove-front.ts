@@ -18,9 +18,10 @@ const CHECK_MS = 15_000;
 
 const OBSTACLES = {
   silent:
-    'The server does not answer. --listen needs HTTP at that port, or HTTPS with the key in --tls-key. --hold takes any protocol.',
-  refuses: 'The server refuses the token. Name where requests have it, such as --header NAME, or another --ready-path.',
-  tls: 'The server terminates TLS itself. --listen needs its key in --tls-key, and supports no client certificates. --hold takes any protocol.',
+    'The server does not answer. --listen needs HTTP at that port, or HTTPS with the key in --tls-key. --hold works with any protocol.',
+  refuses:
+    'The server rejects the token. Specify where requests carry the token, such as --header NAME, or use another --ready-path.',
+  tls: 'The server terminates TLS itself. --listen needs its key in --tls-key, and supports no client certificates. --hold works with any protocol.',
 } as const;
 
 export interface Started {
@@ -95,7 +96,7 @@ async function proveInContainer(
   if (guards(plan) && !isProven)
     throw new RollcallError('front_failed', {
       cause:
-        'Docker can start the server before its front, so that must not be its only check. The server has not refused a wrong token.',
+        'Docker can start the server before its front, so the server must also check tokens itself. The server did not reject a wrong token.',
       hint: 'Repeat the command with a --ready-path at which the running server checks the token.',
     });
   const { findTarget, passesHealthCheck } = await import('@rollcall/agent/internal/compose');
@@ -103,6 +104,6 @@ async function proveInContainer(
   if (target !== undefined && !(await passesHealthCheck(target)))
     throw new RollcallError('front_failed', {
       cause: 'The health check of the service fails behind the front.',
-      hint: 'Repeat the command with --exempt-path and the path that the check asks for.',
+      hint: 'Repeat the command with --exempt-path and the path that the health check requests.',
     });
 }

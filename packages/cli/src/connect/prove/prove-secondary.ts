@@ -53,7 +53,8 @@ export async function proveSecondary(
   const existed = await context.io.files.stat(trialPath).then(Boolean, () => false);
   const original = await readIfFile(context, trialPath);
   const write = async (content: Buffer): Promise<void> => {
-    if (!(await withFile(trialPath, (file) => file.replace(content)))) throw unproven(`${trialPath} changed meanwhile`);
+    if (!(await withFile(trialPath, (file) => file.replace(content))))
+      throw unproven(`${trialPath} changed during the test`);
   };
   const steps: Steps = {
     ...{ context, current, run: await prepareCheck(context, entry.config, subject.held) },
@@ -116,7 +117,8 @@ async function proveMetric({ context, run, current }: Steps, { entry }: CheckPla
   await run(current);
   const after = await read();
   if (after.kind === 'read' && after.value === result.baseline) return;
-  const cause = after.kind === 'failed' ? after.cause : 'the counter also rose with the primary token';
+  const cause =
+    after.kind === 'failed' ? after.cause : 'the counter also increased for requests with the primary token';
   throw new RollcallError('usage_metric_unproven', { cause });
 }
 
@@ -131,7 +133,9 @@ async function endTrial(steps: Steps, contents: TrialContents, token: string, wa
   const outage = await findOutage(steps);
   if (outage !== undefined) throw unproven(outage);
   if (answer === 'accepted' && (await askWithEmptyToken(steps)) === 'accepted')
-    throw unproven('the check succeeds with an empty token, even while the secondary repeats the primary');
+    throw unproven(
+      'the check succeeds with an empty token, even while the secondary contains the same token as the primary',
+    );
   return { isEmptyWhenIdle: false, acceptedEmptyToken: answer === 'accepted' };
 }
 

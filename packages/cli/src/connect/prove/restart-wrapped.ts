@@ -38,7 +38,7 @@ const CHECK_MS = 15_000;
 const WRAPPER_START_MS = 60_000;
 
 const REFUSAL =
-  'The program refuses the token. Name the file that it reads, and where requests have the token, such as --header NAME.';
+  'The program rejects the token. Specify the file that it reads, and where requests carry the token, such as --header NAME.';
 
 /** Resolves to the problem, if there is one, and throws the errors of the guard. `record` is set for a wrapped unit. */
 export type RestartAndProve = (proof: Proof, record: UnitRecord | undefined) => Promise<string | undefined>;

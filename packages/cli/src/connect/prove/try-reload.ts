@@ -51,7 +51,7 @@ async function tryUnit({ io }: Context, unit: string, paths: readonly string[]):
     .filter((path) => openers && [...(openers.get(path) ?? [])].every((one) => one === 'rollcall-agent.service'))
     .map(
       (path) =>
-        `Warning: ${unit} did not open ${path} when it reloaded. If it reads that only at its start, use --restart-unit.`,
+        `Warning: ${unit} did not open ${path} when it reloaded. If it reads the file only at startup, use --restart-unit.`,
     );
 }
 
@@ -72,5 +72,5 @@ function describeFailure(outcome: RunOutcome): string | undefined {
 }
 
 function warn(flag: string, failure: string): string {
-  return `Warning: a test of ${flag} has failed (${failure}). Fix that first, or the next rotation stops here.`;
+  return `Warning: a test of ${flag} has failed (${failure}). Fix that first, or the next rotation will stop at this reload.`;
 }

@@ -45,7 +45,7 @@ export function chooseRemoval(
       path === undefined
         ? 'Remove the unit instead'
         : `If the file has moved, repeat \`rollcall service connect ${unit}\` with its flags and the new path, which releases this file. Otherwise remove the unit`;
-    const hint = `${instead}: \`rollcall service remove ${unit}\`. To remove only this, add --force.`;
+    const hint = `${instead}: \`rollcall service remove ${unit}\`. To remove only what you specified, add --force.`;
     throw new RollcallError('unit_depends', { hint });
   }
   if (path === undefined && !/\.service$|@|^(?:compose|user):/.test(name)) return undefined;

@@ -107,8 +107,8 @@ async function chooseSecret(
   if (named !== undefined) await assertAssigned(context, setup, named);
   else if (inFiles.length > 1)
     throw usageError(
-      `the program has several secrets: ${inFiles.join(', ')}`,
-      'Name each with --secret, beginning with the one that --check tests.',
+      `the program uses several secrets: ${inFiles.join(', ')}`,
+      'List all of them with --secret, starting with the one that --check tests.',
     );
   const held = all.find(({ secret }) => secret === (named ?? inFiles[0]));
   if (held === undefined) throw new RollcallError('unit_secret_missing');

@@ -49,9 +49,10 @@ export type Checks = readonly (Check & Pick<Port, 'listen'>)[];
 export type Ask = (question: string) => Promise<string>;
 
 const ATTEMPTS = 3;
-const NO_SECRET = 'No secret of the program fits that.';
-const HOW = `If not, press Enter. If so, show a caller's request as a curl command, with
-TOKEN for the secret, JWT for one that it signs, or HMAC for a signed body:
+const NO_SECRET = 'That does not match any secret of the program.';
+const HOW = `If not, press Enter. If so, type a caller's request as a curl command. Write
+TOKEN in place of the secret, JWT in place of a JWT that the secret signs, or
+HMAC in place of a signature of the body:
   curl -H 'X-Key: TOKEN' /api/items
 For another protocol, type a command that exits with 0 only if the server
 accepts the value in the file "$SECRET_FILE". Rollcall sends the request now and
@@ -86,7 +87,7 @@ export async function askForChecks(server: Server, ask: Ask): Promise<Answered> 
     const result = await followAnswer(server, answer, ask);
     if (typeof result !== 'string') return { ...result, answer };
     if (attempt === ATTEMPTS) throw new RollcallError('unit_check_unclear', { cause: result });
-    lead = `${result} Try again, or press Enter if it checks nothing.`;
+    lead = `${result} Try again, or press Enter if the server does not check the secret.`;
   }
 }
 
@@ -156,7 +157,7 @@ async function follow(server: Server, { port, path, places, isProvable }: Exampl
       Object.keys(places).length > 0 ? places : undefined,
     );
     const seen = [...statuses].map((status) => status ?? 'nothing').join(' and ');
-    const problem = `A GET of that path must be refused without the secret, and succeed with it. The server answered ${seen}.`;
+    const problem = `A GET request for that path must fail without the secret, and succeed with it. The server answered ${seen}.`;
     return checks.length > 0 ? checks : problem;
   }
   const [only, ...otherPorts] = ports;

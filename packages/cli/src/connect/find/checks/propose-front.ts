@@ -74,9 +74,9 @@ export async function proposeFront(
   if (askForSecondary === undefined)
     throw new RollcallError('unit_check_unclear', {
       cause: isUserUnit(unitIdOf(program.unit ?? ''))
-        ? 'it listens at a port, and only a check can test a user unit'
+        ? 'it listens on a port, and a user unit can only be tested with a check command'
         : `Rollcall has found no path at which it checks ${secrets.map(({ secret }) => secret).join(' or ')}`,
-      hint: `If it only sends that, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and answer its questions.`,
+      hint: `If the program only sends the secret, run \`${formatFix(fixOf(program, options))}\`. Otherwise run \`rollcall service connect\` on a terminal, and answer its questions.`,
     });
   const { fronts, check, answer = '' } = await askForChecks(server, (text) => context.io.stdin.ask(text));
   const front = flagsOf(fronts, all);
@@ -131,7 +131,7 @@ export function describeServer(
         return await tryCheck(context, check, held.find(({ secret }) => secret === name) as HeldSecret);
       } catch (error) {
         if (!isRollcallError(error, 'check_unusable')) throw error;
-        return `That failed with the current value: ${String(error.details['cause'])}.`;
+        return `The check failed with the current value of the secret: ${String(error.details['cause'])}.`;
       }
     },
   };

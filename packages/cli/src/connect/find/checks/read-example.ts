@@ -33,14 +33,15 @@ export function readExample(text: string): Example | string {
     else if (IGNORED.test(word)) words.shift();
     else if (!word.startsWith('-')) addresses.push(word);
   }
-  if (addresses.some((one) => /^https:/i.test(one))) return 'Write the address at which the program has no TLS.';
+  if (addresses.some((one) => /^https:/i.test(one)))
+    return 'Use an address at which the program serves plain HTTP, without TLS.';
   const [found, port, target = '/'] = (addresses.length === 1 && ADDRESS.exec(addresses[0] ?? '')) || [];
   if (found === undefined || !/[/:]/.test(found))
-    return 'It needs one path, such as /api/items. A command other than curl must contain "$SECRET_FILE".';
+    return 'The request needs exactly one path, such as /api/items. A command other than curl must contain "$SECRET_FILE".';
   const [path = '', query = ''] = target.split(/\?(.*)/);
   if (/\b(?:TOKEN|JWT|HMAC)\b/.test(path)) return 'Rollcall cannot replace a secret in the path itself.';
   const marked = [...spots, ...pairsOf('queryParameter', query, '&')].filter(([, , value]) => MARK.test(value));
-  if (marked.length === 0 && spots.length > 0) return 'Write TOKEN, JWT or HMAC where the request has the secret.';
+  if (marked.length === 0 && spots.length > 0) return 'Write TOKEN, JWT or HMAC where the request contains the secret.';
   const rest = query.split('&').filter((pair) => pair !== '' && !MARK.test(pair));
   return {
     port: port === undefined ? undefined : Number(port),

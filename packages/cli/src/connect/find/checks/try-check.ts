@@ -33,7 +33,10 @@ export async function prepareCheck({ io }: Context, check: CheckCommand, held: H
 /** Runs the command with the current value, and once with a wrong one. Throws `check_unusable` if it never succeeds. */
 export async function tryCheck(context: Context, check: CheckCommand, held: HeldSecret): Promise<TriedCheck> {
   if (held.versions.some(({ token }) => check.command.includes(secretOf(token))))
-    throw usageError('the check contains the secret itself', 'Make the command read it from "$SECRET_FILE" instead.');
+    throw usageError(
+      'the check command contains the secret itself',
+      'Make the command read it from "$SECRET_FILE" instead.',
+    );
   const { createWrongValue, testValues } = await import('@rollcall/agent/internal/checks');
   const { send, accept } = held.assignment;
   const references = [send, ...accept.map(({ version }) => version).filter((version) => version !== send)].flatMap(

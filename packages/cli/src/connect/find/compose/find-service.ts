@@ -10,11 +10,15 @@ import type { Unit } from '../read-unit.ts';
 import { readProperties } from '../unit-properties.ts';
 import { findFilesOf } from './service-files.ts';
 
-const NO_WRAPPER = 'The image stays as it is, so no flag of `rollcall run` can change how its program starts.';
+const NO_WRAPPER = 'Rollcall does not change the image, so it cannot start the program through `rollcall run`.';
 
 const REFUSED: readonly (readonly [key: string, flag: string, hint: string])[] = [
-  ['hold', '--hold', 'No connection outlasts its container. Put a load balancer before two instances.'],
-  ['to', '--to', 'Leave it out. The server keeps its port.'],
+  [
+    'hold',
+    '--hold',
+    'Connections close when the container is replaced. Put a load balancer in front of two instances.',
+  ],
+  ['to', '--to', 'Leave out --to. The server keeps its port.'],
   ['tlsCert', '--tls-cert', NO_WRAPPER],
   ['tlsKey', '--tls-key', NO_WRAPPER],
   ['tlsIdentity', '--tls-identity', NO_WRAPPER],
@@ -40,13 +44,13 @@ export async function findService(
   if (service === undefined) throw new RollcallError('compose_unknown');
   if ((await findProgram('docker')) === undefined)
     throw new RollcallError('compose_unusable', {
-      cause: 'the agent finds no `docker` command that only root can change, and cannot run that of a snap',
-      hint: 'Install the `docker` command and Compose from packages, such as docker-ce-cli and docker-compose-plugin. The engine can stay.',
+      cause: 'the agent needs a `docker` command that only root can modify and that is not from a snap, and found none',
+      hint: 'Install the `docker` command and Compose from packages, such as docker-ce-cli and docker-compose-plugin. You can keep the current Docker engine.',
     });
   if (service.containers.some(({ State }) => State.Status === 'running' && State.Health?.Status === 'unhealthy'))
     throw new RollcallError('compose_unusable', {
-      cause: 'it fails its health check, which would be the proof of each restart',
-      hint: 'Repair it first.',
+      cause: 'it fails its health check, which Rollcall needs to verify each restart',
+      hint: 'Make the health check pass first.',
     });
   const unit: Unit = {
     ...{ id, properties: await readProperties(context, id), overriddenBy: undefined },
@@ -58,11 +62,11 @@ export async function findService(
 
 function assertFlags(options: Options): void {
   const [, flag, hint] = REFUSED.find(([key]) => key in options) ?? [];
-  if (flag !== undefined) throw usageError(`${flag} is not for a Compose service`, hint);
+  if (flag !== undefined) throw usageError(`${flag} is not supported for a Compose service`, hint);
   if (options.secret?.some((text) => text.includes('=')))
     throw usageError(
-      '--secret VARIABLE=NAME is not for a Compose service',
-      'Name only the secret. Rollcall finds its variables.',
+      '--secret VARIABLE=NAME is not supported for a Compose service',
+      'Pass only the name of the secret. Rollcall finds the variables that contain it.',
     );
 }
 

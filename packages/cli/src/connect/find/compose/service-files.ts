@@ -43,7 +43,7 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
       const secrets = secretsIn(content, held).filter((one) => isMounted || set.includes(one));
       if (isGiven && !isMounted && secrets.length === 0)
         throw new RollcallError('compose_unusable', {
-          cause: `it does not mount ${path}, and has no secret from there`,
+          cause: `it does not mount ${path}, and uses no secret from that file`,
         });
       const isCurrent = secrets.every((one) => secretsIn(content, held.map(withSentVersion)).includes(one));
       if (isGiven || secrets.length > 0 || ofProject.includes(real))
@@ -61,8 +61,8 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
     const lost = set.find((secret) => ![...files.values()].some(({ secrets }) => secrets.includes(secret)));
     if (lost !== undefined)
       throw new RollcallError('compose_unusable', {
-        cause: `it has ${lost}, but Rollcall finds no file of its project with that`,
-        hint: 'Add the file to the command. A variable of your shell must be in the file .env.',
+        cause: `it uses ${lost}, but Rollcall found no file in its project that contains this secret`,
+        hint: 'Add the file to the command. If the value comes from a shell variable, move it to the file .env.',
       });
     return [...(await addUsers(files, target, new Map(settings), held)), ...leftOut].filter(
       ({ path, secrets }) => secrets.length > 0 || given.includes(path),

@@ -9,7 +9,7 @@ import { argumentsOf, type Unit } from '../../find/read-unit.ts';
 import { usersOf } from './secret-values.ts';
 import { hasPlaceholder } from './wrap-command.ts';
 
-const OWN_VARIABLE = `Give it a variable of its own in an EnvironmentFile, and write \${VARIABLE} in ExecStart.`;
+const OWN_VARIABLE = `Put the value in its own variable in an EnvironmentFile, and write \${VARIABLE} in ExecStart.`;
 
 export function checkRewrite(
   unit: Pick<Unit, 'id' | 'variables' | 'commands'>,
@@ -20,26 +20,29 @@ export function checkRewrite(
   const [secret] = secretsIn(Buffer.from([...command.words, ...args].join(' ')), held);
   if (secret !== undefined)
     refuse(
-      `an argument has ${secret} in a form that no variable has`,
+      `an argument contains ${secret} in a form that does not match any variable`,
       `${OWN_VARIABLE} If you use --secret, add ${secret}.`,
     );
   const written = unit.commands.flatMap(({ words }) => words).join(' ');
   const isCopied = (value: string): boolean => !written.includes(value) && !hasPlaceholder(value);
   if (settingsIn(command.words).some(([name, value]) => isCopied(value) && isSecret(name, value)))
     refuse(
-      'a variable in ExecStart seems to have another secret, which every user could read in the drop-in',
+      'a variable in ExecStart seems to contain another secret, which every user could read in the drop-in',
       OWN_VARIABLE,
     );
   if (!args.some(hasPlaceholder)) return;
   if (settingsIn(args).some(([name, value]) => /^U$|USER/.test(name) && usersOf(held).includes(value)))
-    refuse('an argument has the user of a login, which changes at a rotation', `${OWN_VARIABLE} Name it like DB_USER.`);
+    refuse(
+      'an argument contains the user name of a database login, which changes during a rotation',
+      `${OWN_VARIABLE} Use a name such as DB_USER.`,
+    );
   const shell = args.findIndex((text) => /(?:^|\/)(?:ba|da|k|z)?sh$/.test(text));
   if (
     shell >= 0 &&
     args.some((text, at) => at > shell && /^-[a-z]*c$/.test(text) && hasPlaceholder(args[at + 1] ?? ''))
   )
     refuse(
-      'a shell would read the secret as code',
+      'a shell would interpret the secret as code',
       'Let the shell read it from a variable: write "$VARIABLE" in the script, without braces.',
     );
 }

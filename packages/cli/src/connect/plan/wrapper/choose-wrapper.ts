@@ -49,8 +49,8 @@ function findFlag({ options }: Choice): Need | undefined {
   const given = usesServerKey(options) ? undefined : Object.entries(FLAGS).find(([key]) => key in options);
   const [, flag = isIdle ? '--drain-timeout' : undefined] = given ?? [];
   if (flag === '--tls-cert')
-    return { reason: `${flag} needs one`, remedy: 'For a server that terminates TLS itself, give only --tls-key.' };
-  return flag && { reason: `${flag} needs one`, remedy: `Without ${flag}, the unit stays as it is.` };
+    return { reason: `${flag} needs one`, remedy: 'For a server that terminates TLS itself, pass only --tls-key.' };
+  return flag && { reason: `${flag} needs one`, remedy: `Without ${flag}, the unit starts as it does now.` };
 }
 
 /** Where a program listens without its wrapper shows only after that has gone. */
@@ -58,8 +58,8 @@ function findPort({ options, from }: Choice): Need | undefined {
   if (!options.unwrap || !from?.isWrapped || (options.listen ?? options.hold) === undefined) return undefined;
   const flag = options.listen ? '--listen' : '--hold';
   return {
-    reason: 'its wrapper has its port',
-    remedy: `Unwrap it without ${flag}, and then connect it with that flag.`,
+    reason: 'its wrapper currently listens on its port',
+    remedy: `First connect it with --unwrap and without ${flag}, and then connect it again with ${flag}.`,
   };
 }
 
@@ -67,9 +67,9 @@ function findMissingVariable({ unit, options, files }: Choice): Need | undefined
   for (const { secret, variable } of options.secret ? readSecrets({ ...options, restart: true }) : []) {
     const places = placesOf(files, secret);
     const remedy = 'Otherwise put the secret into an EnvironmentFile of the unit.';
-    if (places.length === 0) return { reason: `no file of the unit has ${secret}`, remedy };
+    if (places.length === 0) return { reason: `no file of the unit contains ${secret}`, remedy };
     if (variable !== undefined && !isVariable(unit, places, variable))
-      return { reason: `the unit has no variable ${variable} with ${secret}`, remedy };
+      return { reason: `the unit has no variable ${variable} that contains ${secret}`, remedy };
   }
   return undefined;
 }
@@ -77,8 +77,9 @@ function findMissingVariable({ unit, options, files }: Choice): Need | undefined
 function findLostCheck({ unit, options }: Choice, from: Connection): Need | undefined {
   if (options.dropTokenCheck || readWrapperFlag(from, '--listen').length === 0) return undefined;
   return {
-    reason: `its wrapper checks the token of each request to ${unit.id}, and may be all that does`,
-    remedy: 'If the program checks the token itself, add --drop-token-check. It then accepts one version at a time.',
+    reason: `its wrapper checks the token of each request to ${unit.id}, and may be the only component that does`,
+    remedy:
+      'If the program checks the token itself, add --drop-token-check. The program then accepts only one version at a time.',
   };
 }
 
@@ -114,8 +115,8 @@ function findCommandVariable({ unit, options, held, files }: Choice): Need | und
   });
   return (
     lacking && {
-      reason: `--reencrypt and --verify get ${lacking.secret} in a variable that the unit does not have`,
-      remedy: 'If they read its file instead, add --unwrap.',
+      reason: `--reencrypt and --verify receive ${lacking.secret} in a variable that the unit does not set`,
+      remedy: 'If these commands read the secret from its file instead, add --unwrap.',
     }
   );
 }

@@ -31,7 +31,7 @@ export function movePort(invocation: Invocation, { from, to, isOptional }: Move)
   const [place] = found;
   if (place === undefined || found.length > 1) {
     if (isOptional) return invocation;
-    const reason = `its arguments and variables ${place ? 'have more than one' : 'do not have the'} address ${from.host ?? ''}:${from.port}`;
+    const reason = `its arguments and variables ${place ? 'contain more than one' : 'do not contain the'} address ${from.host ?? ''}:${from.port}`;
     throw new RollcallError('unit_port_unclear', { reason });
   }
   const [, host] = place.match;
@@ -50,7 +50,7 @@ export function assertNotWidened({ host, port }: Move['from'], hosts: readonly s
   if (host !== undefined || own === undefined || hosts.some((one) => ANY_HOST.includes(one))) return;
   throw usageError(
     `the program listens only at ${own}, and :${port} would open it to every network`,
-    `Write ${/^[^[]*:/.test(own) ? `[${own}]` : own}:${port}. To open it, write 0.0.0.0:${port}.`,
+    `Write ${/^[^[]*:/.test(own) ? `[${own}]` : own}:${port}. To accept connections from every network, write 0.0.0.0:${port}.`,
   );
 }
 

@@ -95,7 +95,7 @@ function assertNoLoadedHash({ files }: UnitSurvey): void {
   const { name } = loaded.find((copy) => copy.verdict === 'place' && namesHash(copy.name)) ?? {};
   if (name === undefined) return;
   const hint = `Move the hash into a file that the program opens itself. If it is unused, add --skip ${shellWord(name)}.`;
-  throw new RollcallError('unit_unsupported', { reason: `\`rollcall run\` cannot renew ${name} in a variable`, hint });
+  throw new RollcallError('unit_unsupported', { reason: `\`rollcall run\` cannot update ${name} in a variable`, hint });
 }
 
 /** The journal would name the wrapper, and a pid file would make systemd take its child for the main process. */

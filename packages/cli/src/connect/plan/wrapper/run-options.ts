@@ -15,8 +15,8 @@ export function withDefaults({ unit, options, files }: UnitSurvey): RunOptions {
   if (secret.length === 0) throw new RollcallError('unit_secret_missing');
   if (options.listen && options.secret === undefined && secret.length > 1)
     throw usageError(
-      'the unit has several secrets, and --listen checks only one',
-      `Name them all, and that one first: --secret ${secret.join(' ')}.`,
+      'the unit uses several secrets, and --listen checks only one',
+      `List all of them, starting with the secret to check: --secret ${secret.join(' ')}.`,
     );
   readTimeout('--drain-timeout', options.drainTimeout);
   if (isJob(unit.properties)) {
