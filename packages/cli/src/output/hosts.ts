@@ -168,7 +168,7 @@ function formatRejected({ id, authFailing }: HostRow, view: View): string[] {
   return [
     '',
     ...wrap(
-      'The hub rejects heartbeats in the name of this host. Check `rollcall agent status` on the host. If it lost its credentials, or the hub was restored to a time before it last joined, let it rejoin:',
+      'The hub is rejecting heartbeats that claim to come from this host. Check `rollcall agent status` on the host. If the host lost its credentials, or the hub was restored from a backup made before the host last joined, let the host rejoin:',
       view.width,
     ).map(view.style.bad),
     `  ${formatCommand('host rejoin', id)}`,

@@ -24,7 +24,8 @@ function formatUses({ rotation, oldUses, callersBehind }: RotationStatus, view: 
   const heading = agents.length === 0 ? [] : ['the agents’ own requests, such as heartbeats:'];
   const what = isDisabling(rotation.secret) ? 'usage' : 'old usage';
   if (count === 0 && oldUses.hasGap === true) return [[what, 'none recorded']];
-  if (count === 0) return [[what, isDisabling(rotation.secret) ? 'none since counting began' : 'none since the start']];
+  if (count === 0)
+    return [[what, isDisabling(rotation.secret) ? 'none since counting began' : 'none since the rotation started']];
   return [
     [what, `${countOf(count, 'time')}, last ${formatAge(lastAt, view.nowMs)}`],
     ...[...formatSources(programs, view), ...heading, ...agents].map((line) => ['', line] as const),

@@ -21,7 +21,7 @@ export function formatReverted(reverted: readonly RevertedRow[] | undefined, vie
     const { fact, fix } = describeReverted(row);
     return [...indented(`${fact} First seen ${formatAge(row.since, view.nowMs)}.`, view, 2), ...indented(fix, view, 4)];
   };
-  return ['', view.style.warn('Reverted:'), ...firstOf(reverted, format)];
+  return ['', view.style.warn('Reverted to an older version:'), ...firstOf(reverted, format)];
 }
 
 /** Secrets whose current version ends, and what to do about each. */

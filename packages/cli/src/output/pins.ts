@@ -52,13 +52,14 @@ export function formatPin(answer: ShowPinAnswer, view: View): string[] {
 }
 
 function formatFrozen(host: string, view: View): string[] {
-  const text = 'The key is frozen: a machine proved it with an outdated counter, so the disk was copied or restored.';
+  const text =
+    'The key is frozen: a machine authenticated with this key but sent an outdated counter, which means that the host’s disk was copied or restored.';
   return ['', ...wrap(text, view.width).map(view.style.bad), ...adviceOnCopy(host, ' --unfreeze')];
 }
 
 function adviceOnCopy(host: string, flags = ''): string[] {
   return [
-    'If you restored the host, or have deleted all copies:',
+    'If you restored the host, or have deleted all copies of its disk:',
     `  rollcall pin rotate ${host}${flags}`,
     'Otherwise, evict the host and rotate its shared tokens:',
     `  rollcall host evict ${host}`,
@@ -109,7 +110,7 @@ function formatPending({ pinned, new: claimed, firstSeenAt, lastSeenAt, evidence
       [
         'instances',
         evidence.instancesAlternate
-          ? { text: 'two take turns: a clone or an attacker', paint: view.style.bad }
+          ? { text: 'two agents alternate, so one is a clone or an attacker', paint: view.style.bad }
           : 'one at a time',
       ],
       ['address', `${evidence.addressBefore ?? 'unknown'} before, ${evidence.addressNow ?? 'unknown'} now`],
@@ -136,7 +137,10 @@ function adviceOn(host: string, view: View): string[] {
     `  rollcall pin approve ${host} --fingerprint FULL`,
     'Otherwise, reject it:',
     `  rollcall pin reject ${host}`,
-    ...wrap('A rejection revokes no credential. Continue with docs/guides/recover-a-host.md#reinstalled.', view.width),
+    ...wrap(
+      'Rejecting the key does not revoke any credential. Continue with docs/guides/recover-a-host.md#reinstalled.',
+      view.width,
+    ),
   ];
 }
 

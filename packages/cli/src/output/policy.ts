@@ -20,7 +20,7 @@ export function formatPolicy(answer: PolicyAnswer, view: View): string[] {
 
 export function formatUnattendedHint(secret: string): string[] {
   return [
-    'To let rotations finish by themselves, on the reports of agents:',
+    'To let rotations finish without an operator, based only on agents’ reports:',
     `  ${formatCommand('secret policy', printable(secret), '--unattended')}`,
   ];
 }

@@ -51,7 +51,7 @@ export function formatPool(pool: PoolRow, view: View): string[] {
     ['identities', pool.identities.join(', ') || 'none'],
     ...pool.tokens.map(({ issuedBy, expiresAt }): [string, string] => [
       'token',
-      `by ${issuedBy}, expires ${formatInstant(expiresAt, view.nowMs)}`,
+      `issued by ${issuedBy}, expires ${formatInstant(expiresAt, view.nowMs)}`,
     ]),
     ...(pool.jwt === null ? [] : jwtFields(pool.jwt)),
   ];

@@ -10,7 +10,7 @@ import { indented, type View, wrap } from './page.ts';
 
 const REMOVAL =
   'The proxy removes the token from each request. If the service still checks a token, first repeat this command with --inner-token-file.';
-const BYPASS = 'The service’s own port still accepts the inner token, so let it listen only on loopback.';
+const BYPASS = 'The service’s own port still accepts the inner token, so make the service listen only on loopback.';
 const STATES = { missing: '', present: ' (already there)', optional: ', if it belongs to this service' } as const;
 
 export function conflictsOf(site: Site | undefined): string[] {
@@ -37,7 +37,7 @@ export function formatProxySteps(plan: FittedPlan, proxy: ProxyName, hasSystemd:
     ...say(offerRun(tokenFile.secret)),
   ];
   if (edits.length === 0) return refusal;
-  const unfitted = `These are general lines (${site?.unread ?? `no site in ${site?.config[0]} serves the URL`}). They can turn off a site’s own login, headers and log. So once the site is written, and before ${proxy} loads it, repeat this command with --proxy-config FILE and make the edits that it prints.`;
+  const unfitted = `These are generic lines, not adapted to your site (${site?.unread ?? `no site in ${site?.config[0]} serves the URL`}). They can turn off a site’s own authentication, headers and logging. After you have written the site’s configuration, and before ${proxy} loads it, repeat this command with --proxy-config FILE and make the edits that it prints.`;
   return [
     ...(conflicts.length > 0 ? [...refusal, 'If you accept that change, continue below.', ''] : []),
     ...say(proxied?.innerToken === undefined ? REMOVAL : BYPASS),

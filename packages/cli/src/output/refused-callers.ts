@@ -42,7 +42,7 @@ function formatFailed(secret: string, callers: readonly RefusedCallerRow[], view
     '',
     view.style.warn('These callers could not log in, perhaps because of an earlier password or their address:'),
     ...list(callers, view),
-    'If they are yours, check that they have the current version, and that the server admits its user from there.',
+    'If they are yours, check that they have the current version, and that the server allows that version’s user to log in from their address.',
     ...(earlier === undefined ? [] : ['To re-enable the earlier password:', formatEnable(secret, earlier)]),
   ];
 }
@@ -63,7 +63,7 @@ function formatDisabled(secret: string, callers: readonly RefusedCallerRow[], vi
     view.style.warn('These callers sent a version that is now disabled:'),
     ...list(callers, view),
     ...(first.isLeaked === true
-      ? [`Version ${first.version} counts as leaked. Give the current one only to callers that you know.`]
+      ? [`Version ${first.version} counts as leaked. Give the current version only to callers that you know.`]
       : [
           'If they are yours, give them the current version, or re-enable the old one:',
           formatEnable(secret, first.version),

@@ -20,11 +20,11 @@ export function formatProxyRemoval(removed: RemovedService, { width }: View): st
   return [
     '',
     ...paragraph(
-      'Do not just take its lines out of the proxy. Without them, a service with an inner token refuses every caller, and a service without a check accepts everyone. With them, the proxy refuses the next version.',
+      'Do not just remove Rollcall’s lines from the proxy configuration. Without those lines, a service with an inner token refuses every caller, and a service that checks no token accepts everyone. If the lines stay, the proxy refuses the next version of the secret.',
     ),
     '',
     ...paragraph(
-      'If the service stays, start a second instance before the next rotation. The program listens on NEW_PORT, and reads any token of its own from VARIABLE:',
+      'If you keep the service, start a second instance with this command before the next rotation. The program must listen on NEW_PORT. If it checks a token itself, it must read that token from VARIABLE:',
     ),
     `  ${printable(runCommandOf(removed))}`,
     ...paragraph(
@@ -35,7 +35,7 @@ export function formatProxyRemoval(removed: RemovedService, { width }: View): st
       : []),
     '',
     ...paragraph(
-      `If the service is gone, remove its site from the proxy. In both cases, then delete ${removed.directory}`,
+      `If the service no longer exists, remove its site from the proxy. In either case, finish by deleting ${removed.directory}`,
     ),
   ];
 }

@@ -48,7 +48,7 @@ export function formatRepository(scan: RepositoryScan, directory: string, view: 
     : lacksOnlyHistory(scan)
       ? `The search is incomplete: the files in ${printable(directory)} have no copies of ${secret}, but the history may.`
       : `The search is incomplete, so ${printable(directory)} may have copies of ${secret}.`;
-  const finding = `Found ${secret} in ${countOf(rows.length, 'place')}.${isComplete ? '' : ' There may be more: the search is incomplete.'}`;
+  const finding = `Found ${secret} in ${countOf(rows.length, 'location')}.${isComplete ? '' : ' There may be more: the search is incomplete.'}`;
   return [
     view.style.bold(rows.length === 0 ? verdict : finding),
     ...(rows.length === 0 ? [] : ['', ...formatTable([{ title: 'FOUND' }, { title: 'FILE' }], rows, view.width)]),
@@ -63,7 +63,7 @@ function adviceOn({ secret, copies, references, history }: RepositoryScan): stri
   return [
     copies.length > 0 && 'Remove the token from the repository, and make programs read token files instead.',
     references.some(({ store }) => store !== undefined) &&
-      `An old version in a store stops working when its token is disabled. A program that reads "latest" only at its start keeps the old token. Pin the store version from ${citeCommand('secret show', secret)}, and deploy again.`,
+      `An old version in a store stops working when its token is disabled. A program that reads "latest" only at startup keeps the old token. Pin the store version from ${citeCommand('secret show', secret)}, and deploy again.`,
     references.some(({ store }) => store === undefined) &&
       'A reference to an old version breaks when that version is disabled. A reference to "latest" changes before all services accept the new version. Make these programs read token files instead.',
     history.some(({ isAccepted }) => isAccepted) &&
@@ -86,7 +86,7 @@ function coverageOf(
       `Skipped version ${guessable.join(', ')}: the hub does not share digests of guessable tokens. Put the token in a file and run: \`grep -rlFf FILE ${shellWord(printable(directory))}\``,
     others.length > 0 &&
       `Skipped: ${formatNames(others.map(({ path, reason }) => `${printable(path)} (${reason.replace('_', ' ')})`))}`,
-    `Searched ${countOf(covered.files, 'file')} and ${countOf(covered.commits, 'commit')}, without node_modules.`,
+    `Searched ${countOf(covered.files, 'file')} and ${countOf(covered.commits, 'commit')}, excluding node_modules.`,
     isVerbose && `Encodings: ${covered.encodings.join(', ')}`,
   ].filter((note) => note !== false);
 }

@@ -8,15 +8,15 @@ import { type View, wrap } from './page.ts';
 const repeatedChanges = {
   host_key: 'pin the host key',
   host_token: 'revoke the host token',
-  auth_method: 'set the later rule for',
+  auth_method: 'apply the later rule for',
 } as const;
 
 function adviseRevoked({ secret, version, action = 'none' }: RestoreAnswer['versions'][number]): string {
   return {
     finish: 'The hub moves its rotation to the disable phase.',
     roll_back: 'The hub rolls its rotation back.',
-    adopt: 'You must replace it after you accept.',
-    rotate: 'You must replace it after you accept.',
+    adopt: 'You must replace it after you accept the restore.',
+    rotate: 'You must replace it after you accept the restore.',
     disable: `Next, run \`rollcall secret disable ${secret} --version ${version}\`.`,
     none: 'The hub keeps rejecting it.',
   }[action];
@@ -43,9 +43,9 @@ export function formatRestore(answer: RestoreAnswer): string[] {
       kind === 'verifier'
         ? `  remove the verifier ${holder} of ${of} again.`
         : kind === 'pool'
-          ? `  take ${holder} out of the pool ${of} again.`
+          ? `  remove ${holder} from the pool ${of} again.`
           : kind === 'limit'
-            ? `  take ${of} out of the limits of the operator ${holder} again.`
+            ? `  remove ${of} from the limits of the operator ${holder} again.`
             : `  unassign ${of} from ${holder} again.`,
     ),
     ...operators.map((name) => `  remove the operator ${name}: its token was later revoked or replaced.`),
@@ -83,7 +83,7 @@ export function formatGrants(grants: Grants | undefined, view: View): string[] {
     ]),
   ];
   if (lines.length === 0) return [];
-  const warning = 'Review the access in this database. The hub removes only the entries that are named above.';
+  const warning = 'Review the access in this database. The hub removes only the entries that are listed above.';
   return ['', ...wrap(warning, view.width).map(view.style.warn), ...lines, ''];
 }
 

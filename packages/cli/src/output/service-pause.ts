@@ -10,12 +10,12 @@ export function formatPaused(change: Paused, agentFlags: string, view: View): st
   const headline = change.changed ? `Paused ${name}.` : `${name} is already paused.`;
   const effect = change.isAgentRunning
     ? 'The agent does not write, reload, restart or check the following:'
-    : 'The agent is not running. After its start, it does not write, reload, restart or check the following:';
+    : 'The agent is not running. When it starts, it does not write, reload, restart or check the following:';
   return [
     ...wrap(`${headline} ${effect}`, view.width),
     ...formatScope(change, view),
     ...wrap(
-      'You can now edit the files and restart the program yourself. Planned rotations wait for it. After a leak, it keeps the leaked version.',
+      'You can now edit the files and restart the program yourself. Planned rotations wait until you resume the program. After a leak, a paused program keeps the leaked version.',
       view.width,
     ),
     ...change.withFront.flatMap((unit) =>
@@ -36,7 +36,7 @@ export function formatResumed(change: PauseChange, agentFlags: string, view: Vie
   if (!change.changed) return [`${name} is not paused.`];
   const effect = change.isAgentRunning
     ? 'The agent brings the following up to date:'
-    : 'The agent is not running. After its start, it brings the following up to date:';
+    : 'The agent is not running. When it starts, it brings the following up to date:';
   return [
     ...wrap(`Resumed ${name}. ${effect}`, view.width),
     ...formatScope(change, view),

@@ -17,5 +17,5 @@ export function formatSettlingRules({ rotation, callersBehind }: RotationStatus,
   });
   return entries.length === 0
     ? []
-    : ['Programs that hold the rotation, by rule (docs/concepts/callers.md):', ...entries];
+    : ['Programs that block the rotation, by rule (docs/concepts/callers.md):', ...entries];
 }

@@ -16,7 +16,7 @@ export function staleFields({ staleVariables = [] }: RotationStatus, { style }: 
       ['stale copy', { text: printable(`${listed('variable')} in ${unit} on ${listed('host')}`), paint: style.warn }],
       [
         '',
-        `The server does not need it, but a backup that uses it through \`docker compose exec\` is refused once that password is disabled. To update it, run \`docker compose up -d --force-recreate ${service}\` in the project's folder. That restarts the database.`,
+        `The variable still contains the old password. The server does not need it, but a backup that uses the variable through \`docker compose exec\` is refused once that password is disabled. To update the variable, run \`docker compose up -d --force-recreate ${service}\` in the project's folder. That restarts the database.`,
       ],
     ];
   });
