@@ -71,7 +71,7 @@ const license = { name: 'Apache-2.0', identifier: 'Apache-2.0' } as const;
 const listeners: readonly { readonly tag: Exclude<Listener, 'agent'>; readonly description: string }[] = [
   { tag: 'fleet', description: 'TLS 1.3, for agents.' },
   { tag: 'operator', description: 'A Unix socket protected by file permissions, or TCP with operator tokens.' },
-  { tag: 'dashboard', description: 'For browsers. Also serves the operator routes, to sessions.' },
+  { tag: 'dashboard', description: 'For browsers. Also serves the operator routes to signed-in sessions.' },
   { tag: 'metrics', description: 'Plain HTTP, loopback by default.' },
 ];
 
@@ -96,10 +96,15 @@ const securitySchemes = {
   hostBearer: {
     type: 'http',
     scheme: 'bearer',
-    description: 'Either rcb_… with the host id in X-Rollcall-Host, or a host token rch_…, which needs no host id.',
+    description:
+      'Either a token derived from the master key (rcb_…), with the host id in X-Rollcall-Host, or a host token (rch_…), which needs no host id.',
   },
   hostId: { type: 'apiKey', in: 'header', name: 'X-Rollcall-Host' },
-  operatorToken: { type: 'http', scheme: 'bearer', description: 'rco_…, over TCP. The Unix socket requires no token.' },
+  operatorToken: {
+    type: 'http',
+    scheme: 'bearer',
+    description: 'An operator token (rco_…), required over TCP. The Unix socket requires no token.',
+  },
   csrfToken: {
     type: 'apiKey',
     in: 'header',

@@ -84,7 +84,7 @@ function uniqueName(role: string, random: Random): string {
 }
 
 const CONSTRAINTS_HINT =
-  'Sign the request again without constraints. If the root has them, use `rollcall authority sign REQUEST --new-root FILE --trust-domain DOMAIN`.';
+  'Sign the request again without constraints. If the root has constraints, use `rollcall authority sign REQUEST --new-root FILE --trust-domain DOMAIN`.';
 
 /**
  * Requires that hosts would accept leaves under `chain`: an intermediate for the key `spkiDer`, then its self-signed

@@ -49,7 +49,7 @@ export async function readAppConfig(text: string, format: ConfigFormat): Promise
   for (const [name, reading] of assignments.filter(([name]) => name !== '')) {
     const earlier = variables.get(name);
     const isConflict = earlier !== undefined && reading.value !== null && earlier.value !== reading.value;
-    variables.set(name, isConflict ? doubt(reading.line, `line ${earlier.line} sets another value`) : reading);
+    variables.set(name, isConflict ? doubt(reading.line, `line ${earlier.line} sets a different value`) : reading);
   }
   return { variables: new Map([...variables, ...findEngines(variables)]), assignments };
 }

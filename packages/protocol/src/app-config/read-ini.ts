@@ -25,7 +25,7 @@ export function readIni(text: string): Setting[] | Unreadable {
     const value = rest.trim();
     const end = findLastLine(lines, at, value);
     if (end === undefined) return { line, problem: 'a quote or bracket is never closed' };
-    const reading = end > at ? doubt(line, 'the value has several lines') : readValue(value, line);
+    const reading = end > at ? doubt(line, 'the value spans several lines') : readValue(value, line);
     settings.push({ path: [...section, key], reading });
     at = end;
   }

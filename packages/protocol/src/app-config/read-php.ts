@@ -134,7 +134,7 @@ function readLiteral({ kind, raw = '', value }: Node, line: number): EnvVariable
   if (kind !== 'string') return { line, value: text };
   // php-parser replaces escapes in two passes, and so misreads an escaped backslash before another escape.
   if (raw.startsWith("'")) return { line, value: raw.slice(1, -1).replaceAll(/\\(['\\])/g, '$1') };
-  return raw.includes('\\') ? doubt(line, 'it has an escape in double quotes') : { line, value: text };
+  return raw.includes('\\') ? doubt(line, 'it contains an escape sequence in double quotes') : { line, value: text };
 }
 
 /** Debian's `$dbpass`, Nextcloud's `dbpassword` and MediaWiki's `$wgDBpassword` belong to a login. */

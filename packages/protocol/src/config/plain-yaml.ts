@@ -53,7 +53,8 @@ function parseValid(text: string, lineCounter: LineCounter, report: Report): Nod
   // After a tab, the parser misreads the indentation of correct lines too.
   if (tab >= 0) report(tab, faultOf('TAB_AS_INDENT'));
   else for (const { pos, code } of errors) report(pos[0], faultOf(code));
-  if (text.includes('\u00a0')) report(text.indexOf('\u00a0'), 'has a no-break space; type a normal one');
+  if (text.includes('\u00a0'))
+    report(text.indexOf('\u00a0'), 'contains a no-break space; replace it with a normal space');
   return [];
 }
 

@@ -39,7 +39,7 @@ export function createAliasResolver(report: Report): (top: Node | null) => void 
     if (anchor === undefined)
       report(alias, 'no anchor of this name comes before the alias; quote text that starts with *');
     if (addedBytes > limits.configFileMaxBytes)
-      report(alias, `aliases add more than ${limits.configFileMaxBytes} bytes; write some of them out`);
+      report(alias, `aliases add more than ${limits.configFileMaxBytes} bytes; replace some aliases with their values`);
     return anchor?.node ?? null;
   }
 

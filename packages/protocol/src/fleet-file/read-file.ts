@@ -10,7 +10,7 @@ import { fleetFile } from './schema.ts';
 
 /** The first half of a YAML file is usually valid too, and pruning would remove the other half. */
 export const END_LINE = '# end';
-const NO_FLEET_FILE = 'is empty or no fleet file, which starts with `version: 1`';
+const NO_FLEET_FILE = 'is empty or is not a fleet file; a fleet file starts with `version: 1`';
 
 export interface ReadFleetFile {
   readonly file: FleetFile;
@@ -144,9 +144,11 @@ function checkLines({ file, text: content }: ConfigSource, needsEnd: boolean): L
   const lines = content.trimEnd().split('\n');
   const problem = (line: number, text: string): Located => ({ path: [], place: { file, line }, text });
   const problems = lines.flatMap((text, at) =>
-    containsSecret(text, []) ? problem(at + 1, 'contains a credential; remove it, and rotate it') : [],
+    containsSecret(text, [])
+      ? problem(at + 1, 'contains a credential; remove it from the file, and rotate the credential')
+      : [],
   );
   if (!needsEnd || lines.at(-1)?.trim() === END_LINE) return problems;
-  const text = `may be cut off; if it is complete, add the last line \`${END_LINE}\`, which --prune requires`;
+  const text = `may be truncated; if the file is complete, add \`${END_LINE}\` as its last line, which --prune requires`;
   return [...problems, problem(lines.length, text)];
 }

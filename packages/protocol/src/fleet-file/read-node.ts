@@ -86,7 +86,7 @@ function findField(key: string, { properties = {}, propertyNames, additionalProp
     return fits(key, propertyNames) ? additionalProperties : `must be ${describe(propertyNames)}`;
   if (Object.hasOwn(properties, key)) return properties[key] as Shape;
   if (/^(?:value|token|password)$/.test(key))
-    return 'this file must hold no secret; pass a first value with --import NAME=FILE';
+    return 'a fleet file must not contain secrets; pass the initial value with --import NAME=FILE';
   return unknownKey(key, Object.keys(properties));
 }
 

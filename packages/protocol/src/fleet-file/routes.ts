@@ -73,7 +73,7 @@ export const setupRoutes = {
     'operator',
     '/v1/setup',
     'operator',
-    'Apply a fleet file; each change needs the role of its own route',
+    'Apply a fleet file; each change requires the same role as the route that makes that change',
     applyBody,
     revocation(Type.Object({ changes, kept: changes, likelyKeys: Type.Optional(likelyKeys) })),
   ),

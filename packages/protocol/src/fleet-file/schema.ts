@@ -56,29 +56,47 @@ const { issuer, instanceClaims, claims, ...otherRuleFields } = jwtRule.propertie
 
 const rule = closed({
   ...snakeKeys(otherRuleFields),
-  issuer: optional(issuer, 'The iss claim. Some platforms have a default.'),
+  issuer: optional(issuer, 'The required value of the iss claim. Some platforms have a default.'),
   claims: Type.Array(closed(claims.items.properties), { maxItems: maxItemsOf(claims) }),
-  instance_claims: optional(instanceClaims, 'Claims that identify a machine. Default: by platform, or sub.'),
+  instance_claims: optional(
+    instanceClaims,
+    'Claims that identify a machine. The default depends on the platform, and is otherwise sub.',
+  ),
 });
 
 const pool = closed({
-  hosts: optional(text('a prefix that ends with *, such as web-*', hostPattern()), 'Ids that may join. Default: any.'),
-  max_hosts: optional(count(1), 'Most hosts at a time. Default: 1000.'),
-  expire_after: optional(sentence(40), 'Remove hosts that leave, or are silent this long, such as 10m.'),
-  vanished_hosts: optional(Type.Enum(['stop', 'warn']), 'What rotations do about hosts that expire without leaving.'),
-  members: optional(hosts, 'Registered hosts to put into the pool. Hosts that join the pool need no entry.'),
-  jwt: optional(rule, 'Which JWTs may join.'),
+  hosts: optional(
+    text('a prefix that ends with *, such as web-*', hostPattern()),
+    'The host ids that may join the pool. Default: any.',
+  ),
+  max_hosts: optional(count(1), 'The maximum number of hosts in the pool. Default: 1000.'),
+  expire_after: optional(
+    sentence(40),
+    'Makes the pool ephemeral: the hub removes hosts that leave, or that send no heartbeat for this long, such as 10m.',
+  ),
+  vanished_hosts: optional(
+    Type.Enum(['stop', 'warn']),
+    'Whether a rotation stops or only warns when hosts expire without having left the pool.',
+  ),
+  members: optional(hosts, 'Registered hosts to add to the pool. Hosts that join through the pool need no entry.'),
+  jwt: optional(rule, 'The rule that a JWT must match for a host to join the pool with it.'),
 });
 
 const verifier = closed({
   url: networkAddress(),
-  header: optional(text('the name of a header', word()), 'Carries the token. Default: X-Node-Token.'),
+  header: optional(
+    text('the name of a header', word()),
+    'The request header that carries the token. Default: X-Node-Token.',
+  ),
 });
 
 const { use, lifetime, list, format, expires } = declaration.properties;
 
 const secret = closed({
-  generate: optional(Type.Boolean(), 'A new secret gets a random value. Otherwise it needs --import NAME=FILE.'),
+  generate: optional(
+    Type.Boolean(),
+    'Whether the hub generates a random value when it creates the secret. Otherwise a new secret needs --import NAME=FILE.',
+  ),
   variables: optional(
     Type.Array(
       Type.String({
@@ -89,9 +107,9 @@ const secret = closed({
       }),
       { maxItems: 32 },
     ),
-    'Where apply --env-file finds the first value: the variable with the secret, then its copies, user and address.',
+    'The variables from which apply --env-file reads the initial value: first the variable with the secret, then those with its copies, its user and its address.',
   ),
-  database: optional(Type.Enum([...systems]), 'With variables: the system that the login is for.'),
+  database: optional(Type.Enum([...systems]), 'With `variables`: the database system that the login is for.'),
   adopt_from: optional(
     Type.Array(
       Type.String({
@@ -102,23 +120,32 @@ const secret = closed({
       }),
       { maxItems: limits.tokenFilesPerHost },
     ),
-    'Kubernetes Secrets that may have the secret once they are annotated. The first one gives a new secret its value.',
+    'The Kubernetes Secrets that may be adopted for this secret once they are annotated. A new secret takes its value from the first one.',
   ),
   used_by: optional(
     Type.Array(text('a host id, pool:NAME, caller:NAME or all', hostId(), aPool, ['caller:', name()])),
-    'Who has the secret. Required, except for the master key.',
+    'The hosts, pools and callers that use the secret. Required, except for the master key.',
   ),
-  use: optional(use, 'What programs do with it. If omitted, this and the next four keys stay as they are.'),
-  lifetime: optional(lifetime, 'With signs: how long a signature stays valid, such as 14d.'),
-  list: optional(list, 'How programs get a second key: [VARIABLE=]comma, space or json.'),
-  format: optional(format, 'Of new values, such as keep, hex:32, base64:32 or uuid.'),
+  use: optional(
+    use,
+    'What programs do with the secret. If this key is omitted, use, lifetime, list, format and expires all keep their current values.',
+  ),
+  lifetime: optional(lifetime, 'With `use: signs`: how long a signature stays valid, such as 14d.'),
+  list: optional(list, 'The list format in which programs receive a second key: [VARIABLE=]comma, space or json.'),
+  format: optional(format, 'The format of new values, such as keep, hex:32, base64:32 or uuid.'),
   expires: optional(expires, 'The date on which the newest version of a vendor’s key expires, or never.'),
   issuer: optional(aHost, 'The host whose agent manages this database login or API key.'),
-  verifiers: optional(named(aName, verifier), 'Programs without an agent, which the hub probes.'),
-  policy: optional(closed(snakeKeys(secretPolicy.properties)), 'When it rotates, and whether that needs a person.'),
+  verifiers: optional(
+    named(aName, verifier),
+    'Programs that check the token but have no agent. The hub sends them test requests to learn which versions they accept.',
+  ),
+  policy: optional(
+    closed(snakeKeys(secretPolicy.properties)),
+    'When the secret rotates, and whether a rotation needs an operator.',
+  ),
   accepted_risks: optional(
     Type.Array(closed(acceptedRisk.properties), { maxItems: maxItemsOf(acceptedRisks) }),
-    'Missing evidence that does not hold up a rotation.',
+    'Things that Rollcall cannot verify, and that you accept, so that they do not block a rotation.',
   ),
 });
 
@@ -131,21 +158,24 @@ const operator = closed({
 
 export const fleetFile = closed({
   version: Type.Literal(1),
-  hosts: optional(hosts, 'Hosts to register, so that the file can name them before they join. Never removed.'),
+  hosts: optional(
+    hosts,
+    'Hosts to register, so that the file can refer to them before they join. Applying the file never removes a host.',
+  ),
   pools: optional(named(aName, pool), 'Groups of hosts that join by a rule.'),
   secrets: optional(named(aName, secret), 'Secrets, without their values.'),
   identities: optional(
     named(text('/service/NAME', serviceIdentity()), Type.Array(text('a host id or pool:NAME', hostId(), aPool))),
-    'The holders of each service identity.',
+    'The hosts and pools to which each service identity is assigned.',
   ),
   names: optional(
     named(
       text('a host id, pool:NAME or /service/NAME', hostId(), aPool, serviceIdentity()),
       Type.Array(networkAddress()),
     ),
-    'The DNS names and IP addresses in the certificates of each holder.',
+    'The DNS names and IP addresses in the certificates of each host, pool or service identity.',
   ),
-  operators: optional(named(aName, operator), 'Roles and limits, without tokens.'),
+  operators: optional(named(aName, operator), 'Operators with their roles and limits, but without their tokens.'),
 });
 
 function maxItemsOf(list: TSchema): number {
@@ -158,7 +188,7 @@ export function renderFleetSchema(): string {
     $schema: 'http://json-schema.org/draft-07/schema#',
     title: 'Rollcall fleet file',
     ...fleetFile,
-    patternProperties: { '^x-': { description: 'Holds anchors, and is otherwise ignored.' } },
+    patternProperties: { '^x-': { description: 'A key for defining YAML anchors. Rollcall otherwise ignores it.' } },
   };
   return `${JSON.stringify(schema, (key, value: unknown) => (key === 'kind' ? undefined : value), 2)}\n`;
 }

@@ -74,7 +74,7 @@ export const compromiseRoutes = {
     'operator',
     '/v1/hosts/:host/compromised',
     'operator',
-    'Lock out a compromised host, and replace what it knew',
+    'Lock out a compromised host, and replace the secrets that it had',
     compromiseBody,
     compromiseAnswer,
   ),

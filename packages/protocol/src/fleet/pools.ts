@@ -109,7 +109,7 @@ export const poolRoutes = {
     'operator',
     '/v1/pools/:name/expire',
     'operator',
-    'Remove the silent hosts of an ephemeral pool now',
+    'Immediately remove the hosts of an ephemeral pool that have stopped sending heartbeats',
     nothing,
     Type.Object({
       expired: Type.Array(hostId()),

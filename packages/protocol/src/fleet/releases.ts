@@ -46,7 +46,7 @@ export const releaseRoutes = {
     'operator',
     '/v1/releases',
     'admin',
-    'Upload a piece of a release',
+    'Upload a chunk of a release',
     releasePiece,
     Type.Object({ isComplete: Type.Boolean() }),
   ),

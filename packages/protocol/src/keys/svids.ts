@@ -86,7 +86,7 @@ const discovery = Type.Object({
 
 // biome-ignore format: one route, one line
 export const svidRoutes = {
-  showRevocations: get('operator', '/v1/revocations', 'viewer', 'List revoked certificates, and the hosts that lack the list', revocationsAnswer),
+  showRevocations: get('operator', '/v1/revocations', 'viewer', 'List revoked certificates, and the hosts that do not have the revocation list', revocationsAnswer),
   listNames: get('operator', '/v1/names', 'viewer', 'List granted DNS names and IP addresses', namesAnswer),
   grantNames: post('operator', '/v1/names/add', 'admin', 'Grant DNS names and IP addresses', namesBody, namesAnswer),
   removeNames: post('operator', '/v1/names/remove', 'admin', 'Remove granted names', namesBody, namesAnswer),

@@ -23,5 +23,5 @@ export const renamedRotations: ReadonlyMap<string, string> = new Map([
 /** These rungs are one auth method now. Refusing one of them would also lock out the hosts that use the other. */
 export const mergedRungs = {
   names: ['host-token', 'derived', 'rung:host-token'] as readonly unknown[],
-  hint: 'Issued and derived tokens are one auth method now. To refuse both, run `rollcall disable host-token`.',
+  hint: 'Issued and derived host tokens belong to the same auth method. To refuse both, run `rollcall disable host-token`.',
 };

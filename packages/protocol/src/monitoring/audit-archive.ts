@@ -19,7 +19,7 @@ export const auditArchiveRoutes = {
     'operator',
     '/v1/audit/archive/plan',
     'admin',
-    'Sign the audit records before a time, for an archive',
+    'Sign the audit records that are older than a given time, for an archive',
     Type.Object({ before: time(), after: Type.Optional(count()) }),
     archivePlan,
   ),

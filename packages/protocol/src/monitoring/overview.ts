@@ -129,7 +129,13 @@ export const overviewRoutes = {
     query: fleetQuery,
   },
   changes: {
-    ...get('operator', '/v1/changes', 'viewer', 'Stream the topics to fetch again', changeEvent),
+    ...get(
+      'operator',
+      '/v1/changes',
+      'viewer',
+      'Stream notices of which topics have changed and must be fetched again',
+      changeEvent,
+    ),
     isStream: true,
   },
   history: {

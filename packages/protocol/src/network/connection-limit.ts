@@ -169,13 +169,16 @@ function createCloseLog({ listener, connections, clock, log }: ConnectionLimitOp
     const nowMs = clock.monotonic();
     if (nowMs < nextAtMs) return;
     nextAtMs = nowMs + CONNECTIONS_LOG_MS;
-    log.warn('a listener is at its connection limit and closes unauthenticated connections; check who opens them', {
-      code: 'connections_used_up',
-      listener,
-      connections,
-      closedOld: closed.old,
-      closedNew: closed.new,
-    });
+    log.warn(
+      'a listener is at its connection limit and closes unauthenticated connections; find out which clients open them',
+      {
+        code: 'connections_used_up',
+        listener,
+        connections,
+        closedOld: closed.old,
+        closedNew: closed.new,
+      },
+    );
     closed.old = 0;
     closed.new = 0;
   };

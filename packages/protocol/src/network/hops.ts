@@ -17,11 +17,11 @@ export function describeHopFailure({ hop, address, code }: HopFailure): Rollcall
     new RollcallError(error, { hop, reason: `${reason}: ${code.replace('HTTP_', 'status ')}`, hint });
   const isUpstream = code.startsWith('HTTP_5') || code === 'ETIMEDOUT';
   if (hop === 'load_balancer') {
-    const server = `the server that ends TLS at ${address}`;
+    const server = `the server that terminates TLS at ${address}`;
     if (isUpstream)
       return describe(
         `${server} cannot reach the hub`,
-        'Check that the hub runs, and that the load balancer forwards to its tunnel_listen address.',
+        'Check that the hub is running, and that the load balancer forwards to its tunnel_listen address.',
       );
     const hint = `Check the address. A load balancer or inspecting proxy must forward WebSockets for ${TUNNEL_PATH}.`;
     return describe(`${server} is not the hub, and refuses a WebSocket`, hint, 'hub_untrusted');
@@ -32,7 +32,10 @@ export function describeHopFailure({ hop, address, code }: HopFailure): Rollcall
   if (code === 'HTTP_407' || code === 'HTTP_401')
     return describe(`${proxy} requires a valid user and password`, format);
   if (code.startsWith('HTTP_5') || code === 'CONNECT_TIMEOUT')
-    return describe(`${proxy} cannot reach the hub`, 'Check that the hub runs, and the network between proxy and hub.');
+    return describe(
+      `${proxy} cannot reach the hub`,
+      'Check that the hub is running, and check the network between the proxy and the hub.',
+    );
   if (code.startsWith('HTTP_'))
     return describe(
       `${proxy} forbids the connection`,

@@ -10,23 +10,30 @@ function text(maxLength: number, description: string): TOptional<TString> {
 }
 
 export const secretPolicy = Type.Object({
-  owner: text(200, 'The team or person that notifications name.'),
+  owner: text(200, 'The team or person that notifications list as the owner of the secret.'),
   every: text(40, 'Rotate this long after the last rotation started, such as 30d.'),
   schedule: text(200, 'Rotate at these times: a cron expression with five fields.'),
   allowedHours: Type.Optional(
     Type.Array(sentence(100), {
       maxItems: 20,
-      description: 'When the hub may start, switch and disable by itself, such as "Mon-Fri 09:00-17:00".',
+      description:
+        'The hours in which the hub may automatically start a rotation, switch hosts and disable the old version, such as "Mon-Fri 09:00-17:00".',
     }),
   ),
-  timeZone: text(64, 'Of the schedule and the allowed hours, such as Europe/Berlin; UTC by default.'),
-  quietWindow: text(40, 'How long the old version must be unused; by default, the setting of the hub.'),
+  timeZone: text(64, 'The time zone of the schedule and the allowed hours, such as Europe/Berlin; UTC by default.'),
+  quietWindow: text(
+    40,
+    'How long the old version must be unused before it can be disabled; by default, the quiet_window setting of the hub.',
+  ),
   unattended: Type.Optional(
-    Type.Boolean({ description: 'The reports of authenticated agents suffice to disable the old version.' }),
+    Type.Boolean({
+      description:
+        'Whether the hub may disable the old version based only on the reports of authenticated agents, without an operator.',
+    }),
   ),
   switch: Type.Optional(
     Type.Literal('together', {
-      description: 'All hosts switch and restart at the same moment, whatever the restart budget.',
+      description: 'All hosts switch and restart at the same moment, regardless of the limit on simultaneous restarts.',
     }),
   ),
   /** How far scheduled rotations advance. `unattended` turns `to_disable` into `all`. */

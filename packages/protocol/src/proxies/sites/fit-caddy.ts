@@ -46,13 +46,19 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
   const backends = blocks.flatMap(descendants).flatMap(backendsOf);
   const routes = otherRoutes(service, root, blocks, backends);
   const present = [
-    ...filters.map(({ place = root }) => finding('fault', place, 'This log shows the token.')),
+    ...filters.map(({ place = root }) => finding('fault', place, 'This log records the token.')),
     ...unlogged
       .filter((site) => !hasGeneralImport(site))
-      .map((site) => finding('fault', site, 'Without a log in this site, the agent misses callers.')),
+      .map((site) => finding('fault', site, 'This site has no log directive, so the agent cannot see its callers.')),
     ...general
       .flatMap(({ parent }) => named(parent, 'log'))
-      .map((log) => finding('risk', log, 'Before Caddy 2.8, a general import below this log replaces it.')),
+      .map((log) =>
+        finding(
+          'risk',
+          log,
+          'In Caddy versions before 2.8, an import of Rollcall’s general file below this log replaces the log.',
+        ),
+      ),
     ...(formerGlobal === undefined
       ? []
       : [finding('risk', formerGlobal, 'This import removes all headers and queries from the default log.')]),
@@ -170,17 +176,17 @@ function conflictsOf(service: ProxiedService, global: Directive | undefined, blo
   return [
     ...conflicts(
       named(global, 'admin').filter(({ args: [address = ''] }) => address !== 'off' && !address.startsWith('unix/')),
-      'On a TCP port, the admin endpoint shows the tokens to every local user. Use a Unix socket.',
+      'On a TCP port, the admin endpoint exposes the tokens to every local user. Use a Unix socket.',
     ),
     ...conflicts(
       named(global, 'order').filter(({ args }) => ORDERED.test(args[0] ?? '') && args.some((word) => EARLY.test(word))),
-      'With this order, Caddy could answer before it checks the token.',
+      'With this order option, Caddy could respond before it checks the token.',
     ),
     ...conflicts(
       around.filter(
         ({ name, args }) => ['skip_log', 'log_skip'].includes(name) && !service.exemptPaths?.includes(args[0] ?? ''),
       ),
-      'The agent would miss the callers whose requests are not logged. Skip only exempt paths.',
+      'The agent cannot see callers whose requests are not logged. Skip logging only for paths that are exempt from the token check.',
     ),
     ...conflicts(
       around.filter((line) => isCheck(line) && dirname(line.args[0] ?? '') !== service.directory),
@@ -210,7 +216,7 @@ function privateLogs(root: Directive, sites: readonly Directive[]): Finding[] {
       finding(
         'conflict',
         line,
-        'The agent’s log gets the headers that this line hides. Remove this log, or delete each secret header by name instead.',
+        'The log that the agent reads would still record the headers that this line hides. Remove this log, or delete each secret header by name instead.',
       ),
     );
 }

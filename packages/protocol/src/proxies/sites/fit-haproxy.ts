@@ -83,12 +83,19 @@ function findingsOf(
     .filter(({ name, args }) => name === 'http-request' && args[0] === 'allow')
     .map((rule) => finding('risk', rule, 'Requests that this rule allows skip the token check.'));
   if (lookupsOf(section).length > 1)
-    found.push(finding('fault', lookup, 'Several services share this section, so a token opens all of them or none.'));
+    found.push(
+      finding(
+        'fault',
+        lookup,
+        'Several services share this section, so a token grants access to all of them or to none.',
+      ),
+    );
   else if (backendsOf(sections, section).length > 1)
-    found.push(finding('risk', lookup, 'Every backend of this frontend needs the token.'));
+    found.push(finding('risk', lookup, 'The token check applies to every backend of this frontend.'));
   if (isGeneral(lookup))
     found.push(finding('risk', lookup, 'The frontend block replaces the format of the site’s log.'));
-  else if (!hasBlock(section, lines)) found.push(finding('fault', lookup, 'This block differs from the current one.'));
+  else if (!hasBlock(section, lines))
+    found.push(finding('fault', lookup, 'This block differs from the block that Rollcall generates now.'));
   return found;
 }
 
@@ -96,7 +103,7 @@ function readersOfToken({ header, queryParameter }: ProxiedService, section: Dir
   const mention = new RegExp(`^(?:balance|stick|capture|http-request capture) .*[( ]${header}[) ]`, 'i');
   return section.children
     .filter(({ text }) => queryParameter === undefined && mention.test(text))
-    .map((line) => finding('conflict', line, 'This line logs the token, or picks a server by it.'));
+    .map((line) => finding('conflict', line, 'This line logs the token, or uses the token to choose a server.'));
 }
 
 function lookupsOf(section: Directive): Directive[] {

@@ -38,7 +38,7 @@ import {
 
 const GENERAL = 'nginx-location.conf';
 const IN_QUERY =
-  'With a token in the query, this location has no error log, the service gets the normalized path, and a rewrite cannot change the query.';
+  'Because the token is in the query string, this location has no error log, the service receives the normalized path, and a rewrite cannot change the query.';
 
 export function fitNginx(service: ProxiedService, url: URL, root: Directive): SiteFit {
   const [http = root] = named(root, 'http');
@@ -129,9 +129,17 @@ function fitLocations(
     // The site's lines may hold a password.
     if (!files.has(path)) files.set(path, { path, text, isSecret: true, isInUse: path === current });
     if (include !== undefined && current !== undefined && path !== current)
-      findings.push(finding('fault', include, 'This file was written for a location with other settings.'));
+      findings.push(
+        finding('fault', include, 'The included file was generated for a location with different settings.'),
+      );
     if (isRelay && !isInternal(location))
-      findings.push(finding('fault', location, 'A relay file checks no token, so this location must be internal.'));
+      findings.push(
+        finding(
+          'fault',
+          location,
+          'The relay file that this location includes does not check the token, so the location must be marked internal.',
+        ),
+      );
     return edit(
       ...placeIn(location, path === current ? undefined : include),
       [`include ${quote(path)};`],
@@ -201,7 +209,9 @@ function sharedLocations(
   const wouldBeLocked = outside.flatMap(targetsOf).filter((one) => !isInternal(one) && !starts.includes(one));
   return reached
     .filter((one) => isTaken(service, one) || wouldBeLocked.includes(one))
-    .map((one) => finding('conflict', one, 'Another service uses this location too. Give each service its own.'));
+    .map((one) =>
+      finding('conflict', one, 'Another service also uses this location. Give each service its own location.'),
+    );
 }
 
 function findingsOf(service: ProxiedService, location: Directive): Finding[] {

@@ -79,11 +79,11 @@ export function findingsOfOwnCheck({ header }: ProxiedService, location: Directi
       finding(
         'risk',
         line,
-        `This line compares ${header} with a fixed value. If that is the token, remove it, or no rotation can finish.`,
+        `This line compares ${header} with a fixed value. If the value is the token, remove the line, or no rotation can finish.`,
       ),
     );
 }
 
 function unfiltered(pass: Directive): Finding {
-  return finding('risk', pass, `This ${pass.name} gives the service the caller’s token and X-Rollcall headers.`);
+  return finding('risk', pass, `This ${pass.name} passes the caller’s token and X-Rollcall headers to the service.`);
 }

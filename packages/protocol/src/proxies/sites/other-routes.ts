@@ -11,6 +11,6 @@ export function uncheckedRoute(route: Place): Finding {
   return finding(
     'risk',
     route,
-    'This route reaches the service without the token check, so a rotation misses its callers. Unless it is public, repeat `rollcall service add` and add its lines.',
+    'This route reaches the service without the token check, so a rotation cannot see its callers. Unless the route is meant to be public, run `rollcall service add` again and add the lines that it prints.',
   );
 }

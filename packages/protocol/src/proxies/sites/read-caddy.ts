@@ -70,6 +70,6 @@ function parse(file: SourceFile): Directive {
     if (block.parent === undefined) throw unreadable(word, 'unexpected }');
     block = block.parent;
   }
-  if (block !== root) throw unreadable(block, 'this block has no end');
+  if (block !== root) throw unreadable(block, 'this block is never closed');
   return root;
 }

@@ -36,7 +36,7 @@ export async function readNginx([main = '']: readonly string[], read: ReadFiles,
       } else words.push(word);
     }
     const unfinished = words[0] ?? open.at(-1);
-    if (unfinished !== undefined) throw unreadable(unfinished, 'this directive has no end');
+    if (unfinished !== undefined) throw unreadable(unfinished, 'this directive is not terminated');
   };
   const add = async (directive: Directive, block: Directive, depth: number): Promise<void> => {
     if (TABLES.includes(block.name)) return;

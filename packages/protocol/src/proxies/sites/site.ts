@@ -59,7 +59,8 @@ export type FitSite = (service: ProxiedService, url: URL, root: Directive) => Si
 
 export const NO_SITE: SiteFit = { files: [], edits: [], findings: [], uses: 'none', backends: [] };
 
-export const QUERY_IN_LOG = 'A log with the URL also shows a token in the query. Let callers use a header.';
+export const QUERY_IN_LOG =
+  'A log that records the URL also records a token in the query string. Have callers send the token in a header.';
 
 export function rootOf(file: string): Directive {
   return { name: '', args: [], text: '', children: [], parent: undefined, file, line: 1 };
