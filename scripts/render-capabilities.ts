@@ -13,7 +13,7 @@ const capabilityLabels: Readonly<Record<Capability, string>> = {
   rehearse: 'Rehearse',
   schedule: 'Schedule',
   roll_back: 'Roll back',
-  leak: 'End after a leak',
+  leak: 'Revoke after a leak',
   restore: 'Recover after a restore',
   host_loss: 'Continue without a lost host',
   delete: 'Delete',
@@ -43,8 +43,11 @@ export function renderCapabilities(): string {
 
 <!-- Written by \`npm run docs\` from packages/core/src/secret-kinds. Change those files, not this one. -->
 
-A token in a [secret manager](../guides/secret-stores.md) is a shared token. A PostgreSQL login and a key from a command are
-[issued](issuers.md). Recovery after a restore [differs by kind](../operations/backup.md#what-a-restore-recovers).
+The first table shows which operations Rollcall supports for each kind of credential.
+
+A token that an agent writes to a [secret manager](../guides/secret-stores.md) counts as a shared token. A PostgreSQL login, and a key
+that your own command creates, are issued credentials: an [issuer](issuers.md), which is part of one agent, creates and disables them.
+What the hub can recover after it is restored from a backup [depends on the kind](../operations/backup.md#what-a-restore-recovers).
 
 ${head('Operation', ...credentialKinds.map((kind) => labelOf(kind)))}
 ${support.join('\n')}

@@ -6,10 +6,14 @@ export function renderConfiguration(hub: ConfigTable, agent: ConfigTable): strin
     '# Configuration',
     '<!-- Written by `npm run docs` from packages/protocol/src/config. Change those files, not this one. -->',
     [
-      'The hub and the agent each read one YAML file, given with `--config`. Unknown keys are errors. A flag overrides an environment',
-      'variable, which overrides the file. The variable for `first_use.min_age` is `ROLLCALL_FIRST_USE_MIN_AGE`, and so on. Only',
-      '[`ROLLCALL_POD_VOLUMES`](kubernetes.md#volumes) has no key or flag. A change needs a',
-      'restart unless the key is reloaded on SIGHUP.',
+      'The hub (the Rollcall server) and the agent (the daemon on each host) each read one YAML file, given with',
+      '`--config`. Unknown keys are errors. A change requires a restart, unless the description of the key says',
+      '"Reloaded on SIGHUP". The [glossary](../concepts/glossary.md) defines the terms on this page.',
+      '',
+      'A flag overrides an environment variable, which overrides the file. The name of the variable is `ROLLCALL_`',
+      'followed by the key in uppercase, with underscores in place of dots. For example, the variable for',
+      '`first_use.min_age` is `ROLLCALL_FIRST_USE_MIN_AGE`. The variable',
+      '[`ROLLCALL_POD_VOLUMES`](kubernetes.md#volumes) is the only setting that has no key or flag.',
     ].join('\n'),
     ...renderProgram('Hub', hub),
     ...renderProgram('Agent', agent),
@@ -24,7 +28,7 @@ function renderProgram(title: string, table: ConfigTable): readonly string[] {
     .map((row) => renderRow(`\`${row.key}\`<br>\`--${flagName(row)}\``, describe(row), row.example));
   return [
     `## ${title}`,
-    `[${file}](../../deploy/${file}) has all keys.`,
+    `[${file}](../../deploy/${file}) is an example file with all keys.`,
     renderTable('key and flag', settings),
     ...rows.flatMap(renderList),
   ];
@@ -37,7 +41,7 @@ function renderList(row: ConfigKey): readonly string[] {
   );
   return [
     `### ${row.key}`,
-    `${describe(row)} Only the file can set this list. Each item has these keys:`,
+    `${describe(row)} This list has no flag or environment variable. Each item has these keys:`,
     renderTable('key', items),
   ];
 }
