@@ -120,7 +120,7 @@ const secret = closed({
       }),
       { maxItems: limits.tokenFilesPerHost },
     ),
-    'The Kubernetes Secrets that may be adopted for this secret once they are annotated. A new secret takes its value from the first one.',
+    'The Kubernetes Secrets that may be adopted for this secret once they are annotated. A new secret takes its value from the first Secret that is annotated.',
   ),
   used_by: optional(
     Type.Array(text('a host id, pool:NAME, caller:NAME or all', hostId(), aPool, ['caller:', name()])),

@@ -364,7 +364,7 @@ export const metricTable = {
   },
   rollcall_dependent_fault_seconds: {
     type: 'gauge',
-    help: 'How long the service, program, store or issuer that has had this fault the longest has had it, as observed by scrapes of this replica.',
+    help: 'The longest time that any one service, program, store or issuer has had this fault, as observed by scrapes of this replica.',
     labels: { secret: [anySecret], fault: faults },
   },
   rollcall_issuer_silent: {
