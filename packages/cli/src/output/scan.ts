@@ -179,7 +179,7 @@ function formatHelmRevisions(secret: string, found: readonly { host: string; cop
   const earlier = found.filter(({ copy }) => !copy.place.endsWith('#deployed'));
   const ofDeployed =
     earlier.length < found.length
-      ? indented(`To replace a copy in a deployed Helm release: ${DEPLOYED_FIX}`, view, 0)
+      ? indented(`A deployed Helm release contains the token. ${DEPLOYED_FIX}`, view, 0)
       : [];
   if (earlier.length === 0) return [...ofDeployed];
   const text =

@@ -13,7 +13,7 @@ interface Props {
 
 const outdated = new HubError({
   code: 'dialog_outdated',
-  title: 'The facts have changed since you opened this dialog.',
+  title: 'The situation has changed since you opened this dialog.',
   hint: 'Nothing was sent. Close the dialog, and check the page again.',
 });
 

@@ -84,7 +84,7 @@ function LostConnection() {
     <div class="lost-connection" role="alert">
       <Notice tone="warn" title="The connection to the hub is lost. Reconnecting…">
         <Prose
-          text={`This page shows the state of ${formatUtc(lostAtMs)} UTC. Check your network, then run \`rollcall status\` on the hub.`}
+          text={`This page shows the state as of ${formatUtc(lostAtMs)} UTC. Check your network, then run \`rollcall status\` on the hub.`}
         />
       </Notice>
     </div>

@@ -33,7 +33,11 @@ export function AuditPage({ filters }: { readonly filters: Filters }) {
   };
 
   return (
-    <Page title="Audit" subtitle="Every change of trust, newest first." actions={<AuditExport query={selected} />}>
+    <Page
+      title="Audit"
+      subtitle="Every change to credentials and access, newest first."
+      actions={<AuditExport query={selected} />}
+    >
       <div class="card">
         <div class="card-head">
           <AuditFilters filters={selection} />

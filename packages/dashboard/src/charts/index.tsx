@@ -61,7 +61,7 @@ export function CertificateExpiryChart() {
   const content = contentOf(useQuery('fleet', 'hosts', { query: { limit: '0' } }), ({ totals: { certificates } }) => ({
     body:
       certificates.expired > 0 || certificates.expiring.some(Boolean) ? certificateData(certificates) : noCertificates,
-    caption: `Active hosts. Under ${formatDuration(certificates.lifetimeMs / 4)}, a renewal is overdue.`,
+    caption: `Active hosts only. A renewal is overdue when the time left is less than ${formatDuration(certificates.lifetimeMs / 4)}.`,
   }));
   return <ChartCard title="Time until certificates expire" {...content} />;
 }

@@ -52,7 +52,10 @@ export function evictHost({ host: { id }, assignments, knowsMaster, dependents }
     question: `Evict ${id}?`,
     effects: (
       <>
-        <p>This revokes the pin, keys and tokens of {id} at once. The host needs a new join token to come back.</p>
+        <p>
+          This revokes the pinned key, the other keys and the tokens of {id} immediately. The host needs a new join
+          token to rejoin.
+        </p>
         {warnOfDependents(dependents)}
         {sharedJoinToken}
         {knowsMaster === true && (

@@ -11,7 +11,7 @@ interface Props {
 
 const trustSources: Readonly<Record<TrustSource, string>> = {
   'join-token': 'The host joined with a join token',
-  'first-use': 'First use, not confirmed yet',
+  'first-use': 'Trusted on first use, not confirmed yet',
   operator: 'An operator verified the fingerprint',
 };
 

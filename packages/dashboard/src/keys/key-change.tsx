@@ -33,7 +33,7 @@ export function KeyChange({ change }: { readonly change: PendingPin }) {
               : 'The new key belongs to a reinstalled host or to an attacker.'
           }
         >
-          <Prose text="To find out, run `rollcall agent status` on the host. Approve the key only if the host shows it." />
+          <Prose text="To find out, run `rollcall agent status` on the host. Approve the key only if that command shows the same fingerprint." />
         </Notice>
       </div>
       <div class="comparison">

@@ -15,7 +15,10 @@ const LISTED_SECRETS = 4;
 export function PoolsPage(): JSX.Element {
   const query = useQuery('listPools', 'hosts');
   return (
-    <Page title="Pools" subtitle="The hosts of a pool join by one rule, and get the pool’s secrets.">
+    <Page
+      title="Pools"
+      subtitle="A pool is a group of hosts that join with a pool token or a platform JWT, and receive the pool’s secrets."
+    >
       <Loaded query={query}>
         {({ pools, unreadable }) => (
           <>

@@ -90,8 +90,8 @@ export function stateOf(status: RotationStatus): readonly [Tone, string] {
   if (cutOff.length > 0) return ['bad', `${counted(cutOff.length, 'host')} missed the deadline`];
   if (isRunning(rotation)) return outlooks[outlook];
   if (unconfirmed !== undefined) return ['bad', 'Not confirmed by all hosts'];
-  if (judgePhase(status).unverified.length > 0) return ['warn', 'Ended, but unverified'];
-  if (status.innerTokens?.some(({ isRetired }) => isRetired)) return ['warn', 'Ended, but an inner token remains'];
+  if (judgePhase(status).unverified.length > 0) return ['warn', 'Finished, but unverified'];
+  if (status.innerTokens?.some(({ isRetired }) => isRetired)) return ['warn', 'Finished, but an inner token remains'];
   if (rotation.phase !== 'done') return ['neutral', 'Rolled back'];
   return [status.verification?.verified ? 'good' : 'warn', 'Done'];
 }

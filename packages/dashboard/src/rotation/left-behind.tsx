@@ -10,11 +10,12 @@ export function LeftBehind({ status }: { readonly status: RotationStatus }) {
   const lists = [
     ['bad', 'Missed the deadline', status.cutOff],
     ...(status.unconfirmed ?? []).map(
-      ({ version, hosts }) => ['bad', `These have not confirmed that they reject version ${version}`, hosts] as const,
+      ({ version, hosts }) =>
+        ['bad', `These hosts have not confirmed that they reject version ${version}`, hosts] as const,
     ),
-    ['warn', 'The deadline will lock out these unless they switch', status.wouldCutOff],
+    ['warn', 'These will be locked out at the deadline unless they switch', status.wouldCutOff],
     ['neutral', 'Excluded from this rotation', status.rotation.excluded],
-    ['neutral', 'Silent for a long time; these update when they return', status.asleep ?? []],
+    ['neutral', 'Silent for a long time; these update when they are back online', status.asleep ?? []],
   ] as const;
   return (
     <>

@@ -31,11 +31,11 @@ function describe(status: RotationStatus): string {
   if (because !== null) {
     return `Paused: ${'reason' in because ? because.reason : `${because.host} rejected its delivery (${because.problem}).`}`;
   }
-  if (outlook === 'blocked') return `The ${phase} phase cannot end until you resolve its blockers.`;
+  if (outlook === 'blocked') return `The ${phase} phase cannot finish until you resolve its blockers.`;
   const heldUntil = status.policy?.heldUntil;
   if (heldUntil !== undefined) return `The hub waits for the allowed hours, until ${formatClock(heldUntil)}.`;
   if (outlook === 'waiting') return `The ${phase} phase is waiting. Its blockers normally clear by themselves.`;
-  if (outlook === 'awaiting') return `The ${phase} phase is waiting for callers, which need only time.`;
+  if (outlook === 'awaiting') return `The ${phase} phase is waiting for callers. No action is needed.`;
   if (outlook === 'automatic') return 'The hub continues by itself.';
   return `The ${phase} phase ${describeVerdict(status)}.`;
 }
@@ -44,7 +44,7 @@ function describe(status: RotationStatus): string {
 function lastStepOf(status: RotationStatus): Step | undefined {
   if (status.outlook !== 'unverified') return undefined;
   const phase = status.rotation.phase === 'disable' ? 'done' : 'rolled_back';
-  return { phase, name: 'Final', meaning: 'The rotation ends.' };
+  return { phase, name: 'Final', meaning: 'The rotation finishes.' };
 }
 
 /** The buttons that stop a rotation. */

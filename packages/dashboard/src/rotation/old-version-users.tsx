@@ -19,7 +19,7 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
   const listed = isToken ? callersBehind : oldUses.sources;
   const showsRule = rotation.phase === 'observe' || rotation.phase === 'reverting';
   const gap = describeUsageGap(status);
-  const total = <span class="muted">{counted(oldUses.count, 'request')} since the start</span>;
+  const total = <span class="muted">{counted(oldUses.count, 'request')} since the rotation started</span>;
   return (
     <Card title={isToken ? `Who still uses ${old}` : `Who has used ${old}`} aside={total}>
       {gap !== null && (

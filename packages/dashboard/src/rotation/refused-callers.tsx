@@ -66,7 +66,7 @@ function VersionNotice(props: Props) {
         title={`Version ${version} is not accepted yet`}
         action={<ActionButton action={disable(props)} />}
       >
-        Programs first move to a second login, which takes a quiet window.
+        Programs first move to a second login, which takes one quiet window.
       </Notice>
     );
   }
@@ -86,8 +86,8 @@ function VersionNotice(props: Props) {
     const action = earlier !== undefined && <ActionButton action={enable(props, earlier)} />;
     return (
       <Notice tone="bad" title={`These callers could not log in with the user of version ${version}`} action={action}>
-        If they are yours, check that they have the current version, and that the server admits its user from their
-        address.
+        If they are yours, check that they have the current version, and that the server allows that user to log in from
+        their address.
       </Notice>
     );
   }
@@ -109,7 +109,7 @@ function enable({ secret, callers }: Props, version: number): Action<'enableVers
     effects: (
       <>
         <p>
-          Every verifier accepts this version from <strong>anyone who has it</strong>, until the time is over. No
+          Every verifier accepts this version from <strong>anyone who has it</strong>, for the time that you choose. No
           planned rotation of {secret} can start meanwhile.
         </p>
         <Notice tone="neutral" title="These callers were refused:">
@@ -121,7 +121,7 @@ function enable({ secret, callers }: Props, version: number): Action<'enableVers
     field: { label: 'Accept it for', options: { 1: '1 hour', 8: '8 hours', 24: '24 hours', 168: '7 days' } },
     route: 'enableVersion',
     input: (hours) => ({ params: { name: secret }, body: { version, forMs: Number(hours) * HOUR_MS } }),
-    result: `Version ${version} is enabled. Hosts accept it after their next heartbeat, unless programs must first leave its login.`,
+    result: `Version ${version} is enabled. Hosts accept it after their next heartbeat, unless programs must first move to a second login.`,
   };
 }
 

@@ -123,12 +123,13 @@ export function rollBack({ rotation, progress }: RotationStatus): Action<'rollBa
       <p>
         {rotation.phase === 'done' && (
           <>
-            Verifiers first accept {oldOf(rotation)} again. If another system has issued it, it must still be valid
-            there.{' '}
+            Verifiers first accept {oldOf(rotation)} again. If another system issued that version, it must still be
+            valid there.{' '}
           </>
         )}
         All callers return to {oldOf(rotation)}, including {counted(progress.switched, 'host')} that the hub has
-        switched. Then the hub discards the new version. A program with a manual copy of it will be rejected.
+        switched. Then the hub discards the new version. A program that was given the new version by hand will be
+        rejected.
       </p>
     ),
     isDangerous: true,
@@ -185,7 +186,7 @@ export function dismiss(rotation: RotationRow, { names, place = '', pid }: Probl
     question: `Dismiss this ${pid === undefined ? 'path' : 'process'} on ${only ?? 'one host'}?`,
     effects: (
       <>
-        <p>It stops blocking the rotation. A program that reads {oldOf(rotation)} from there will be rejected.</p>
+        <p>It will no longer block the rotation. A program that reads {oldOf(rotation)} from there will be rejected.</p>
         <Notice tone="warn" title={<Untrusted text={pid === undefined ? place : `${place} (PID ${pid})`} />} />
       </>
     ),

@@ -70,8 +70,8 @@ function Leg({ status: { rotation, leg } }: { readonly status: RotationStatus })
   const text = describeLeg({ rotation, leg: { ...leg, login: '{login}' } });
   return (
     <p>
-      <Prose text={`Leg ${text}.`} fill={(part) => part.replace('{login}', () => login)} />{' '}
-      {other !== undefined && <a href={links.rotation(other)}>Show leg {number === 1 ? 2 : 1}</a>}
+      <Prose text={`Pass ${text}.`} fill={(part) => part.replace('{login}', () => login)} />{' '}
+      {other !== undefined && <a href={links.rotation(other)}>Show pass {number === 1 ? 2 : 1}</a>}
     </p>
   );
 }
@@ -149,7 +149,7 @@ export function Progress({ status: { rotation, progress } }: { readonly status: 
   return (
     <div class="meters">
       {kindOf(rotation) === 'auth-method' ? (
-        <Meter label="Hosts that may use a stronger auth method" value={accepting} total={total} />
+        <Meter label="Hosts allowed to use a stronger auth method" value={accepting} total={total} />
       ) : (
         <Meter label="Hosts told to switch" value={switched} total={total} />
       )}

@@ -53,7 +53,7 @@ function Rotation({ status }: { readonly status: RotationStatus }) {
       title={
         rotation.reason === 'rehearsal'
           ? 'Rehearsal'
-          : `Rotation to version ${rotation.to}${leg ? `, leg ${leg.number} of 2` : ''}`
+          : `Rotation to version ${rotation.to}${leg ? `, pass ${leg.number} of 2` : ''}`
       }
       aside={
         <>

@@ -35,7 +35,7 @@ const inputs: Readonly<Record<FormField, readonly [label: string, example: strin
 
 function change({ secret, policy }: PolicyAnswer, canSchedule: boolean): Action<'changePolicy'> {
   const fields = sessionPolicyFields.filter((field) => canSchedule || (field !== 'every' && field !== 'schedule'));
-  const text = `With a period or a schedule, the hub starts rotations by itself. Only the command line changes the quiet window and allows unattended rotations: ${citeCommand('secret policy', secret)}.`;
+  const text = `With a period or a schedule, the hub starts rotations by itself. To change the quiet window or allow unattended rotations, use the command line: ${citeCommand('secret policy', secret)}.`;
   return {
     label: 'Change policy',
     question: `Change the policy of ${secret}?`,

@@ -54,12 +54,12 @@ export function rehearse(plan: PlanAnswer): Action<'startRehearsal'> {
     label: 'Start rehearsal',
     question: `Rehearse a rotation of ${secret}?`,
     effects: isByHand ? (
-      <p>This secret has no rehearsal, because a person must create and revoke each version.</p>
+      <p>This secret cannot be rehearsed, because an operator must create and revoke each version by hand.</p>
     ) : (
       <>
         <p>
           Hosts switch to a new version and back, so their programs reload or restart as in a rotation. The current
-          version stays valid. The result lists what a real rotation would have cut off.
+          version stays valid. The result lists what would have lost access in a real rotation.
         </p>
         {plan.destroys && <p>The issuer destroys the disabled version {plan.destroys.join(', ')} to make room.</p>}
         <Refusal plan={plan} />

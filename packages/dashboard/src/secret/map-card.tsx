@@ -50,9 +50,9 @@ function describeLimits({ secret, nodes, hasMoreCallers }: MapAnswer, isTable: b
       ? '`rollcall host list`'
       : `${citeCommand('secret show', secret)} and ${citeCommand('secret scan', secret)}`;
   return [
-    !isTable && nodes.some(({ state }) => state === 'unseen') && 'Dashes mark what Rollcall cannot see.',
+    !isTable && nodes.some(({ state }) => state === 'unseen') && 'Dashed lines mark what Rollcall cannot see.',
     hasMoreCallers && 'The hub’s list of callers is full, so there may be others.',
-    nodes.some(({ kind }) => kind === 'more') && `For what did not fit, run ${lists}.`,
+    nodes.some(({ kind }) => kind === 'more') && `To see the items that did not fit, run ${lists}.`,
   ]
     .filter(Boolean)
     .join(' ');

@@ -71,7 +71,7 @@ function describeTotals(summaries: readonly SecretSummary[]): string {
   const overdue = summaries.filter((one) => one.overdue).length;
   return [
     counted(summaries.length, 'secret'),
-    ...(needy > 0 ? [`${needy} ${needy === 1 ? 'needs' : 'need'} a person`] : []),
+    ...(needy > 0 ? [`${needy} ${needy === 1 ? 'needs' : 'need'} attention`] : []),
     ...(overdue > 0 ? [`${overdue} overdue`] : []),
   ].join(' · ');
 }
