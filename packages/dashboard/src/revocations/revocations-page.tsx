@@ -63,9 +63,9 @@ function Revocations({ list }: Props): JSX.Element {
 
 function LackingHosts({ list: { lacking } }: Props): JSX.Element {
   return (
-    <Card title="Hosts without the list">
+    <Card title="Hosts without the revocation list">
       <Table
-        label="Hosts without the list"
+        label="Hosts without the revocation list"
         rows={lacking.slice(0, LISTED_ROWS)}
         keyOf={({ host }) => host}
         columns={{
