@@ -56,7 +56,7 @@ export function createRotations(settings: () => Settings, first: string) {
       return [problem ?? [], obstacle ?? [], warnings].flat();
     },
 
-    async runLeg(reason: 'planned' | 'leak', { onSwitch, onProblem }: Operator) {
+    async runPass(reason: 'planned' | 'leak', { onSwitch, onProblem }: Operator) {
       const leg = legFrom(versions.length, reason);
       const { id, from, to } = leg;
       const pass = (phase: Rotation['phase'], isReached = (report: Report) => report.accepts.includes(to)) => {
@@ -78,7 +78,7 @@ export function createRotations(settings: () => Settings, first: string) {
       change(from, reason === 'leak' ? { state: 'destroyed', text: undefined } : { state: 'disabled' });
       change(to, { state: 'current' });
       await pass('done');
-      return { needsWayBack: original?.returns === true && original.away.includes(to) };
+      return { needsSecondPass: original?.returns === true && original.away.includes(to) };
     },
   };
 }

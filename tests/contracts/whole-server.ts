@@ -53,7 +53,7 @@ export async function wholeServerContract(deployment: Deployment): Promise<void>
     const old = rotations.current();
     const when = `after leg ${ended.push(old)}`;
     const stolen = reason === 'leak' ? await logInEverywhere(deployment, old) : [];
-    const { needsWayBack } = await rotations.runLeg(reason, {
+    const { needsSecondPass } = await rotations.runPass(reason, {
       onSwitch: (...both) => expectLogins(deployment, both, [], when),
       async onProblem(text) {
         if (reason === 'leak' && deployment.afterLeak?.says.test(text)) await deployment.afterLeak.remedy(text);
@@ -70,7 +70,7 @@ export async function wholeServerContract(deployment: Deployment): Promise<void>
     await expectLogins(deployment, [current], ended, `${when} and a restart`);
     await deployment.awaitReplicas(accountOf(current));
     expect(await deployment.snapshot(), `the server ${when} and a restart`).toEqual(before.server);
-    if (needsWayBack) await rotate('planned');
+    if (needsSecondPass) await rotate('planned');
   }
 
   for (const reason of ['planned', 'planned', 'leak'] as const) await rotate(reason);

@@ -45,8 +45,8 @@ import type { ServerCertificate } from './keys/certificates/server-certificate.t
 import { keepHubRootFile } from './keys/hub-keys/hub-root-file.ts';
 import { createKmsSigners } from './keys/kms/kms-signers.ts';
 import { observeHub } from './monitoring/health/doctor.ts';
+import { evaluateHub } from './monitoring/health/evaluate-hub.ts';
 import { createHubStatus, type HubInfo } from './monitoring/health/hub-status.ts';
-import { judgeHub } from './monitoring/health/judge-hub.ts';
 import { createSelfChecks } from './monitoring/health/self-checks.ts';
 import { createMetrics, createMetricsListener } from './monitoring/metrics/create-metrics.ts';
 import { backUpAndMigrate } from './operations/back-up/back-up.ts';
@@ -127,7 +127,7 @@ export async function examineHub(
     part: 'hub',
     place: dir,
     isRunning: facts.running !== null,
-    findings: judgeHub(facts),
+    findings: evaluateHub(facts),
     ...(facts.platforms?.length ? { platforms: facts.platforms } : {}),
     ...(decided.length === 0 ? {} : { decidedAuthMethods: decided }),
   };

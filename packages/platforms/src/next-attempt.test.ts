@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type FailedAttempt, judgeRedirect, pauseMsAfter } from './next-attempt.ts';
+import { evaluateRedirect, type FailedAttempt, pauseMsAfter } from './next-attempt.ts';
 
 it.each<[Partial<FailedAttempt>, number | undefined]>([
   [{}, 200],
@@ -27,5 +27,5 @@ it.each([
   ['https://a/', 'ftp://b/', { refusal: 'to an invalid address' }],
   ['https://a/', null, { refusal: 'to an invalid address' }],
 ])('judges a redirect from %s to %s', (from, location, expected) => {
-  expect(judgeRedirect(from, location)).toEqual(expected);
+  expect(evaluateRedirect(from, location)).toEqual(expected);
 });

@@ -25,7 +25,7 @@ export function pauseMsAfter(
 }
 
 /** The new address gets the request with its credentials. A refusal never quotes `location`. */
-export function judgeRedirect(from: string, location: string | null): { url: string } | { refusal: string } {
+export function evaluateRedirect(from: string, location: string | null): { url: string } | { refusal: string } {
   const to = location ? URL.parse(location, from) : null;
   if (to === null || !/^https?:$/.test(to.protocol) || to.username + to.password !== '')
     return { refusal: 'to an invalid address' };

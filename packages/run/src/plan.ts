@@ -105,7 +105,7 @@ export interface ServerTls {
   /** Returns where the requests of such a connection go. They have TLS if the caller has. */
   targetOf(caller: CallerSocket): Address;
   /** Call this several times a second. It tests the program, and updates `problem`. */
-  look(): void;
+  poll(): void;
 }
 
 export interface Reception {

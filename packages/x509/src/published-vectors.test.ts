@@ -56,7 +56,7 @@ function check(id: string, isValid: boolean, judge: () => unknown): void {
 }
 
 /** These leaves have no SPIFFE id, so the leaf rules apply only in cases about them, and with an id filled in. */
-function judgePath(vector: ChainCase, convert: (all: Uint8Array[]) => Uint8Array[]): void {
+function evaluatePath(vector: ChainCase, convert: (all: Uint8Array[]) => Uint8Array[]): void {
   const all = convert(decode([vector.peer_certificate, ...vector.untrusted_intermediates, ...vector.trusted_certs]));
   const bundle = all.splice(1 + vector.untrusted_intermediates.length);
   const path = verifyChain({ chain: inOrder(all), bundle, trustDomain: 'example.org' }, refuse);
@@ -75,7 +75,7 @@ function inOrder([first, ...pool]: readonly Uint8Array[]): Uint8Array[] {
   return [first, ...(next === undefined ? [] : inOrder([next, ...pool.filter((der) => der !== next)]))];
 }
 
-function judgeSvid({ chain: pem = '', chain_b64, bundles, verify_time }: SpiffeCase): void {
+function evaluateSvid({ chain: pem = '', chain_b64, bundles, verify_time }: SpiffeCase): void {
   const chain = chain_b64 === undefined ? decode([pem]) : [Buffer.from(chain_b64, 'base64')];
   const leaf = parseCertificate(chain[0] ?? new Uint8Array());
   const { uri, trustDomain } = parseSpiffeId(leaf.uris[0] ?? '');
@@ -98,15 +98,15 @@ function usageOf({ extendedKeyUsage }: ParsedCertificate): LeafUsage {
 // Skipped without the published vectors.
 describe.skipIf(limbo.length === 0)('published vectors', () => {
   it.each(limbo)('$id', (vector) => {
-    check(vector.id, vector.expected_result === 'SUCCESS', () => judgePath(vector, (all) => all));
+    check(vector.id, vector.expected_result === 'SUCCESS', () => evaluatePath(vector, (all) => all));
   });
 
   it.each(boringssl)('$id', (vector) => {
-    check(vector.id, vector.expected_result === 'SUCCESS', () => judgePath(vector, withoutRsa));
+    check(vector.id, vector.expected_result === 'SUCCESS', () => evaluatePath(vector, withoutRsa));
   });
 
   it.each(spiffe('certs'))('$id', (vector) => {
-    check(vector.id, vector.valid === true, () => judgeSvid(vector));
+    check(vector.id, vector.valid === true, () => evaluateSvid(vector));
   });
 
   it('SPIFFE ids and trust domains', () => {

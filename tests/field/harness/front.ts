@@ -105,11 +105,11 @@ async function run(program: Program, site: Site, isShort: boolean): Promise<void
     await stop();
   }
   await finish?.();
-  await judgeVersion(program, front, 'The first version, at the front', first, 'refused');
-  await judgeVersion(program, front, 'The last version, at the front', front.secret(), 'accepted');
+  await evaluateVersion(program, front, 'The first version, at the front', first, 'refused');
+  await evaluateVersion(program, front, 'The last version, at the front', front.secret(), 'accepted');
   await underCallers(program, site, 'while removing', () => removeFronts(site, program.name));
-  await judgeVersion(program, front, 'The first version, without the front', first, 'refused');
-  await judgeVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
+  await evaluateVersion(program, front, 'The first version, without the front', first, 'refused');
+  await evaluateVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
 }
 
 /** The operator's example shows the first of the calls. */
@@ -128,8 +128,8 @@ async function runUnaided(program: Program, site: Site): Promise<void> {
   });
   const front = createCallers(program, site);
   await removeFronts(site, name);
-  await judgeVersion(program, front, 'The first version, without the front', first, 'refused');
-  await judgeVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
+  await evaluateVersion(program, front, 'The first version, without the front', first, 'refused');
+  await evaluateVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
 }
 
 const listensAt = ({ address }: Host, port: number): string => `bash -c ': < /dev/tcp/${address}/${port}'`;
@@ -225,7 +225,7 @@ async function rotateWithForgottenCallers(program: Program, { site, secret, keep
       return answer;
     });
   }
-  await judgePlan(program, site);
+  await evaluatePlan(program, site);
   await site.control.run(`rollcall rotation start ${program.name} --auto all`);
   await untilStopped(site, program.name, 'old_version_used', [...copies.keys()]);
   const status = await site.control.run(`rollcall rotation status ${program.name} || true`);
@@ -237,7 +237,7 @@ async function rotateWithForgottenCallers(program: Program, { site, secret, keep
   await untilDone(site, program.name, 1);
 }
 
-async function judgePlan({ name, drops = {} }: Program, site: Site): Promise<void> {
+async function evaluatePlan({ name, drops = {} }: Program, site: Site): Promise<void> {
   // The callers must first reach the hub, and count as steady.
   await sleep(6_000);
   const plan = await site.control.run(`rollcall rotation plan ${name} 2>&1 || true`);
@@ -248,7 +248,7 @@ async function judgePlan({ name, drops = {} }: Program, site: Site): Promise<voi
   }
 }
 
-async function judgeVersion(
+async function evaluateVersion(
   { calls }: Program,
   { site, targets }: Front,
   measure: string,

@@ -44,7 +44,7 @@ export const hostDaemon: Member = {
       await respondToLeak(site, operator);
     }
     await judgeCalls(site, fleet);
-    await judgeProcesses(site, servers, processes);
+    await evaluateProcesses(site, servers, processes);
     for (const [at, token] of ended.entries())
       await judgeToken(site, servers, at === 0 ? 'The first token' : 'The leaked token', token, '401');
     await judgeToken(site, servers, 'The last token', site.control.read(TOKEN_FILE).trim(), '200');
@@ -95,7 +95,7 @@ function listProcesses(servers: readonly Host[]): Promise<string[]> {
   return Promise.all(servers.map((host) => host.run(script)));
 }
 
-async function judgeProcesses(site: Site, servers: readonly Host[], before: readonly string[]): Promise<void> {
+async function evaluateProcesses(site: Site, servers: readonly Host[], before: readonly string[]): Promise<void> {
   const after = await listProcesses(servers);
   const all = before.flatMap((ids, at) => ids.split(' ').map((id) => after[at]?.split(' ').includes(id)));
   const kept = all.filter(Boolean).length;

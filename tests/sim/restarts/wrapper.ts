@@ -44,8 +44,8 @@ export interface Observer {
   onExit(instance: Instance, isFailure: boolean): void;
 }
 
-const LOOK_MS = 200;
-/** The real wrapper looks every `LOOK_MS`. This one does after a change, and otherwise only as its time limits need. */
+const POLL_MS = 200;
+/** The real wrapper looks every `POLL_MS`. This one does after a change, and otherwise only as its time limits need. */
 const IDLE_MS = { busy: 1_000, failed: 20_000, running: 120_000 } as const;
 const TERMINATED: Ending = { status: 143, signal: 'SIGTERM' };
 
@@ -61,7 +61,7 @@ export class Wrapper implements Claimant {
   readonly #reencryption: OrderedReencryption | undefined;
   #claims = new Map<string, readonly Claim[]>();
   #claimed = '';
-  #lookAtMs = Number.POSITIVE_INFINITY;
+  #nextPollAtMs = Number.POSITIVE_INFINITY;
 
   constructor(world: World, instance: Instance, observer: Observer) {
     this.#world = world;
@@ -87,7 +87,7 @@ export class Wrapper implements Claimant {
   }
 
   notice(): void {
-    this.#lookIn(this.#world.dice.between(1, LOOK_MS));
+    this.#lookIn(this.#world.dice.between(1, POLL_MS));
   }
 
   /** `systemctl stop` */
@@ -122,13 +122,13 @@ export class Wrapper implements Claimant {
 
   #lookIn(ms: number): void {
     const atMs = this.#world.scheduler.nowMs + ms;
-    if (atMs >= this.#lookAtMs) return;
-    this.#lookAtMs = atMs;
+    if (atMs >= this.#nextPollAtMs) return;
+    this.#nextPollAtMs = atMs;
     this.#after(ms, 'looks', () => {
-      if (this.#lookAtMs !== atMs) return;
-      this.#lookAtMs = Number.POSITIVE_INFINITY;
+      if (this.#nextPollAtMs !== atMs) return;
+      this.#nextPollAtMs = Number.POSITIVE_INFINITY;
       this.#followOrder();
-      this.#tell({ type: 'looked', files: this.#readFiles(), isWorse: false });
+      this.#tell({ type: 'polled', files: this.#readFiles(), isWorse: false });
     });
   }
 
@@ -191,7 +191,7 @@ export class Wrapper implements Claimant {
         break;
       }
       case 'start':
-        this.#start(action.run, action.wayBack);
+        this.#start(action.run, action.rollbackTo);
         break;
       case 'serve':
         if (process?.state === 'leaving') process.state = 'ready';
@@ -222,10 +222,10 @@ export class Wrapper implements Claimant {
     }
   }
 
-  #start(run: number, wayBack: readonly number[] | undefined): void {
+  #start(run: number, rollbackTo: readonly number[] | undefined): void {
     const { dice } = this.#world;
     const { service, defect: broken } = this.#instance;
-    const tokens = this.#readFiles().flatMap((file, at) => chooseToken(file, wayBack?.[at]) ?? []);
+    const tokens = this.#readFiles().flatMap((file, at) => chooseToken(file, rollbackTo?.[at]) ?? []);
     const versions = tokens.map(holdingOfToken);
     const isSpared =
       broken?.only !== undefined &&

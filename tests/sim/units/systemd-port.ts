@@ -41,7 +41,7 @@ export function createSystemdPort(world: World, host: UnitHost, onCall: () => vo
   return {
     uptimeMs: () => scheduler.nowMs - systemd.bootedAtMs,
     bootId: () => `boot-${systemd.boots}`,
-    async glance(name) {
+    async changeMarker(name) {
       const front = serverOf(name)?.front;
       return systemd.units.get(name)?.runningInvocation ?? (front?.hasEnded === false ? front.invocation : '');
     },

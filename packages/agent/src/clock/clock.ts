@@ -16,7 +16,7 @@ export function isTimeCheckDue({ askedAt }: AgentState, now: Moment): boolean {
 }
 
 /** Updates `askedAt` after an event has been handled. */
-export function noteRequest(state: AgentState, { wallMs, monotonicMs }: Moment, event: AgentEvent): AgentState {
+export function recordRequest(state: AgentState, { wallMs, monotonicMs }: Moment, event: AgentEvent): AgentState {
   if (state.doing.kind === 'asking') return { ...state, askedAt: { wallMs, monotonicMs } };
   return event.type === 'failed' && event.code === 'hub_untrusted' ? { ...state, askedAt: undefined } : state;
 }

@@ -3,7 +3,7 @@ import { type Container, invocationOf, isRunning } from '@rollcall/core/internal
 import type { Ending } from '@rollcall/restarts/internal/engine';
 import type { UnitFacts } from '@rollcall/restarts/internal/units';
 
-export interface Occasion {
+export interface ObservationContext {
   readonly nowMs: number;
   /** A replacement, or a command of the team, has yet to end. */
   readonly isQueued: boolean;
@@ -16,7 +16,10 @@ const STOP_SECONDS = 10;
 /** Success, and the two signals of `docker stop`. */
 const ORDERLY = [0, 137, 143];
 
-export function containerFacts(containers: readonly Container[], { nowMs, isQueued, invocation }: Occasion): UnitFacts {
+export function containerFacts(
+  containers: readonly Container[],
+  { nowMs, isQueued, invocation }: ObservationContext,
+): UnitFacts {
   const running = containers.filter(isRunning);
   const startsMs = running.map(({ State }) => Date.parse(State.StartedAt));
   const healths = running.map(({ State }) => State.Health?.Status);

@@ -21,7 +21,7 @@ import { askDiagnosis, askLeave, askProbe, askReload, askStatus } from '../adapt
 import { readInputFile } from '../adapters/system/read-input-file.ts';
 import { readMachine } from '../adapters/system/read-machine.ts';
 import { resolveDirectory, systemFiles } from '../adapters/system/system-files.ts';
-import { judgeAgent } from '../doctor/judge-agent.ts';
+import { evaluateAgent } from '../doctor/evaluate-agent.ts';
 import { uncheckedPlatforms } from '../doctor/unchecked-platforms.ts';
 import { type ResetHostKey, resetHostKey as resetHostKeyIn } from '../host-keys/reset-host-key.ts';
 import { unlessReplaced } from '../startup/copied-state.ts';
@@ -57,7 +57,7 @@ export async function examineAgent(options: {
     const isRunning = agent.running !== null;
     const diagnosis = isRunning ? await askDiagnosis(agent.directory).catch(() => undefined) : undefined;
     const platforms = diagnosis?.platforms ?? uncheckedPlatforms(agent.tokenFiles ?? [], issuers, isRunning);
-    const findings = judgeAgent({ ...agent, platforms });
+    const findings = evaluateAgent({ ...agent, platforms });
     return { part: 'agent', place: agent.directory, isRunning, findings, ...(platforms.length > 0 && { platforms }) };
   } finally {
     transport.close();

@@ -1,7 +1,7 @@
 import { FakeClock } from '@rollcall/core/testing';
 import { PlatformError } from '@rollcall/platforms/secret-store';
 import { readAgentConfig } from '@rollcall/protocol';
-import { judgePlatforms } from '@rollcall/protocol/internal/platform-checks';
+import { evaluatePlatforms } from '@rollcall/protocol/internal/platform-checks';
 import { expect, it, vi } from 'vitest';
 import type { OpenedStore } from '../stores/store-ports.ts';
 import { checkPlatforms } from './check-platforms.ts';
@@ -20,7 +20,7 @@ async function check(given: Partial<OpenedStore['store']>, settings: object = {}
   expect(change).not.toHaveBeenCalled();
   return {
     results: checks.map(({ action, result }) => `${action} ${result}`),
-    findings: judgePlatforms(checks, '').map(({ code, text }) => `${code}: ${text}`),
+    findings: evaluatePlatforms(checks, '').map(({ code, text }) => `${code}: ${text}`),
   };
 }
 

@@ -1,7 +1,7 @@
 import { limits } from '@rollcall/core/limits';
 import { describe, expect, it } from 'vitest';
 import { assignment } from '../fleet.fixture.ts';
-import { chooseBearer, freshBearerMemory, noteAccepted, noteRefused } from './bearer.ts';
+import { chooseBearer, freshBearerMemory, recordAccepted, recordRefused } from './bearer.ts';
 
 const two = assignment({ versions: [1, 2], send: 2 });
 
@@ -13,7 +13,8 @@ function sendTo(taken: number, master = two, attempts = 8, from = freshBearerMem
     const nowMs = startMs + at * 1_000;
     const version = chooseBearer(master, memory, nowMs)?.version;
     presented.push(version as number);
-    memory = version === taken ? noteAccepted(master, memory, version, nowMs) : noteRefused(master, memory, version);
+    memory =
+      version === taken ? recordAccepted(master, memory, version, nowMs) : recordRefused(master, memory, version);
   }
   return { presented, memory };
 }

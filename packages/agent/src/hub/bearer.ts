@@ -27,7 +27,7 @@ export function chooseBearer(master: Assignment | undefined, memory: BearerMemor
 }
 
 /** Records that the hub accepted a heartbeat. */
-export function noteAccepted(
+export function recordAccepted(
   master: Assignment | undefined,
   memory: BearerMemory,
   version: number | undefined,
@@ -39,7 +39,7 @@ export function noteAccepted(
 }
 
 /** Records a 401. A refusal never makes the agent discard a credential. */
-export function noteRefused(
+export function recordRefused(
   master: Assignment | undefined,
   memory: BearerMemory,
   version: number | undefined,

@@ -49,7 +49,7 @@ export function watchServedCertificates({ clock, state, tokenFiles, sockets, rea
     const isLoading = clock.monotonic() - watch.sinceMs < LOAD_MS;
     watch.dueAtMs = Number.POSITIVE_INFINITY;
     const found = await read(probe)
-      .then((served) => judgeServed(served, id, issuer))
+      .then((served) => evaluateServed(served, id, issuer))
       .catch((error: unknown): Finding => ({ result: 'failed', cause: causeOf(error) }));
     const isCurrent = found.result === 'current';
     watch.dueAtMs = clock.monotonic() + (isCurrent ? REPEAT_MS : isLoading ? WHILE_LOADING_MS : limits.probeAgainMs);
@@ -84,7 +84,7 @@ export function watchServedCertificates({ clock, state, tokenFiles, sockets, rea
 }
 
 /** Any certificate of the identity from this issuer counts, so that a renewal is not reported as a problem. */
-function judgeServed(served: Served, id: string, issuer: Uint8Array): Finding {
+function evaluateServed(served: Served, id: string, issuer: Uint8Array): Finding {
   // The hub refuses a whole heartbeat with an invalid text.
   if ('cause' in served)
     return { result: 'failed', cause: served.cause.slice(0, limits.placeCharacters).replaceAll(/[^ -~]/g, '?') };

@@ -2,9 +2,9 @@ import { LOGIN_TEST } from '@rollcall/core/internal/login-test';
 import type { IssuerOrder } from '@rollcall/core/issuers';
 import { expect, it } from 'vitest';
 import { collectUsage } from './collect-usage.ts';
+import { withAdmission } from './evaluate-admission.ts';
 import type { Issuer, Use } from './issuer.ts';
 import { newJournal } from './journal.ts';
-import { withAdmission } from './judge-admission.ts';
 
 const orderIn = (phase: string, isUrgent = false): IssuerOrder => ({
   phase,

@@ -87,7 +87,7 @@ export async function collectUsage(
   const { delayMs, gaps } = await issuer.usage(versions, journal.cursor, note, situation).finally(() => {
     journal.callers = [...tables.values()].flatMap((table) => table.values()).sort(newestFirst);
   });
-  noteUsesRead(order, journal);
+  recordUsesRead(order, journal);
   const codes: readonly string[] = gaps.map(({ code }) => code);
   // The quiet window must not include the time of a gap that is no longer reported.
   if (journal.cursor.hasMissed === true || journal.gaps.some((code) => !codes.includes(code)))
@@ -144,6 +144,6 @@ function isHostTest(use: Use, order: IssuerOrder, journal: Journal): boolean {
   return use.version === tested || (isValid && (use.refused ?? 0) > 0);
 }
 
-function noteUsesRead({ phase }: IssuerOrder, journal: Journal): void {
+function recordUsesRead({ phase }: IssuerOrder, journal: Journal): void {
   lastPhases.set(journal, phase);
 }

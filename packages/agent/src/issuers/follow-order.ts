@@ -15,11 +15,11 @@ import { createRedactor } from '@rollcall/core/search';
 import { describeError } from '@rollcall/platforms/internal/error-text';
 import { type Ending, NotYet } from '@rollcall/platforms/internal/issuers';
 import { collectUsage, tidy } from './collect-usage.ts';
+import { withAdmission } from './evaluate-admission.ts';
 import { courseOf, foresee, reportOriginal } from './foresee.ts';
 import type { Issuer } from './issuer.ts';
 import { type Journal, type Leftover, listHeldValues } from './journal.ts';
-import { withAdmission } from './judge-admission.ts';
-import { describeLeftover, noteReusedLogin, retryLeftover, setAside } from './leftovers.ts';
+import { describeLeftover, recordReusedLogin, retryLeftover, setAside } from './leftovers.ts';
 import {
   listDueForTest,
   listLost,
@@ -64,7 +64,7 @@ const REMEMBERED_VERSIONS = 1_000;
 export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached: Reached): Promise<Outcome> {
   const { issuer, journal } = ports;
   if (order.versions.length === 0) return forgetValues(ports);
-  noteVersions(journal, order);
+  recordVersions(journal, order);
   const known = [...listHeldValues(journal), ...order.versions.flatMap(({ value }) => value ?? [])];
   // The wrong secret of a test differs from the right one in only one character.
   const redactor = () =>
@@ -177,7 +177,7 @@ async function forgetValues({ issuer, journal, save }: OrderPorts): Promise<Outc
   return { kind: issuer.kind, accepts: [], refuses: [], problem };
 }
 
-function noteVersions(journal: Journal, order: IssuerOrder): void {
+function recordVersions(journal: Journal, order: IssuerOrder): void {
   const { values, destroyed, inherited = [], unended = [] } = journal;
   // An issuer that takes over now cannot know how far the last one has come.
   const isContaining = order.isLeak === true && order.phase === 'disable';
@@ -369,7 +369,7 @@ async function create(pass: Pass): Promise<string | undefined> {
   const attempt = { ...journal.pending, ...(order.isLeak === true && { isLeak: true }) };
   const value = attempt.value ?? (await changes.create(current, attempt));
   if (keep.map(secretOf).includes(secretOf(value))) throw new Error('it returned a credential that is already in use');
-  noteReusedLogin(journal, current, value);
+  recordReusedLogin(journal, current, value);
   journal.pending = { ...journal.pending, value, ...(request === null && { isUnwanted: true }) };
   await save();
   if (request !== null) return value;

@@ -29,7 +29,7 @@ export async function retryLeftover({ issuer, journal }: Ports, leftover: Leftov
 }
 
 /** Where logins take turns, a command may end a credential by its login alone. A late `destroy` would then hit `created`. */
-export function noteReusedLogin({ leftovers = [] }: Journal, current: string, created: string): void {
+export function recordReusedLogin({ leftovers = [] }: Journal, current: string, created: string): void {
   if (loginOf(created) === loginOf(current)) return;
   for (const one of leftovers) if (loginOf(one.value) === loginOf(created)) one.hasLostLogin = true;
 }

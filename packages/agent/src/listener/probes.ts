@@ -45,7 +45,7 @@ export interface ProbedVerifier {
 
 const RELOAD_CHECK_MS = 20;
 
-export type JudgedProbe = ProbeReport & { readonly passed: boolean };
+export type EvaluatedProbe = ProbeReport & { readonly passed: boolean };
 
 export interface Probes {
   /** Call this whenever the assignments change. */
@@ -54,7 +54,7 @@ export interface Probes {
   start(): void;
   /** The monotonic time of the first probe of a new revision. `Infinity` if every revision has a report. */
   firstDueAtMs(): number;
-  reports(): readonly JudgedProbe[];
+  reports(): readonly EvaluatedProbe[];
   /** The error if the last probe got no response. */
   problem(): ErrorCode | undefined;
   /** What the last probe sent and got, if it failed. */
@@ -63,14 +63,14 @@ export interface Probes {
   now(
     assignments: ReadonlyMap<string, Assignment>,
     onFailure?: (detail: string) => void,
-  ): Promise<readonly JudgedProbe[]>;
+  ): Promise<readonly EvaluatedProbe[]>;
 }
 
 interface Held {
   readonly assignment: Assignment;
   readonly plan: ProbePlan;
   dueAtMs: number;
-  report?: JudgedProbe;
+  report?: EvaluatedProbe;
   detail?: string | undefined;
   /** Probes that still have to pass before a report of mixed answers is replaced. */
   passesMissing: number;
@@ -191,7 +191,7 @@ export function createProbes(
     async now(assignments, onFailure) {
       const send = ask();
       if (send === undefined) return [];
-      const results: JudgedProbe[] = [];
+      const results: EvaluatedProbe[] = [];
       for (const assignment of assignments.values()) {
         if (assignment.secret === MASTER || isDrop(assignment)) continue;
         const { judged, detail } = await probe(planProbe(undefined, assignment), send);
@@ -203,6 +203,6 @@ export function createProbes(
   };
 }
 
-function isSameFinding(a: JudgedProbe, b: JudgedProbe): boolean {
+function isSameFinding(a: EvaluatedProbe, b: EvaluatedProbe): boolean {
   return JSON.stringify({ ...a, at: b.at }) === JSON.stringify(b);
 }

@@ -9,7 +9,7 @@ import { keepStatedTime, measureClock } from '../clock/clock.ts';
 import { applyDeliveries, withIssued } from '../deliveries/apply-deliveries.ts';
 import { withCurrentKey, withoutFormerKeys } from '../host-keys/host-keys.ts';
 import { applyStatements } from '../hub/apply-statements.ts';
-import { freshBearerMemory, noteAccepted, noteRefused } from '../hub/bearer.ts';
+import { freshBearerMemory, recordAccepted, recordRefused } from '../hub/bearer.ts';
 import { describeAnswer, failureOf, isBodyRejected, waitMs } from '../hub/failures.ts';
 import { hubAddress, knownHubs, withProvenAddress } from '../hub/hub-addresses.ts';
 import { parseHeartbeatAnswer, parseJoinAnswer, parseTrustBundle } from '../hub/hub-answers.ts';
@@ -90,7 +90,7 @@ export function onFailure(
     joiningRefused: before.joiningRefused || code === 'join_refused',
     ...(route === 'heartbeat' && refusals.has(code) ? { isRefused: true } : {}),
     ...(route === 'heartbeat' && isBodyRejected(answer) ? { omitsDetails: true } : {}),
-    bearer: code === 'unauthenticated' ? noteRefused(master, before.bearer, bearerVersion) : before.bearer,
+    bearer: code === 'unauthenticated' ? recordRefused(master, before.bearer, bearerVersion) : before.bearer,
     heartbeats:
       route === 'heartbeat' ? counted(before, unreachable.has(code) ? 'unreachable' : code) : before.heartbeats,
   };
@@ -176,7 +176,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
       ...(parsed.scan === undefined ? {} : { scan: parsed.scan, leaked: parsed.leaked }),
       ...(parsed.upgrade === undefined ? {} : { upgrade: parsed.upgrade }),
     },
-    bearer: noteAccepted(master, before.bearer, asking.bearerVersion, now.monotonicMs),
+    bearer: recordAccepted(master, before.bearer, asking.bearerVersion, now.monotonicMs),
     heartbeats: counted(before, 'ok'),
   });
   const logs = [

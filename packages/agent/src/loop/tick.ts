@@ -5,7 +5,7 @@
 
 import { limits } from '@rollcall/core/limits';
 import { firstHeartbeatMs } from '@rollcall/core/liveness';
-import { noteRequest } from '../clock/clock.ts';
+import { recordRequest } from '../clock/clock.ts';
 import type { AgentEvent, AgentState, Moment, TickResult } from '../state/agent-state.ts';
 import { nextAction } from './next-action.ts';
 import { onAnswer, onFailure } from './on-answer.ts';
@@ -14,7 +14,7 @@ import { assertActivity, wait } from './step.ts';
 
 export function tick(state: AgentState, now: Moment, event: AgentEvent): TickResult {
   const result = handle(state, now, event);
-  return { ...result, state: noteRequest(result.state, now, event) };
+  return { ...result, state: recordRequest(result.state, now, event) };
 }
 
 function handle(state: AgentState, now: Moment, event: AgentEvent): TickResult {

@@ -26,13 +26,13 @@ export interface Choices {
   readonly pairings?: Readonly<Record<string, Pairing>> | undefined;
 }
 
-export interface JudgedCopy extends Copy {
+export interface EvaluatedCopy extends Copy {
   readonly verdict: 'place' | 'skipped' | 'undecided';
   readonly doubt: string | undefined;
 }
 
 export interface Proposal {
-  readonly copies: readonly JudgedCopy[];
+  readonly copies: readonly EvaluatedCopy[];
   readonly approval: Approval;
 }
 
@@ -71,7 +71,7 @@ export function approvePlaces(
   const kept = coverCopies(present, { skipped: skip, kept: formerKept }, values);
   const surplus = findSurplus(present, { skipped, kept }, values);
   const rest = all.filter(({ name }) => !skipped.includes(name));
-  const judged = found.map((copy): JudgedCopy => {
+  const judged = found.map((copy): EvaluatedCopy => {
     if (surplus.some(({ name, line }) => name === copy.name && line === copy.line))
       return { ...copy, doubt: 'a new copy has the same name as a skipped copy', verdict: 'undecided' };
     const same = found.filter(({ name }) => name === copy.name);
@@ -83,11 +83,11 @@ export function approvePlaces(
   const isPaired = ({ name }: Copy): boolean =>
     passwords.includes(name) || former?.places.some((one) => one.name === name && one.hasUserElsewhere) === true;
   const copies = [
-    ...judged.map((copy): JudgedCopy => (isPaired(copy) ? { ...copy, hasUserElsewhere: true } : copy)),
+    ...judged.map((copy): EvaluatedCopy => (isPaired(copy) ? { ...copy, hasUserElsewhere: true } : copy)),
     ...(userNames.length > 0 ? findCopies(content, { ...sought, isUserPlace: (name) => userNames.includes(name) }) : [])
       .filter(({ isUser }) => isUser)
       .map(
-        (copy): JudgedCopy => ({
+        (copy): EvaluatedCopy => ({
           ...copy,
           doubt: undefined,
           verdict: skipped.includes(copy.name) ? 'skipped' : 'place',

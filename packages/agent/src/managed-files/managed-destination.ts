@@ -176,7 +176,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       ...{ ...plan.learned, holding: plan.holding, holdingBeforePause: undefined, uid },
       ...(isEditedInPause && { isReloadDue: true }),
     });
-    if (plan.action === 'repair') await noteRepair(config, facts);
+    if (plan.action === 'repair') await recordRepair(config, facts);
     const isReloadDue = reloads && record.get().isReloadDue;
     const state = describeFile(facts, plan, isReloadDue, countRepairRestarts());
     if (isReloadDue) return state;
@@ -265,7 +265,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
   }
 
   /** Records that another tool has reverted the file. During a restart, its own program has probably done that. */
-  async function noteRepair({ path }: TokenFileConfig, { units }: FileFacts): Promise<void> {
+  async function recordRepair({ path }: TokenFileConfig, { units }: FileFacts): Promise<void> {
     if (units?.isRestarting) return;
     const hint = `To keep a manual edit, first run ${citeCommand('service pause', path)}.`;
     log.warn('another tool wrote an old version into a managed file, and the agent repaired it', { path, hint });

@@ -68,7 +68,7 @@ export async function watchShutdown(ports: ShutdownPorts): Promise<Shutdown> {
     }
   }
 
-  function noteEnding(): void {
+  function recordEnding(): void {
     for (const { isRun, programs = [] } of ports.states())
       for (const { id } of programs) if (!down.has(id)) ending.set(id, isRun === true);
   }
@@ -76,7 +76,7 @@ export async function watchShutdown(ports: ShutdownPorts): Promise<Shutdown> {
   function take(): HeartbeatReports {
     changed.wake();
     if (!isStopping && earlier.length === 0) return {};
-    if (isStopping) noteEnding();
+    if (isStopping) recordEnding();
     sent = { isWhole: ports.states().length > 0 && isWhole(), isLast: isStopping };
     return { shutDown: [...ending.keys(), ...earlier].slice(0, limits.tokenFilesPerHost) };
   }
@@ -91,7 +91,7 @@ export async function watchShutdown(ports: ShutdownPorts): Promise<Shutdown> {
     if (!ports.states().some(({ isRun, programs }) => isRun || programs)) return;
     if (!isStopping) await ask();
     if (isStopping) {
-      noteEnding();
+      recordEnding();
       changed.notify();
       await ports.clock.sleep(LAST_REPORT_MS, heard.signal);
     }

@@ -52,7 +52,7 @@ async function watchDaemon(...managed: { name: string }[]) {
     ofAgent,
     runs,
     mayExit: () => readAgentAnswer([...ofAgent.values()].flat(), web.id).isNoted,
-    look: async () => {
+    poll: async () => {
       await clock.advance(250);
       await settle();
     },
@@ -67,38 +67,38 @@ async function watchDaemon(...managed: { name: string }[]) {
 
 it('lets no wrapper stop its program for a file that cannot be written, and names the cause', async () => {
   const file = { name: 'env', secret: 'api', path: '/env', inPlace: true, isStuck: true, cause: 'its disk is full' };
-  const { ofWrapper, ofAgent, runs, look } = await watchDaemon(file);
+  const { ofWrapper, ofAgent, runs, poll } = await watchDaemon(file);
   const isManaged = () => ofAgent.get('api')?.some(({ kind }) => kind === 'manages');
   ofWrapper.set('api', [
     { kind: 'reads', version: 2, id: fileIdOf('/env') },
     { kind: 'failed', version: 1, id: 7 },
   ]);
-  await look();
+  await poll();
   expect([isManaged(), runs.states('api')[0]?.cause]).toEqual([false, file.cause]);
   file.isStuck = false;
-  await look();
+  await poll();
   expect(isManaged()).toBe(true);
 });
 
 it('lets a wrapper exit only after it has seen the stop on the run file of each secret', async () => {
-  const { ofWrapper, look, mayExit } = await watchDaemon();
+  const { ofWrapper, poll, mayExit } = await watchDaemon();
   ofWrapper.set('db', stopped);
-  await look();
+  await poll();
   expect(mayExit()).toBe(false);
   ofWrapper.set('api', stopped);
-  await look();
+  await poll();
   expect(mayExit()).toBe(true);
 });
 
 it('keeps the news of a stop through the heartbeats of a delivery, which name no programs', async () => {
-  const { ofWrapper, written, look, heartbeat } = await watchDaemon();
+  const { ofWrapper, written, poll, heartbeat } = await watchDaemon();
   ofWrapper.set('api', stopped).set('db', stopped);
-  await look();
+  await poll();
   ofWrapper.clear();
-  await look();
+  await poll();
   written.revision = 2;
   for (let sent = 0; sent < 3; sent += 1) expect(heartbeat()).toEqual([undefined, undefined]);
-  await look();
+  await poll();
   expect(heartbeat()).toEqual([['stopped'], ['stopped']]);
   heartbeat();
   expect(heartbeat()).toEqual([[], []]);

@@ -1,7 +1,7 @@
 /** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
 
 import { fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
-import { type Claim, fromPlaceClaims, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
+import { type Claim, evaluateProcesses, fromPlaceClaims, holdingOf, portGaps } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
@@ -66,7 +66,7 @@ interface Rest {
   readonly untilMs: number;
 }
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 const MARKS_MAX_AGE_MS = 2_000;
 const IDLE_MS = 3_600_000;
 
@@ -159,7 +159,7 @@ export function withRuns(
   }
 
   /** `file` is already on disk. A process claims a version before it reads the file again, so none can slip through. */
-  async function look(one: Watched, file: TokenFileState): Promise<Partial<TokenFileState>> {
+  async function poll(one: Watched, file: TokenFileState): Promise<Partial<TokenFileState>> {
     const variable = variables.get(file.secret);
     if (one.prepared !== JSON.stringify({ variable })) await ports.prepare(one.config, variable);
     one.prepared = JSON.stringify({ variable });
@@ -175,13 +175,13 @@ export function withRuns(
     one.programs.read(claims);
     answer(one.config, one.programs);
     const accept = acceptedOf(file.secret);
-    let verdict = judgeProcesses(claims, wantedOf(file), accept);
+    let verdict = evaluateProcesses(claims, wantedOf(file), accept);
     if (verdict.isBehind ? verdict.problem !== undefined : one.clearAt !== file.revision) {
       const marked = await findMarked(one, file, verdict.isBehind);
       const others = claims.filter(
         ({ kind, version }) => kind !== 'holds' || !marked.some((found) => found.version === version),
       );
-      verdict = judgeProcesses([...others, ...marked], wantedOf(file), accept);
+      verdict = evaluateProcesses([...others, ...marked], wantedOf(file), accept);
     }
     const { isBehind, ...problem } = verdict;
     one.clearAt = isBehind ? undefined : file.revision;
@@ -238,7 +238,7 @@ export function withRuns(
       one.rest = undefined;
       const file = files.states(one.config.name).find(({ name }) => name === one.config.name);
       if (file === undefined || !isWritten(file)) continue;
-      const found = await look(one, file).catch((error: unknown): Partial<TokenFileState> => {
+      const found = await poll(one, file).catch((error: unknown): Partial<TokenFileState> => {
         one.prepared = undefined;
         return { state: 'unreloaded', problem: 'run_processes_unknown', cause: causeOf(error) };
       });
@@ -254,7 +254,7 @@ export function withRuns(
     signal.addEventListener('abort', reconfigured.notify, { once: true });
     while (!signal.aborted) {
       await pass();
-      await clock.sleep(watched.length === 0 ? IDLE_MS : LOOK_MS, reconfigured.wait());
+      await clock.sleep(watched.length === 0 ? IDLE_MS : POLL_MS, reconfigured.wait());
       reconfigured.wake();
     }
   }

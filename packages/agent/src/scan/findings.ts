@@ -32,7 +32,7 @@ export interface Findings {
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
   match(piece: Buffer, found: Set<SearchedToken>): boolean;
   note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>): void;
-  noteHashes(found: readonly FoundHash[]): void;
+  recordHashes(found: readonly FoundHash[]): void;
   totals(isComplete: boolean): Omit<SearchResult, 'copies'>;
 }
 
@@ -103,7 +103,7 @@ export function createFindings(
         else report(copy);
       }
     },
-    noteHashes(found) {
+    recordHashes(found) {
       const distinct = Map.groupBy(found, (one) => `${one.token.secret} ${one.token.version} ${one.place}`);
       for (const same of [...distinct.values()].slice(0, limits.copiesPerHost)) {
         const { token, place, hash } = same.at(-1) as FoundHash;

@@ -48,7 +48,7 @@ it.each([
   const hashes = createHashSearch([token]);
   const copies = [] as TokenCopy[];
   for (let links = 0; links < 2; links += 1) hashes.add('/etc/users', Buffer.from(lines.join('\n')));
-  createFindings([token], (copy) => copies.push(copy)).noteHashes(hashes.finish(() => false).found);
+  createFindings([token], (copy) => copies.push(copy)).recordHashes(hashes.finish(() => false).found);
   expect(copies.map((copy) => copy.times)).toEqual([times]);
 });
 

@@ -33,7 +33,7 @@ export interface CheckView extends TokenPlacement {
   /** Counts one use of an accepted or disabled version. */
   readonly note: (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>) => void;
   /** Notes which token a connection of the proxy has sent, if any. */
-  readonly noteConnection?: (connection: RequestConnection, token: ServiceToken | undefined) => void;
+  readonly recordConnection?: (connection: RequestConnection, token: ServiceToken | undefined) => void;
   /** Asks the hub whether the credential belongs to the host. Rejects if the hub is unavailable. */
   readonly verifyHost: (host: string, authorization: string) => Promise<boolean>;
   /** Returns the caller if its JWT-SVID is valid for this service, and its identity is allowed. */
@@ -69,7 +69,7 @@ export function checkCaller(
   const { presented, host, authorization } = claim;
   const token = presented === undefined ? undefined : view.tokens.find(presented);
   const client = claim.realIp === undefined ? undefined : parseConnection(plainAddress(claim.realIp), claim.connection);
-  if (client !== undefined) view.noteConnection?.(client, token);
+  if (client !== undefined) view.recordConnection?.(client, token);
   if (token !== undefined) {
     const { callerAddress } = view;
     const address = claim.realIp ?? callerAddress.forwarded(claim.forwardedFor) ?? connection;

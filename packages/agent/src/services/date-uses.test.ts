@@ -13,7 +13,7 @@ beforeEach(() => {
 async function listen(seconds: number): Promise<void> {
   for (let n = 0; n < seconds; n += 1) {
     await clock.advance(1_000);
-    dates.noteListening();
+    dates.recordListening();
   }
 }
 

@@ -31,7 +31,7 @@ export class UseDates {
   }
 
   /** Call every second while the socket is open. A longer pause is an outage, in which uses wait in the service. */
-  noteListening(): void {
+  recordListening(): void {
     const nowMs = this.#clock.monotonic();
     if (nowMs - this.#listeningAtMs > SERVICE_LAG_MS)
       this.#outage = { fromMs: this.#heardUntilMs(), untilMs: nowMs + BACKLOG_MS };
@@ -40,7 +40,7 @@ export class UseDates {
 
   /** Call when the report arrives. A use without a time may have waited since the agent last heard everything. */
   date({ firstUs, lastUs }: UseTimes, sent: ReportClock | undefined): CallSpan {
-    this.noteListening();
+    this.recordListening();
     const nowMs = this.#clock.monotonic();
     if (sent === undefined || lastUs === undefined) return reportedBetween(this.#heardUntilMs(), nowMs);
     const lastMs = lastUs / 1_000;

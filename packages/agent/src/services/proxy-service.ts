@@ -61,7 +61,7 @@ export function createProxyService(
   );
   /** The last wrapper has ended in order. Nothing accepts a token now, and the next wrapper reads the current ones. */
   let isStopped = wasStopped === true;
-  let hasLooked = false;
+  let hasPolled = false;
   let assignment: Assignment | undefined;
   let plan: ProbePlan | undefined;
   let plannedAtMs = 0;
@@ -76,16 +76,16 @@ export function createProxyService(
   /** The last report was only a part, so the next one has calls from the same time. */
   let wasPart = false;
 
-  function look(): void {
+  function poll(): void {
     let present: ReadonlySet<number>;
     try {
       const claims = ports.readClaims?.(config.path) ?? [];
       present = new Set(claims.filter(({ kind }) => kind === 'proxies').map(({ id }) => id));
       notes = toWrapperNotes(claims.map(({ kind }) => kind));
-      hasLooked = true;
+      hasPolled = true;
     } catch {
       // The token file reports the cause.
-      hasLooked = false;
+      hasPolled = false;
       return;
     }
     for (const [id, wrapper] of wrappers) {
@@ -100,7 +100,7 @@ export function createProxyService(
   }
 
   function problem(): ErrorCode | undefined {
-    if (socketError !== undefined || !hasLooked) return socketError;
+    if (socketError !== undefined || !hasPolled) return socketError;
     if (wrappers.size === 0 && !isStopped) return 'run_not_running';
     return [...wrappers.values()].some(({ atMs }) => clock.monotonic() - atMs > SILENCE_MS)
       ? 'service_timeout'
@@ -111,10 +111,10 @@ export function createProxyService(
   const isDown = (): boolean =>
     isStopped ||
     (problem() === undefined &&
-      ports.tokenFiles?.(name).some((file) => file.name === name && file.isServerDown) === true);
+      ports.tokenFiles?.(name).some((file) => file.name === name && file.isServerBehindFrontDown) === true);
 
   const isReporting = (): boolean =>
-    hasLooked && problem() === undefined && [...wrappers.values()].every(({ accepts }) => accepts !== undefined);
+    hasPolled && problem() === undefined && [...wrappers.values()].every(({ accepts }) => accepts !== undefined);
 
   function judge(): { readonly probe: ProbeReport; readonly passed: boolean } | undefined {
     if (plan === undefined || !isReporting()) return undefined;
@@ -163,7 +163,7 @@ export function createProxyService(
         usage.note(token, caller, { ...inOrder, ...dates.date(times, report.clock) }, count);
       }
       if (wrapper === undefined) return;
-      if (!wrappers.has(wrapper.id)) look();
+      if (!wrappers.has(wrapper.id)) poll();
       if (wrappers.has(wrapper.id)) wrappers.set(wrapper.id, { ...wrapper, atMs: clock.monotonic() });
       announce();
     } catch (error) {
@@ -201,12 +201,12 @@ export function createProxyService(
     },
     async step() {
       await open();
-      if (sockets !== undefined) dates.noteListening();
-      look();
+      if (sockets !== undefined) dates.recordListening();
+      poll();
       announce();
     },
     report() {
-      look();
+      poll();
       const code = problem();
       return { name, secret, probe: judge()?.probe ?? null, wrapper: notes, ...(code && { problem: code }) };
     },
@@ -228,7 +228,7 @@ export function createProxyService(
       };
     },
     async probe() {
-      look();
+      poll();
       const judged = isDown() ? undefined : judge();
       if (judged !== undefined)
         return { name, url, probes: [{ ...judged.probe, passed: judged.passed }], problem: null };

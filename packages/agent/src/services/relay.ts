@@ -43,13 +43,13 @@ export class Relay {
   }
 
   /** A library never repeats a refused report. */
-  noteLoss(): void {
+  recordLoss(): void {
     this.#answersWithLoss = ANSWERS_WITH_LOSS;
   }
 
   /** `undefined` unless the question proves an accepted token. */
   answer(question: PodQuestion): PodAnswer | undefined {
-    this.#dates.noteListening();
+    this.#dates.recordListening();
     const answer = this.#log.answer(question, this.#accept, this.#send);
     if (answer === undefined || this.#answersWithLoss === 0) return answer;
     this.#answersWithLoss -= 1;

@@ -175,7 +175,7 @@ export function createService(
     callerAddress,
     allowedHosts: new Set(service.allowedHosts),
     note: (token, caller) => note(token, caller, seenAt(clock.monotonic(), { source: run, position: ++checks })),
-    noteConnection: (connection, token) => proxy?.note(connection, token?.version, false),
+    recordConnection: (connection, token) => proxy?.note(connection, token?.version, false),
     verifyHost: ports.verifyHost,
     verifyJwt: createJwtCheck(config, ports.verifyJwt),
   };
@@ -306,11 +306,11 @@ export function createService(
       // A pod that hangs must not delay the other services.
       void pods?.collect();
       await open();
-      if (sockets !== undefined) dates.noteListening();
+      if (sockets !== undefined) dates.recordListening();
       await readLog();
       // Nothing is probed after a withdrawal, so there the reload has to suffice.
       const isProven = tokens.byVersion.size === 0 ? reload.isOver(held.get(secret)) : lastProbe()?.passed === true;
-      if (hasProxy) await proxy?.look(isProven);
+      if (hasProxy) await proxy?.poll(isProven);
       if (tokens.byVersion.size > 0) probes.start();
     },
     probeAtMs: () => Math.max(probes.firstDueAtMs(), reload.untilMs()),

@@ -19,8 +19,8 @@ const connect = (remotes = [client], port = 8080) => {
 const request = (version: number | undefined, { http = 1, isLate = false, isForwarded = false } = {}) =>
   watch.note({ ...client, http, isLate }, version, isForwarded);
 const settle = async (isProven = true) => {
-  await watch.look(isProven);
-  await watch.look(isProven);
+  await watch.poll(isProven);
+  await watch.poll(isProven);
   return watch.gaps();
 };
 
@@ -71,7 +71,7 @@ it('suspects an HTTP/2 connection from before the rotation, and counts it as a u
 
 it('ignores a short connection', async () => {
   connect();
-  await watch.look(true);
+  await watch.poll(true);
   expect(watch.gaps()).toEqual([]);
   connect([]);
   expect([await settle(), uncounted]).toEqual([[], 0]);

@@ -16,7 +16,7 @@ export interface ProxyWatch {
   /** Notes the address from which the proxy saw a probe of this agent. */
   probedFrom(address: string): void;
   /** Lists the connections if that is due. `isProven`: a probe shows that the proxy accepts only the held versions. */
-  look(isProven: boolean): Promise<void>;
+  poll(isProven: boolean): Promise<void>;
   gaps(): readonly CoverageGap[];
   /** Whether an open connection may have used a version that is no longer accepted. */
   hasRetired(): boolean;
@@ -49,7 +49,7 @@ export function createProxyWatch(
   /** The versions that the proxy may accept. It has a retired one until it has reloaded. */
   let loaded = kept;
   let open: OpenConnections | undefined;
-  let lookAtMs = Number.NEGATIVE_INFINITY;
+  let nextPollAtMs = Number.NEGATIVE_INFINITY;
   let cannotList = false;
   let isPortForwarded = false;
   let hasUdp = false;
@@ -66,7 +66,7 @@ export function createProxyWatch(
         open ??= createOpenConnections(port, isCertain ? loaded : all, isCertain);
       if (next.some(isRetired)) hasUdp = false;
       [accepted, sent, loaded] = [next, send, all];
-      lookAtMs = Number.NEGATIVE_INFINITY;
+      nextPollAtMs = Number.NEGATIVE_INFINITY;
     },
     note(connection, version, isForwarded) {
       const used = version !== undefined && loaded.includes(version) ? version : undefined;
@@ -79,13 +79,14 @@ export function createProxyWatch(
       // For example into a container, whose connections are in another network namespace.
       isPortForwarded = LOOPBACK.test(url.hostname) && /[.:]/.test(address) && !LOOPBACK.test(address);
     },
-    async look(isProven) {
+    async poll(isProven) {
       const startedAtMs = clock.monotonic();
       const proven = isProven ? accepted : undefined;
       // No pause before the probe that ends a rotation, or that probe could arrive before a late connection is listed.
-      if (open === undefined || (startedAtMs < lookAtMs && !(accepted.length > 0 && loaded.some(isRetired)))) return;
+      if (open === undefined || (startedAtMs < nextPollAtMs && !(accepted.length > 0 && loaded.some(isRetired))))
+        return;
       const list = await listConnections(port, open.remotePorts()).catch(() => undefined);
-      lookAtMs = startedAtMs + Math.min(PAUSE_FACTOR * (clock.monotonic() - startedAtMs), MAX_PAUSE_MS);
+      nextPollAtMs = startedAtMs + Math.min(PAUSE_FACTOR * (clock.monotonic() - startedAtMs), MAX_PAUSE_MS);
       cannotList = list?.isListening !== true;
       if (list === undefined) return;
       if (open.update(list, loaded).some((version) => version !== sent && !isRetired(version))) onUncountedUse();

@@ -85,7 +85,7 @@ export interface TokenFileState
   /** The agent cannot give this managed file another version now. */
   readonly isStuck?: boolean;
   /** A front reads this token file, and the server behind it does not run. Only the agent's status shows that. */
-  readonly isServerDown?: true;
+  readonly isServerBehindFrontDown?: true;
   /** The name under which an operator has paused its program. */
   readonly pausedAs?: string;
   readonly gaps?: TokenFileGap[];

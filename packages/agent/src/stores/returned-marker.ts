@@ -13,7 +13,7 @@ const REMEMBERED_MARKERS = 20;
 type Markers = Pick<StoreRecord, 'markers' | 'beforeMarker'>;
 
 /** The changes to the record after a read. A new marker is an operator's decision to start over. */
-export function noteMarker({ markers = [] }: Markers, found: StoredSecret | undefined): Markers {
+export function recordMarker({ markers = [] }: Markers, found: StoredSecret | undefined): Markers {
   const marker = markerIn(found);
   if (marker === undefined) return markers.length === 0 ? {} : { beforeMarker: found?.version || undefined };
   if (markers.includes(marker)) return {};
@@ -24,7 +24,7 @@ export function noteMarker({ markers = [] }: Markers, found: StoredSecret | unde
   };
 }
 
-/** The version that a returned marker has replaced. Call `noteMarker` first. */
+/** The version that a returned marker has replaced. Call `recordMarker` first. */
 export function displacedVersion({ beforeMarker }: Markers, found: StoredSecret | undefined): string | undefined {
   return markerIn(found) === undefined ? undefined : beforeMarker;
 }

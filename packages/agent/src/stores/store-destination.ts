@@ -33,7 +33,7 @@ import {
   withSeenVersion,
 } from './plan-store.ts';
 import { describeRepairs, findRival, recentRepairs } from './repairs.ts';
-import { displacedVersion, noteMarker, withDisplacedKeys } from './returned-marker.ts';
+import { displacedVersion, recordMarker, withDisplacedKeys } from './returned-marker.ts';
 import { assertContent, type WantedContent, wantedContent, withdrawnContent, withRetired } from './store-content.ts';
 import type { OpenedStore, StorePorts } from './store-ports.ts';
 import { keepStoreRecord } from './store-record.ts';
@@ -138,7 +138,7 @@ export function createStoreDestination(
     replaced = undefined;
     const { decision, advice } = decide(config, wanted, found, holding);
     if (decision !== 'write' && decision !== 'repair') wasProven = decision === 'nothing';
-    await noteRead(store, withRetired(wanted, advice?.retired ?? []), found);
+    await recordRead(store, withRetired(wanted, advice?.retired ?? []), found);
     if (decision === 'nothing') {
       const { over, sentAtMs = Number.NEGATIVE_INFINITY } = record.get().unfinished ?? {};
       if (over === nameOf(found) && Math.abs(clock.now() - sentAtMs) < LATE_WRITE_MS) return 'waiting';
@@ -150,7 +150,7 @@ export function createStoreDestination(
     if (hasWritten) return explainLostWrite();
     if (decision !== 'write' && decision !== 'repair') return decision === 'ask' ? 'waiting' : decision;
     const { repairsAtMs = [] } = record.get();
-    await noteLoss(config, decision === 'repair', found);
+    await recordLoss(config, decision === 'repair', found);
     await write(store, wanted, found).catch(async (error: unknown) => {
       // The read was stale, so there may have been nothing to repair.
       if (isPlatformError(error, 'conflict')) await record.update({ repairsAtMs });
@@ -166,7 +166,7 @@ export function createStoreDestination(
   }
 
   /** A returned marker does not count against the bound, because no consumer can work with it. */
-  async function noteLoss(
+  async function recordLoss(
     { name }: TokenFileConfig,
     isRepair: boolean,
     found: StoredSecret | undefined,
@@ -195,13 +195,13 @@ export function createStoreDestination(
     return { decision: plan(advice), advice };
   }
 
-  function noteRead(store: SecretStore, wanted: WantedContent, found: StoredSecret | undefined): Promise<void> {
+  function recordRead(store: SecretStore, wanted: WantedContent, found: StoredSecret | undefined): Promise<void> {
     const before = record.get();
     const seen = store.setState && found && describeVersion(before, found, wanted);
     const site = store.site?.();
     return record.update({
       ...(site && { site: hash('sha256', site).slice(0, 16) }),
-      ...noteMarker(before, found),
+      ...recordMarker(before, found),
       versions: withSeenVersion(before.versions, seen, wanted),
       firstSeen: before.firstSeen ?? (Number(found?.version) || 0),
       repairsAtMs: recentRepairs(before, clock.now()),

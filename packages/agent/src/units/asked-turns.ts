@@ -27,7 +27,7 @@ export interface AskedTurns {
 
 /** A command that was killed holds its turn this much longer. */
 const HOLD_MS = 30_000;
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 
 /** The hub refuses a whole heartbeat with other names. */
 const name = decode.matching(/^[a-z0-9-]+$/, limits.secretNameCharacters);
@@ -58,7 +58,7 @@ export function createAskedTurns({ clock, systemd, state }: Ports, ending: Abort
     };
     while (!ending.aborted && byUnit.get(unit)?.id === id) {
       if (await isOver()) end(id, unit);
-      else await clock.sleep(LOOK_MS, ending);
+      else await clock.sleep(POLL_MS, ending);
     }
   }
 

@@ -33,7 +33,7 @@ class Host {
   /** Returns what has happened, without repetitions. */
   pass(seconds: number, changes: Partial<UnitFile> = {}): string {
     [this.file, this.#events] = [{ ...this.file, ...changes }, []];
-    for (let left = seconds; left > 0; left -= 1, this.nowMs += 1_000) this.#look();
+    for (let left = seconds; left > 0; left -= 1, this.nowMs += 1_000) this.#poll();
     return this.#events.filter((event, at) => event !== this.#events[at - 1]).join();
   }
 
@@ -43,7 +43,7 @@ class Host {
     return { isDiverted: this.front === 'diverting', [step === 'drain' ? 'drained' : 'serving']: facts.invocation };
   }
 
-  #look(): void {
+  #poll(): void {
     const { nowMs, hasTurn } = this;
     const files = [this.file];
     const facts: UnitFacts = {

@@ -351,7 +351,7 @@ describe('a unit that stays active without a process', () => {
 describe('a daemon that its reload ends', () => {
   function reloadAndEnd(wasStopped: boolean) {
     const host = inTurn();
-    const look = (memory: UnitMemory) =>
+    const poll = (memory: UnitMemory) =>
       followUnit(memory, {
         ...{ files: [{ ...host.file, secret: 'api' }], facts: { ...host.facts, canReload: true }, nowMs: host.nowMs },
         ...{ hasTurn: true, peers: [], startTimeoutMs: START_TIMEOUT_MS },
@@ -359,10 +359,10 @@ describe('a daemon that its reload ends', () => {
         ending: host.state === 'running' ? undefined : { wasStopped, exit: undefined },
       });
     host.write(2);
-    const reload = look(host.memory);
+    const reload = poll(host.memory);
     expect(reload.request).toBe('reload');
     host.state = 'inactive';
-    return look(reload.memory);
+    return poll(reload.memory);
   }
 
   it('starts at once with the new version, and is not reloaded again', () => {

@@ -32,11 +32,11 @@ class Host {
 
   switchTo(wanted: number, seconds = 40): string {
     [this.file, this.events] = [{ ...this.file, wanted }, []];
-    for (let left = seconds; left > 0; left -= 1, this.nowMs += 1_000) this.#look();
+    for (let left = seconds; left > 0; left -= 1, this.nowMs += 1_000) this.#poll();
     return this.events.join();
   }
 
-  #look(): void {
+  #poll(): void {
     const facts = {
       ...{
         state: this.isUp ? ('running' as const) : ('failed' as const),

@@ -127,7 +127,7 @@ export function withFront(
   // The front has loaded its tokens, and its claims still count.
   if (frontProblem !== undefined) return state.problem === undefined ? { ...state, ...frontProblem } : state;
   return facts !== undefined && !hasProcess(facts) && !isActive(memory.state)
-    ? { ...state, isServerDown: true }
+    ? { ...state, isServerBehindFrontDown: true }
     : state;
 }
 

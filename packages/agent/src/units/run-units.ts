@@ -31,7 +31,7 @@ export interface Units {
 type CutoverOrders = Pick<NonNullable<AgentState['lastAnswer']>, 'trials' | 'cutovers'>;
 
 /** While a file changes before a restart, its program may already disagree with its peers. */
-const LOOK_MS = { usually: 500, beforeRestart: 100 } as const;
+const POLL_MS = { usually: 500, beforeRestart: 100 } as const;
 const IDLE_MS = 3_600_000;
 
 export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssignments, edits: EditWatch): Units {
@@ -95,10 +95,10 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     return revision !== (held.get(secret)?.revision ?? null);
   }
 
-  async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
+  async function poll(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
     const { config } = unit;
     // Also for a paused unit, because its front keeps admitting callers.
-    await unit.front?.look(config);
+    await unit.front?.poll(config);
     const own = listManaged().filter((state) => unitReads(config, state));
     if (own.some(({ pausedAs }) => pausedAs !== undefined)) return unit.pause();
     // News must reach every file first, or the unit would restart twice.
@@ -113,8 +113,8 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       peers: peers.flatMap((peer) => describeFailedPeer(peer) ?? []),
       restarting: units.flatMap((other) => (other !== unit && isActive(other.memory.state) ? other.config.unit : [])),
     };
-    await unit.look(given, { know, frontOf });
-    await edits.look(unit, files.states());
+    await unit.poll(given, { know, frontOf });
+    await edits.poll(unit, files.states());
     if (config.verify === undefined) return;
     for (const [secret, same] of Map.groupBy(own, (state) => state.secret)) {
       const other = held.get(secret)?.list && acceptedOf(secret).find((one) => one !== held.get(secret)?.send);
@@ -163,7 +163,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       for (const unit of some) {
         // A front opens its port again if its orders pause.
         if (projectOf(unit) !== undefined && !isHolding(unit) && some.some(isHolding)) continue;
-        await look(unit, signal).catch((error: unknown) => {
+        await poll(unit, signal).catch((error: unknown) => {
           log.error('the agent failed unexpectedly while managing a unit; report this bug', { cause: causeOf(error) });
         });
       }
@@ -181,7 +181,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       const news = JSON.stringify(shown.map(({ state, problem, programs }) => [state, problem, programs]));
       if (news !== (announced ?? '[]')) changed.notify();
       announced = news;
-      const pauseMs = units.some(isAboutToRestart) ? LOOK_MS.beforeRestart : LOOK_MS.usually;
+      const pauseMs = units.some(isAboutToRestart) ? POLL_MS.beforeRestart : POLL_MS.usually;
       await clock.sleep(units.length === 0 ? IDLE_MS : pauseMs, reconfigured.wait());
       reconfigured.wake();
     }

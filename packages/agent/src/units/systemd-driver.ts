@@ -99,7 +99,7 @@ export function systemdDriver({ systemd, clock }: SystemdDriverPorts, target: Sy
 /** Returns systemd as the supervisor of connected units. The agent sends the orders for a unit's own front itself. */
 export function superviseBySystemd(systemd: Systemd, clock: SystemdDriverPorts['clock']): Supervisor {
   return {
-    glance: ({ unit }) => systemd.glance(unit),
+    changeMarker: ({ unit }) => systemd.changeMarker(unit),
     driverFor: (question) => {
       const { unit } = question.config;
       const frontOf = (other: string): string | undefined => (other === unit ? undefined : question.frontOf(other));

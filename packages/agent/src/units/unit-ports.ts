@@ -38,7 +38,7 @@ export interface UnitDriver extends Driver<UnitObservation> {
 /** What starts and stops a unit: systemd, or Compose. */
 export interface Supervisor {
   /** Starts no process. The result changes when the unit starts or ends. */
-  glance(config: UnitConfig): Promise<string>;
+  changeMarker(config: UnitConfig): Promise<string>;
   driverFor(question: Question): UnitDriver;
 }
 
@@ -58,7 +58,7 @@ export interface Systemd {
   uptimeMs(): number;
   bootId(): string | undefined;
   /** Starts no process. The result changes when the unit starts or ends. */
-  glance(unit: string): Promise<string>;
+  changeMarker(unit: string): Promise<string>;
   /** `undefined` if systemd does not answer. */
   show(unit: string): Promise<Properties | undefined>;
   readActivity(properties: Properties): Promise<Activity>;

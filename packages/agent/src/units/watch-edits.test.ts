@@ -57,7 +57,7 @@ class Host {
     return this;
   }
 
-  async look(): Promise<ReturnType<EditWatch['pendingOf']>> {
+  async poll(): Promise<ReturnType<EditWatch['pendingOf']>> {
     this.nowMs += 1_000;
     const content = fs.readFileSync(this.file);
     const managed = this.secrets.map((name) => {
@@ -71,14 +71,14 @@ class Host {
       facts: { ...this.run, state: 'running' },
     } as never;
     await this.watch.resume(unit);
-    await this.watch.look(unit, managed as never);
+    await this.watch.poll(unit, managed as never);
     return this.watch.pendingOf(unit);
   }
 }
 
 async function settled(changes: Partial<Host> = {}): Promise<Host> {
   const host = Object.assign(new Host(), changes);
-  expect(await host.look()).toBeUndefined();
+  expect(await host.poll()).toBeUndefined();
   return host;
 }
 
@@ -88,59 +88,59 @@ it.each<[string, (host: Host) => unknown]>([
   ['a proven reload', (host) => Object.assign(host, { writes: 1 })],
 ])('reports an edit until %s', async (_what, end) => {
   const host = await settled();
-  expect(await host.write(textOf(81)).look()).toEqual({ unit: 'web.service', file: host.file, sinceMs: host.nowMs });
+  expect(await host.write(textOf(81)).poll()).toEqual({ unit: 'web.service', file: host.file, sinceMs: host.nowMs });
   end(host);
-  expect(await host.look()).toBeUndefined();
-  expect(await host.write(textOf(82)).look()).toBeDefined();
+  expect(await host.poll()).toBeUndefined();
+  expect(await host.write(textOf(82)).poll()).toBeDefined();
 });
 
 it('takes neither new secrets nor equal content for an edit', async () => {
   const host = await settled();
-  expect(await host.write(textOf(80)).write('[Service]\n', host.unitFile).look()).toBeUndefined();
-  expect(await host.write(textOf(80, 2)).look()).toBeUndefined();
+  expect(await host.write(textOf(80)).write('[Service]\n', host.unitFile).poll()).toBeUndefined();
+  expect(await host.write(textOf(80, 2)).poll()).toBeUndefined();
 });
 
 it.each([80, 81])('keeps its verdict when a further secret of the file is connected: port %s', async (port) => {
   const host = await settled({ secrets: ['api'] });
-  const before = await host.write(textOf(port)).look();
+  const before = await host.write(textOf(port)).poll();
   host.secrets = ['api', 'db'];
-  expect(await host.look()).toEqual(before);
-  expect(await host.write(textOf(port, 2)).look()).toEqual(before);
+  expect(await host.poll()).toEqual(before);
+  expect(await host.write(textOf(port, 2)).poll()).toEqual(before);
 });
 
 it('notices an edit from while the agent was down', async () => {
   const host = await settled();
   host.watch = host.write(textOf(81)).startAgent();
-  expect(await host.look()).toBeDefined();
+  expect(await host.poll()).toBeDefined();
 });
 
 it('asks nothing about a file that it has not seen as the daemon loaded it', async () => {
   const host = new Host();
-  expect(await host.write(textOf(81)).look()).toBeUndefined();
-  expect(await host.write(textOf(80)).look()).toBeUndefined();
+  expect(await host.write(textOf(81)).poll()).toBeUndefined();
+  expect(await host.write(textOf(80)).poll()).toBeUndefined();
 });
 
 it.each(['unitFile', 'dropIn'] as const)('reports a changed %s until a restart after daemon-reload', async (file) => {
   const host = await settled();
   host.write('[Service]\nUser=nobody\n', host[file]).needsReload = true;
-  expect(await host.look()).toMatchObject({ file: 'its unit file' });
-  expect(await host.restart().look()).toBeDefined();
+  expect(await host.poll()).toMatchObject({ file: 'its unit file' });
+  expect(await host.restart().poll()).toBeDefined();
   host.needsReload = false;
-  expect(await host.restart().look()).toBeUndefined();
+  expect(await host.restart().poll()).toBeUndefined();
 });
 
 it('only warns for a unit of --restart-unit', async () => {
   const host = await settled({ name: undefined });
-  expect(await host.write(textOf(81)).look()).toMatchObject({ onlyWarns: true });
+  expect(await host.write(textOf(81)).poll()).toMatchObject({ onlyWarns: true });
 });
 
 it('leaves a file to a program that rewrites it after each start', async () => {
   const host = await settled();
-  expect(await host.write(textOf(81), host.file, 3_000).look()).toBeDefined();
-  await host.restart().look();
-  expect(await host.write(textOf(82), host.file, 3_000).look()).toBeUndefined();
-  await host.restart().look();
-  expect(await host.write(textOf(83)).look()).toBeDefined();
+  expect(await host.write(textOf(81), host.file, 3_000).poll()).toBeDefined();
+  await host.restart().poll();
+  expect(await host.write(textOf(82), host.file, 3_000).poll()).toBeUndefined();
+  await host.restart().poll();
+  expect(await host.write(textOf(83)).poll()).toBeDefined();
 });
 
 it.each([
@@ -148,8 +148,8 @@ it.each([
   [3_600_000, false],
 ])('judges 12 changes that are %s ms apart', async (pauseMs, isEdit) => {
   const host = await settled();
-  for (let port = 1; port <= 12; port += 1) await host.write(textOf(port), host.file, pauseMs).look();
-  expect((await host.look()) !== undefined).toBe(isEdit);
+  for (let port = 1; port <= 12; port += 1) await host.write(textOf(port), host.file, pauseMs).poll();
+  expect((await host.poll()) !== undefined).toBe(isEdit);
 });
 
 it.each([
@@ -158,7 +158,7 @@ it.each([
 ])('takes a new drop-in %s for an edit: %s', async (name, isEdit) => {
   const host = new Host();
   Object.assign(host, { dropIn: `${host.directory}/${name}` });
-  await host.look();
+  await host.poll();
   host.write('[Unit]\n', host.dropIn);
-  expect((await host.look()) !== undefined).toBe(isEdit);
+  expect((await host.poll()) !== undefined).toBe(isEdit);
 });

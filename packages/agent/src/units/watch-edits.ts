@@ -7,9 +7,9 @@ import type { ProgramReport } from '@rollcall/protocol';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import { type KeptRecord, keepRecord } from '../token-files/keep-record.ts';
 import type { RecordPorts } from '../token-files/token-file-record.ts';
+import { digestUnitFiles, type ReadFile } from './digest-unit-files.ts';
 import { type Noted, noteSighting, pendingSince, type Sighting } from './pending-edits.ts';
 import type { Reader } from './report-units.ts';
-import { type ReadFile, sightFiles } from './sight-files.ts';
 import type { Systemd } from './unit-ports.ts';
 
 export interface EditPorts {
@@ -32,12 +32,12 @@ type Unit = Pick<Reader, 'config' | 'memory' | 'facts'>;
 interface Watch {
   /** By the path of a managed file, or `UNIT_FILE`. */
   readonly record: KeptRecord<{ readonly noted: Readonly<Record<string, Noted>> }>;
-  shown?: { readonly occasion: string; readonly properties: Properties };
+  shown?: { readonly cacheKey: string; readonly properties: Properties };
   lookedAtMs?: number;
 }
 
 const UNIT_FILE = 'its unit file';
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** `systemctl set-property` applies the first kind at once. The second is the drop-in of a front, and nobody's edit. */
 const APPLIED = /\/system\.control\/|\/rollcall-front\.conf$/;
 
@@ -55,24 +55,24 @@ export class EditWatch {
   }
 
   /** Call often, after each look at the unit. `managed` has all managed files of the host. */
-  async look(unit: Unit, managed: readonly TokenFileState[]): Promise<void> {
+  async poll(unit: Unit, managed: readonly TokenFileState[]): Promise<void> {
     const { clock, systemd } = this.#ports;
     const { config, memory, facts } = unit;
     if (facts?.hasContainers && facts.settings === undefined) return;
     if (facts?.state !== 'running' || facts.isJob || memory.run === undefined) return;
     const watch = this.#watchOf(config.unit);
     const own = managed.filter(({ path }) => config.files.includes(path));
-    const occasion = JSON.stringify([facts.invocation, own.map(({ revision }) => revision)]);
-    if (occasion !== watch.shown?.occasion) {
+    const cacheKey = JSON.stringify([facts.invocation, own.map(({ revision }) => revision)]);
+    if (cacheKey !== watch.shown?.cacheKey) {
       // Compose has its own check of the files that a container gets at its creation.
       const properties = facts.hasContainers ? { InvocationID: facts.invocation } : await systemd.show(config.unit);
       if (properties?.['InvocationID'] !== facts.invocation) return;
-      watch.shown = { occasion, properties };
-    } else if (clock.monotonic() - (watch.lookedAtMs ?? 0) < LOOK_MS) return;
+      watch.shown = { cacheKey, properties };
+    } else if (clock.monotonic() - (watch.lookedAtMs ?? 0) < POLL_MS) return;
     watch.lookedAtMs = clock.monotonic();
 
     const { noted } = watch.record.get();
-    const next = [...(await this.#sight(unit, watch.shown.properties, managed))].flatMap(([name, seen]) => {
+    const next = [...(await this.#digestFiles(unit, watch.shown.properties, managed))].flatMap(([name, seen]) => {
       const one = seen === undefined ? noted[name] : noteSighting(noted[name], seen, facts, clock.now());
       return one === undefined ? [] : [[name, one] as const];
     });
@@ -90,7 +90,7 @@ export class EditWatch {
     return oldest && { unit: config.unit, ...oldest, ...(config.name === undefined && { onlyWarns: true }) };
   }
 
-  async #sight(
+  async #digestFiles(
     { config, memory, facts }: Unit,
     properties: Properties,
     managed: readonly TokenFileState[],
@@ -101,7 +101,7 @@ export class EditWatch {
     const found = await Promise.all([...new Set(named)].filter((path) => path && !APPLIED.test(path)).map(read));
     const byPath = new Map(found.flatMap((file) => (file ? [[file.path, file] as const] : [])));
     const definition = [...byPath.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
-    const ofUnit = sightFiles(definition, managed);
+    const ofUnit = digestUnitFiles(definition, managed);
     const isUnread = properties['NeedDaemonReload'] === 'yes';
     const sightings = new Map<string, Sighting | undefined>();
     sightings.set(UNIT_FILE, ofUnit && { ...ofUnit, loads: {}, isUnread });
@@ -109,7 +109,7 @@ export class EditWatch {
       const names = managed.filter((one) => one.path === path).map(({ name }) => name);
       if (names.some((name) => facts?.settings?.unmounted.includes(name))) continue;
       const file = names.length === 0 ? undefined : await read(path);
-      const seen = file && sightFiles([{ ...file, path }], managed);
+      const seen = file && digestUnitFiles([{ ...file, path }], managed);
       const loads = Object.entries(memory.run?.loaded ?? {})
         .filter(([name]) => names.includes(name))
         .map(([name, load]) => [name, JSON.stringify(load)] as const);

@@ -20,7 +20,7 @@ class Host {
     clock: { monotonic: () => this.#nowMs },
     log: { info: () => undefined, warn: () => undefined } as unknown as Log,
     systemd: {
-      glance: async () => '',
+      changeMarker: async () => '',
       show: async (unit) => {
         if (unit === CONFIG.unit) return { LoadState: 'loaded', ...this.server };
         if (unit.endsWith('.slice')) return this.slice;
@@ -45,28 +45,28 @@ class Host {
     },
   });
 
-  async look(change: Partial<Host> = {}): Promise<string | undefined> {
+  async poll(change: Partial<Host> = {}): Promise<string | undefined> {
     Object.assign(this, change);
     this.#nowMs += 2_000;
-    await this.#watch.look(CONFIG);
+    await this.#watch.poll(CONFIG);
     return this.#watch.problem && `${this.#watch.problem.problem} ${this.#watch.problem.cause}`;
   }
 }
 
 it('copies a new filter to the front with one reload, and removes it with the filter of the server', async () => {
   const host = new Host();
-  expect([await host.look(), host.reloads]).toEqual([undefined, 0]);
-  expect([await host.look({ server: FILTER }), await host.look(), host.reloads]).toEqual([undefined, undefined, 1]);
+  expect([await host.poll(), host.reloads]).toEqual([undefined, 0]);
+  expect([await host.poll({ server: FILTER }), await host.poll(), host.reloads]).toEqual([undefined, undefined, 1]);
   expect(host.loaded).toContain('IPAddressDeny=0.0.0.0/0');
-  expect([await host.look({ server: {} }), host.loaded]).toEqual([undefined, undefined]);
+  expect([await host.poll({ server: {} }), host.loaded]).toEqual([undefined, undefined]);
 });
 
 it('loads a filter that an earlier agent has only written, and keeps it while the unit fails to load', async () => {
   const earlier = new Host();
-  await earlier.look({ server: FILTER });
+  await earlier.poll({ server: FILTER });
   const host = new Host();
-  await host.look({ server: FILTER, written: earlier.written });
-  await host.look({ server: { LoadState: 'bad-setting' } });
+  await host.poll({ server: FILTER, written: earlier.written });
+  await host.poll({ server: { LoadState: 'bad-setting' } });
   expect(host.loaded).toContain('IPAddressDeny=0.0.0.0/0');
 });
 
@@ -77,18 +77,18 @@ it.for([
   [{ fault: 'a firewall drops it', server: { IPAddressDeny: '0.0.0.0/0' } }, /^front_path_broken .*IPAddressAllow/],
 ] as const)('reports %j until it is undone', async ([change, expected]) => {
   const host = new Host();
-  expect(await host.look(change)).toMatch(expected);
-  expect(await host.look({ server: {}, fault: undefined })).toBeUndefined();
+  expect(await host.poll(change)).toMatch(expected);
+  expect(await host.poll({ server: {}, fault: undefined })).toBeUndefined();
 });
 
 it('reloads systemd only once if systemd keeps asking for a reload', async () => {
   const host = new Host();
-  for (let count = 0; count < 10; count += 1) await host.look({ server: FILTER, isDatedInFuture: true });
+  for (let count = 0; count < 10; count += 1) await host.poll({ server: FILTER, isDatedInFuture: true });
   expect(host.reloads).toBe(1);
 });
 
 it("copies the address filter of the server's slice", async () => {
   const host = new Host();
-  expect(await host.look({ server: { Slice: 'web.slice' }, slice: FILTER })).toBeUndefined();
+  expect(await host.poll({ server: { Slice: 'web.slice' }, slice: FILTER })).toBeUndefined();
   expect(host.loaded).toContain('IPAddressDeny=0.0.0.0/0');
 });

@@ -37,7 +37,7 @@ export interface FrontPorts {
 interface Ports {
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly log: Log;
-  readonly systemd: Pick<Systemd, 'glance' | 'show'>;
+  readonly systemd: Pick<Systemd, 'changeMarker' | 'show'>;
   readonly fronts: FrontPorts;
 }
 
@@ -68,7 +68,7 @@ export class FrontWatch {
   }
 
   /** Updates `problem`, and the front's filters. Call this often, because the front admits denied callers until then. */
-  async look({ unit, front }: Pick<UnitConfig, 'unit' | 'front'>): Promise<void> {
+  async poll({ unit, front }: Pick<UnitConfig, 'unit' | 'front'>): Promise<void> {
     if (front === undefined) {
       this.problem = undefined;
       return;
@@ -88,8 +88,8 @@ export class FrontWatch {
     const { clock, fronts, systemd } = this.#ports;
     const stamp = [
       await fronts.readSettingsStamp(unit),
-      await systemd.glance(unit),
-      await systemd.glance(front),
+      await systemd.changeMarker(unit),
+      await systemd.changeMarker(front),
     ].join();
     const last = this.#observed;
     const isSettled = last?.ofUnits === undefined && last?.server['IPAddressDeny'] === undefined;

@@ -55,7 +55,7 @@ interface Stored {
 }
 
 export const DEFAULT_START_TIMEOUT_MS = 30_000;
-/** `glance` misses what changes without a start or an exit, such as a unit's new timer. */
+/** `changeMarker` misses what changes without a start or an exit, such as a unit's new timer. */
 const SHOW_EVERY_MS = 60_000;
 /** How often the agent asks the supervisor about a unit whose state is about to change. */
 const BUSY_MS = { restarting: 500, otherwise: 2_000 } as const;
@@ -126,7 +126,7 @@ export class WatchedUnit {
   }
 
   /** Observes the unit if something may have changed, and takes the next step. */
-  async look(given: Given, { know, frontOf }: Lookups): Promise<void> {
+  async poll(given: Given, { know, frontOf }: Lookups): Promise<void> {
     const { systemd, supervisorOf, log } = this.#ports;
     const { config } = this;
     const { startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = config;
@@ -184,8 +184,11 @@ export class WatchedUnit {
   async #isObservationDue(supervisor: Supervisor, given: Given): Promise<boolean> {
     const { clock, systemd } = this.#ports;
     const { config } = this;
-    const glances = [await supervisor.glance(config), config.front && (await systemd.glance(config.front))];
-    const input = JSON.stringify([given, config, glances]);
+    const changeMarkers = [
+      await supervisor.changeMarker(config),
+      config.front && (await systemd.changeMarker(config.front)),
+    ];
+    const input = JSON.stringify([given, config, changeMarkers]);
     if (input === this.#last?.input && clock.monotonic() - this.#last.atMs < this.#pauseMs()) return false;
     this.#last = { input, atMs: clock.monotonic() };
     return true;

@@ -40,7 +40,7 @@ function ask(kind: string, request: { object: object; oldObject?: object }, scen
       image: 'rollcall',
       pullSecrets: [],
       syntax: { split: (text) => text.match(/\S+/g) ?? [], normalize: (flags) => flags, check: () => undefined },
-      look: () => Promise.resolve(around),
+      readSurroundings: () => Promise.resolve(around),
       ...scene.reviewer,
     },
   );
@@ -205,7 +205,7 @@ describe('a pod with rollcall/run', () => {
     ['hostNetwork', { spec: { hostNetwork: true } }],
     ['Rename', { spec: { volumes: [{ name: 'rollcall' }] } }],
     ['pull secret absent', { reviewer: { pullSecrets: ['absent'] } }],
-    ['can read', { reviewer: { look: () => Promise.reject(new PlatformError('denied', 'no')) } }],
+    ['can read', { reviewer: { readSurroundings: () => Promise.reject(new PlatformError('denied', 'no')) } }],
   ])('starts unchanged, and its team reads: %s', async (advice, scene) => {
     const said = expect.stringContaining(advice);
     expect(await ask('Pod', { object: podOf(scene) }, scene)).toMatchObject({

@@ -22,7 +22,7 @@ export interface AdmissionRequest {
 export interface Reviewer extends Wrapper {
   /** The user name of the agent's service account. */
   readonly agent: string;
-  readonly look: (namespace: string, secrets: readonly string[]) => Promise<Surroundings>;
+  readonly readSurroundings: (namespace: string, secrets: readonly string[]) => Promise<Surroundings>;
 }
 
 export interface Verdict {
@@ -60,7 +60,7 @@ async function reviewPod(pod: Pod, namespace: string, reviewer: Reviewer): Promi
   const { metadata, spec } = pod;
   if (isWrapped(spec) || /^false$/i.test(metadata.annotations?.[RUN] ?? 'false')) return { patch: [], warnings: [] };
   try {
-    const around = await reviewer.look(namespace, [...secretNamesOf(spec), ...reviewer.pullSecrets]);
+    const around = await reviewer.readSurroundings(namespace, [...secretNamesOf(spec), ...reviewer.pullSecrets]);
     const wish = readRunWish(metadata.annotations?.[RUN] ?? '', reviewer.syntax);
     // Whoever has deployed the owner has read this warning, and its controller would only log it for each pod.
     const warnings = metadata.ownerReferences?.length ? [] : [describeLoopback(wish)];

@@ -2,7 +2,7 @@
 import { connect, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { connect as connectTls } from 'node:tls';
-import { type Answer, type Question, readAnswer } from '../connect/prove/judge-move.ts';
+import { type Answer, type Question, readAnswer } from '../connect/prove/evaluate-move.ts';
 
 /** A server that speaks first gets no request. */
 const GREETING_MS = 300;

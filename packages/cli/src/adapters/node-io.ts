@@ -8,7 +8,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { readAtMost } from '@rollcall/core/text';
 import { version } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
-import { judgedAccess } from '@rollcall/protocol/adapters/file-info';
+import { effectiveAccess } from '@rollcall/protocol/adapters/file-info';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
 import type { Io, LocalFiles, OutputStream, Parts } from '../ports.ts';
 import { nodeConfigFiles } from './config-files.ts';
@@ -50,7 +50,7 @@ export const nodeFiles: LocalFiles = {
   async stat(path) {
     const found = await stat(path);
     const kind = found.isFile() ? 'file' : found.isDirectory() ? 'directory' : found.isSocket() ? 'socket' : 'other';
-    return { kind, mode: (found.mode & 0o7000) | judgedAccess(found).mode, uid: found.uid, size: found.size };
+    return { kind, mode: (found.mode & 0o7000) | effectiveAccess(found).mode, uid: found.uid, size: found.size };
   },
   search: async (...args) => (await import('./search-directory.ts')).searchDirectory(...args),
   searchHistory: async (...args) => (await import('./search-history.ts')).searchHistory(...args),

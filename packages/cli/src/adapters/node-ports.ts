@@ -4,7 +4,7 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { RollcallError } from '@rollcall/core/errors';
 import { readTcpSockets, type TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
-import type { PortListener } from '../connect/plan/judge-ports.ts';
+import type { PortListener } from '../connect/plan/evaluate-ports.ts';
 
 type Endpoint = TcpSocket['remote'];
 

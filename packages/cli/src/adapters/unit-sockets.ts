@@ -1,7 +1,7 @@
 /** Reads from /proc which sockets the processes of a unit have. */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { readTcpSockets } from '@rollcall/protocol/internal/tcp-sockets';
-import type { UnitSockets } from '../connect/prove/judge-move.ts';
+import type { UnitSockets } from '../connect/prove/evaluate-move.ts';
 
 const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '');
 const list = (path: string): Promise<string[]> => readdir(path).catch(() => []);

@@ -29,11 +29,11 @@ import { assertConnectable, listChangedSinceStart, readUnit } from './find/read-
 import { readProperties } from './find/unit-properties.ts';
 import { assertUserFiles } from './find/user-files.ts';
 import { chooseWay } from './plan/choose-way.ts';
+import { assertOnDemand } from './plan/evaluate-on-demand.ts';
 import { guardPlainKeys } from './plan/guard-keys.ts';
 import { assertNotRotating } from './plan/guard-removal.ts';
 import { assertNoTlsBehindFront, assertNoTlsServer } from './plan/guard-tls.ts';
 import { assertNothingAdded, assertUserUnitFlags } from './plan/guard-user-unit.ts';
-import { assertOnDemand } from './plan/judge-on-demand.ts';
 import { planListLines } from './plan/list-lines.ts';
 import {
   changesProgram,

@@ -11,7 +11,7 @@ import {
 import { type Finding, shellWord } from '@rollcall/protocol';
 import type { DiversionFailure } from '@rollcall/run/internal/divert';
 import { chargesLockedMemory, type FrontPlan } from '@rollcall/run/internal/fronts';
-import { findSocketObstacle, type PortListener } from '../connect/plan/judge-ports.ts';
+import { findSocketObstacle, type PortListener } from '../connect/plan/evaluate-ports.ts';
 import { guards } from '../connect/records/front-files.ts';
 
 export interface ObservedFront {

@@ -5,7 +5,7 @@ import type { Finding } from '@rollcall/protocol';
 import type { DiversionFailure } from '@rollcall/run/internal/divert';
 import { type FrontPlan, readLocalRanges, readPathFault } from '@rollcall/run/internal/fronts';
 import { DEFAULT_AGENT_CONFIG } from '../config/agent-state.ts';
-import type { PortListener } from '../connect/plan/judge-ports.ts';
+import type { PortListener } from '../connect/plan/evaluate-ports.ts';
 import { exists } from '../input/exists.ts';
 import type { Io } from '../ports.ts';
 import { diagnoseFront, diagnoseKernel, type ObservedFront, type ObservedKernel } from './diagnose-front.ts';

@@ -1,4 +1,4 @@
-import { describeLeg } from '@rollcall/core/internal/leg-wording';
+import { describePass } from '@rollcall/core/internal/pass-wording';
 import { describeIssuer } from '@rollcall/core/wording';
 import type { IssuerRow, RotationStatus } from '@rollcall/protocol';
 import type { View } from './page.ts';
@@ -20,7 +20,7 @@ export function formatIssuerNotes(issued: Issued, view: View): [string, Cell][] 
 /** The leg of a rotation, and what the issuer waits for. */
 export function formatIssuerProgress({ issuer, rotation, leg }: Issued): [string, Cell][] {
   const notes: [string, Cell][] = [];
-  const course = rotation && leg && describeLeg({ rotation, leg });
+  const course = rotation && leg && describePass({ rotation, leg });
   if (course !== undefined) notes.push(['leg', course]);
   if (issuer?.waitsFor !== undefined) notes.push(['waiting', issuer.waitsFor]);
   return notes;

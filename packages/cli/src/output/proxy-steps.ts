@@ -2,8 +2,8 @@
 import { dirname } from 'node:path';
 import { printable } from '@rollcall/core/wording';
 import { type Edit, importOf } from '@rollcall/protocol/internal/proxies';
+import { describeFinding, offerRun } from '../services/evaluate-site.ts';
 import type { FittedPlan } from '../services/fit-service.ts';
-import { describeFinding, offerRun } from '../services/judge-site.ts';
 import { type ProxyName, proxies } from '../services/proxies.ts';
 import type { Site } from '../services/read-site.ts';
 import { indented, type View, wrap } from './page.ts';

@@ -1,6 +1,6 @@
 /** Formats the results of `rollcall service`. */
 import { printable } from '@rollcall/core/wording';
-import type { ServiceCheck } from '../services/judge-service.ts';
+import type { ServiceCheck } from '../services/evaluate-service.ts';
 import { formatLocalInnerTokens } from './inner-tokens.ts';
 import { formatFields, indented, type View } from './page.ts';
 import type { Cell } from './table.ts';

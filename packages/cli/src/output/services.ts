@@ -1,7 +1,7 @@
 /** Formats an agent's services for `agent status` and `agent probe`. */
 import { printable } from '@rollcall/core/wording';
 import type { AgentProbeAnswer, AgentStatusAnswer, ServiceStatus } from '@rollcall/protocol';
-import { warningsOf } from '../services/judge-service.ts';
+import { warningsOf } from '../services/evaluate-service.ts';
 import type { View } from './page.ts';
 import { type Cell, formatTable } from './table.ts';
 

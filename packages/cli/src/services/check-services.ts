@@ -3,7 +3,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { type AgentProbeAnswer, type AgentStatusAnswer, isIdentity, type TokenFileStatus } from '@rollcall/protocol';
 import { loadAgent } from '../optional-package.ts';
 import type { Context } from '../verb.ts';
-import { judgeService, type ServiceCheck } from './judge-service.ts';
+import { evaluateService, type ServiceCheck } from './evaluate-service.ts';
 import { readStatus } from './local-agent.ts';
 
 const POLL_MS = 200;
@@ -58,7 +58,7 @@ export async function checkServices(
       throw new RollcallError('service_unknown', { services: [...services] });
     }
     const checked = files.map((file) => ({
-      check: judgeService(file, status, answers.get(file.name)),
+      check: evaluateService(file, status, answers.get(file.name)),
       isWritten: file.version !== null && (file.state === 'reloaded' || file.state === 'unreloaded'),
     }));
     const nowMs = io.clock.monotonic();

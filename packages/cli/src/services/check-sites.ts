@@ -2,7 +2,7 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import type { Io } from '../ports.ts';
 import type { Context } from '../verb.ts';
-import { judgeSite, type SiteVerdict } from './judge-site.ts';
+import { evaluateSite, type SiteVerdict } from './evaluate-site.ts';
 import { type AgentChoice, type AgentSetup, readSetup, tokenFilesOf } from './local-agent.ts';
 import { proxiedServiceOf, proxyDirectoryOf } from './plan-service.ts';
 import { readRecord } from './proxy-record.ts';
@@ -15,7 +15,7 @@ export async function checkSites(
   name: string | undefined,
 ): Promise<(name: string) => SiteVerdict> {
   try {
-    const verdicts = await judgeSites(context.io, await readSetup(context, choice), name);
+    const verdicts = await evaluateSites(context.io, await readSetup(context, choice), name);
     return (one) => verdicts.get(one) ?? { problem: null, warnings: [] };
   } catch (error) {
     // The probes need only the agent's socket.
@@ -25,7 +25,7 @@ export async function checkSites(
   }
 }
 
-async function judgeSites(io: Io, setup: AgentSetup, only: string | undefined): Promise<Map<string, SiteVerdict>> {
+async function evaluateSites(io: Io, setup: AgentSetup, only: string | undefined): Promise<Map<string, SiteVerdict>> {
   const verdicts = new Map<string, SiteVerdict>();
   let openPorts: number[] | undefined;
   for (const tokenFile of tokenFilesOf(setup).filter(({ name }) => name === (only ?? name))) {
@@ -39,7 +39,7 @@ async function judgeSites(io: Io, setup: AgentSetup, only: string | undefined): 
     for (const { path, text, isInUse } of site.files)
       if (isInUse && (await io.configFiles.read(path))?.text !== text) outdated.push(path);
     openPorts ??= await readOpenPorts(io);
-    verdicts.set(tokenFile.name, judgeSite({ ...record, ...site, outdated, openPorts }, tokenFile.secret));
+    verdicts.set(tokenFile.name, evaluateSite({ ...record, ...site, outdated, openPorts }, tokenFile.secret));
   }
   return verdicts;
 }

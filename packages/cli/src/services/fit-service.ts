@@ -4,7 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { hidingFiles } from '@rollcall/protocol/internal/proxies';
 import type { ConfigFile } from '../config/config-files.ts';
 import type { Io } from '../ports.ts';
-import { describeFinding, offerRun } from './judge-site.ts';
+import { describeFinding, offerRun } from './evaluate-site.ts';
 import { type AgentSetup, tokenFilesOf } from './local-agent.ts';
 import { planService, proxyDirectoryOf, type ServicePlan, type WantedService, withReaders } from './plan-service.ts';
 import { readRecord, recordFile } from './proxy-record.ts';

@@ -2,7 +2,7 @@
 import type { AgentProbeAnswer, ServiceStatus } from '@rollcall/protocol';
 import { loadAgent } from '../optional-package.ts';
 import type { Context } from '../verb.ts';
-import { problemOf, type ServiceCheck } from './judge-service.ts';
+import { problemOf, type ServiceCheck } from './evaluate-service.ts';
 
 type Probed = NonNullable<AgentProbeAnswer['services']>[number];
 

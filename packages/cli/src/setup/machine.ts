@@ -3,8 +3,8 @@
 import type { Systemd } from '@rollcall/agent/internal/units';
 import type { DiversionFailure } from '@rollcall/run/internal/divert';
 import type { Handshake, Offer } from '@rollcall/run/internal/tls';
-import type { PortListener } from '../connect/plan/judge-ports.ts';
-import type { Answer, Question, UnitSockets } from '../connect/prove/judge-move.ts';
+import type { PortListener } from '../connect/plan/evaluate-ports.ts';
+import type { Answer, Question, UnitSockets } from '../connect/prove/evaluate-move.ts';
 
 export type DaemonName = 'hub' | 'agent';
 

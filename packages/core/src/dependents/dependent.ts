@@ -79,13 +79,13 @@ export function isNamedBy(dependent: Dependent, text: string): boolean {
   return [dependentId(dependent), uri, ...groups].includes(text);
 }
 
-export function judgeTokenFile(problem: string | null, cause: string | undefined): Condition {
+export function evaluateTokenFile(problem: string | null, cause: string | undefined): Condition {
   if (problem === null) return HEALTHY;
   return { health: passingStates.has(problem) ? 'pending' : 'failing', problem, ...(cause && { cause }) };
 }
 
 /** `probe` must be of the host's current assignment, which is `wanted`. */
-export function judgeService(
+export function evaluateService(
   { probe, problem, file }: { readonly probe: Probe | null; readonly problem: string | null; readonly file: Condition },
   wanted: { readonly send: number | null; readonly accept: readonly number[] },
 ): Condition {

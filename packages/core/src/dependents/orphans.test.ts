@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { tokenRotation } from '../rotation/model/participant.fixture.ts';
-import { HEALTHY, judgeService } from './dependent.ts';
+import { evaluateService, HEALTHY } from './dependent.ts';
 import {
   addOrphans,
   decideDeparture,
@@ -58,5 +58,5 @@ it.each([
   [[2], [], false, 'any_token_accepted'],
 ])('judges a service that accepts %j and refuses %j (random value: %s)', (accepts, refuses, randomRefused, problem) => {
   const seen = { probe: { accepts, refuses, randomRefused }, problem: null, file: HEALTHY };
-  expect(judgeService(seen, { send: 2, accept: [2, 3] }).problem).toBe(problem);
+  expect(evaluateService(seen, { send: 2, accept: [2, 3] }).problem).toBe(problem);
 });

@@ -1,6 +1,6 @@
 export * from '../run/claims.ts';
+export * from '../run/evaluate-processes.ts';
 export * from '../run/holding.ts';
-export * from '../run/judge-processes.ts';
 export * from '../run/port-claims.ts';
 export * from '../run/program-claims.ts';
 export * from '../run/programs.ts';

@@ -14,8 +14,8 @@ export {
 export type { UnconnectedReader } from '../rotation/model/participant.ts';
 export {
   BUNDLE_REFRESH_MS,
+  evaluateAuthorityItems,
   findRecentJwtKey,
   findUnprobedServers,
-  judgeAuthorityItems,
   PUBLISH_AHEAD_MS,
 } from '../rotation/requirements/authority-items.ts';

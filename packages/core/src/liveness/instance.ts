@@ -51,18 +51,18 @@ export function noteInstance(
   const { current } = state;
   if (current === null) return replaceCurrent(state, 'new', { instance, seq });
   if (current.instance === instance) {
-    if (!(seq > current.seq)) return noteReplay(state);
+    if (!(seq > current.seq)) return recordReplay(state);
     return { kind: 'rising', moves: true, evidence: null, state: { ...state, current: { instance, seq } } };
   }
   const former = state.superseded.find((other) => other.instance === instance);
   if (former === undefined) return replaceCurrent(state, 'new', { instance, seq });
-  if (!(seq > former.seq)) return noteReplay(state);
+  if (!(seq > former.seq)) return recordReplay(state);
   if (!currentIsFresh) return replaceCurrent(state, 'returned', { instance, seq });
-  return noteSuperseded(state, current, { instance, seq, returns: former.returns + 1 });
+  return recordSuperseded(state, current, { instance, seq, returns: former.returns + 1 });
 }
 
 /** The newest instance stays the current one, so that the registry does not alternate between two machines. */
-function noteSuperseded(state: InstanceState, current: AgentInstance, former: SupersededInstance): InstanceNote {
+function recordSuperseded(state: InstanceState, current: AgentInstance, former: SupersededInstance): InstanceNote {
   const superseded = state.superseded.map((other) => (other.instance === former.instance ? former : other));
   const isClone = former.returns >= CLONE_RETURNS;
   return {
@@ -80,7 +80,7 @@ function replaceCurrent(state: InstanceState, kind: 'new' | 'returned', next: Ag
   return { kind, moves: true, evidence: null, state: { current: next, superseded } };
 }
 
-function noteReplay(state: InstanceState): InstanceNote {
+function recordReplay(state: InstanceState): InstanceNote {
   return { kind: 'replay', moves: false, evidence: null, state };
 }
 

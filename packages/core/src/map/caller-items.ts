@@ -32,7 +32,7 @@ export function callerItems(facts: CallerFacts): MapItem[] {
       : { name: userAgent || 'Unnamed caller', place: [host, address].filter(Boolean).join(' · ') };
     const remark: Remark = refused.has(use)
       ? { state: 'bad', note: 'Refused' }
-      : judgeUse(use, unsettled.has(use), facts);
+      : evaluateUse(use, unsettled.has(use), facts);
     return [
       {
         kind: 'caller',
@@ -46,7 +46,7 @@ export function callerItems(facts: CallerFacts): MapItem[] {
   });
 }
 
-function judgeUse(
+function evaluateUse(
   { version, isAmbiguous }: Caller,
   isUnsettled: boolean,
   { phase, staying, accepted }: CallerFacts,

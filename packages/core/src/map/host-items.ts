@@ -50,7 +50,7 @@ const notes: ReadonlyMap<string | null, string> = new Map([
 /** A token file or a store. */
 export function holderItem(dependent: Dependent, host: MappedHost | undefined): MapItem {
   const { kind, uri, path, name, version } = dependent;
-  const remark = judgeHealth(dependent, host) ?? judgeVersion(version, host);
+  const remark = evaluateHealth(dependent, host) ?? evaluateVersion(version, host);
   return itemAt(
     dependent.host,
     dependent.pool,
@@ -70,7 +70,7 @@ export function serviceItem(
   const isReporting = facts?.reportsUsage === true && !facts.gaps?.length;
   const rejected = facts?.probe?.refuses.find((version) => host?.wanted?.accept.includes(version));
   const remark: Remark =
-    judgeHealth(dependent, host) ??
+    evaluateHealth(dependent, host) ??
     (rejected !== undefined && host?.isDue ? { state: 'warn', note: `Rejects v${rejected}` } : ORDINARY);
   return Object.assign(itemAt(dependent.host, dependent.pool, 'service', name, sorted(facts?.probe?.accepts), remark), {
     verifier: dependent.host === null ? name : serviceId(dependent.host, name),
@@ -97,7 +97,7 @@ export function listenerItem(host: MappedHost, probe: Probe | null): MapItem {
 export function issuerItem(dependent: Dependent, evidence: IssuerEvidence | undefined, retiring?: number): MapItem {
   const { accepts = [], refuses = [] } = evidence ?? {};
   const isUntested = retiring !== undefined && accepts.length > 0 && ![...accepts, ...refuses].includes(retiring);
-  const remark = judgeHealth(dependent, undefined);
+  const remark = evaluateHealth(dependent, undefined);
   const name = databases.get(evidence?.kind) ?? 'Other system';
   return {
     ...itemAt(
@@ -119,7 +119,7 @@ export function hubItem(verifier: string, accepted: readonly number[]): MapItem 
 
 /** The agent itself, with the version that it has proven. */
 export function agentItem(host: MappedHost, kind: 'host' | 'caller', version: number | undefined): MapItem {
-  const remark = host.silence === undefined ? judgeVersion(version, host) : unseen(host.silence);
+  const remark = host.silence === undefined ? evaluateVersion(version, host) : unseen(host.silence);
   return itemAt(host.id, host.pool, kind, 'Rollcall agent', listOf(version), remark);
 }
 
@@ -160,14 +160,14 @@ export function scanItems(
   return isCut || findScanGap(scan) !== null || scan.gaps?.length ? [...items, gap('The scan is incomplete')] : items;
 }
 
-function judgeHealth({ health, problem, isAccepted }: Dependent, host: MappedHost | undefined): Remark | undefined {
+function evaluateHealth({ health, problem, isAccepted }: Dependent, host: MappedHost | undefined): Remark | undefined {
   if (health === 'healthy') return undefined;
   if (health === 'unknown' || isAccepted) return unseen(problem);
   if (health === 'pending') return { state: host?.isDue ? 'late' : 'ordinary', note: notes.get(problem) ?? 'Updating' };
   return { state: health === 'failing' ? 'bad' : 'warn', note: noteOf(problem) };
 }
 
-function judgeVersion(version: number | undefined, host: MappedHost | undefined): Remark {
+function evaluateVersion(version: number | undefined, host: MappedHost | undefined): Remark {
   if (!host?.isDue || (version !== undefined && version === host.wanted?.send)) return ORDINARY;
   return version === undefined
     ? { state: 'unseen', note: 'Version not proven' }

@@ -88,7 +88,7 @@ export function judgeFirstUse(
 ): ExposedHost | EligibleHost | null {
   if (host.pin === 'pinned' || host.status === 'evicted') return null;
   const key = host.keys.find((seen) => seen.fingerprint === host.publishing);
-  const judged = judgeHost(host, key, policy, nowMs);
+  const judged = evaluateHost(host, key, policy, nowMs);
   if (typeof judged === 'object') return judged;
   return {
     id: host.id,
@@ -128,7 +128,7 @@ export function decideFirstUse(exposure: Exposure, request: FirstUseRequest, now
 }
 
 /** The key to accept for the host, or why the host is exposed. */
-function judgeHost(
+function evaluateHost(
   host: FirstUseHost,
   key: ObservedKey | undefined,
   policy: ExposurePolicy,

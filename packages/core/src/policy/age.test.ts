@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Rotation } from '../rotation/model/phases.ts';
-import { type AgeFacts, judgeAge } from './age.ts';
+import { type AgeFacts, evaluateAge } from './age.ts';
 
 const versions = [
   { state: 'current', createdAtMs: 100 },
@@ -22,10 +22,10 @@ it.each<readonly [string, Partial<AgeFacts>, boolean]>([
   ['during a rollback', during('reverting'), true],
   ['after a rollback', during('rolled_back'), true],
 ])('judges a version %s', (_what, facts, isOverdue) => {
-  expect(judgeAge({ versions, ...facts }, 1_000)).toEqual({ sinceMs: 100, ageMs: 900, isOverdue });
+  expect(evaluateAge({ versions, ...facts }, 1_000)).toEqual({ sinceMs: 100, ageMs: 900, isOverdue });
 });
 
 it('gives no age without a current version, and no negative one', () => {
-  expect(judgeAge({ versions: versions.slice(1) }, 1_000)).toBeUndefined();
-  expect(judgeAge({ versions }, 0)?.ageMs).toBe(0);
+  expect(evaluateAge({ versions: versions.slice(1) }, 1_000)).toBeUndefined();
+  expect(evaluateAge({ versions }, 0)?.ageMs).toBe(0);
 });

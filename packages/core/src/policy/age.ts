@@ -22,7 +22,7 @@ export interface SecretAge {
 const ROLLING_BACK: readonly Rotation['phase'][] = ['reverting', 'withdrawing'];
 
 /** Returns `undefined` if no current version is known. */
-export function judgeAge(facts: AgeFacts, nowMs: number): SecretAge | undefined {
+export function evaluateAge(facts: AgeFacts, nowMs: number): SecretAge | undefined {
   const { versions, rotation, periodMs = Infinity, isRunLate = false } = facts;
   const sinceMs = versions.find(({ state }) => state === 'current')?.createdAtMs;
   if (sinceMs === undefined) return undefined;

@@ -28,11 +28,11 @@ export function deriveReport(
     firstRecord: first.seq,
     lastRecord: last.seq,
     asOf: last.at,
-    legs: legs.flatMap((records) => (records[0] === undefined ? [] : deriveLeg(records[0], records))),
+    legs: legs.flatMap((records) => (records[0] === undefined ? [] : derivePass(records[0], records))),
   };
 }
 
-function deriveLeg(start: LogRecord, records: readonly LogRecord[]): Leg {
+function derivePass(start: LogRecord, records: readonly LogRecord[]): Leg {
   const own = records.filter(({ target }) => target === start.target);
   const steps = own.filter(({ action }) => STEPS.has(action));
   const end = findEnd(records);

@@ -65,8 +65,8 @@ export function renderReport(report: RotationReport): string {
       time(asOf),
       '.',
     ]),
-    legs.length > 1 ? list(legs.map((leg, at) => `Leg ${at + 1}. ${describeLeg(leg)}`)) : [],
-    legs.map((leg, at) => renderLeg(leg, legs.length > 1 ? `Leg ${at + 1}. ` : '')),
+    legs.length > 1 ? list(legs.map((leg, at) => `Leg ${at + 1}. ${describePass(leg)}`)) : [],
+    legs.map((leg, at) => renderPass(leg, legs.length > 1 ? `Leg ${at + 1}. ` : '')),
     tag('h2', 'Verify this report'),
     tag(
       'p',
@@ -89,13 +89,13 @@ ${main.html}</body>
 `;
 }
 
-export function describeLeg({ kind, from, to, outcome, notProven }: Leg): string {
+export function describePass({ kind, from, to, outcome, notProven }: Leg): string {
   const subject = kind === 'auth_method' ? 'Disabling the auth method' : `Version ${from} to ${to}`;
   const isQualified = outcome === 'completed' && notProven.length > 0;
   return `${subject}: ${outcome}${isQualified ? `, with ${countOf(notProven.length, 'gap')} in the proof` : ''}`;
 }
 
-function renderLeg(leg: Leg, prefix: string): Content {
+function renderPass(leg: Leg, prefix: string): Content {
   const { started, notProven, phases, events } = leg;
   const fields: readonly (readonly [string, Content])[] = [
     ['Started by', STARTERS[started.cause] ?? actor(started)],
@@ -113,7 +113,7 @@ function renderLeg(leg: Leg, prefix: string): Content {
   ]);
   const eventRows = events.map((one) => [noted(one.action, describeDetails(one.details)), when(one), actor(one)]);
   return tag('section', [
-    tag('h2', prefix + describeLeg(leg)),
+    tag('h2', prefix + describePass(leg)),
     tag(
       'dl',
       fields.map(([name, value]) => [tag('dt', name), tag('dd', value)]),

@@ -15,7 +15,7 @@ import {
 import { parseReport, verifyReport } from './verify-report.ts';
 
 const enabled = { action: 'version.enabled', target: 'api', details: { version: 1 } };
-const twoLegs = [...proven, start({ from: 2, to: 3, follows: 'r-1' }, { target: 'r-1-back' })];
+const twoPasses = [...proven, start({ from: 2, to: 3, follows: 'r-1' }, { target: 'r-1-back' })];
 const unrecorded = 'refusals_not_recorded search_not_recorded';
 const earlier = [start(), step('observe', 'disable', { accepted: ['no_service api'] }), step('disable', 'done')];
 const emergency = [
@@ -69,7 +69,7 @@ const cases: [string, readonly object[], string][] = [
     [...proven, { action: 'audit.adopted', target: 'hub', details: { from: 5, to: 5 } }],
     'completed: records_adopted',
   ],
-  ['in its second leg', twoLegs, `completed: ; running: running ${unrecorded}`],
+  ['in its second leg', twoPasses, `completed: ; running: running ${unrecorded}`],
   ['without some hosts', shrunk, 'completed: evicted no_service'],
   ['partly searched', narrow, 'completed: unassigned processes_off processes_limited'],
 ];
@@ -90,7 +90,7 @@ it.each([
 });
 
 it('names who started each leg, and who answered for each risk', () => {
-  const legs = [eventful, twoLegs, earlier].flatMap((log) => reportOf(log).legs);
+  const legs = [eventful, twoPasses, earlier].flatMap((log) => reportOf(log).legs);
   expect(legs.map(({ started }) => started.cause)).toEqual(['operator', 'schedule', 'first_leg', 'schedule']);
   expect(legs.flatMap(({ risks }) => risks.map(({ state, by }) => `${state} ${by}`))).toEqual([
     'accepted_in_advance bo',
@@ -157,8 +157,8 @@ describe('verification', () => {
   ])('refuses %s', (_name, text) => expect(verify(text)).toBe('audit_report_differs'));
 
   it('refuses a report without its second leg', () => {
-    expect(verify(renderReport(reportOf(twoLegs)), twoLegs)).toEqual([]);
-    expect(verify(renderReport(reportOf(proven)), twoLegs)).toBe('audit_report_differs');
+    expect(verify(renderReport(reportOf(twoPasses)), twoPasses)).toEqual([]);
+    expect(verify(renderReport(reportOf(proven)), twoPasses)).toBe('audit_report_differs');
   });
 
   it('needs the start and the end in the export', () => {

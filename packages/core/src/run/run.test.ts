@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CLAIM_IDS, CLAIMS_END, type Claim, decodeClaim, encodeClaim, NO_ANSWER } from './claims.ts';
-import { judgeProcesses } from './judge-processes.ts';
+import { evaluateProcesses } from './evaluate-processes.ts';
 import { fromPlaceClaims, toPlaceClaims } from './port-claims.ts';
 
 it('reads each claim back from an even offset', () => {
@@ -67,6 +67,6 @@ it.each([
   [[claim('holds', 3), claim('refused', 3)], false, 'run_token_refused'],
   [[claim('holds', 3), claim('failed', 4)], false, undefined],
 ])('judges %j on a host that sends version 3', (claims, isBehind, problem) => {
-  const verdict = judgeProcesses(claims, 3, [3, 2]);
+  const verdict = evaluateProcesses(claims, 3, [3, 2]);
   expect([verdict.isBehind, verdict.problem]).toEqual([isBehind, problem]);
 });

@@ -12,7 +12,7 @@ export const PLAN_RENEWED_MS = 60_000;
 const PLAN_EXPIRES_MS = 300_000;
 
 /** A busy fleet changes faster than the hub can plan. So a plan from before a change is still shown, as `outdated`. */
-export function judgeKeptPlan(
+export function evaluateKeptPlan(
   kept: KeptPlan | undefined,
   stamp: string,
   monotonicMs: number,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { judgeKeptPlan } from './kept-plans.ts';
-import { judgePlan } from './summary.ts';
+import { evaluateKeptPlan } from './kept-plans.ts';
+import { evaluatePlan } from './summary.ts';
 
 const waiting = { blockers: [{ code: 'report_missing' }] };
 const blocked = { blockers: [{ code: 'host_offline' }] };
@@ -14,7 +14,7 @@ it.each([
   ['blocked', { ...blocked, unverified: [item] }],
   ['refused', { ...blocked, refusal: {} }],
 ])('judges a plan as %s', (readiness, plan) => {
-  expect(judgePlan(plan)).toBe(readiness);
+  expect(evaluatePlan(plan)).toBe(readiness);
 });
 
 it.each([
@@ -25,5 +25,5 @@ it.each([
   ['blocked', 'changed', 0, 'outdated'],
   ['ready', 'changed', 300_000, 'void'],
 ] as const)('a kept plan that was %s, with the %s state after %d ms: %s', (readiness, stamp, ageMs, expected) => {
-  expect(judgeKeptPlan({ readiness, stamp: 'same', monotonicMs: 0 }, stamp, ageMs)).toBe(expected);
+  expect(evaluateKeptPlan({ readiness, stamp: 'same', monotonicMs: 0 }, stamp, ageMs)).toBe(expected);
 });

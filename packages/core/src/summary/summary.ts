@@ -40,7 +40,7 @@ type Plan = Parameters<typeof judgePhase>[0] & {
 };
 
 /** The first line of `rotation plan`. */
-export function judgePlan(plan: Plan): Exclude<Readiness, 'running' | 'unplanned' | 'unknown'> {
+export function evaluatePlan(plan: Plan): Exclude<Readiness, 'running' | 'unplanned' | 'unknown'> {
   const { blocked, unverified, waiting } = judgePhase(plan);
   if (plan.kind === 'fixed') return 'fixed';
   if (plan.refusal !== undefined) return 'refused';

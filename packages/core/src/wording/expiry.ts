@@ -13,7 +13,7 @@ export interface ExpiryNotice {
   readonly text: string;
 }
 
-export function judgeExpiry(
+export function evaluateExpiry(
   secret: string,
   { use, expires = 'never' }: { readonly use?: Use | undefined; readonly expires?: string | undefined },
   nowMs: number,

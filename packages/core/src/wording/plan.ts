@@ -6,7 +6,7 @@ import { type Fix, formatFix } from '../remedies/fix.ts';
 import type { WrapperNotes } from '../run/port-claims.ts';
 import type { FormatRisk } from '../secret-kinds/next-value.ts';
 import { chooseProfile, findProfileNamed } from '../secret-kinds/profiles.ts';
-import { judgePlan } from '../summary/summary.ts';
+import { evaluatePlan } from '../summary/summary.ts';
 import { formatSpan } from './age.ts';
 import { describePlannedCutover, type PlannedCutover } from './cutover.ts';
 import { adviseFormat } from './format-change.ts';
@@ -56,7 +56,7 @@ export interface Plan {
 }
 
 export function describeOutcome(plan: Plan): string {
-  const readiness = judgePlan(plan);
+  const readiness = evaluatePlan(plan);
   if (readiness === 'fixed') return `${printable(plan.secret)} is a fixed value, and is never rotated.`;
   const warnings = countOf(plan.issuer?.warnings?.length ?? 0, 'warning');
   const but =

@@ -31,7 +31,7 @@ export interface ChartData {
   };
 }
 
-type Look = Pick<Series, 'label' | 'color' | 'texture'>;
+type SeriesStyle = Pick<Series, 'label' | 'color' | 'texture'>;
 
 export function heartbeatData(points: readonly HistoryPoint[]): ChartData {
   return overTime('lines', points, [
@@ -69,7 +69,7 @@ export function oldVersionData(points: readonly HistoryPoint[], secret: string, 
 function overTime(
   shape: ChartData['shape'],
   points: readonly HistoryPoint[],
-  series: readonly (readonly [Look, (point: HistoryPoint) => number])[],
+  series: readonly (readonly [SeriesStyle, (point: HistoryPoint) => number])[],
 ): ChartData {
   const times = points.map(({ at }) => Date.parse(at));
   const domain = [times[0] ?? 0, times.at(-1) ?? 0] as const;
@@ -79,9 +79,9 @@ function overTime(
     columnHeading: 'Time',
     domain,
     ticks: (width) => timeTicks(...domain, width),
-    series: series.map(([look, read]) => {
+    series: series.map(([style, read]) => {
       const values = points.map(read);
-      return { ...look, values, figure: formatNumber(values.at(-1) ?? 0) };
+      return { ...style, values, figure: formatNumber(values.at(-1) ?? 0) };
     }),
   };
 }
@@ -91,9 +91,9 @@ export function certificateData({ lifetimeMs, expired, expiring }: FleetTotals['
   const stepMs = lifetimeMs / expiring.length;
   const counts = [expired, ...expiring];
   const overdue = expiring.length / 4;
-  const between = (first: number, last: number, look: Look): Series => {
+  const between = (first: number, last: number, style: SeriesStyle): Series => {
     const values = counts.map((count, at) => (at >= first && at <= last ? count : 0));
-    return { ...look, values, figure: formatNumber(values.reduce((sum, count) => sum + count)) };
+    return { ...style, values, figure: formatNumber(values.reduce((sum, count) => sum + count)) };
   };
   const labelOf = (at: number) =>
     at === 1

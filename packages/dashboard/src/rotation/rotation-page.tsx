@@ -1,6 +1,6 @@
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
-import { describeLeg } from '@rollcall/core/internal/leg-wording';
+import { describePass } from '@rollcall/core/internal/pass-wording';
 import type { RotationStatus } from '@rollcall/protocol';
 import { useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
@@ -67,7 +67,7 @@ export function RotationPage({ id }: { readonly id: string }) {
 function Leg({ status: { rotation, leg } }: { readonly status: RotationStatus }) {
   if (leg === undefined) return null;
   const { number, other, login } = leg;
-  const text = describeLeg({ rotation, leg: { ...leg, login: '{login}' } });
+  const text = describePass({ rotation, leg: { ...leg, login: '{login}' } });
   return (
     <p>
       <Prose text={`Pass ${text}.`} fill={(part) => part.replace('{login}', () => login)} />{' '}

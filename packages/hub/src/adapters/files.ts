@@ -7,7 +7,7 @@ import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
 import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
 import { limits } from '@rollcall/core/limits';
 import { decodeLossyText, decodeText, tooLarge, unreadableFile, whyNotText } from '@rollcall/core/text';
-import { judgedAccess } from '@rollcall/protocol/adapters/file-info';
+import { effectiveAccess } from '@rollcall/protocol/adapters/file-info';
 import { isSystemdCredential } from '@rollcall/protocol/adapters/systemd';
 import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 
@@ -54,7 +54,7 @@ export function readSecretFile(
     // systemd grants the service's user access to a credential with an ACL, whose mask appears as group read access.
     const aclMask = isSystemdCredential(file) ? 0o040 : 0;
     const bytes = readFileSync(file);
-    if (ifLoose === undefined || (judgedAccess(stat).mode & 0o077 & ~aclMask) === 0) return bytes;
+    if (ifLoose === undefined || (effectiveAccess(stat).mode & 0o077 & ~aclMask) === 0) return bytes;
     const hint = `Run chmod 600 ${file} and, if another user may have read the file, follow docs/guides/respond-to-a-leak.md.`;
     throw new RollcallError(ifLoose, { file, hint });
   } catch (cause) {
@@ -160,7 +160,7 @@ export async function moveFile(from: string, to: string): Promise<void> {
 export function createPrivateDirectory(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
   // The root of a pod's volume counts as private, and only the kubelet can change its mode.
-  if (judgedAccess(statSync(path)).mode !== 0o700) chmodSync(path, 0o700);
+  if (effectiveAccess(statSync(path)).mode !== 0o700) chmodSync(path, 0o700);
 }
 
 /** Throws `file_unreadable` if the path cannot be checked: unreadable does not mean absent. */

@@ -31,7 +31,7 @@ export async function listChanges(db: Db, after: number): Promise<Change[]> {
 }
 
 /** For a change that no trigger notes. */
-export async function noteChange(tx: Tx, host: string = EVERY_HOST): Promise<void> {
+export async function recordChange(tx: Tx, host: string = EVERY_HOST): Promise<void> {
   const change = { host, version: (await readLastChange(tx)) + 1 };
   await tx
     .insertInto('changes')

@@ -46,7 +46,7 @@ import { resumeTime } from '../operations/restore/accept-time.ts';
 import { createCallers } from '../secrets/evidence/callers.ts';
 import { createEvidenceRecorder } from '../secrets/evidence/evidence.ts';
 import { createHostReports } from '../secrets/evidence/host-reports.ts';
-import { noteRead, noteReport } from '../secrets/evidence/note-changes.ts';
+import { noteReport, recordRead } from '../secrets/evidence/record-changes.ts';
 import { createRefusedCallers } from '../secrets/evidence/refused-callers.ts';
 import { timingOf } from '../secrets/evidence/timing.ts';
 import { type AskVerifier, createProbes } from '../secrets/probes/probes.ts';
@@ -137,11 +137,11 @@ export async function assembleHub(
   const wakeups = new Wakeups({ clock, secrets, nudgeRotation });
   const samples = new Samples(clock);
   const onRead = (entry: HostEntry): void => {
-    wakeups.noteChange(entry);
-    noteRead(samples, entry);
+    wakeups.recordChange(entry);
+    recordRead(samples, entry);
   };
   const registry = await createRegistry({ db, vault, clock, trust, onRead });
-  registry.onDeparted((host) => samples.noteChange(host));
+  registry.onDeparted((host) => samples.recordChange(host));
   const updates = await createUpdates({ db, clock, replicas, registry });
   const shared = { db, vault, clock, registry, replicas, updates };
   const { namesPods } = await readHubDefaults(db, vault);
@@ -168,7 +168,7 @@ export async function assembleHub(
     registry,
     updates,
     erasesKeysByDefault: (await readHubDefaults(db, vault)).erasesKeys,
-    liveness: await SharedLiveness.create({ ...shared, onMerged: (host) => samples.noteChange(host) }),
+    liveness: await SharedLiveness.create({ ...shared, onMerged: (host) => samples.recordChange(host) }),
     leases: await createLeases({ ...shared, log, trust, settings, epoch: () => hub.epoch }),
     reads: createSharedReads({ clock, registry }),
     wakeups,

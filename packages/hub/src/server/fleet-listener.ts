@@ -22,7 +22,7 @@ import { whoAmI } from '../operations/heartbeat/who-am-i.ts';
 import { registerJwtJoin } from '../operations/join/jwt/join-by-jwt.ts';
 import { registerJoin } from '../operations/join/routes.ts';
 import { registerChallenges } from '../operations/recover/routes.ts';
-import { ownerOf } from '../secrets/evidence/note-uses.ts';
+import { ownerOf } from '../secrets/evidence/record-uses.ts';
 
 /** How many heartbeats the hub handles step by step together. A larger group no longer fits the processor's cache. */
 const HEARTBEATS_PER_GROUP = 64;

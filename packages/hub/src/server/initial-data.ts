@@ -12,7 +12,7 @@ import type { Db } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Vault } from '../database/vault.ts';
 import { createFirstAuthority, type FirstAuthority, storeFirstAuthority } from '../keys/authority/authorities.ts';
-import { noteUnfetchedKeys } from '../keys/authority/issued-jwts.ts';
+import { recordUnfetchedKeys } from '../keys/authority/issued-jwts.ts';
 import { createServerKey, hashSpki, putHubKeys } from '../keys/hub-keys/hub-keys.ts';
 import { newHubRecord } from '../legacy/old-hub.ts';
 
@@ -58,7 +58,7 @@ export async function storeInitialData(db: Db, vault: Vault, data: InitialData):
     await writeMeta(tx, vault, 'trust_domain', trust.trustDomain);
     await writeMeta(tx, vault, 'epoch', '1');
     await newHubRecord.write(tx, vault, true);
-    await noteUnfetchedKeys(tx, vault);
+    await recordUnfetchedKeys(tx, vault);
     await writeMeta(tx, vault, 'hub_root', encodeBase64url(root.public));
     await writeMeta(tx, vault, 'listen', listen);
     await writeMeta(tx, vault, 'clock', encodeHubTime(NO_FLOOR));

@@ -2,7 +2,7 @@
 import { addAbortListener } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf } from '../error-text.ts';
-import { judgeRedirect, pauseMsAfter } from '../next-attempt.ts';
+import { evaluateRedirect, pauseMsAfter } from '../next-attempt.ts';
 import { isPlatformError, PlatformError, type PlatformFailure } from '../secret-store.ts';
 import { secretsOf, serviceReason } from '../service-reason.ts';
 import { parseMembers } from '../single-value.ts';
@@ -169,7 +169,7 @@ async function fetchRouted(api: Api<never>, route: Call['route'], init: Outbound
   if (!api.followsRedirect || (response.status !== 307 && response.status !== 308)) return response;
   // While a cluster elects its leader, its servers may point at each other.
   if (route.isRedirected) throw new PlatformError('unreachable', `${api.name} redirected the request twice`);
-  const next = judgeRedirect(route.url, response.headers.get('location'));
+  const next = evaluateRedirect(route.url, response.headers.get('location'));
   if ('refusal' in next)
     throw new PlatformError(
       'refused',

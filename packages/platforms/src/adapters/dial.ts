@@ -18,7 +18,7 @@ import {
   type HttpProxy,
   isProxyOnly,
 } from '../proxy-choice.ts';
-import { noteProxyFallback } from './proxy-fallback.ts';
+import { recordProxyFallback } from './proxy-fallback.ts';
 
 /** If the proxy has not answered after this time, a direct attempt starts beside it. */
 const PROXY_HEAD_START_MS = 2_000;
@@ -88,7 +88,7 @@ export async function dial(
   const attempt = async (path: Path) => {
     const socket = await establish(path);
     if (won.signal.aborted) socket.destroy();
-    else if (path.proxy === undefined) noteProxyFallback({ proxy: address, target: formatEndpoint(target), cause });
+    else if (path.proxy === undefined) recordProxyFallback({ proxy: address, target: formatEndpoint(target), cause });
     won.abort();
     return socket;
   };

@@ -37,9 +37,9 @@ it.each([
 it('replaces a refused credential after a pause, and only once', async () => {
   const { session, tokenAt } = open();
   const first = await session.access();
-  session.noteRefusal(first);
+  session.recordRefusal(first);
   expect([await tokenAt(9_999), await tokenAt(10_000)]).toEqual(['t1', 't2']);
-  session.noteRefusal(first);
+  session.recordRefusal(first);
   expect(await tokenAt(100_000)).toBe('t2');
 });
 

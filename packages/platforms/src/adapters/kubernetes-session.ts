@@ -6,7 +6,7 @@ import type { Credential, Plugin } from './kubernetes-plugin.ts';
 export interface ClusterSession {
   access(): Promise<ClusterAccess>;
   /** The server has answered 401 to these credentials. */
-  noteRefusal(refused: ClusterAccess): void;
+  recordRefusal(refused: ClusterAccess): void;
   latest(): ClusterAccess | undefined;
 }
 
@@ -62,7 +62,7 @@ export function createClusterSession({ findCluster, runPlugin, monotonic }: Sess
       pending ??= read().finally(() => (pending = undefined));
       return pending;
     },
-    noteRefusal(refused) {
+    recordRefusal(refused) {
       // A slow call may report credentials that have already been replaced.
       if (!isDeepStrictEqual(refused, latest)) return;
       untilMs = 0;

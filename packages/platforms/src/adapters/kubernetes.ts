@@ -196,11 +196,11 @@ async function withAccess<T>(
     return await send(used);
   } catch (error) {
     if (!isPlatformError(error) || error.type !== 'Unauthorized') throw error;
-    session.noteRefusal(used);
+    session.recordRefusal(used);
     const renewed = await find();
     if (!isDeepStrictEqual(renewed, used)) return send(renewed);
     // The file may be corrected before the next call.
-    session.noteRefusal(renewed);
+    session.recordRefusal(renewed);
     throw error;
   }
 }

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { logProxyFallbacks, noteProxyFallback } from './proxy-fallback.ts';
+import { logProxyFallbacks, recordProxyFallback } from './proxy-fallback.ts';
 
 it('warns once an hour for each cause', () => {
   let nowMs = 0;
   const targets: unknown[] = [];
   logProxyFallbacks({ warn: (_message, fields) => void targets.push(fields?.['target']) }, () => nowMs);
-  const note = (target: string, cause = 'HTTP_407') => noteProxyFallback({ proxy: 'proxy:3128', target, cause });
+  const note = (target: string, cause = 'HTTP_407') => recordProxyFallback({ proxy: 'proxy:3128', target, cause });
   note('first');
   nowMs = 3_599_999;
   note('repeated');

@@ -25,6 +25,6 @@ export function logProxyFallbacks(log: Pick<Log, 'warn'>, nowMs: () => number = 
   };
 }
 
-export function noteProxyFallback(fallback: Fallback): void {
+export function recordProxyFallback(fallback: Fallback): void {
   report?.(fallback);
 }

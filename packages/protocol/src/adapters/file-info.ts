@@ -9,7 +9,7 @@ import type { FileInfo } from '../monitoring/doctor.ts';
 export { codeOf };
 
 /** The owner and mode that checks judge. The setting is a variable, so that it also holds for commands in `kubectl exec`. */
-export function judgedAccess(entry: OwnedEntry): Pick<OwnedEntry, 'mode' | 'uid'> {
+export function effectiveAccess(entry: OwnedEntry): Pick<OwnedEntry, 'mode' | 'uid'> {
   const isInPod = /^(?:true|1)$/i.test(process.env['ROLLCALL_POD_VOLUMES'] ?? '');
   const user = isInPod ? { uid: process.getuid?.() ?? 0, groups: process.getgroups?.() ?? [] } : undefined;
   const { mode, uid } = withoutPodAccess(entry, user);
@@ -20,7 +20,7 @@ export function readFileInfo(path: string): FileInfo {
   try {
     const stat = statSync(path);
     const kind = stat.isFile() ? 'file' : stat.isDirectory() ? 'directory' : stat.isSocket() ? 'socket' : 'other';
-    return { state: 'exists', kind, ...judgedAccess(stat) };
+    return { state: 'exists', kind, ...effectiveAccess(stat) };
   } catch (error) {
     const cause = codeOf(error);
     return cause === 'ENOENT' || cause === 'ENOTDIR' ? { state: 'absent' } : { state: 'unknown', cause };

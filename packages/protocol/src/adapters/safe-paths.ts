@@ -3,7 +3,7 @@ import { lstat, readlink, realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { findUnsafeDirectory, type PathInspector, type UnsafeDirectory } from '../files/unsafe-directory.ts';
-import { codeOf, judgedAccess } from './file-info.ts';
+import { codeOf, effectiveAccess } from './file-info.ts';
 
 /** Does not follow a link in the last component. */
 export async function inspectPath(path: string) {
@@ -11,7 +11,7 @@ export async function inspectPath(path: string) {
     const found = await lstat(path);
     if (found.isSymbolicLink()) return { kind: 'link', target: await readlink(path), uid: found.uid } as const;
     const kind = found.isFile() ? 'file' : found.isDirectory() ? 'directory' : 'other';
-    const isPodVolume = (found.mode & 0o022) !== 0 && (judgedAccess(found).mode & 0o022) === 0;
+    const isPodVolume = (found.mode & 0o022) !== 0 && (effectiveAccess(found).mode & 0o022) === 0;
     return {
       kind,
       mode: found.mode & 0o7777,

@@ -38,19 +38,19 @@ export const agentEchoAnswer = Type.Object({
 });
 export type AgentEchoAnswer = Static<typeof agentEchoAnswer>;
 
-const judgedProbes = Type.Array(Type.Object({ ...probeReport.properties, passed: Type.Boolean() }));
+const evaluatedProbes = Type.Array(Type.Object({ ...probeReport.properties, passed: Type.Boolean() }));
 
 export const agentProbeAnswer = Type.Object({
   /** The address of the agent's listener; `null` if none is configured. */
   address: nullable(networkAddress()),
-  probes: judgedProbes,
+  probes: evaluatedProbes,
   /** Programs on this host that check a shared token. */
   services: Type.Optional(
     Type.Array(
       Type.Object({
         name: name(),
         url: sentence(limits.probeUrlCharacters),
-        probes: judgedProbes,
+        probes: evaluatedProbes,
         /** Why there was no answer. */
         problem: nullable(word()),
         /** What a failed probe sent and got, without the token. */

@@ -52,7 +52,7 @@ export type FileInfo =
 export { shellWord };
 
 /** Checks the owner and mode of a private file. */
-export function judgePrivacy(
+export function evaluatePrivacy(
   info: FileInfo,
   {
     path,
@@ -77,7 +77,7 @@ export function judgePrivacy(
 }
 
 /** With less than `leastBytes` free, a commit or a new version may fail to be written. */
-export function judgeSpace(path: string, freeBytes: number | null, leastBytes: number): Finding[] {
+export function evaluateSpace(path: string, freeBytes: number | null, leastBytes: number): Finding[] {
   if (freeBytes === null || freeBytes >= leastBytes) return [];
   const text = `The disk has only ${Math.floor(freeBytes / 1_048_576)} MiB left, and needs ${leastBytes / 1_048_576} MiB.`;
   return [{ code: 'disk_nearly_full', about: path, text, remedy: `df -h ${shellWord(path)}` }];

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { judgeProcesses } from '@rollcall/core/internal/run';
+import { evaluateProcesses } from '@rollcall/core/internal/run';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { type ProxyPlan, RUN_FILE_SUFFIX, type RunPlan } from '../plan.ts';
 import { Claims, readClaims } from './files/claim-locks.ts';
@@ -72,7 +72,7 @@ it.each([
 ])('%s: the program is restarted', async (problem, restarts, accepted) => {
   const startOnlyWith = (version: number) =>
     start(`[ $KEY = ${tokenOf(version)} ] && echo up && exec sleep 100`, { restarts });
-  const verdict = () => judgeProcesses(readClaims(path), 2, accepted);
+  const verdict = () => evaluateProcesses(readClaims(path), 2, accepted);
   const stop = await startOnlyWith(1);
   assign(2, accepted);
   await expect.poll(verdict, WAIT).toMatchObject({ problem });

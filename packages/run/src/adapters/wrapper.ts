@@ -11,7 +11,7 @@ import { withVersions } from '../credentials/inherited.ts';
 import { type Address, PORT_PLACEHOLDER, type Port, type RunPlan, type Token } from '../plan.ts';
 import { isReplacing, needsWatchdog, programOf, takesTurns, versionClaimsOf } from '../supervisor/describe.ts';
 import { POD_STOP_SIGNALS, PodStop } from '../supervisor/pod-stop.ts';
-import { CANNOT_START, hasWayBack, waitLimitMs } from '../supervisor/restart.ts';
+import { CANNOT_START, hasRollbackVersions, waitLimitMs } from '../supervisor/restart.ts';
 import type {
   Answer,
   Exit,
@@ -38,7 +38,7 @@ import type { StopWitness } from './process/stop-witness.ts';
 import { SystemdUnit } from './process/systemd-unit.ts';
 import { describeError, say, survive, warn, warnAbout } from './system/log.ts';
 
-const LOOK_MS = 200;
+const POLL_MS = 200;
 const ASK_MS = 25;
 const NO_AGENT: Answer = { agent: 'none', hasTurn: false, isNoted: false };
 /** A terminal sends these to the program too. */
@@ -103,9 +103,9 @@ export class Wrapper {
       if (to !== undefined && (await isListening(to))) throw new RollcallError('run_backend_taken');
     await this.#front?.listen();
     this.#hasBegun = true;
-    this.#front?.look(this.#state.files[0]);
+    this.#front?.poll(this.#state.files[0]);
     this.#apply(this.#first);
-    const looking = setInterval(() => this.#look(), LOOK_MS);
+    const looking = setInterval(() => this.#poll(), POLL_MS);
     const exit = await this.#exit.promise;
     clearInterval(looking);
     this.#unit.close();
@@ -140,19 +140,19 @@ export class Wrapper {
     return reachable && (await this.#witness?.hasReachedAll(signal)) ? reachable : new Set();
   }
 
-  #look(): void {
+  #poll(): void {
     const files = this.#plan.secrets.map(readTokens);
     const unread = this.#plan.secrets[files.indexOf(undefined)];
     if (unread !== undefined && this.#plan.restarts) warnAbout(unreadableError(unread));
     // An unreadable file leaves the last tokens valid.
-    survive(() => this.#front?.look(files[0] ?? this.#state.files[0]));
-    this.#podStop?.look();
+    survive(() => this.#front?.poll(files[0] ?? this.#state.files[0]));
+    this.#podStop?.poll();
     this.#relay();
     if (needsWatchdog(this.#state, this.#clock.monotonic())) survive(() => this.#unit.feedWatchdog());
     survive(() => this.#program.reapOrphans());
-    this.#tell({ type: 'looked', files, isWorse: this.#front?.isWorse() === true });
+    this.#tell({ type: 'polled', files, isWorse: this.#front?.isWorse() === true });
     if (this.#state.step.name === 'running' && this.#state.stop === undefined)
-      survive(() => this.#keyCommands?.look(this.#state.files, this.#state.settings.id));
+      survive(() => this.#keyCommands?.poll(this.#state.files, this.#state.settings.id));
   }
 
   #relay(): void {
@@ -190,7 +190,7 @@ export class Wrapper {
           cannotStart: survive(() => this.#rehearseStart()) === undefined,
         });
       case 'start':
-        return this.#start(action.run, action.wayBack);
+        return this.#start(action.run, action.rollbackTo);
       case 'serve':
         return backend && this.#front?.serve(backend);
       case 'drain':
@@ -243,11 +243,11 @@ export class Wrapper {
     return true;
   }
 
-  async #start(run: number, wayBack: readonly number[] | undefined): Promise<void> {
+  async #start(run: number, rollbackTo: readonly number[] | undefined): Promise<void> {
     const credentials: HeldCredential[] = [];
     let outdated: string | undefined;
     try {
-      for (const at of this.#plan.secrets.keys()) credentials.push(this.#take(at, wayBack?.[at]));
+      for (const at of this.#plan.secrets.keys()) credentials.push(this.#take(at, rollbackTo?.[at]));
       if (this.#files.length > 0) outdated = await this.#awaitFiles(credentials);
     } catch (thrown) {
       for (const { claims } of credentials) claims.close();
@@ -269,7 +269,7 @@ export class Wrapper {
       const invocation = this.#unit.handOver(rendering?.command ?? command);
       this.#program.start(run, invocation, credentials, (ending) => this.#tell({ type: 'exited', run, ending }));
       if (to !== undefined && tokens[0] !== undefined)
-        this.#backends.set(run, { to, token: tokens[0], isWayBack: wayBack !== undefined });
+        this.#backends.set(run, { to, token: tokens[0], isRollback: rollbackTo !== undefined });
     } catch (thrown) {
       warnAbout(thrown);
       for (const { claims } of credentials) claims.close();
@@ -286,7 +286,7 @@ export class Wrapper {
     const found = await Promise.all(credentials.map(async (one, at) => this.#files[at]?.request(one).catch(warnAbout)));
     for (const [at, file] of found.entries()) {
       if (!file) continue;
-      if (this.#state.purpose === 'switch' && hasWayBack(this.#state)) return file.path;
+      if (this.#state.purpose === 'switch' && hasRollbackVersions(this.#state)) return file.path;
       if (file.holding === undefined) warn('run_file_outdated', file.path);
       else credentials.splice(at, 1, this.#take(at, file.holding))[0]?.claims.close();
       this.#files[at]?.follow(credentials[at]);

@@ -12,7 +12,7 @@ export interface Waiter {
 
 type HoldLimits = Pick<PortPlan, 'holdLimit' | 'holdTimeoutMs'>;
 
-const LOOK_MS = 10;
+const POLL_MS = 10;
 
 /** Starts closed. */
 export class HoldQueue<Request extends Waiter> {
@@ -88,7 +88,7 @@ export class HoldQueue<Request extends Waiter> {
     const startMs = this.clock.monotonic();
     while (!isDone()) {
       if (this.clock.monotonic() - startMs >= timeoutMs()) return false;
-      await this.clock.sleep(LOOK_MS);
+      await this.clock.sleep(POLL_MS);
     }
     return true;
   }

@@ -14,7 +14,7 @@ export interface LingeringLink extends Pick<Link, 'conversation' | 'flow' | 'fin
 export const LINGER_MS = 30_000;
 /** A caller that has not sent a request for this long is unlikely to send one just as its connection closes. */
 const IDLE_MS = 2_000;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 
 /** Resolves when no connection is left, or after `LINGER_MS`. */
 export async function linger(
@@ -31,7 +31,7 @@ export async function linger(
       if (step !== undefined) link[step]();
     }
     if ([...links].every((link) => link.hasDelivered())) return;
-    await clock.sleep(LOOK_MS);
+    await clock.sleep(POLL_MS);
   }
 }
 

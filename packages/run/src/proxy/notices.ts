@@ -12,13 +12,13 @@ export class Notices {
   #placeUntilMs = 0;
 
   /** The first place stays while it is in use, because the agent reports each change to the hub. */
-  noteMisplaced(place: string, nowMs: number): void {
+  recordMisplaced(place: string, nowMs: number): void {
     const named = nowMs > this.#placeUntilMs ? place : (this.misplaced?.place ?? place);
     this.misplaced = { place: named, untilMs: nowMs + 60_000 };
     if (named === place) this.#placeUntilMs = this.misplaced.untilMs;
   }
 
-  noteDeclined(what: string, nowMs: number): void {
+  recordDeclined(what: string, nowMs: number): void {
     this.declined = what;
     this.#declinedUntilMs = nowMs + 86_400_000;
   }

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { judgeAnswers, noteAnswer, type ProgramAnswers, routeOf } from './program-answers.ts';
+import { evaluateAnswers, type ProgramAnswers, recordAnswer, routeOf } from './program-answers.ts';
 
 /** The status at the start, then `PATH=STATUS` for each request. */
 function answersOf(text: string): ProgramAnswers {
   const [ready, ...requests] = text.split(' ');
   const answers: ProgramAnswers = { readyStatus: Number(ready), routes: new Map(), hasPassed: false };
   for (const [path = '', status] of requests.map((one) => one.split('=')))
-    noteAnswer(answers, routeOf('GET', path), Number(status));
+    recordAnswer(answers, routeOf('GET', path), Number(status));
   return answers;
 }
 
@@ -27,5 +27,5 @@ it.each([
   ['200 /open=200 /a=403 /a=403 /a=403', '200 /a=200', 'fine'],
   ['200 /a=200 /a=401 /a=401 /a=401', '200 /a=200', 'fine'],
 ])('takes the answers %s after %s as %s', (now, before, verdict) => {
-  expect(judgeAnswers(answersOf(now), before === undefined ? undefined : answersOf(before))).toBe(verdict);
+  expect(evaluateAnswers(answersOf(now), before === undefined ? undefined : answersOf(before))).toBe(verdict);
 });

@@ -25,7 +25,7 @@ export function routeOf(method: string, url: string): string {
   return `${method} ${/\d/.test(path) ? path.replace(/\/[^/\d]*\d[^/]*/g, '/*') : path}`;
 }
 
-export function noteAnswer(answers: ProgramAnswers, route: string, status: number): void {
+export function recordAnswer(answers: ProgramAnswers, route: string, status: number): void {
   if (status >= 400 && !isRefusal(status)) return;
   answers.hasPassed ||= status < 400;
   const counts = answers.routes.get(route) ?? { passed: 0, unauthorized: 0, forbidden: 0 };
@@ -34,7 +34,7 @@ export function noteAnswer(answers: ProgramAnswers, route: string, status: numbe
   else counts[status === 401 ? 'unauthorized' : 'forbidden'] += 1;
 }
 
-export function judgeAnswers(now: ProgramAnswers, before: ProgramAnswers | undefined): AnswerVerdict {
+export function evaluateAnswers(now: ProgramAnswers, before: ProgramAnswers | undefined): AnswerVerdict {
   if (before !== undefined && isWorse(now, before)) return 'worse';
   if (now.hasKeptToken === true) return 'doubtful';
   return !now.hasPassed && (now.routes.size > 0 || now.readyStatus === 401) ? 'doubtful' : 'fine';
@@ -52,7 +52,7 @@ function isWorse(now: ProgramAnswers, before: ProgramAnswers): boolean {
     if (earlier !== undefined && refusals >= REFUSALS) return true;
     unexpected += refusals;
   }
-  return !now.hasPassed && unexpected >= REFUSALS && judgeAnswers(before, undefined) === 'fine';
+  return !now.hasPassed && unexpected >= REFUSALS && evaluateAnswers(before, undefined) === 'fine';
 }
 
 export function isRefusal(status: number): boolean {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { hasSpareHeap, noteSample } from './spare-heap.ts';
+import { hasSpareHeap, recordSample } from './spare-heap.ts';
 
 const MB = 1_048_576;
-const after = (...cpuMs: readonly number[]) => cpuMs.reduce(noteSample, { quietSamples: 0, shrunkBytes: 10 * MB });
+const after = (...cpuMs: readonly number[]) => cpuMs.reduce(recordSample, { quietSamples: 0, shrunkBytes: 10 * MB });
 
 it('shrinks a grown heap only after a quiet time without a break', () => {
   const samples = [after(2_000, 10, 10, 10), after(2_000, 10, 10), after(10, 10, 2_000, 10)];

@@ -14,7 +14,7 @@ const QUIET_SAMPLES = 3;
 const SPARE_BYTES = 4 * 1_048_576;
 
 /** `cpuMs` is the processor time since the last sample. */
-export function noteSample(watch: HeapWatch, cpuMs: number): HeapWatch {
+export function recordSample(watch: HeapWatch, cpuMs: number): HeapWatch {
   return { ...watch, quietSamples: cpuMs < QUIET_CPU_MS ? watch.quietSamples + 1 : 0 };
 }
 

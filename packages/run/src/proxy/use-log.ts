@@ -30,7 +30,7 @@ const IDLE_MS = 2_000;
 /** With the next limit, this leaves the program 7 of the 30 seconds that Kubernetes allows by default. */
 const MAX_LINGER_MS = 20_000;
 const LAST_QUESTION_MS = 3_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 export class UseLog {
   claims: readonly Claim[] = [];
@@ -74,7 +74,7 @@ export class UseLog {
   }
 
   /** A caller with a credential of the program's own keeps the pod serving too. */
-  noteOtherUse(): void {
+  recordOtherUse(): void {
     this.#lastUseMs = this.#clock.monotonic();
   }
 
@@ -120,7 +120,7 @@ export class UseLog {
     const clock = this.#clock;
     const wait = async (mostMs: number, isOver: () => boolean): Promise<void> => {
       for (const untilMs = clock.monotonic() + mostMs; clock.monotonic() < untilMs && !isOver(); )
-        await clock.sleep(LOOK_MS);
+        await clock.sleep(POLL_MS);
     };
     this.resume();
     await clock.sleep(LINGER_MS);

@@ -2,7 +2,7 @@
 
 import { type Claim, NO_ANSWER, type ProgramState, type WrappedProgram } from '@rollcall/core/internal/run';
 import { wantedHolding } from '../credentials/choose-token.ts';
-import { canGoBack, type SupervisorState, versionsOf } from './state.ts';
+import { canRollBack, type SupervisorState, versionsOf } from './state.ts';
 
 /** A daemon does from its first start on. */
 export function takesTurns({ settings, reported }: SupervisorState): boolean {
@@ -28,8 +28,8 @@ function programStateOf({ step, purpose, failure }: SupervisorState): ProgramSta
 export function versionClaimsOf(state: SupervisorState, at: number, id: number): Claim[] {
   const { settings, step, run, standby, leaving, failure, stop } = state;
   // The previous versions stay claimed until the proof ends, so that the rotation cannot end the way back.
-  const wayBack = step.name !== 'running' && canGoBack(state) ? state.previous : undefined;
-  const held = 'exit' in step ? [] : [run.tokens, standby?.tokens, leaving?.tokens, wayBack];
+  const rollbackTo = step.name !== 'running' && canRollBack(state) ? state.previous : undefined;
+  const held = 'exit' in step ? [] : [run.tokens, standby?.tokens, leaving?.tokens, rollbackTo];
   const versions = new Set(held.flatMap((tokens) => versionsOf(tokens ?? [])[at] ?? []));
   const claims = [...versions].flatMap((version): Claim[] => [
     { kind: 'holds', version, id },

@@ -17,7 +17,7 @@ beforeEach(() => {
 
 function isStoppingAfter(ms: number): boolean {
   nowMs += ms;
-  stop.look();
+  stop.poll();
   return stop.isStopping;
 }
 

@@ -53,7 +53,7 @@ export class PodStop {
   }
 
   /** Call this several times a second. */
-  look(): void {
+  poll(): void {
     if (this.#resumeAtMs === undefined || this.#clock.monotonic() < this.#resumeAtMs) return;
     this.#resumeAtMs = undefined;
     this.#pod.resume();

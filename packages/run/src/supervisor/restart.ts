@@ -5,7 +5,7 @@ import { wantedHolding } from '../credentials/choose-token.ts';
 import {
   areAccepted,
   type Cause,
-  canGoBack,
+  canRollBack,
   type Failure,
   hasTraffic,
   type SupervisorAction,
@@ -28,7 +28,7 @@ export function beginSwitch(state: SupervisorState, nowMs: number): Transition {
 /** No process can start with the wanted versions, so the old process stays. */
 export function refuseSwitch(state: SupervisorState, nowMs: number): Transition {
   const versions = state.files.map((file) => wantedHolding(file) ?? 0);
-  const retry = { count: 1, retryAtMs: nowMs + RETRY_MS, hadWayBack: true };
+  const retry = { count: 1, retryAtMs: nowMs + RETRY_MS, wasRollbackPossible: true };
   return to({ ...state, failure: { kind: 'failed', detail: CANNOT_START, versions, ...retry } });
 }
 
@@ -47,13 +47,13 @@ export function stopRun(state: SupervisorState): Transition {
 
 export function startRun(state: SupervisorState, nowMs: number): Transition {
   const id = state.runCount + 1;
-  const wayBack = state.purpose === 'back' ? state.previous && versionsOf(state.previous) : undefined;
+  const rollbackTo = state.purpose === 'back' ? state.previous && versionsOf(state.previous) : undefined;
   // The old versions stay claimed until the event `started` names the new ones.
   const run = { id, tokens: state.run.tokens };
   const step = { name: 'starting', isSilent: false } as const;
   return to(
     { ...state, step, run, runCount: id, startedAtMs: nowMs, isWorse: false },
-    { type: 'start', run: id, wayBack },
+    { type: 'start', run: id, rollbackTo },
   );
 }
 
@@ -101,11 +101,11 @@ export function endProof(state: SupervisorState): Transition {
   return to({ ...next, standby: undefined, leaving: standby }, { type: 'retire', run: standby.id }, ...log);
 }
 
-export function hasWayBack(state: SupervisorState): boolean {
-  return state.standby !== undefined || canGoBack(state);
+export function hasRollbackVersions(state: SupervisorState): boolean {
+  return state.standby !== undefined || canRollBack(state);
 }
 
-/** Requires `hasWayBack`. */
+/** Requires `hasRollbackVersions`. */
 export function goBack(state: SupervisorState, nowMs: number, cause: Cause): Transition {
   const { purpose, previous = [], run } = state;
   if (purpose === 'back') return keepStandby(state);
@@ -153,7 +153,7 @@ export function isLate(state: SupervisorState, nowMs: number): boolean {
 /** Without a way back, a slow program is better than none. */
 export function onLate(state: SupervisorState, nowMs: number): Transition {
   const cause = { kind: 'failed', detail: NO_ANSWER } as const;
-  if (hasWayBack(state)) return goBack(state, nowMs, cause);
+  if (hasRollbackVersions(state)) return goBack(state, nowMs, cause);
   const failure = state.purpose === 'switch' ? failureOf(state, nowMs, cause) : state.failure;
   return to({ ...state, failure, step: { name: 'starting', isSilent: true } }, { type: 'log_silence' });
 }
@@ -163,7 +163,7 @@ function failureOf(state: SupervisorState, nowMs: number, cause: Cause): Failure
   const count = state.failure?.versions.join() === versions.join() ? state.failure.count + 1 : 1;
   // A refusal may show only in real requests, so another attempt would lose some again.
   const waitMs = cause.kind === 'refused' ? Number.POSITIVE_INFINITY : retryDelayMs(count);
-  return { ...cause, versions, count, retryAtMs: nowMs + waitMs, hadWayBack: canGoBack(state) };
+  return { ...cause, versions, count, retryAtMs: nowMs + waitMs, wasRollbackPossible: canRollBack(state) };
 }
 
 /** How long `drain`, `retire` and `stop` may each wait for this run. It can shrink meanwhile. */
@@ -174,8 +174,8 @@ export function waitLimitMs(
 ): number {
   const { step, purpose } = state;
   const run = [state.run, state.standby, state.leaving].find((one) => one?.id === id);
-  const delaysWayBack =
-    step.name === 'draining' ? purpose === 'back' : id === state.leaving?.id && state.isWorse && canGoBack(state);
-  const isUrgent = delaysWayBack || [run, state.run].some((one) => !areAccepted(state, one?.tokens ?? []));
+  const delaysRollback =
+    step.name === 'draining' ? purpose === 'back' : id === state.leaving?.id && state.isWorse && canRollBack(state);
+  const isUrgent = delaysRollback || [run, state.run].some((one) => !areAccepted(state, one?.tokens ?? []));
   return isUrgent ? Math.min(usualMs, URGENT_MS) : usualMs;
 }

@@ -42,7 +42,7 @@ export interface Failure extends Cause {
   readonly count: number;
   readonly retryAtMs: number;
   /** Whether the previous versions were still accepted then. */
-  readonly hadWayBack: boolean;
+  readonly wasRollbackPossible: boolean;
 }
 
 export interface WrapperError {
@@ -104,7 +104,7 @@ export type Answer = Omit<AgentAnswer, 'agent'> & { readonly agent: AgentAnswer[
 
 export type SupervisorEvent =
   /** Several times a second. It also keeps the time limits. An unreadable file is `undefined`. */
-  | { readonly type: 'looked'; readonly files: readonly (Tokens | undefined)[]; readonly isWorse: boolean }
+  | { readonly type: 'polled'; readonly files: readonly (Tokens | undefined)[]; readonly isWorse: boolean }
   | { readonly type: 'answered'; readonly answer: Answer; readonly cannotStart?: boolean }
   | { readonly type: 'started'; readonly tokens: readonly Token[] }
   | { readonly type: 'ready'; readonly run: number; readonly isWorse: boolean }
@@ -123,10 +123,10 @@ export type SupervisorAction =
   /** Ends with `answered`. */
   | { readonly type: 'ask_agent' }
   /**
-   * Takes the current versions, or those of `wayBack` while they are accepted. `started` follows before any other event.
+   * Takes the current versions, or those of `rollbackTo` while they are accepted. `started` follows before any other event.
    * With a port, `ready` follows when the process answers. `exited` follows whenever it ends, also after `stop`.
    */
-  | { readonly type: 'start'; readonly run: number; readonly wayBack: readonly number[] | undefined }
+  | { readonly type: 'start'; readonly run: number; readonly rollbackTo: readonly number[] | undefined }
   /** Gives new and held connections to this run. */
   | { readonly type: 'serve'; readonly run: number }
   /** Holds new connections, and lets the running requests finish. Ends with `drained`. */
@@ -171,6 +171,6 @@ export function hasTraffic({ step }: SupervisorState): boolean {
   return step.name === 'running' || (step.name === 'proving' && step.handoverAtMs === undefined);
 }
 
-export function canGoBack(state: SupervisorState): boolean {
+export function canRollBack(state: SupervisorState): boolean {
   return state.purpose === 'switch' && state.previous !== undefined && areAccepted(state, state.previous);
 }

@@ -47,14 +47,14 @@ class Bench {
     return this.#apply(supervise(this.state, this.nowMs, event)).join(', ');
   }
 
-  look(afterMs = 0): string {
+  poll(afterMs = 0): string {
     this.nowMs += afterMs;
-    return this.tell({ type: 'looked', files: this.files, isWorse: this.isWorse });
+    return this.tell({ type: 'polled', files: this.files, isWorse: this.isWorse });
   }
 
   send(send: number, ...others: number[]): string {
     this.files = [fileOf(send, ...others), this.files[1]];
-    return this.look();
+    return this.poll();
   }
 
   ready(afterMs = 0): string {
@@ -75,7 +75,7 @@ class Bench {
 
   stayUp(): string {
     this.ready();
-    return this.look(this.state.settings.handover === 'closes' ? 30_000 : 5_000);
+    return this.poll(this.state.settings.handover === 'closes' ? 30_000 : 5_000);
   }
 
   #apply({ state, actions }: Transition): string[] {
@@ -88,7 +88,7 @@ class Bench {
       return this.tell({ type: 'answered', answer: this.answer, cannotStart: this.cannotStart });
     if (action.type === 'signal') return `${action.signal} ${action.run}`;
     if (action.type !== 'start') return 'run' in action ? `${action.type} ${action.run}` : action.type;
-    const versions = action.wayBack ?? this.files.map((file) => file?.send ?? 0);
+    const versions = action.rollbackTo ?? this.files.map((file) => file?.send ?? 0);
     this.tell({ type: 'started', tokens: versions.map(tokenOf) });
     return `start ${action.run} with ${versions.join(' ')}`;
   }
@@ -131,7 +131,7 @@ describe('a restart', () => {
   it('stops nothing for a process that cannot start, until the old version ends', () => {
     const bench = running('holds');
     bench.cannotStart = true;
-    expect([bench.send(2, 1), bench.look(60_000), bench.told]).toEqual(['', '', 'failed 1 7 status 126']);
+    expect([bench.send(2, 1), bench.poll(60_000), bench.told]).toEqual(['', '', 'failed 1 7 status 126']);
     expect(bench.claims).toContain('failed 2');
     expect([bench.send(1), bench.told]).toEqual(['', 'up 1 7']);
     expect([bench.send(3, 1), bench.send(3)]).toEqual(['', 'drain 1']);
@@ -139,30 +139,30 @@ describe('a restart', () => {
 
   it('asks the agent only while it is due, and every file is readable', () => {
     const bench = running('holds');
-    const look = (...files: (Tokens | undefined)[]) =>
-      supervise(bench.state, bench.nowMs, { type: 'looked', files, isWorse: false }).actions;
-    expect(look(fileOf(1, 2), fileOf(7))).toEqual([]);
-    expect(look(fileOf(2, 1), undefined)).toEqual([]);
-    expect(look(fileOf(2, 1), fileOf(7))).toEqual([{ type: 'ask_agent' }]);
+    const poll = (...files: (Tokens | undefined)[]) =>
+      supervise(bench.state, bench.nowMs, { type: 'polled', files, isWorse: false }).actions;
+    expect(poll(fileOf(1, 2), fileOf(7))).toEqual([]);
+    expect(poll(fileOf(2, 1), undefined)).toEqual([]);
+    expect(poll(fileOf(2, 1), fileOf(7))).toEqual([{ type: 'ask_agent' }]);
   });
 
   it('takes all current versions, and reports them once the process has stayed up', () => {
     const bench = running('holds');
     expect([bench.told, bench.send(2, 1), bench.told]).toEqual(['up 1 7', 'drain 1', 'restarting 1 7']);
     bench.files[1] = fileOf(8, 7);
-    bench.look(700);
+    bench.poll(700);
     expect([bench.stop(), bench.ready(300)]).toEqual(['start 2 with 2 8', 'serve 2']);
-    expect([bench.look(4_999), bench.told]).toEqual(['', 'restarting 1 7']);
+    expect([bench.poll(4_999), bench.told]).toEqual(['', 'restarting 1 7']);
     expect(bench.claims).toEqual(['holds 2', 'restarts 2', 'holds 1', 'restarts 1']);
-    expect([bench.look(1), bench.told, bench.claims]).toEqual(['log_restart', 'up 2 8', ['holds 2', 'restarts 2']]);
+    expect([bench.poll(1), bench.told, bench.claims]).toEqual(['log_restart', 'up 2 8', ['holds 2', 'restarts 2']]);
     expect(programOf(bench.state, 0).restartMs).toBe(1_000);
   });
 
   it('without a port needs the whole start timeout, whatever arrives meanwhile', () => {
     const bench = running('closes');
     expect([bench.send(2, 1), bench.stop()]).toEqual(['stop 1', 'start 2 with 2 7']);
-    expect([bench.send(3, 2), bench.look(29_999), bench.told]).toEqual(['', '', 'restarting 1 7']);
-    expect([bench.look(1), bench.told, bench.look()]).toEqual(['log_restart', 'up 2 7', 'stop 2']);
+    expect([bench.send(3, 2), bench.poll(29_999), bench.told]).toEqual(['', '', 'restarting 1 7']);
+    expect([bench.poll(1), bench.told, bench.poll()]).toEqual(['log_restart', 'up 2 7', 'stop 2']);
   });
 
   it.each([true, false])('is cut short when its own version ends, if the process is ready: %s', (isReady) => {
@@ -196,7 +196,7 @@ describe('a restart', () => {
     bench.stop();
     bench.stayUp();
     expect(unit()).toEqual([false, true]);
-    bench.look(25_000);
+    bench.poll(25_000);
     expect(unit()).toEqual([false, false]);
   });
 });
@@ -215,17 +215,17 @@ describe('a failed restart', () => {
 
   it('is retried in a turn, less and less often, and lasts until a retry has stayed up', () => {
     const bench = failed();
-    expect(bench.look(54_999)).toBe('');
+    expect(bench.poll(54_999)).toBe('');
     bench.answer = NO_TURN;
-    expect(bench.look(1)).toBe('');
+    expect(bench.poll(1)).toBe('');
     bench.answer = TURN;
-    expect([bench.look(), bench.stop(), bench.exit(8)]).toEqual(['drain 3', 'start 4 with 2 7', 'log_failure, stop 4']);
+    expect([bench.poll(), bench.stop(), bench.exit(8)]).toEqual(['drain 3', 'start 4 with 2 7', 'log_failure, stop 4']);
     bench.stop();
     bench.stayUp();
-    expect([bench.look(234_999), bench.look(1)]).toEqual(['', 'drain 5']);
+    expect([bench.poll(234_999), bench.poll(1)]).toEqual(['', 'drain 5']);
     bench.stop();
     expect([bench.ready(), bench.told]).toEqual(['serve 6', 'failed 1 7 status 8']);
-    expect([bench.look(5_000), bench.told]).toEqual(['log_restart', 'up 2 7']);
+    expect([bench.poll(5_000), bench.told]).toEqual(['log_restart', 'up 2 7']);
   });
 
   it.each([
@@ -247,14 +247,14 @@ describe('a failed restart', () => {
 
   it('has twice the time of a slow first start, and then goes back', () => {
     const bench = new Bench('holds');
-    expect([bench.look(30_000), bench.claims.at(-1), bench.ready(10_000)]).toEqual([
+    expect([bench.poll(30_000), bench.claims.at(-1), bench.ready(10_000)]).toEqual([
       'log_silence',
       'failed 1',
       'serve 1',
     ]);
     bench.send(2, 1);
     bench.stop();
-    expect([bench.look(79_999), bench.look(1)]).toEqual(['', 'log_failure, stop 2']);
+    expect([bench.poll(79_999), bench.poll(1)]).toEqual(['', 'log_failure, stop 2']);
     expect(bench.told).toBe(`failed 1 7 status ${NO_ANSWER}`);
   });
 
@@ -262,8 +262,8 @@ describe('a failed restart', () => {
     const bench = running('holds');
     bench.send(2);
     bench.stop();
-    expect([bench.look(30_000), bench.told]).toEqual(['log_silence', `failed 1 7 status ${NO_ANSWER}`]);
-    expect([bench.look(600_000), bench.stayUp(), bench.told]).toEqual(['', 'log_restart', 'up 2 7']);
+    expect([bench.poll(30_000), bench.told]).toEqual(['log_silence', `failed 1 7 status ${NO_ANSWER}`]);
+    expect([bench.poll(600_000), bench.stayUp(), bench.told]).toEqual(['', 'log_restart', 'up 2 7']);
   });
 
   it('can show late as refusals, and is then not retried', () => {
@@ -272,13 +272,13 @@ describe('a failed restart', () => {
     bench.stop();
     bench.stayUp();
     bench.isWorse = true;
-    expect([bench.look(), bench.told, bench.stop()]).toEqual([
+    expect([bench.poll(), bench.told, bench.stop()]).toEqual([
       'log_failure, drain 2',
       'failed 1 7',
       'start 3 with 1 7',
     ]);
     bench.stayUp();
-    expect([bench.look(86_400_000), bench.claims.at(-1)]).toEqual(['', 'refused 2']);
+    expect([bench.poll(86_400_000), bench.claims.at(-1)]).toEqual(['', 'refused 2']);
   });
 });
 
@@ -288,21 +288,21 @@ describe('a start before the stop', () => {
     const bench = running('overlaps');
     bench.send(2, 1);
     bench.ready();
-    bench.look(2_500);
-    bench.look(1_000);
+    bench.poll(2_500);
+    bench.poll(1_000);
     return bench;
   }
 
   it('moves the traffic and the missed signals halfway, and keeps the old process and the turn until the end', () => {
     const bench = running('overlaps');
     const reload = () => bench.tell({ type: 'signaled', signal: 'SIGHUP' });
-    expect([bench.send(2, 1), bench.ready(), bench.look(2_499)]).toEqual(['start 2 with 2 7', '', '']);
-    expect([reload(), bench.look(1), reload()]).toEqual(['SIGHUP 1', 'serve 2, SIGHUP 2', 'SIGHUP 2, SIGHUP 1']);
-    expect([bench.look(2_499), bench.told]).toEqual(['', 'restarting 1 7']);
-    expect([bench.look(1), bench.told]).toEqual(['retire 1, log_restart', 'up 2 7']);
+    expect([bench.send(2, 1), bench.ready(), bench.poll(2_499)]).toEqual(['start 2 with 2 7', '', '']);
+    expect([reload(), bench.poll(1), reload()]).toEqual(['SIGHUP 1', 'serve 2, SIGHUP 2', 'SIGHUP 2, SIGHUP 1']);
+    expect([bench.poll(2_499), bench.told]).toEqual(['', 'restarting 1 7']);
+    expect([bench.poll(1), bench.told]).toEqual(['retire 1, log_restart', 'up 2 7']);
     expect([bench.claims.includes('holds 1'), isReplacing(bench.state), bench.send(3, 2, 1)]).toEqual([true, true, '']);
     bench.stop(1);
-    expect([bench.claims.includes('holds 1'), bench.look()]).toEqual([false, 'start 3 with 3 7']);
+    expect([bench.claims.includes('holds 1'), bench.poll()]).toEqual([false, 'start 3 with 3 7']);
   });
 
   it('returns the traffic to the old process if requests crash the new one', () => {
@@ -313,7 +313,7 @@ describe('a start before the stop', () => {
   it('returns the traffic to the old process if the new one refuses requests', () => {
     const bench = handedOver();
     bench.isWorse = true;
-    expect([bench.look(), bench.told]).toEqual(['log_failure, serve 1, retire 2', 'failed 1 7']);
+    expect([bench.poll(), bench.told]).toEqual(['log_failure, serve 1, retire 2', 'failed 1 7']);
   });
 
   it('stops both processes after SIGTERM, and leaves the traffic where it is', () => {
@@ -342,8 +342,8 @@ describe('a start before the stop', () => {
     bench.send(2, 1);
     bench.ready();
     expect([bench.exit(3), bench.told]).toEqual(['log_failure, stop 2', 'failed 1 7 status 3']);
-    expect([bench.stop(2), bench.look(59_999), bench.look(1)]).toEqual(['', '', 'start 3 with 2 7']);
-    expect(bench.look(30_000)).toBe('log_failure, stop 3');
+    expect([bench.stop(2), bench.poll(59_999), bench.poll(1)]).toEqual(['', '', 'start 3 with 2 7']);
+    expect(bench.poll(30_000)).toBe('log_failure, stop 3');
   });
 
   it('gives the traffic to the new process at once if the old one crashes', () => {
@@ -351,7 +351,7 @@ describe('a start before the stop', () => {
     bench.send(2, 1);
     bench.ready();
     expect([bench.exit(9, 1), bench.told]).toEqual(['serve 2, stop 1', 'restarting 1 7']);
-    expect([bench.look(5_000), bench.told]).toEqual(['log_restart', 'up 2 7']);
+    expect([bench.poll(5_000), bench.told]).toEqual(['log_restart', 'up 2 7']);
   });
 });
 
@@ -375,7 +375,7 @@ describe('the end', () => {
   it.each(Object.entries(moments))('after SIGTERM is a stop while the program is %s', (_, create) => {
     const bench = create();
     expect(bench.tell({ type: 'signaled', signal: 'SIGTERM' })).toMatch(/^SIGTERM/);
-    expect([bench.look(600_000), bench.exit(1), bench.told]).toEqual(['', 'close', 'stopped 1 7 status 1']);
+    expect([bench.poll(600_000), bench.exit(1), bench.told]).toEqual(['', 'close', 'stopped 1 7 status 1']);
   });
 
   it.each([
@@ -401,7 +401,7 @@ describe('the end', () => {
     const bench = running('holds');
     bench.answer = NO_TURN;
     bench.files[1] = { accept: [], disabled: [] };
-    expect(bench.look()).toBe('close');
+    expect(bench.poll()).toBe('close');
     expect(bench.state.step).toMatchObject({ exit: { code: 'run_secret_withdrawn', cause: 'b' } });
   });
 
@@ -414,7 +414,7 @@ describe('the end', () => {
     const bench = running('holds');
     bench.answer = { ...NO_TURN, ...answer };
     bench.exit(1);
-    const actions = [bench.tell({ type: 'closed' }), bench.look(1_999), bench.look(1)];
+    const actions = [bench.tell({ type: 'closed' }), bench.poll(1_999), bench.poll(1)];
     expect(actions.slice(0, expected.length)).toEqual(expected);
   });
 });
@@ -424,8 +424,8 @@ it.each([
   [false, 'stop 1'],
 ])('restarts a program that outlasts SIGINT, unless that is the stop signal of its unit (%j)', (isFinal, actions) => {
   const bench = new Bench('closes');
-  bench.look(30_000);
+  bench.poll(30_000);
   bench.tell({ type: 'signaled', signal: 'SIGINT', isFinal });
-  bench.look(31_000);
+  bench.poll(31_000);
   expect(bench.send(2, 1)).toBe(actions);
 });

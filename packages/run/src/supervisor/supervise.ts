@@ -12,7 +12,7 @@ import {
   endProof,
   goBack,
   handOver,
-  hasWayBack,
+  hasRollbackVersions,
   isLate,
   keepStandby,
   onLate,
@@ -23,7 +23,7 @@ import {
 import {
   areAccepted,
   areWanted,
-  canGoBack,
+  canRollBack,
   type Ending,
   type Exit,
   hasTraffic,
@@ -73,8 +73,8 @@ export function supervise(state: SupervisorState, nowMs: number, event: Supervis
   const { step } = state;
   if (step.name === 'closing' || step.name === 'closed') return superviseExit(state, step, nowMs, event);
   switch (event.type) {
-    case 'looked':
-      return onLooked(state, nowMs, event);
+    case 'polled':
+      return onPolled(state, nowMs, event);
     case 'answered':
       return onAnswered(state, nowMs, event);
     case 'drained':
@@ -98,8 +98,8 @@ export function supervise(state: SupervisorState, nowMs: number, event: Supervis
   }
 }
 
-function onLooked(before: SupervisorState, nowMs: number, look: SupervisorEvent & { type: 'looked' }): Transition {
-  const state = noteLook(before, nowMs, look);
+function onPolled(before: SupervisorState, nowMs: number, look: SupervisorEvent & { type: 'polled' }): Transition {
+  const state = recordPoll(before, nowMs, look);
   const { settings, step, files, run, standby } = state;
   if (!settings.restarts) return to(state);
   const withdrawn = settings.secrets.find((_, at) => files[at]?.accept.length === 0);
@@ -118,7 +118,11 @@ function onLooked(before: SupervisorState, nowMs: number, look: SupervisorEvent 
   return isReadable && isRestartDue(state, nowMs) ? to(state, { type: 'ask_agent' }) : to(state);
 }
 
-function noteLook(state: SupervisorState, nowMs: number, look: SupervisorEvent & { type: 'looked' }): SupervisorState {
+function recordPoll(
+  state: SupervisorState,
+  nowMs: number,
+  look: SupervisorEvent & { type: 'polled' },
+): SupervisorState {
   const { settings, step, run, stop, failure } = state;
   const next = { ...state, files: look.files.map((file, at) => file ?? state.files[at]), isWorse: look.isWorse };
   // Some programs survive the other signals: Java prints its threads on SIGQUIT.
@@ -129,7 +133,7 @@ function noteLook(state: SupervisorState, nowMs: number, look: SupervisorEvent &
 }
 
 function mustGoBack(state: SupervisorState): boolean {
-  return hasTraffic(state) && state.leaving === undefined && state.isWorse && canGoBack(state);
+  return hasTraffic(state) && state.leaving === undefined && state.isWorse && canRollBack(state);
 }
 
 function onAnswered(state: SupervisorState, nowMs: number, event: SupervisorEvent & { type: 'answered' }): Transition {
@@ -163,8 +167,8 @@ function isStarting({ step, run }: SupervisorState, id: number): boolean {
 
 function onReady(state: SupervisorState, nowMs: number, isWorse: boolean): Transition {
   const hasFailed = state.stop === undefined && testRun(state, nowMs, isWorse).is === 'failed';
-  if (hasFailed && isWorse && canGoBack(state)) return goBack(state, nowMs, { kind: 'refused' });
-  if (hasFailed && isLate(state, nowMs) && hasWayBack(state)) return onLate(state, nowMs);
+  if (hasFailed && isWorse && canRollBack(state)) return goBack(state, nowMs, { kind: 'refused' });
+  if (hasFailed && isLate(state, nowMs) && hasRollbackVersions(state)) return onLate(state, nowMs);
   return beginProof(state, nowMs);
 }
 
@@ -182,7 +186,7 @@ function onExited(before: SupervisorState, nowMs: number, id: number, ending: En
   if (step.name === 'draining' || step.name === 'stopping') return to(state);
   if (step.name === 'running' || purpose === 'first')
     return close(state, ending.status === 0 || ending.signal === 'SIGTERM' ? 'stopped' : 'crashed', ending);
-  if (!hasWayBack(state)) return close(state, 'lost', ending);
+  if (!hasRollbackVersions(state)) return close(state, 'lost', ending);
   return goBack(state, nowMs, { kind: 'failed', detail: ending.status });
 }
 
@@ -225,7 +229,7 @@ function superviseExit(
     return to(closed, takesTurns(state) ? { type: 'ask_agent' } : exit);
   }
   if (step.name === 'closing') return to(state);
-  if (event.type === 'looked') return to(state, nowMs >= step.untilMs ? exit : { type: 'ask_agent' });
+  if (event.type === 'polled') return to(state, nowMs >= step.untilMs ? exit : { type: 'ask_agent' });
   const isDone = event.type === 'answered' && (event.answer.agent !== 'current' || event.answer.isNoted);
   return isDone ? to(state, exit) : to(state);
 }

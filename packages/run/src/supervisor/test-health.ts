@@ -1,6 +1,6 @@
 /** Presents the wrapper's newest process to the engine's health test, with the timings of `rollcall run`. */
 import { type Health, NO_ACTIVITY, type Status, type Timings, testHealth } from '@rollcall/restarts/internal/engine';
-import { canGoBack, type SupervisorState } from './state.ts';
+import { canRollBack, type SupervisorState } from './state.ts';
 
 /** How long a program with a port must stay up after it is ready. */
 const STAY_UP_MS = 5_000;
@@ -27,7 +27,7 @@ export function testRun(state: SupervisorState, nowMs: number, isWorse = false):
   const { step, run, startedAtMs } = state;
   const invocation = String(run.id);
   const readyAtMs = step.name === 'proving' ? step.readyAtMs : undefined;
-  const isRejecting = isWorse && canGoBack(state);
+  const isRejecting = isWorse && canRollBack(state);
   const facts: Status = {
     state: run.ending === undefined ? 'running' : 'failed',
     ...{ invocation, runningForMs: nowMs - startedAtMs },

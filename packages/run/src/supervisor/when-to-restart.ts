@@ -40,5 +40,5 @@ function isOutdated(state: SupervisorState): boolean {
 function awaitsRetry(state: SupervisorState, nowMs: number): boolean {
   const { failure, run } = state;
   if (failure === undefined || nowMs >= failure.retryAtMs || !areWanted(state, failure.versions)) return false;
-  return !failure.hadWayBack || areAccepted(state, run.tokens);
+  return !failure.wasRollbackPossible || areAccepted(state, run.tokens);
 }

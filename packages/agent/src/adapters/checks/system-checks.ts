@@ -7,7 +7,7 @@ import { systemd } from '../units/systemd.ts';
 export const systemChecks: CheckPorts = {
   run: async (...args) => (await import('./run-check.ts')).runCheck(...args),
   readMetric: async (...args) => (await import('./read-metric.ts')).readMetric(...args),
-  currentRunOf: async (unit) => (isComposeUnit(unit) ? '' : systemd.glance(unit)),
+  currentRunOf: async (unit) => (isComposeUnit(unit) ? '' : systemd.changeMarker(unit)),
   restart: async (unit) => (await import('./restart-now.ts')).restartNow(unit),
 };
 

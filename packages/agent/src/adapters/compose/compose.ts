@@ -22,7 +22,7 @@ import { findTeamCommand } from './watch-team.ts';
 
 interface Checked {
   /** All that the check has depended on, as far as the agent can see that without Compose. */
-  readonly occasion: string;
+  readonly cacheKey: string;
   readonly atMs: number;
   readonly reading: Reading | undefined;
   readonly obstacle: Obstacle | undefined;
@@ -61,10 +61,10 @@ export class Compose implements Supervisor {
     this.#dependents = new DependentWatch(clock);
   }
 
-  async glance({ unit, files }: UnitConfig): Promise<string> {
+  async changeMarker({ unit, files }: UnitConfig): Promise<string> {
     const paths = new Set([...files, ...(this.#projectFiles.get(unit) ?? [])]);
     const stamps = [...paths].map(async (path) => (await stat(path).catch(() => undefined))?.ctimeMs);
-    return `${this.#events.glance(parseComposeUnit(unit)?.project ?? '')} ${(await Promise.all(stamps)).join()}`;
+    return `${this.#events.changeMarker(parseComposeUnit(unit)?.project ?? '')} ${(await Promise.all(stamps)).join()}`;
   }
 
   driverFor(question: Question): UnitDriver {
@@ -147,20 +147,20 @@ export class Compose implements Supervisor {
     const last = this.#checked.get(config.unit);
     const atMs = this.#clock.monotonic();
     // Compose must not be asked about containers that it is changing.
-    if (isQueued) return { occasion: '', atMs, reading: undefined, obstacle: undefined };
+    if (isQueued) return { cacheKey: '', atMs, reading: undefined, obstacle: undefined };
     const isRestarting = isBeingReplaced(memory);
     const stamps = files.map(({ name, holding, writes, accepted }) => [name, holding, writes, accepted]);
     const ids = target.containers.map(({ Id, State }) => [Id, State.Status]);
-    const occasion = JSON.stringify([config, stamps, ids, isRestarting || (await this.glance(config))]);
+    const cacheKey = JSON.stringify([config, stamps, ids, isRestarting || (await this.changeMarker(config))]);
     const isIdle = isRestarting || (last?.obstacle === undefined && files.every(({ accepted }) => accepted.length < 2));
     const lastsMs = mayRestart && !isRestarting ? CHECK_LASTS_MS.beforeRestart : CHECK_LASTS_MS.otherwise;
-    if (last?.occasion === occasion && ((isIdle && !mayRestart) || isRestarting || atMs - last.atMs < lastsMs))
+    if (last?.cacheKey === cacheKey && ((isIdle && !mayRestart) || isRestarting || atMs - last.atMs < lastsMs))
       return last;
     const staleVariables = (await listServerCopies(target.project, files)).filter(({ isStale }) => isStale);
     const checked = {
       ...(await check(target, question, this.#layers)),
       staleVariables,
-      occasion,
+      cacheKey,
       atMs: this.#clock.monotonic(),
     };
     this.#checked.set(config.unit, checked);

@@ -18,7 +18,7 @@ export class EngineEvents {
   #isFollowing = false;
 
   /** The result changes when a container of the project or any image does, and when the engine comes or goes. */
-  glance(project: string): string {
+  changeMarker(project: string): string {
     if (!this.#isFollowing && hasEngine()) void this.#follow();
     return `${this.#counts.get('')} ${this.#counts.get(project)}`;
   }

@@ -7,7 +7,7 @@ import type { Question } from '../../units/unit-ports.ts';
 import { listLayerData, type Reading } from './check-service.ts';
 
 interface Listed {
-  readonly occasion: string;
+  readonly cacheKey: string;
   readonly atMs: number;
   readonly obstacle: Obstacle | undefined;
 }
@@ -30,19 +30,19 @@ export class LayerWatch {
     const [{ unit, discards = [] }, last] = [config, this.#listed.get(config.unit)];
     const isDue = files.some(({ name, holding, wanted }) => holding !== wanted || isOutdated(reading, name));
     const isRenewed = isDue && (mayRestart || !target.containers.some(isRunning));
-    const occasion = JSON.stringify([
+    const cacheKey = JSON.stringify([
       discards,
       files.map(({ accepted }) => accepted),
       isRenewed && target.containers[0].Id,
     ]);
     const isOld = last?.obstacle !== undefined && this.#clock.monotonic() - last.atMs >= OBSTACLE_LASTS_MS;
-    if (last?.occasion === occasion && !isOld) return last.obstacle;
+    if (last?.cacheKey === cacheKey && !isOld) return last.obstacle;
     const obstacle = await listLayerData(target, reading, discards, NAMED_PATHS).then(
       (data): Obstacle | undefined =>
         data.length > 0 ? { problem: 'compose_data_at_risk', cause: `it has ${data.join(', ')}` } : undefined,
       (): Obstacle => ({ problem: 'compose_unusable', cause: '`docker diff` fails for it, or lists too many files' }),
     );
-    this.#listed.set(unit, { occasion, atMs: this.#clock.monotonic(), obstacle });
+    this.#listed.set(unit, { cacheKey, atMs: this.#clock.monotonic(), obstacle });
     return obstacle;
   }
 }

@@ -59,7 +59,7 @@ export function searchHost(
   const finish = (isComplete: boolean): Omit<SearchResult, 'copies'> => {
     records?.flush();
     const { found, unchecked } = hashes.finish(isOver);
-    findings.noteHashes(found);
+    findings.recordHashes(found);
     coverage.skipHashes(unchecked);
     return findings.totals(isComplete);
   };

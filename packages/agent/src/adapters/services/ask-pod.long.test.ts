@@ -49,7 +49,7 @@ async function startPods(isWrapped = true): Promise<void> {
   for (const address of [CURRENT, OUTDATED]) {
     const guard = isWrapped ? new PodGuard(mount) : undefined;
     const server = createServer(({ headers }, response) => {
-      if (guard?.turnsAway(response)) return;
+      if (guard?.rejectMisdirected(response)) return;
       if (guard === undefined || !(USES_HEADER in headers)) response.writeHead(address === CURRENT ? 200 : 401).end();
       else
         guard.answer(response, () => {

@@ -29,7 +29,7 @@ export async function probeService(service: ServiceConfig, mark: string, token: 
       timeoutMs: limits.probeTimeoutMs,
       signal: new AbortController().signal,
     });
-    return { ...judgeRun(service, ran), sent: `on standard input to ${probeCommand[0]}` };
+    return { ...evaluateRun(service, ran), sent: `on standard input to ${probeCommand[0]}` };
   }
   if (probeEndpoints === undefined) return probeAt(service, mark, token);
   const kubernetes = await import('./kubernetes-endpoints.ts');
@@ -54,20 +54,20 @@ export async function probeAt(
       ? sendProbe(service, mark, token)
       : reachPod(endpoint, {
           send: (headers) => sendProbe(service, mark, token, { ...endpoint, headers }),
-          isUsable: ({ status }) => judgeResponse(service, status).outcome !== 'unknown',
+          isUsable: ({ status }) => evaluateResponse(service, status).outcome !== 'unknown',
           hasSidecar: () => hasSidecar(probeUrl),
         });
-  const judged = response.then(({ status }) => judgeResponse(service, status));
+  const judged = response.then(({ status }) => evaluateResponse(service, status));
   return { ...(await probeResultOf(judged)), sent: `as ${describePlacement(service)} in ${probeMethod} ${probeUrl}` };
 }
 
-function judgeResponse(service: ServiceConfig, status: number): ProbeResult {
+function evaluateResponse(service: ServiceConfig, status: number): ProbeResult {
   const outcome = verdictOf(service, status, judgeProbeStatus(status));
   const got = `status ${status}`;
   return outcome === undefined ? { outcome: 'unknown', problem: 'verifier_answer_unusable', got } : { outcome, got };
 }
 
-function judgeRun(service: ServiceConfig, ran: RunOutcome): ProbeResult {
+function evaluateRun(service: ServiceConfig, ran: RunOutcome): ProbeResult {
   const unknown = { outcome: 'unknown', problem: 'probe_command_failed' } as const;
   if (ran.kind === 'not_started') return { ...unknown, cause: ran.cause };
   if (ran.kind === 'timed_out') return { ...unknown, got: NO_ANSWER };

@@ -48,7 +48,7 @@ export async function openRelay(
 
   const reports = createServer(refresh).on('request', (...exchange) => void takeReport(relay, ...exchange));
   const questions = createServer(refresh).on('request', (_request, response) => {
-    if (!guard.turnsAway(response)) guard.answer(response, (question) => relay.answer(question));
+    if (!guard.rejectMisdirected(response)) guard.answer(response, (question) => relay.answer(question));
   });
   const stop = (): void => {
     for (const server of [reports, questions]) server.close().closeAllConnections();
@@ -84,7 +84,7 @@ async function takeReport(relay: Relay, request: IncomingMessage, response: Serv
     response.writeHead(204).end();
   } catch (error) {
     const code = isRollcallError(error) ? error.code : 'malformed_request';
-    if (code === 'malformed_json' || code === 'too_large') relay.noteLoss();
+    if (code === 'malformed_json' || code === 'too_large') relay.recordLoss();
     const { status, text: title, hint } = errorTable[code];
     response.writeHead(status, { 'Content-Type': 'application/problem+json' });
     response.end(JSON.stringify({ type: 'about:blank', title, status, code, hint }));

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { ReleaseManifest } from '@rollcall/core/release';
 import { FakeClock } from '@rollcall/core/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { judgeServices } from '../../doctor/judge-agent.ts';
+import { evaluateServices } from '../../doctor/evaluate-agent.ts';
 import { runAgent } from '../../main.ts';
 import { causeOf } from '../../state/files-on-disk.ts';
 import { systemLogFiles } from '../logs/log-files.ts';
@@ -66,7 +66,7 @@ it.runIf(process.getuid?.() === 0)('does not start as root if others can replace
 it('lets `rollcall doctor` name the unsafe directory of a socket', async () => {
   const tokenFiles = [{ name: 'api', path: join(dir, 'token'), service: { socket: join(dir, 'api.sock') } }];
   const ports = { clock: new FakeClock(), transport: { request: () => Promise.reject(new Error('unexpected')) } };
-  const findings = async () => judgeServices(await observeAgent(join(dir, 'state'), { tokenFiles }, ports));
+  const findings = async () => evaluateServices(await observeAgent(join(dir, 'state'), { tokenFiles }, ports));
   expect(await findings()).toEqual([]);
   chmodSync(dir, 0o770);
   expect(await findings()).toMatchObject([{ code: 'socket_directory_unsafe', remedy: `chmod go-w ${dir}` }]);

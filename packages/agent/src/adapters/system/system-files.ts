@@ -4,7 +4,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, lstat, mkdir, open, readdir, realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { FileStat, Files } from '@rollcall/core/ports';
-import { judgedAccess } from '@rollcall/protocol/adapters/file-info';
+import { effectiveAccess } from '@rollcall/protocol/adapters/file-info';
 import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 
 export const systemFiles: Files = {
@@ -12,7 +12,7 @@ export const systemFiles: Files = {
   read: async (path, maxBytes) => (await readWithPermissions(path, maxBytes)).bytes,
   stat: async (path) => {
     const stat = await lstat(path);
-    return { kind: kindOf(stat), ...judgedAccess(stat), size: stat.size };
+    return { kind: kindOf(stat), ...effectiveAccess(stat), size: stat.size };
   },
   list: (path) => readdir(path),
   create: async (path, mode) => {

@@ -4,7 +4,7 @@ import { constants, type Stats } from 'node:fs';
 import { open, readdir, realpath } from 'node:fs/promises';
 import { isUserUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
-import type { ReadFile } from '../../units/sight-files.ts';
+import type { ReadFile } from '../../units/digest-unit-files.ts';
 import type { EditPorts } from '../../units/watch-edits.ts';
 import { findOwner } from '../system/user-accounts.ts';
 import { readAsUser } from '../system/user-files.ts';

@@ -28,7 +28,7 @@ const JOB_RESULTS = ['done', 'failed', 'timeout', 'dependency'].map((result) => 
 export const systemd: Systemd = {
   uptimeMs: () => Number(process.hrtime.bigint() / 1_000_000n),
   bootId: readBootId,
-  glance: (unit) => managerFor(unit).glance(unit),
+  changeMarker: (unit) => managerFor(unit).changeMarker(unit),
   show: (unit) => managerFor(unit).show(unit),
   readActivity,
   async readEnding(properties, InvocationID) {

@@ -10,7 +10,7 @@ import {
 import { invocationPathOf } from '@rollcall/run/internal/fronts';
 import { findOwner } from '../system/user-accounts.ts';
 import { showUnit, systemctl } from './systemctl.ts';
-import { glanceAtUserUnit, showUserUnit, userSystemctl } from './user-manager.ts';
+import { readUserUnitChangeMarker, showUserUnit, userSystemctl } from './user-manager.ts';
 
 export interface UnitManager {
   /** Resolves to the output, or to `undefined` if the command has failed. */
@@ -18,7 +18,7 @@ export interface UnitManager {
   /** Resolves to `undefined` if systemd does not answer. */
   readonly show: (unit: string) => Promise<Properties | undefined>;
   /** Starts no process. The result changes when the unit starts or ends. */
-  readonly glance: (unit: string) => Promise<string>;
+  readonly changeMarker: (unit: string) => Promise<string>;
   /** Returns the matches for the journal that select what this systemd has logged about the unit. */
   readonly journalMatches: (unit: string) => string[];
   /** Returns the path at which an operator overrides the unit file. Its drop-ins are in that path with `.d`. */
@@ -28,7 +28,7 @@ export interface UnitManager {
 const ofSystem: UnitManager = {
   systemctl,
   show: showUnit,
-  glance: (unit) => readlink(invocationPathOf(unit)).catch(() => ''),
+  changeMarker: (unit) => readlink(invocationPathOf(unit)).catch(() => ''),
   journalMatches: (unit) => ['_PID=1', `UNIT=${unit}`],
   overridePath: (unit) => `/etc/systemd/system/${unit}`,
 };
@@ -36,7 +36,7 @@ const ofSystem: UnitManager = {
 const ofUser: UnitManager = {
   systemctl: userSystemctl,
   show: showUserUnit,
-  glance: glanceAtUserUnit,
+  changeMarker: readUserUnitChangeMarker,
   journalMatches: (unit) => [
     `_SYSTEMD_UNIT=${managerOf(findOwner(unit) ?? { uid: -1 })}`,
     `USER_UNIT=${localNameOf(unit)}`,

@@ -84,7 +84,7 @@ export async function showUserUnit(unit: string): Promise<Properties | undefined
 }
 
 /** Resolves to the id of the present run of a user unit, or to an empty text. Starts no process. */
-export async function glanceAtUserUnit(unit: string): Promise<string> {
+export async function readUserUnitChangeMarker(unit: string): Promise<string> {
   const owner = await findRunningOwner(unit);
   const link = owner && `${runtimeDirectoryOf(owner)}/systemd/units/invocation:${localNameOf(unit)}`;
   return link ? readlink(link).catch(() => '') : '';

@@ -12,7 +12,7 @@ import { readBody } from '../sockets/read-body.ts';
 import { keepCertificate, type WebhookName } from './keep-certificate.ts';
 import { readSurroundings } from './read-surroundings.ts';
 
-export interface WebhookOptions extends WebhookName, Omit<Reviewer, 'look'> {
+export interface WebhookOptions extends WebhookName, Omit<Reviewer, 'readSurroundings'> {
   readonly listen: { readonly host?: string | undefined; readonly port: number };
   readonly clock: Clock;
   readonly log: (line: string) => void;
@@ -31,7 +31,7 @@ const LOOK_AGAIN_MS = 1_000;
 export async function runWebhook(options: WebhookOptions, signal: AbortSignal): Promise<void> {
   const { clock, log } = options;
   const cluster = connectKubernetes(process.env);
-  const reviewer: Reviewer = { ...options, look: (...where) => readSurroundings(cluster, ...where) };
+  const reviewer: Reviewer = { ...options, readSurroundings: (...where) => readSurroundings(cluster, ...where) };
   let isTrusted = false;
   const server = createServer((request, response) => {
     // The API server would skip the webhook for a request on a connection that is just closing.

@@ -35,7 +35,7 @@ export const wait = defineVerb<StateOptions & { readonly timeout?: string; reado
       const isLastAttempt = io.clock.monotonic() >= endMs;
       try {
         const status = await agent.readAgentStatus(stateDirOf(io, options));
-        const [isDone, result] = options.joined ? judgeJoin(status, view) : judgeTokenFiles(status, names, view);
+        const [isDone, result] = options.joined ? evaluateJoin(status, view) : evaluateTokenFiles(status, names, view);
         if (isDone || isLastAttempt) return result;
       } catch (error) {
         // The agent may be starting at the same time.
@@ -49,13 +49,13 @@ export const wait = defineVerb<StateOptions & { readonly timeout?: string; reado
 type Judged = readonly [isDone: boolean, result: Result];
 
 /** A host that has joined keeps its keys, so this needs no hub after a restart. */
-function judgeJoin({ host, held, problems }: AgentStatusAnswer, view: View): Judged {
+function evaluateJoin({ host, held, problems }: AgentStatusAnswer, view: View): Judged {
   if ('master' in held) return [true, { json: { joined: true, host }, text: [`${host} has joined.`] }];
   const causes = problems.flatMap(({ code, hint }) => wrap(`${code}: ${hint}`, view.width));
   return [false, { json: { joined: false, problems }, text: ['The host has not joined yet.', ...causes], exit: 3 }];
 }
 
-function judgeTokenFiles(
+function evaluateTokenFiles(
   { tokenFiles: all = [], lastAnswerAt }: AgentStatusAnswer,
   names: readonly string[],
   view: View,

@@ -14,7 +14,7 @@ import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
 import {
-  describeLeg,
+  describePass,
   parseReport,
   REPORT_MAX_BYTES,
   type VerifiedReport,
@@ -143,7 +143,7 @@ function describeReport({ report, later }: VerifiedReport): string[] {
   const newer = `${countOf(later.length, 'newer record')} of this rotation (${[...new Set(later)].join(', ')})`;
   return [
     `The report of ${report.secret} (${report.rotation}) matches the log up to record ${report.lastRecord}.`,
-    ...report.legs.map((leg) => `${describeLeg(leg)}.`),
+    ...report.legs.map((leg) => `${describePass(leg)}.`),
     ...(later.length === 0 ? [] : [`The report is outdated: the log has ${newer}. Ask for a new report.`]),
   ];
 }

@@ -1,7 +1,7 @@
 /** `rollcall status`: the hub, its running rotations and the local agent on one page. */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { judgeExpiry } from '@rollcall/core/internal/declaring';
+import { evaluateExpiry } from '@rollcall/core/internal/declaring';
 import { describeDependent } from '@rollcall/core/internal/dependents';
 import { hasOwnSection, isWrongAnswer } from '@rollcall/core/internal/faults';
 import { innerTokenFix } from '@rollcall/core/internal/inner-token';
@@ -170,7 +170,7 @@ async function readSecrets({ hub, view }: Context): Promise<Record<string, Secti
 
 function describeExpiries(secrets: readonly SecretRow[], { nowMs, style }: View): { expiry?: Section } {
   const keys = secrets.flatMap((row) => {
-    const found = judgeExpiry(row.name, row, nowMs);
+    const found = evaluateExpiry(row.name, row, nowMs);
     return found === undefined ? [] : { secret: row.name, ...found };
   });
   if (keys.length === 0) return {};

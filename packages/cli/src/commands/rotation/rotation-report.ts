@@ -1,7 +1,7 @@
 /** `rollcall rotation report`: reads the audit records of a rotation from the hub and from archives. */
 import { type AuditTrust, verifyAuditExport } from '@rollcall/core/audit';
 import { RollcallError } from '@rollcall/core/errors';
-import { wayBackIdOf } from '@rollcall/core/internal/legs';
+import { secondPassIdOf } from '@rollcall/core/internal/passes';
 import {
   deriveReport,
   RecordSelection,
@@ -96,8 +96,8 @@ async function readLiveRecords(
     if (records.length === limits.auditPageRecords) await read({ ...filter, after: String(records.at(-1)?.seq) });
     return records.length > 0;
   };
-  const archivedLegs = selection.legs.map(([start]) => start.target);
-  for (let target = id; (await read({ target })) || archivedLegs.includes(target); ) target = wayBackIdOf(target);
+  const archivedPasses = selection.legs.map(([start]) => start.target);
+  for (let target = id; (await read({ target })) || archivedPasses.includes(target); ) target = secondPassIdOf(target);
   const secret = (selection.legs[0]?.[0] ?? [...found.values()][0])?.details['secret'];
   if (typeof secret !== 'string') return;
   for (const action of ['secret', 'version', 'rotation.started']) await read({ target: secret, action });

@@ -27,7 +27,7 @@ import {
 } from './rotation-results.ts';
 import { unschedule } from './rotation-schedule.ts';
 import { start } from './rotation-start.ts';
-import { followLegs, hasReached, watchRotation } from './watch-rotation.ts';
+import { followPasses, hasReached, watchRotation } from './watch-rotation.ts';
 
 /** `rollcall rotation plan` and `accept`: what Rollcall can verify about a secret, and what the operator answers for. */
 export const plan: Verb = defineVerb<{ readonly batch?: string }>({
@@ -134,7 +134,7 @@ const watch = defineVerb<WatchOptions>({
   run: async (context, [id], { until, timeout }) => {
     const timeoutMs = timeout === undefined ? undefined : durationOption('--timeout', timeout);
     const chosen = await chooseRotation(context, 'watch', id);
-    const read = followLegs((target) => readRotation(context, target), chosen, until ?? 'done');
+    const read = followPasses((target) => readRotation(context, target), chosen, until ?? 'done');
     return watchRotation(context, { read, isReached: (shown) => hasReached(shown, until ?? 'done'), timeoutMs });
   },
 });

@@ -168,7 +168,7 @@ function viewNow({ view, io }: Context): Context['view'] {
  * Reads a rotation for `watch`, which ends with the second leg. It stays with the first if it waits for an earlier
  * phase, or for a leaked version to be refused.
  */
-export function followLegs(
+export function followPasses(
   read: (id: string) => Promise<RotationStatus>,
   chosen: string,
   until: Phase,

@@ -72,7 +72,7 @@ async function scanHosts(context: Context, name: string, { verbose: isVerbose = 
   return {
     json: { ...answer, fixes: listScanFixes(answer), isComplete },
     text: [...formatScan(answer, context.view), ...formatCoverage(answer, context.view, { isVerbose, hasCopies })],
-    ...judgeScan(context, hasCopies, isComplete),
+    ...evaluateScan(context, hasCopies, isComplete),
   };
 }
 
@@ -100,7 +100,7 @@ async function scanAll(context: Context): Promise<Result> {
   return {
     json: { secrets: answers, hosts, fixes: [...connect, ...again, ...start, ...plan], isComplete },
     text: formatScanOfAll(hosts, answers, plans, context.view),
-    ...judgeScan(context, hasCopies, isComplete),
+    ...evaluateScan(context, hasCopies, isComplete),
   };
 }
 
@@ -128,7 +128,7 @@ function withoutLeaked(answer: ScanAnswer): ScanAnswer {
   return { ...answer, hosts };
 }
 
-function judgeScan(context: Context, hasCopies: boolean, isComplete: boolean): Pick<Result, 'exit' | 'failure'> {
+function evaluateScan(context: Context, hasCopies: boolean, isComplete: boolean): Pick<Result, 'exit' | 'failure'> {
   // A person has just read the findings with their next steps.
   if (hasCopies && isDialog(context)) return { exit: 3 };
   if (hasCopies) return { exit: 3, failure: new RollcallError('copies_found') };

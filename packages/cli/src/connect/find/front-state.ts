@@ -7,7 +7,7 @@ import type { FrontChange } from '../records/front-files.ts';
 import { formatPlan } from '../records/front-files.ts';
 
 /** A front looks for direct connections once a second, and most callers close an idle one within five. */
-const BYPASS = { lookMs: 1_500, looks: 4 } as const;
+const BYPASS = { pollMs: 1_500, looks: 4 } as const;
 
 /** The orders of a command come before those of the agent. */
 export function orderFront(front: string, step: Order['step'], invocation = ''): Promise<FrontState | undefined> {
@@ -23,7 +23,7 @@ export async function isInPlace({ from, to }: FrontChange, known: UnitConfig): P
 /** Whether callers keep connections from before the front. It cannot hold their requests, so a restart may cut one. */
 export async function staysBypassed({ io }: Context, { front }: FrontPlan): Promise<boolean> {
   for (let look = 0; look < BYPASS.looks; look += 1) {
-    await io.clock.sleep(BYPASS.lookMs);
+    await io.clock.sleep(BYPASS.pollMs);
     if ((await orderFront(front, 'serve'))?.hasBypass !== true) return false;
   }
   return true;

@@ -7,13 +7,13 @@ import type { Context } from '../../verb.ts';
 import { usesServerKey } from '../find/tls/server-key.ts';
 import type { FrontChange } from '../records/front-files.ts';
 import { readFront } from '../records/front-files.ts';
-import { assertOnDemand } from './judge-on-demand.ts';
+import { assertOnDemand } from './evaluate-on-demand.ts';
 import type { ListLine } from './list-lines.ts';
 import { planFront } from './plan-front.ts';
 import type { UnitSurvey } from './plan-places.ts';
 import { unsupportedError } from './plan-server-tls.ts';
 import { chooseWrapper } from './wrapper/choose-wrapper.ts';
-import { findObstacle } from './wrapper/judge-unit.ts';
+import { findObstacle } from './wrapper/evaluate-unit.ts';
 
 export type Way =
   | { readonly kind: 'plain'; readonly front: FrontChange | undefined }

@@ -11,7 +11,7 @@ import type { Context } from '../../verb.ts';
 import type { FoundUnit } from '../find/find-unit.ts';
 import { fixOf } from '../find/target.ts';
 import { checksToken, hasFront } from '../records/connection.ts';
-import type { PortListener } from './judge-ports.ts';
+import type { PortListener } from './evaluate-ports.ts';
 import { portOf } from './wrapper/plan-ports.ts';
 
 type Prober = Pick<Machine, 'inspectPort' | 'ownAddresses' | 'speaksTls'>;

@@ -1,7 +1,7 @@
 /** Plans how the agent takes over a file of the user: at which places it replaces which secret. */
 
 import { resolve } from 'node:path';
-import type { Choices, HeldSecret, JudgedCopy, Proposal } from '@rollcall/agent/internal/managed-files';
+import type { Choices, EvaluatedCopy, HeldSecret, Proposal } from '@rollcall/agent/internal/managed-files';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type Approval, hasOnlyUsers, namesHash, type Secondary, valueIn } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
@@ -35,13 +35,13 @@ export interface ManagedFilePlan {
   readonly path: string;
   /** Empty if each copy is skipped. */
   readonly secrets: readonly string[];
-  readonly copies: readonly (Pick<JudgedCopy, 'name' | 'line' | 'verdict'> & { readonly secret: string })[];
+  readonly copies: readonly (Pick<EvaluatedCopy, 'name' | 'line' | 'verdict'> & { readonly secret: string })[];
   /** The secrets whose list has a place of its own. */
   readonly withList: readonly string[];
   /** Also those that no longer have a version of the secret. */
   readonly skipped: readonly string[];
   /** `copies` with all that is known about each. They have the values, so never print them whole. */
-  readonly judged: readonly (JudgedCopy & { readonly secret: string })[];
+  readonly judged: readonly (EvaluatedCopy & { readonly secret: string })[];
   /** How to decide the copies that are still undecided. */
   readonly question: string | undefined;
   /** What a person should know before agreeing. */
@@ -181,7 +181,7 @@ function assertOneSecretEach(
   all: readonly HeldSecret[],
   found: ReadonlyMap<string, Proposal>,
 ): void {
-  const owns = ({ secret, versions }: HeldSecret, { name, value }: JudgedCopy): boolean => {
+  const owns = ({ secret, versions }: HeldSecret, { name, value }: EvaluatedCopy): boolean => {
     const { approval } = found.get(secret) ?? entriesOf(setup, file).find((one) => one.secret === secret) ?? {};
     return (
       approval?.places.some((place) => place.name === name) === true &&
@@ -269,7 +269,7 @@ function assertRestartable(setup: AgentSetup, path: string, settings: Settings):
 }
 
 /** `undefined` if each copy is decided. */
-function askForChoice(copies: readonly JudgedCopy[]): string | undefined {
+function askForChoice(copies: readonly EvaluatedCopy[]): string | undefined {
   const names = new Set(
     copies.flatMap(({ verdict, isComment, name }) => (verdict === 'undecided' && !isComment ? name : [])),
   );

@@ -11,7 +11,7 @@ import { readProperties } from '../find/unit-properties.ts';
 import { configOf } from '../records/connection.ts';
 import type { FrontChange } from '../records/front-files.ts';
 import { namesOf, readFront } from '../records/front-files.ts';
-import { findPortObstacle, findUnitObstacle, routesOf, type WantedPort } from './judge-ports.ts';
+import { findPortObstacle, findUnitObstacle, routesOf, type WantedPort } from './evaluate-ports.ts';
 import type { UnitSurvey } from './plan-places.ts';
 import type { PlainPlan } from './plan-plain.ts';
 import { withServerTls } from './plan-server-tls.ts';

@@ -36,12 +36,12 @@ export function reachServer(context: Context, plan: Plan<PlainPlan>, front: Fron
 export async function endBypass(context: Context, unit: string, server: BypassedServer): Promise<void> {
   await server.inTurn(async () => {
     using _held = context.io.machine.holdInterrupts();
-    const restartAndJudge = await server.prepareRestart();
+    const restartAndEvaluate = await server.prepareRestart();
     announceRestart(context, printable(unit));
-    const cause = await restartAndJudge();
+    const cause = await restartAndEvaluate();
     if (cause === undefined) return;
     context.progress(printable(`${cause} Restarting ${unit} once more.`));
-    const now = await restartAndJudge();
+    const now = await restartAndEvaluate();
     if (now !== undefined) throw new RollcallError('unit_connected_down', { cause, now, log: logOf(unit) });
   });
 }

@@ -1,7 +1,7 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import { expect, it } from 'vitest';
+import { type Answer, type Question, readAnswer, type UnitSockets } from './evaluate-move.ts';
 import { guardMove } from './guard-move.ts';
-import { type Answer, type Question, readAnswer, type UnitSockets } from './judge-move.ts';
 
 const HOLD = { hold: [':6432'] };
 const SOCKETS: UnitSockets = { tcp: [{ address: '0.0.0.0', port: 6432 }], udp: [], unix: [] };

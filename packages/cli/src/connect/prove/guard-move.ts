@@ -13,7 +13,7 @@ import {
   mayBeRefusal,
   type Question,
   type UnitSockets,
-} from './judge-move.ts';
+} from './evaluate-move.ts';
 
 export interface MoveGuard {
   /** Call this repeatedly while the ports are open. Throws `unit_strangers_admitted`. */

@@ -82,14 +82,14 @@ async function restart(
   const loadUnitFiles = async (): Promise<void> => {
     if (files.some(({ isUnitFile }) => isUnitFile)) await reloadUnitFiles(context, id);
   };
-  const restartAndJudge = await prepareRestart(context, setup, { ...configOf(to), startTimeoutMs, front });
+  const restartAndEvaluate = await prepareRestart(context, setup, { ...configOf(to), startTimeoutMs, front });
   await loadUnitFiles();
   announceRestart(context, id);
-  const { result: cause, openers } = await machine.watchOpeners(watched, restartAndJudge);
+  const { result: cause, openers } = await machine.watchOpeners(watched, restartAndEvaluate);
   if (cause === undefined) return openers;
   throw await recover(context, id, cause, async () => {
     await undoFiles();
     await loadUnitFiles();
-    return restartAndJudge();
+    return restartAndEvaluate();
   });
 }

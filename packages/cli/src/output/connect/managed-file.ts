@@ -1,5 +1,5 @@
 /** Shows what will change in a managed file. It shows names and no lines, because those may have other secrets. */
-import type { JudgedCopy } from '@rollcall/agent/internal/managed-files';
+import type { EvaluatedCopy } from '@rollcall/agent/internal/managed-files';
 import { isPgpassOnly } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
 import type { ManagedFilePlan } from '../../connect/plan/managed-file.ts';
@@ -21,11 +21,11 @@ export function describeManagedFile({ path, judged, question, remarks }: Managed
   ];
 }
 
-function describeCopy(secret: string, copy: JudgedCopy): string {
+function describeCopy(secret: string, copy: EvaluatedCopy): string {
   return `  line ${copy.line}: ${printable(copy.name)} = ****  ${describeVerdict(secret, copy)}`;
 }
 
-function describeVerdict(secret: string, copy: JudgedCopy): string {
+function describeVerdict(secret: string, copy: EvaluatedCopy): string {
   const { verdict, doubt, isList, isUser, hasUserElsewhere, value, line, userLine, hash } = copy;
   if (verdict === 'skipped') return 'stays as it is';
   if (verdict === 'undecided') return `stays unchanged for now, because ${doubt}`;

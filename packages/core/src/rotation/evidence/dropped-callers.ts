@@ -5,7 +5,7 @@ import { isEvicted } from '../model/registry.ts';
 
 type Drop = CoverageGap & { readonly who: string; readonly warning?: string };
 
-const NO_WAY_BACK = 'A rotation with a deadline cannot be rolled back, so it continues.';
+const NO_ROLLBACK = 'A rotation with a deadline cannot be rolled back, so it continues.';
 
 /** A stop helps only while a rollback can bring those callers back. */
 export function findDrops({ phase, terms, excluded }: Rotation, participants: readonly Participant[]): Drop[] {
@@ -18,7 +18,7 @@ export function findDrops({ phase, terms, excluded }: Rotation, participants: re
       who: file === undefined ? id : serviceId(id, file),
       code: gap.code,
       ...(gap.place && { place: gap.place }),
-      ...(terms.deadlineMs !== null && { warning: NO_WAY_BACK }),
+      ...(terms.deadlineMs !== null && { warning: NO_ROLLBACK }),
     });
   };
   for (const one of participants) {

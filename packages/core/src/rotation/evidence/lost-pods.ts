@@ -15,7 +15,7 @@ function isLoss({ code }: CoverageGap): boolean {
 }
 
 /** Keeps the gap only if pods have been lost for a whole window, and the window would otherwise have ended. */
-export function judgeLostPods(service: Participant, rotation: Rotation | null, windowMs: number): Participant {
+export function evaluateLostPods(service: Participant, rotation: Rotation | null, windowMs: number): Participant {
   const loss = service.gaps?.find(isLoss);
   if (loss === undefined) return service;
   const { evidence } = service;
@@ -28,7 +28,7 @@ export function judgeLostPods(service: Participant, rotation: Rotation | null, w
   return isStalled ? service : { ...service, gaps: service.gaps?.filter((gap) => !isLoss(gap)) };
 }
 
-/** `judged` has the results of `judgeLostPods`. */
+/** `judged` has the results of `evaluateLostPods`. */
 export function withoutStalledWindows(
   blockers: readonly Blocker[],
   judged: readonly Participant[],

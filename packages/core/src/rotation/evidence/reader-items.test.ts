@@ -8,14 +8,14 @@ import { findReaderItems } from './reader-items.ts';
 const NOW_MS = 1_000_000_000;
 const MINUTE_MS = 60_000;
 const startedBefore = (minutes: number): Partial<Rotation> => ({ startedAtMs: NOW_MS - minutes * MINUTE_MS });
-const wayBack: Partial<Rotation> = { id: 'first-back', reason: 'planned' };
+const secondPass: Partial<Rotation> = { id: 'first-back', reason: 'planned' };
 
 it.each<[string, Partial<Rotation>, number, boolean]>([
   ['from before the rotation', startedBefore(1), 2, false],
   ['from while the issuer created the version', startedBefore(2), 1, true],
   ['from the start of a long wait for the version', startedBefore(60), 59, false],
-  ['of the first leg, on the way back', wayBack, 60, true],
-  ['of the day before, on the way back', wayBack, 1_440, false],
+  ['of the first leg, on the way back', secondPass, 60, true],
+  ['of the day before, on the way back', secondPass, 1_440, false],
 ])('judges in accept a search %s', (_when, changes, minutes, counts) => {
   const rotation = tokenRotation('accept', { startedAtMs: NOW_MS, phaseStartedAtMs: NOW_MS, ...changes });
   const unconnected = [{ name: 'web.service', version: rotation.from, isGuess: false, isListed: true }];

@@ -1,7 +1,7 @@
 /** Items about programs that would keep the old version, because nothing gives them the new one. */
 import { limits } from '../../limits.ts';
-import { isWayBack } from '../model/legs.ts';
 import { type HostScan, isExcluded, type Participant, retiringVersion } from '../model/participant.ts';
+import { isSecondPass } from '../model/passes.ts';
 import type { Phase, Rotation } from '../model/phases.ts';
 import { isEvicted } from '../model/registry.ts';
 import { hostOfParticipant } from './turnover.ts';
@@ -40,7 +40,7 @@ export function awaitsReaders({ phase, reason, terms }: Rotation): boolean {
 export function readersDueMs(rotation: Rotation): number {
   const { phase, startedAtMs, phaseStartedAtMs } = rotation;
   if (phase !== 'accept') return phaseStartedAtMs;
-  if (isWayBack(rotation)) return phaseStartedAtMs - limits.scanAgainMs;
+  if (isSecondPass(rotation)) return phaseStartedAtMs - limits.scanAgainMs;
   return Math.min(phaseStartedAtMs, Math.max(startedAtMs, phaseStartedAtMs - RECENT_MS));
 }
 

@@ -2,7 +2,7 @@
 
 import { limits } from '../../limits.ts';
 import { staleAfterMs } from '../../liveness/index.ts';
-import { isStartFailure } from '../../run/judge-processes.ts';
+import { isStartFailure } from '../../run/evaluate-processes.ts';
 import { acceptsOneVersion, findCheckFailure } from '../evidence/checked-services.ts';
 import { hostOfParticipant } from '../evidence/turnover.ts';
 import { isExcluded, type Participant, serviceId } from '../model/participant.ts';
@@ -45,7 +45,7 @@ export function planGrowth(
     if (!host.switched || !hasProven(host, rotation.to) || isExcluded(host.id, excluded)) continue;
     const { assignedAtMs = rotation.phaseStartedAtMs } = host;
     const ofChecks = (checks.get(host.id) ?? []).map((check) => evaluateCheck(rotation, check));
-    const outcomes = [...judgeHost(rotation, host, services, excluded), ...ofChecks];
+    const outcomes = [...evaluateHost(rotation, host, services, excluded), ...ofChecks];
     const elapsedMs = nowMs - assignedAtMs;
     const isPending = outcomes.includes('pending');
     const isRestarting = host.tokenFiles?.some((file) => file.restartsAtSwitch === true && !file.isReloaded) === true;
@@ -88,14 +88,14 @@ const IN_PROGRESS: ReadonlySet<string | null> = new Set([
   'pods_updating',
 ]);
 
-function judgeHost(
+function evaluateHost(
   rotation: Rotation,
   host: Participant,
   services: ReadonlyMap<string, Participant>,
   excluded: ReadonlySet<string>,
 ): Outcome[] {
   if (host.tokenFiles === null) return ['pending'];
-  if (judgeProbe(rotation, host) === 'failed') return ['failed'];
+  if (evaluateProbe(rotation, host) === 'failed') return ['failed'];
   return host.tokenFiles.map(({ name, problem, isReloaded, restartsAtSwitch }) => {
     const id = serviceId(host.id, name);
     if (excluded.has(id)) return 'passed';
@@ -108,7 +108,7 @@ function judgeHost(
     if (isStartFailure(problem) || problem === 'rollout_failed') return 'broken';
     if (!isReloaded) return IN_PROGRESS.has(problem) ? 'pending' : 'failed';
     const service = services.get(id);
-    return service === undefined ? 'passed' : judgeProbe(rotation, service);
+    return service === undefined ? 'passed' : evaluateProbe(rotation, service);
   });
 }
 
@@ -119,7 +119,7 @@ function evaluateCheck({ to }: Rotation, service: Participant): Outcome {
   return failure.problem === undefined ? 'pending' : 'broken';
 }
 
-function judgeProbe({ from, to }: Rotation, { probe, problem, probeError }: Participant): Outcome {
+function evaluateProbe({ from, to }: Rotation, { probe, problem, probeError }: Participant): Outcome {
   if (problem !== undefined || probeError !== undefined) return 'failed';
   if (probe === null) return 'pending';
   return probe.randomRefused && probe.accepts.includes(from) && probe.accepts.includes(to) ? 'passed' : 'failed';

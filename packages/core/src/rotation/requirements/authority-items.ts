@@ -42,7 +42,7 @@ export function findUnprobedServers(rotation: Rotation, hosts: readonly Authorit
 }
 
 /** Scripts for 0.3.0 expect no question, so items only warn unless the hub is strict. */
-export function judgeAuthorityItems(
+export function evaluateAuthorityItems(
   { phase, phaseStartedAtMs }: Rotation,
   items: readonly Item[],
   { isStrict, ...risks }: RiskEvidence & { readonly isStrict: boolean },

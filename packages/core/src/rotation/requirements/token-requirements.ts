@@ -1,6 +1,6 @@
 /** What a phase can require of verifiers, callers and token files. Each kind of secret builds its table from these. */
 
-import { isStartFailure } from '../../run/judge-processes.ts';
+import { isStartFailure } from '../../run/evaluate-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
 import { acceptsOneVersion, findCheckFailure, isOfVendor, needsUsage } from '../evidence/checked-services.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
@@ -386,7 +386,7 @@ function everyVerifierProbed(rotation: Rotation, wanted: Omit<Probe, 'randomRefu
   return everyVerifier(rotation, (participant) => {
     const { kind, problem, probe, probedBy, probeError } = participant;
     if (probe !== null) {
-      const wrong = judgeProbe(probe, wanted);
+      const wrong = evaluateProbe(probe, wanted);
       const failure = wrong !== null && participant.check !== undefined ? { ...wrong, problem: 'check_failed' } : wrong;
       // A host's own probe is only as recent as its last heartbeat.
       return failure !== null && probedBy === 'itself' ? reasonOf(participant, failure) : failure;
@@ -400,7 +400,10 @@ function everyVerifierProbed(rotation: Rotation, wanted: Omit<Probe, 'randomRefu
 }
 
 /** Returns the most serious problem. */
-function judgeProbe({ accepts, refuses, randomRefused }: Probe, wanted: Omit<Probe, 'randomRefused'>): Reason | null {
+function evaluateProbe(
+  { accepts, refuses, randomRefused }: Probe,
+  wanted: Omit<Probe, 'randomRefused'>,
+): Reason | null {
   if (!randomRefused) return { code: 'any_token_accepted' };
   const rejected = wanted.accepts.find((version) => !accepts.includes(version));
   if (rejected !== undefined) return { code: 'version_rejected', version: rejected };

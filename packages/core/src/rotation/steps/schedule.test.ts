@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { decideScheduledStart } from '../../legacy/schedule.ts';
 import type { Phase, Rotation } from '../model/phases.ts';
-import { judgeSchedule, type ScheduleClock } from './schedule.ts';
+import { evaluateSchedule, type ScheduleClock } from './schedule.ts';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -28,9 +28,9 @@ it.each([
   ['was repeated by hand', run('done', { to: 3 }), null, false],
   ['was done before another was rolled back', run('rolled_back', { from: 2, to: 3 }), null, false],
 ])('judges a run that %s', (_what, newest, unfinished, isOverdue) => {
-  const { state } = judgeSchedule('rotation', { dueMs: DAY }, run('planned'), at(DAY));
-  expect(judgeSchedule('rotation', state, newest, at(DAY + HOUR - 1)).isOverdue).toBe(false);
-  expect(judgeSchedule('rotation', state, newest, at(DAY + HOUR))).toMatchObject({
+  const { state } = evaluateSchedule('rotation', { dueMs: DAY }, run('planned'), at(DAY));
+  expect(evaluateSchedule('rotation', state, newest, at(DAY + HOUR - 1)).isOverdue).toBe(false);
+  expect(evaluateSchedule('rotation', state, newest, at(DAY + HOUR))).toMatchObject({
     step: 'wait',
     unfinished,
     isOverdue,
@@ -39,17 +39,17 @@ it.each([
 
 it('counts only a run of the same work', () => {
   const rehearsed = run('rolled_back', { reason: 'rehearsal' });
-  expect(judgeSchedule('rehearsal', { dueMs: DAY }, rehearsed, at(DAY))).toMatchObject({
+  expect(evaluateSchedule('rehearsal', { dueMs: DAY }, rehearsed, at(DAY))).toMatchObject({
     startMs: 2 * DAY,
     unfinished: null,
   });
-  expect(judgeSchedule('rotation', { dueMs: DAY }, rehearsed, at(DAY)).step).toBe('start');
-  expect(judgeSchedule('rehearsal', { dueMs: DAY }, run('done'), at(DAY)).startMs).toBe(DAY + 2 * HOUR);
+  expect(evaluateSchedule('rotation', { dueMs: DAY }, rehearsed, at(DAY)).step).toBe('start');
+  expect(evaluateSchedule('rehearsal', { dueMs: DAY }, run('done'), at(DAY)).startMs).toBe(DAY + 2 * HOUR);
 });
 
 it('does not count a run that a wrong clock dated next year', () => {
   const newest = run('rolled_back', { phaseStartedAtMs: 400 * DAY });
-  expect(judgeSchedule('rotation', { dueMs: DAY }, newest, at(DAY)).step).toBe('start');
+  expect(evaluateSchedule('rotation', { dueMs: DAY }, newest, at(DAY)).step).toBe('start');
 });
 
 it('gives the answers of 0.3.0', () => {

@@ -1,6 +1,6 @@
 /** When a schedule starts a run, and when a run is late. Rotations and rehearsals follow the same rule. */
 import { limits } from '../../limits.ts';
-import { isWayBack } from '../model/legs.ts';
+import { isSecondPass } from '../model/passes.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
 import { versionRulesOf } from '../model/version-rules.ts';
 import { isRehearsal, rehearsalDueMs } from './rehearsal.ts';
@@ -42,7 +42,7 @@ export interface ScheduleVerdict {
   readonly isOverdue: boolean;
 }
 
-export function judgeSchedule(
+export function evaluateSchedule(
   work: ScheduledWork,
   stored: ScheduleState,
   newest: Rotation | undefined,
@@ -93,7 +93,7 @@ function countRun(state: ScheduleState, run: Rotation, { nowMs, nextAfter, isPer
 function isUnderway(run: Rotation | undefined): boolean {
   return (
     run?.pausedBecause === null &&
-    [...(isWayBack(run) ? ['planned', 'accept'] : []), 'switch', 'observe', 'disable'].includes(run.phase)
+    [...(isSecondPass(run) ? ['planned', 'accept'] : []), 'switch', 'observe', 'disable'].includes(run.phase)
   );
 }
 

@@ -26,7 +26,7 @@ export const encryptionRules: KindRules = {
   findUnverified: (claim, rotation, evidence) =>
     findKeyItems(claim, rotation, evidence, {
       watching: new Set(),
-      judgeFiles: (files) => [...findMissingLists(files), ...findUncoveredData(files)],
+      evaluateFiles: (files) => [...findMissingLists(files), ...findUncoveredData(files)],
     }),
   // Any copy counts. A job may have used one in a file, and that only costs another `--verify`.
   ending: endKey({ mayHaveWritten: () => true, advance: nextTurn, findBlockers: awaitReencryption }),

@@ -3,8 +3,8 @@
  * move to the second login, and they return when the version is disabled.
  */
 import { RollcallError } from '../../errors.ts';
-import { isWayBack } from '../../rotation/model/legs.ts';
 import { stayingVersion } from '../../rotation/model/participant.ts';
+import { isSecondPass } from '../../rotation/model/passes.ts';
 import { isRunning, type Rotation } from '../../rotation/model/phases.ts';
 import { isEnabled, type TokenVersion } from '../../rotation/versions/disabled-versions.ts';
 import type { Detour, OldPasswords } from './detour.ts';
@@ -74,7 +74,7 @@ export function planRoom<Version extends LoginVersion>(
   facts: LoginFacts & { readonly versions: readonly Version[] },
 ): { readonly destroy: readonly Version[]; readonly displace: readonly Version[] } {
   const { issuer, newest } = facts;
-  const keepsOld = newest !== undefined && (isWayBack(newest) || findDetour(facts) !== undefined);
+  const keepsOld = newest !== undefined && (isSecondPass(newest) || findDetour(facts) !== undefined);
   const isKept = (one: Version): boolean => keepsOld && (isDisplaced(issuer, one) || hasOriginalLogin(issuer, one));
   const disabled = (facts.versions as readonly Version[]).filter(({ state }) => state === 'disabled');
   return {
@@ -95,8 +95,8 @@ export function needsDetour(facts: LoginFacts, wanted: number): boolean {
   const version = facts.versions.find((one) => one.version === wanted);
   if (newest === undefined || version === undefined) return false;
   if (!isRunning(newest)) return waiting !== undefined || isDisplaced(issuer, version);
-  const isLeg = isWayBack(newest) || findDetour(facts) !== undefined;
-  return isLeg && (isDisplaced(issuer, version) || hasOriginalLogin(issuer, version));
+  const isPass = isSecondPass(newest) || findDetour(facts) !== undefined;
+  return isPass && (isDisplaced(issuer, version) || hasOriginalLogin(issuer, version));
 }
 
 export type DetourStep = 'move' | 'enable' | 'return' | 'forget';

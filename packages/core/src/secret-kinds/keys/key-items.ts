@@ -26,14 +26,14 @@ interface KeyItemRules {
   /** The services that see requests with the key, and so have probes and callers like those of a token. */
   readonly watching: ReadonlySet<string>;
   /** The items of the token files that the rotation waits for. */
-  readonly judgeFiles: (files: readonly NamedFile[]) => Item[];
+  readonly evaluateFiles: (files: readonly NamedFile[]) => Item[];
 }
 
 export function findKeyItems(
   claim: Claim,
   rotation: Pick<Rotation, 'secret' | 'excluded'>,
   evidence: TokenEvidence,
-  { watching, judgeFiles }: KeyItemRules,
+  { watching, evaluateFiles }: KeyItemRules,
 ): Item[] {
   if (claim === 'ended') return findTokenItems(claim, rotation, evidence).filter(concernsKey);
   const callersBehind = evidence.callersBehind.filter(({ verifier }) => claim === 'unused' && watching.has(verifier));
@@ -44,7 +44,7 @@ export function findKeyItems(
   const files = listFiles(evidence.participants);
   const left = new Set(rotation.excluded);
   if (files.length === 0) return [...unseen, { who: rotation.secret, code: 'no_program' }];
-  return [...unseen, ...judgeFiles(files.filter(({ who }) => !isExcluded(who, left)))];
+  return [...unseen, ...evaluateFiles(files.filter(({ who }) => !isExcluded(who, left)))];
 }
 
 /** A program without a list has one version at a time, and so cannot read what the other one has written. */

@@ -25,7 +25,7 @@ export const signingRules: KindRules = {
     const covered = new Set(listCovered(evidence.participants));
     return findKeyItems(claim, rotation, evidence, {
       watching: new Set(listWrapped(evidence.participants)),
-      judgeFiles: (files) => findMissingLists(files.filter(({ who }) => !covered.has(who))),
+      evaluateFiles: (files) => findMissingLists(files.filter(({ who }) => !covered.has(who))),
     });
   },
   ending: endKey({

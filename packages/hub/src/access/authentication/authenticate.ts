@@ -128,7 +128,9 @@ function assertReadable(hub: AuthHub, claim: Claim, purpose: Purpose): void {
       throw new RollcallError('unavailable', { because: 'host_tokens_unreadable' });
     }
   }
-  if (judgeAuthMethod(hub, claim.kind === 'shared' ? 'shared-token' : 'host-token', entry, purpose) === 'unreadable') {
+  if (
+    evaluateAuthMethod(hub, claim.kind === 'shared' ? 'shared-token' : 'host-token', entry, purpose) === 'unreadable'
+  ) {
     throw new RollcallError('unavailable', { because: 'auth_methods_unreadable' });
   }
 }
@@ -138,7 +140,7 @@ function assertCertificateReadable(hub: AuthHub, presented: Presented): void {
   if (presented === null) return;
   const entry = hub.registry.get(presented.host);
   if (entry?.status === 'unreadable') throw new RollcallError('unavailable', { because: 'host_unreadable' });
-  if (judgeAuthMethod(hub, 'mtls', entry, 'request') === 'unreadable') {
+  if (evaluateAuthMethod(hub, 'mtls', entry, 'request') === 'unreadable') {
     throw new RollcallError('unavailable', { because: 'auth_methods_unreadable' });
   }
 }
@@ -146,7 +148,7 @@ function assertCertificateReadable(hub: AuthHub, presented: Presented): void {
 /** Ignores a certificate that the hub does not accept, so that it cannot lock out a host whose token is enough. */
 function verify(hub: AuthHub, claim: Claim, certificate: PeerCertificate | null, purpose: Purpose): Sender | undefined {
   const entry = certificate === null ? undefined : hub.registry.get(certificate.host);
-  const isMtls = isCertificateValid(hub, certificate) && judgeAuthMethod(hub, 'mtls', entry, purpose) === 'accepted';
+  const isMtls = isCertificateValid(hub, certificate) && evaluateAuthMethod(hub, 'mtls', entry, purpose) === 'accepted';
   if (isMtls && entry !== undefined) return verifyMtls(hub, claim, entry, certificate);
   const sender = verifyCredentials(hub, claim, purpose);
   if (sender === undefined || verdictOf(hub, sender, purpose) !== 'accepted') return undefined;
@@ -305,13 +307,13 @@ function isStillValid(hub: AuthHub, sender: Sender, nowMs: number): boolean {
 }
 
 function verdictOf(hub: AuthHub, sender: Sender, purpose: Purpose): AuthMethodVerdict {
-  if (sender.authMethod !== 'shared-token') return judgeAuthMethod(hub, sender.authMethod, sender.entry, purpose);
+  if (sender.authMethod !== 'shared-token') return evaluateAuthMethod(hub, sender.authMethod, sender.entry, purpose);
   const { declaredHost } = sender;
   const declared = declaredHost === null ? undefined : hub.registry.get(declaredHost);
-  return judgeAuthMethod(hub, 'shared-token', declared, purpose);
+  return evaluateAuthMethod(hub, 'shared-token', declared, purpose);
 }
 
-function judgeAuthMethod(
+function evaluateAuthMethod(
   { registry }: AuthHub,
   authMethod: Sender['authMethod'],
   entry: HostEntry | undefined,

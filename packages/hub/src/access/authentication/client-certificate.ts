@@ -18,7 +18,7 @@ export interface CertificateHub {
   readonly db: Db;
   readonly vault: Vault;
   readonly clock: HubClock;
-  readonly registry: Omit<Registry, 'pools' | 'onDeparted' | 'noteOnlyAssignments'>;
+  readonly registry: Omit<Registry, 'pools' | 'onDeparted' | 'recordOnlyAssignments'>;
   readonly authorities: {
     readonly trusted: readonly { readonly id: string; readonly notAfterMs: number }[];
     catchUp(): Promise<void>;

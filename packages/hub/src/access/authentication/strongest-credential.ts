@@ -7,7 +7,7 @@ import { type CertificateHub, mayUseMtls } from './client-certificate.ts';
 
 type Deps = Pick<CertificateHub, 'registry'>;
 
-export function judgeSender(hub: Deps, { entry, certificate, version }: AuthenticatedHost) {
+export function evaluateSender(hub: Deps, { entry, certificate, version }: AuthenticatedHost) {
   return judgeCredentials(
     { certificate: isOwnCertificate(entry, certificate), derivedToken: version !== null },
     { certificate: usesMtls(hub, entry), derivedToken: entry.provenVersion !== null },

@@ -6,8 +6,8 @@ import { isOwnCertificate } from './strongest-credential.ts';
 
 const retries = new WeakMap<HostEntry, () => Promise<Presented>>();
 
-/** Call before `judgeSender`, for a heartbeat without a known certificate. Returns a promise only if it asks the database. */
-export function noteUnreadCertificate(
+/** Call before `evaluateSender`, for a heartbeat without a known certificate. Returns a promise only if it asks the database. */
+export function recordUnreadCertificate(
   hub: CertificateHub,
   entry: HostEntry,
   socket: Socket,

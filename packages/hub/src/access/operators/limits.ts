@@ -2,7 +2,7 @@
 import { POOL_PREFIX, poolNamedBy } from '@rollcall/core/keys';
 import type { OperatorScope } from '@rollcall/protocol';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { type Grant, noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { type Grant, recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import type { Basics } from '../../hub.ts';
@@ -45,6 +45,6 @@ export async function removeFromLimits(
     };
     await auditChange(hub, tx, actor, 'operator.changed', operator.name, { role, ...scope });
     await writeOperator(tx, hub.vault, { ...operator, scope });
-    await noteGrants(tx, hub.vault, [limitGrant(name, operator.name)]);
+    await recordGrants(tx, hub.vault, [limitGrant(name, operator.name)]);
   }
 }

@@ -4,7 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { OperatorRole } from '@rollcall/protocol';
 import { type Actor, type AuditEntry, appendAudit, auditChange } from '../../audit/audit.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import type { SessionsTable, Tx } from '../../database/schema.ts';
 import { sealRow } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
@@ -55,7 +55,7 @@ export async function createLink(
       expires_at: expiresAtMs,
     });
     // The trust record must see the link now, to notice when it is used.
-    await noteChange(tx);
+    await recordChange(tx);
     await record(hub, tx, 'session.link_created', creator, { ...details, role });
   });
   return { code, expiresAt: toTime(expiresAtMs) };

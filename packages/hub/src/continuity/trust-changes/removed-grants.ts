@@ -5,7 +5,7 @@
 
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import { hubRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
@@ -28,7 +28,7 @@ export async function listRemovedGrants(db: Db, vault: Vault): Promise<readonly 
 }
 
 /** Adds `removed` to the list, and drops the entries for which `isGranted` is true. Replaces a damaged list. */
-export async function noteGrants(
+export async function recordGrants(
   tx: Tx,
   vault: Vault,
   removed: readonly string[],
@@ -38,5 +38,5 @@ export async function noteGrants(
   const after = [...new Set([...before, ...removed])].filter((grant) => !isGranted(grant));
   if (after.join() === before.join()) return;
   await removedGrants.write(tx, vault, after.slice(-limits.recordedRemovals));
-  await noteChange(tx);
+  await recordChange(tx);
 }

@@ -5,7 +5,7 @@
 
 import { limits } from '@rollcall/core/limits';
 import { type InstanceNote, isHostFresh, isStillSeen, noteInstance } from '@rollcall/core/liveness';
-import type { judgeSender } from '../../access/authentication/strongest-credential.ts';
+import type { evaluateSender } from '../../access/authentication/strongest-credential.ts';
 import { appendAudit } from '../../audit/audit.ts';
 import { transact } from '../../database/transaction.ts';
 import type { Basics } from '../../hub.ts';
@@ -18,7 +18,7 @@ interface FollowedInstance {
   readonly moves: boolean;
 }
 
-type Strength = ReturnType<typeof judgeSender>;
+type Strength = ReturnType<typeof evaluateSender>;
 
 export function followInstance(hub: Basics, heartbeat: ReceivedHeartbeat, strength: Strength): FollowedInstance {
   const followed = follow(heartbeat, strength);

@@ -1,6 +1,6 @@
 /** The token files of a host that need an operator. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
-import { judgeTokenFile } from '@rollcall/core/internal/dependents';
+import { evaluateTokenFile } from '@rollcall/core/internal/dependents';
 import { hintOf, subjectOfFile } from '@rollcall/core/internal/error-hints';
 import { subjectOfCause } from '@rollcall/core/internal/remedies';
 import type { TokenFileProblem } from '@rollcall/protocol';
@@ -59,5 +59,5 @@ function describeWait({ name, path, secret }: TokenFileReport, holder: string): 
 }
 
 function needsOperator(file: TokenFileReport): file is TokenFileReport & { readonly problem: string } {
-  return judgeTokenFile(file.problem, undefined).health === 'failing';
+  return evaluateTokenFile(file.problem, undefined).health === 'failing';
 }

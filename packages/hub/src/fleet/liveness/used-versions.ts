@@ -25,7 +25,7 @@ export function usedVersionOf({ usedVersions }: HostEntry, secret: string): Used
 }
 
 /** Takes at most one use of each secret. `isOnline`: see `UsingHost`. `known` replaces what the entry knows about its secret. */
-export function noteUsedVersions(
+export function recordUsedVersions(
   secrets: Pick<LiveSecrets, 'stateOf'>,
   entry: HostEntry,
   uses: readonly VersionUse[],
@@ -47,7 +47,7 @@ export function noteUsedVersions(
 }
 
 /** For a request that only names a host. Unknown names are ignored, so they cause no writes. */
-export function noteClaimedVersion(
+export function recordClaimedVersion(
   hub: {
     readonly registry: Pick<Registry, 'get'>;
     readonly secrets: Pick<LiveSecrets, 'stateOf'>;
@@ -60,7 +60,7 @@ export function noteClaimedVersion(
   const entry = hub.registry.get(host ?? '');
   if (entry === undefined) return;
   const use = { secret, version, verified: false, ...sender, incarnation: entry.incarnation, atMs: hub.clock.now() };
-  noteUsedVersions(hub.secrets, entry, [use], !isUnproven(entry) && isHostFresh(entry, hub.clock.monotonic()));
+  recordUsedVersions(hub.secrets, entry, [use], !isUnproven(entry) && isHostFresh(entry, hub.clock.monotonic()));
 }
 
 /** The stored copy wins a tie, so that all replicas choose the same one. */

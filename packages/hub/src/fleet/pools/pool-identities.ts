@@ -1,7 +1,7 @@
 /** The service identities of a pool. Each member has a copy in its own row, so certificates never depend on the pool. */
 import { decideIdentities, poolNamedBy, type ServiceIdentity } from '@rollcall/core/keys';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics } from '../../hub.ts';
 import { type HostRecord, identitiesOf, readHost } from '../hosts/host-rows.ts';
@@ -35,7 +35,7 @@ export async function expandPools(
     if (identities === undefined) continue;
     await writePool(tx, hub.vault, { ...pool, identities });
     const grant = `identity ${identity} ${holder}`;
-    await noteGrants(tx, hub.vault, [grant], (other) => change === 'assign' && other === grant);
+    await recordGrants(tx, hub.vault, [grant], (other) => change === 'assign' && other === grant);
     await auditChange(hub, tx, actor, change === 'assign' ? 'identity.assigned' : 'identity.unassigned', holder, {
       identity,
     });

@@ -4,7 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import type { ServiceIdentity } from '@rollcall/core/keys';
 import type { JwtRule } from '@rollcall/protocol';
 import { inBatches, upsertRows } from '../../database/batches.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import { type HostFilter, onlyHosts } from '../../database/host-filter.ts';
 import type { PoolMembersTable, PoolsTable } from '../../database/pool-tables.ts';
 import { readPages } from '../../database/read-pages.ts';
@@ -102,7 +102,7 @@ export async function writePool(tx: Tx, vault: Vault, pool: Pool): Promise<void>
   const keys = concatBytes(...tokens.map(({ key }) => key));
   const keys_ciphertext = tokens.length === 0 ? null : vault.encrypt(poolKeysPlace(name), keys);
   await upsertRows(tx, 'pools', ['name'], [sealRow<PoolsTable>(vault, 'pools', { name, settings, keys_ciphertext })]);
-  await noteChange(tx);
+  await recordChange(tx);
 }
 
 /** The ids of a pool's tokens and rule. The trust record revokes an id for good once it has left the database. */

@@ -125,7 +125,7 @@ export class Pools {
   }
 
   /** Tells operators why a join was refused. Anyone can cause a refusal, so this stores nothing, and limits the log. */
-  noteRefusal(name: string, text: string, address: string): void {
+  recordRefusal(name: string, text: string, address: string): void {
     const { clock, log, registry } = this.#deps;
     const cause = text.slice(0, CAUSE_CHARACTERS);
     const pool = registry.pools.has(name) ? name : '';

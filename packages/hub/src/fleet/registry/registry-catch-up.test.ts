@@ -112,7 +112,7 @@ it.each(['before', 'after', 'never'])('a change of assignments hides no change o
   if (when === 'before') await suspendHost(hub, 'agent-7', operator);
   const after = await readLastChange(hub.db);
   hub.tamper('update assignments set send = 9');
-  registry.noteOnlyAssignments({ after, last: await readLastChange(hub.db) });
+  registry.recordOnlyAssignments({ after, last: await readLastChange(hub.db) });
   if (when === 'after') await suspendHost(hub, 'agent-7', operator);
   await registry.catchUp();
   expect(registry.get('agent-7')).toMatchObject({

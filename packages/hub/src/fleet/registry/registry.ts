@@ -76,7 +76,7 @@ export interface Registry extends Omit<HostLoader, 'admit'> {
    * Tells the next sync that these changes wrote only assignments, so that it skips the other tables. Call it after the
    * commit, because a rollback frees the versions for other changes.
    */
-  noteOnlyAssignments(span: ChangeSpan): void;
+  recordOnlyAssignments(span: ChangeSpan): void;
 }
 
 export async function createRegistry(deps: {
@@ -241,7 +241,7 @@ export async function createRegistry(deps: {
 
     reloadFleetPolicy: () => readSnapshot(db, readFleetPolicy),
 
-    noteOnlyAssignments: (span) => {
+    recordOnlyAssignments: (span) => {
       onlyAssignments = span;
     },
     catchUpIn: readChanges,

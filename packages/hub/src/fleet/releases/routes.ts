@@ -8,7 +8,7 @@ import { tooMany } from '../../http/anonymous-limit.ts';
 import { createRateLimit } from '../../http/rate-limit.ts';
 import { register } from '../../http/register.ts';
 import type { Using } from '../../hub.ts';
-import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
+import { authenticateAndNote } from '../../secrets/evidence/record-uses.ts';
 import {
   downloadRelease,
   removeRelease,

@@ -44,7 +44,7 @@ function setUp(size = 1) {
 it('wakes a host whose instructions change, once for each heartbeat', async () => {
   const { wakeups, host, sent } = setUp(2);
   const change = (fields: object) => {
-    wakeups.noteChange(Object.assign(host.entry, fields));
+    wakeups.recordChange(Object.assign(host.entry, fields));
     return sent();
   };
   expect(await change({ provenVersion: 2 })).toBe(0);

@@ -94,7 +94,7 @@ export class Wakeups {
   }
 
   /** Call when the registry has read a host. Every replica does, whichever one made the change. */
-  noteChange(entry: HostEntry): void {
+  recordChange(entry: HostEntry): void {
     const connection = this.#connections.get(entry.id);
     if (connection === undefined) return;
     const before = connection.instructions;

@@ -33,12 +33,12 @@ export async function mayHaveKeyReaders(hub: JwtHub, db: Db): Promise<boolean> {
 }
 
 /** For a new hub, which has had no keys to fetch. */
-export function noteUnfetchedKeys(tx: Tx, vault: Vault): Promise<void> {
+export function recordUnfetchedKeys(tx: Tx, vault: Vault): Promise<void> {
   return keyFetches.write(tx, vault, { epoch: 1, sinceMs: 0 });
 }
 
 /** Also starts to count the silence, after an upgrade or a restore. */
-export async function noteIssuedJwt(hub: JwtHub, tx: Tx): Promise<void> {
+export async function recordIssuedJwt(hub: JwtHub, tx: Tx): Promise<void> {
   const { vault, epoch, clock } = hub;
   const isFirst = !(await hasIssuedJwts(tx, vault));
   if (isFirst) await jwtsIssued.write(tx, vault, true);
@@ -47,7 +47,7 @@ export async function noteIssuedJwt(hub: JwtHub, tx: Tx): Promise<void> {
   if (starts) await keyFetches.write(tx, vault, { epoch, sinceMs: clock.now() });
 }
 
-export function noteFetchedKeys({ db, vault }: Basics): Promise<void> {
+export function recordFetchedKeys({ db, vault }: Basics): Promise<void> {
   return transact(db, (tx) => keyFetches.write(tx, vault, 'fetched'));
 }
 

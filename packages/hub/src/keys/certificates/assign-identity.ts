@@ -4,7 +4,7 @@ import { decideIdentities, parseServiceIdentity, type ServiceIdentity } from '@r
 import { type IdentitiesAnswer, type IdentityBody, type IdentityRow, routes } from '@rollcall/protocol';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import { type Actor, appendAudit } from '../../audit/audit.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import type { Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { identitiesOf, readHost, updateHost } from '../../fleet/hosts/host-rows.ts';
@@ -48,7 +48,7 @@ export async function writeIdentity(
     await updateHost(tx, hub.vault, { ...host, identities: next.length === 0 ? null : next.join(' ') });
     await appendAudit(tx, { at: hub.clock.now(), actor, action, target: id, outcome: 'done', details: { identity } });
   }
-  await noteGrants(tx, hub.vault, [...changed], (grant) => change === 'assign' && changed.has(grant));
+  await recordGrants(tx, hub.vault, [...changed], (grant) => change === 'assign' && changed.has(grant));
   return hosts;
 }
 

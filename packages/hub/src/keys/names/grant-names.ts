@@ -5,9 +5,9 @@ import { GRANTED_NAMES_MAX, type NamesAnswer, type NamesBody, routes } from '@ro
 import { parseGrantedName } from '@rollcall/x509';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import { upsertRows } from '../../database/batches.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import type { Schema, Tx } from '../../database/schema.ts';
 import { sealRow } from '../../database/trust-row.ts';
 import { readHost } from '../../fleet/hosts/host-rows.ts';
@@ -35,9 +35,9 @@ export async function insertNames(
   if (new Set([...before, ...names]).size > GRANTED_NAMES_MAX) throw new RollcallError('too_many_names');
   const rows = names.map((name) => sealRow<Schema['granted_names']>(hub.vault, 'granted_names', { holder, name }));
   await upsertRows(tx, 'granted_names', ['holder', 'name'], rows);
-  await noteGrants(tx, hub.vault, [], (grant) => grantsOf(holder, names).includes(grant));
+  await recordGrants(tx, hub.vault, [], (grant) => grantsOf(holder, names).includes(grant));
   await auditChange(hub, tx, actor, 'names.granted', holder, { names });
-  await noteChange(tx);
+  await recordChange(tx);
 }
 
 /** Throws `name_not_granted`, so that a typo does not look like a removal. */
@@ -57,9 +57,9 @@ export async function deleteNames(
   const names = given.map((name) => (before.includes(name) ? name : parseGrantedName(name)));
   if (!names.every((name) => before.includes(name))) throw new RollcallError('name_not_granted');
   await tx.deleteFrom('granted_names').where('holder', '=', holder).where('name', 'in', names).execute();
-  await noteGrants(tx, hub.vault, grantsOf(holder, names));
+  await recordGrants(tx, hub.vault, grantsOf(holder, names));
   await auditChange(hub, tx, actor, 'names.removed', holder, { names });
-  await noteChange(tx);
+  await recordChange(tx);
 }
 
 export async function listNames({ db, vault }: Basics): Promise<NamesAnswer> {

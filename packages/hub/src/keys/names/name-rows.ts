@@ -1,5 +1,5 @@
 /** The table of granted names. A holder is a host id, `/service/NAME` or `pool:NAME`. */
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import { readPages } from '../../database/read-pages.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { openRow, readOrUnreadable } from '../../database/trust-row.ts';
@@ -26,5 +26,5 @@ export async function readGrantedNames(db: Db, vault: Vault): Promise<GrantedNam
 /** Call when a host or a pool ends, so that a later one with the same name inherits nothing. */
 export async function deleteGrantedNames(tx: Tx, holder: string): Promise<void> {
   const deleted = await tx.deleteFrom('granted_names').where('holder', '=', holder).returning('name').execute();
-  if (deleted.length > 0) await noteChange(tx);
+  if (deleted.length > 0) await recordChange(tx);
 }

@@ -14,7 +14,7 @@ export function checkRevocationList({ revocations: { list } }: Caches): HubCheck
   return { code: 'revocation_list', ok: list.omitted === 0, hint, isWarning: true };
 }
 
-export function noteLostCertificates(hub: Basics, tx: Tx): Promise<void> {
+export function recordLostCertificates(hub: Basics, tx: Tx): Promise<void> {
   return writeMeta(tx, hub.vault, 'lost_certificates_until', String(latestExpiryMs(hub)));
 }
 

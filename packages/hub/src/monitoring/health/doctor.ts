@@ -19,9 +19,9 @@ import { type DatabaseOptions, openPostgresAt } from '../../database/open-databa
 import type { Db, Schema } from '../../database/schema.ts';
 import { createSqliteDialect, SqliteDatabase } from '../../database/sqlite-database.ts';
 import { whyUnreadable } from './database-contents.ts';
+import type { ObservedHub, StoredState } from './evaluate-hub.ts';
 import { examineKek, type KekHolder } from './examine-kek.ts';
 import { toHubRootJson } from './hub-status.ts';
-import type { ObservedHub, StoredState } from './judge-hub.ts';
 
 export async function observeHub(
   dir: string,

@@ -8,7 +8,7 @@ import { digestOfWrappedKek } from '../../adapters/wrapped-kek.ts';
 import type { Db } from '../../database/schema.ts';
 import { createVault } from '../../database/vault.ts';
 import { findSigningKey, readContents } from './database-contents.ts';
-import type { ObservedHub, StoredState } from './judge-hub.ts';
+import type { ObservedHub, StoredState } from './evaluate-hub.ts';
 
 export interface KekHolder {
   readonly fingerprint: string;

@@ -87,8 +87,8 @@ export function toHubRootJson(trust: HubRootFile): HubRootFileJson {
 async function diagnoseHub({ db, vault, authorities, wrappedKek }: Using<'kms'>): Promise<HubDiagnosis> {
   const signers = authorities.trusted.flatMap(({ remote }) => remote ?? []);
   const platforms = await Promise.all([
-    ...(wrappedKek === undefined ? [] : [judgeCall(wrappedKek.kms, 'decrypt', unwrapKek(wrappedKek))]),
-    ...signers.map(({ uri, issuer }) => judgeCall(uri, 'sign', issuer.signer.test())),
+    ...(wrappedKek === undefined ? [] : [evaluateCall(wrappedKek.kms, 'decrypt', unwrapKek(wrappedKek))]),
+    ...signers.map(({ uri, issuer }) => evaluateCall(uri, 'sign', issuer.signer.test())),
   ]);
   if (wrappedKek === undefined) return { platforms };
   const read = await readContents(db, vault).then(
@@ -101,7 +101,11 @@ async function diagnoseHub({ db, vault, authorities, wrappedKek }: Using<'kms'>)
   };
 }
 
-async function judgeCall(platform: string, action: 'decrypt' | 'sign', call: Promise<unknown>): Promise<PlatformCheck> {
+async function evaluateCall(
+  platform: string,
+  action: 'decrypt' | 'sign',
+  call: Promise<unknown>,
+): Promise<PlatformCheck> {
   try {
     await call;
     return { platform, action, result: 'passed' };

@@ -1,7 +1,7 @@
 /** The age of each secret, and how it compares with the policy. */
 
 import { expiryMsOf } from '@rollcall/core/internal/declaring';
-import { judgeAge } from '@rollcall/core/internal/summary';
+import { evaluateAge } from '@rollcall/core/internal/summary';
 import { isRehearsal } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
 import type { Caches } from '../../hub.ts';
@@ -31,7 +31,7 @@ export async function ageValues(hub: Caches): Promise<Record<Name, Count[]>> {
     };
     const declared = secrets.declaration(secret);
     const expiryMs = expiryMsOf(currentExpiry(declared, facts.versions) ?? 'never');
-    return { secret, ...facts, expiryMs, isFixed: declared.use === 'fixed', age: judgeAge(facts, clock.now()) };
+    return { secret, ...facts, expiryMs, isFixed: declared.use === 'fixed', age: evaluateAge(facts, clock.now()) };
   });
   const known = (read: (row: (typeof rows)[number]) => number | boolean | undefined): Count[] =>
     rows.flatMap((row) => {

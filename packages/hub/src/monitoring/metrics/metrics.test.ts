@@ -63,7 +63,7 @@ const rotate = () => rotateSecret(hub);
 async function rotateToken(): Promise<void> {
   await rotateSecret(hub, { secret: 'fleet', batch: 1 });
 }
-function noteRefused(): void {
+function recordRefused(): void {
   const caller = { verifier: 'replica:local', address: '10.0.4.7', userAgent: 'nightly-report/1', host: null };
   hub.refused.note('fleet', 1, { ...caller, count: 1, atMs: hub.clock.now() });
 }
@@ -175,8 +175,8 @@ describe('an event updates its metric:', () => {
     ['rollcall_auth_total{auth_method="shared-token",result="refused"}', 1, () => refused(sendToken('x'))],
     ['rollcall_secret_uses_total{secret="fleet",kind="current"}', 1, async () => { await host.heartbeat(hub); await host.heartbeat(hub); }],
     ['rollcall_secret_uses_total{secret="fleet",kind="retiring"}', 0, () => host.heartbeat(hub)],
-    ['rollcall_refused_callers{secret="fleet"}', 1, async () => noteRefused()],
-    ['rollcall_refused_callers{secret="fleet"}', 0, async () => { noteRefused(); await hub.wall.advance(2 * HOUR_MS); }],
+    ['rollcall_refused_callers{secret="fleet"}', 1, async () => recordRefused()],
+    ['rollcall_refused_callers{secret="fleet"}', 0, async () => { recordRefused(); await hub.wall.advance(2 * HOUR_MS); }],
     ['rollcall_deliveries_due{secret="fleet"}', -1, async () => { await host.heartbeat(hub); await host.heartbeat(hub); }],
     ['rollcall_hosts_not_proven{secret="fleet"}', -1, async () => { await host.heartbeat(hub); await host.heartbeat(hub); }],
     ['rollcall_rotation_phase{secret="fleet",phase="accept"}', 1, rotateToken],

@@ -2,7 +2,7 @@
 
 import { HEALING_HEARTBEATS } from '@rollcall/core/internal/causes';
 import { describeDamaged } from '@rollcall/core/internal/declaring';
-import { byUrgency, judgeAge } from '@rollcall/core/internal/summary';
+import { byUrgency, evaluateAge } from '@rollcall/core/internal/summary';
 import type { Rotation } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
@@ -10,7 +10,7 @@ import type { Db } from '../../database/schema.ts';
 import type { Readable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Caches, Using } from '../../hub.ts';
-import { type JudgedSchedule, listSchedules } from '../../operations/schedule/schedules.ts';
+import { type EvaluatedSchedule, listSchedules } from '../../operations/schedule/schedules.ts';
 import { listFaults } from '../../secrets/dependents/list-faults.ts';
 import { type IssuerRecord, listIssuers } from '../../secrets/issued-login/issuer-record.ts';
 import { listVerifications } from '../../secrets/phases/verification.ts';
@@ -88,7 +88,7 @@ function showRunning(rotation: Readable<Rotation> | undefined): SecretSummary['r
 function showTimes(
   { secrets, clock }: Caches,
   name: string,
-  found: Readable<JudgedSchedule> | undefined,
+  found: Readable<EvaluatedSchedule> | undefined,
   isExact: boolean,
 ): Pick<SecretSummary, 'age' | 'overdue' | 'schedule'> {
   const judged = found === 'unreadable' ? undefined : found;
@@ -97,7 +97,7 @@ function showTimes(
   const periodMs = every === null ? undefined : parseDuration(every);
   const versions = secrets.versions(name);
   const version = versions.find(({ state }) => state === 'current')?.version;
-  const age = judgeAge({ versions, rotation: secrets.rotation(name), periodMs, isRunLate }, clock.now());
+  const age = evaluateAge({ versions, rotation: secrets.rotation(name), periodMs, isRunLate }, clock.now());
   return {
     age: age === undefined || version === undefined ? null : { version, since: toTime(age.sinceMs), isExact },
     overdue: age?.isOverdue ?? isRunLate,

@@ -1,5 +1,5 @@
 import { nameScheduleState } from '@rollcall/core/internal/schedule-wording';
-import { countUnplanned, isWorthListing, judgePlan } from '@rollcall/core/internal/summary';
+import { countUnplanned, evaluatePlan, isWorthListing } from '@rollcall/core/internal/summary';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import { beforeEach, expect, it } from 'vitest';
 import { transact } from '../../database/transaction.ts';
@@ -64,10 +64,10 @@ it('agrees with the calendar while a run waits for the allowed hours', async () 
 
 it('agrees with the plan, also right after a host has gone offline', async () => {
   const before = (await read('fleet'))?.readiness;
-  expect(before).toBe(judgePlan(await planRotation(hub, 'fleet')));
+  expect(before).toBe(evaluatePlan(await planRotation(hub, 'fleet')));
   await hub.wall.advance(HOUR_MS);
   const after = (await read('fleet'))?.readiness;
-  expect(after).toBe(judgePlan(await planRotation(hub, 'fleet')));
+  expect(after).toBe(evaluatePlan(await planRotation(hub, 'fleet')));
   expect(after).not.toBe(before);
   expect((await read('fleet'))?.obstacle).toBe('host_offline');
 });

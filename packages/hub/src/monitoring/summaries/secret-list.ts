@@ -1,9 +1,9 @@
 /** Serves the summaries of secrets, with as many plans as one request can afford. */
 import { isRollcallError } from '@rollcall/core/errors';
 import {
+  evaluateKeptPlan,
+  evaluatePlan,
   findObstacle,
-  judgeKeptPlan,
-  judgePlan,
   type KeptPlan,
   PLAN_RENEWED_MS,
 } from '@rollcall/core/internal/summary';
@@ -82,7 +82,7 @@ export class SecretList {
       outdated = [],
       renew = [],
     } = Object.groupBy(stamps, ([name, stamp]) =>
-      isCheap ? 'void' : judgeKeptPlan(this.#plans.get(name), stamp, monotonicMs),
+      isCheap ? 'void' : evaluateKeptPlan(this.#plans.get(name), stamp, monotonicMs),
     );
     const unplanned = new Set(missing.map(([name]) => name));
     const plannedMs = (name: string): number => this.#plans.get(name)?.monotonicMs ?? 0;
@@ -125,7 +125,7 @@ async function findReadiness(hub: Deps, secret: string): Promise<Outcome> {
   try {
     const plan = await predictRotation(hub, secret);
     const obstacle = findObstacle(plan);
-    return { readiness: judgePlan(plan), ...(obstacle !== undefined && { obstacle }) };
+    return { readiness: evaluatePlan(plan), ...(obstacle !== undefined && { obstacle }) };
   } catch (error) {
     // A secret that is damaged, or was just deleted, must not hide the others.
     if (isRollcallError(error)) return { readiness: 'unknown' };

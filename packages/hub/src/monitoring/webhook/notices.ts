@@ -5,11 +5,11 @@
 
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { type Cause, causesOf, findHoldups, HEALING_HEARTBEATS, type Symptom } from '@rollcall/core/internal/causes';
-import { judgeExpiry } from '@rollcall/core/internal/declaring';
+import { evaluateExpiry } from '@rollcall/core/internal/declaring';
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
-import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
 import { describeUnrevoked } from '@rollcall/core/internal/old-values';
+import { isSecondPass, secondPassIdOf } from '@rollcall/core/internal/passes';
 import { type Finding, listFixes, toRemedyRow } from '@rollcall/core/internal/remedies';
 import { describeVerification, type VerificationGap } from '@rollcall/core/internal/verification';
 import { type Attention, findAttention, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
@@ -81,7 +81,7 @@ export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]>
   const ids = new Set(rows.map(({ id }) => id));
   for (const row of rows) {
     // The hub's checks report damaged rows.
-    const found = await awaitOrUnreadable(describeRotation(hub, row, ids.has(wayBackIdOf(row.id))));
+    const found = await awaitOrUnreadable(describeRotation(hub, row, ids.has(secondPassIdOf(row.id))));
     if (found !== 'unreadable') notices.push(...found);
   }
   const issuers = await describeIssuers(hub);
@@ -96,11 +96,11 @@ export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]>
   ];
 }
 
-/** `hasWayBack`: this is the first leg of a database rotation, and the second leg has started. */
+/** `hasSecondPass`: this is the first leg of a database rotation, and the second leg has started. */
 async function describeRotation(
   hub: Deps,
   listed: { readonly id: string; readonly phase: string },
-  hasWayBack: boolean,
+  hasSecondPass: boolean,
 ): Promise<Notice[]> {
   const rotation = await findRotation(hub.db, hub.vault, listed.id);
   if (rotation === undefined || isRehearsal(rotation)) return [];
@@ -113,8 +113,8 @@ async function describeRotation(
   if (rotation.phase === 'rolled_back' && (await wasReopened(hub, rotation)))
     return [{ ...describeEnd(rotation, false), key: `${rotation.id} ended again` }];
   // The second leg announces the end. After a leak the first leg does too, because it disables the leaked version.
-  if (hasWayBack && rotation.reason !== 'leak') return cutOff;
-  const end = describeEnd(rotation, hasWayBack);
+  if (hasSecondPass && rotation.reason !== 'leak') return cutOff;
+  const end = describeEnd(rotation, hasSecondPass);
   return [
     ...cutOff,
     rotation.phase === 'done' ? withVerification(rotation.secret, end, await readGaps(hub, hub.db, rotation.id)) : end,
@@ -143,8 +143,10 @@ function describeFailedCutover({ secrets }: Deps, rotation: Rotation): Notice[] 
   ];
 }
 
-function describeEnd(rotation: Rotation, hasWayBack: boolean): Notice {
-  const done = hasWayBack ? 'has disabled the leaked version. Programs then return to the original login' : 'is done';
+function describeEnd(rotation: Rotation, hasSecondPass: boolean): Notice {
+  const done = hasSecondPass
+    ? 'has disabled the leaked version. Programs then return to the original login'
+    : 'is done';
   const text = `${titleOf(rotation)} ${rotation.phase === 'done' ? done : 'was rolled back'}.`;
   return { key: `${rotation.id} ended`, type: 'rotation.ended', text, data: dataOf(rotation) };
 }
@@ -249,7 +251,7 @@ function toFinding({ atMs, untilMs, ...item }: Symptom, { phaseStartedAtMs }: Ro
 }
 
 function titleOf(rotation: Rotation): string {
-  return `The rotation of ${rotation.secret}${isWayBack(rotation) ? ' back to its original login' : ''}`;
+  return `The rotation of ${rotation.secret}${isSecondPass(rotation) ? ' back to its original login' : ''}`;
 }
 
 function seeStatus({ id }: Rotation): string {
@@ -300,7 +302,7 @@ function describeExpiries({ secrets, clock }: Deps): Notice[] {
   return secrets.tokens().flatMap((secret): Notice[] => {
     const declared = secrets.declaration(secret);
     const expires = currentExpiry(declared, secrets.versions(secret));
-    const found = judgeExpiry(secret, { use: declared.use, expires }, clock.now());
+    const found = evaluateExpiry(secret, { use: declared.use, expires }, clock.now());
     if (found === undefined) return [];
     const { reason, text } = found;
     return [

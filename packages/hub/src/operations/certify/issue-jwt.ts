@@ -13,7 +13,7 @@ import {
   readActingHosts,
 } from '../../fleet/key-proofs/proven-host.ts';
 import type { Caches, Using } from '../../hub.ts';
-import { noteIssuedJwt } from '../../keys/authority/issued-jwts.ts';
+import { recordIssuedJwt } from '../../keys/authority/issued-jwts.ts';
 import { jwtSignerOf } from '../../keys/authority/jwt-signer.ts';
 import { findNewestCertificate } from '../../keys/certificates/certificates.ts';
 
@@ -92,6 +92,6 @@ async function authorizeAll(
       outcomes.set(call, asOutcome(error));
     }
   }
-  if ([...outcomes.values()].some((outcome) => typeof outcome === 'string')) await noteIssuedJwt(hub, tx);
+  if ([...outcomes.values()].some((outcome) => typeof outcome === 'string')) await recordIssuedJwt(hub, tx);
   return outcomes;
 }

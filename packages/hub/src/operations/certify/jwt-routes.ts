@@ -9,7 +9,7 @@ import { createAnonymousLimit, joinRates, publicRates, tooMany } from '../../htt
 import { createRateLimit } from '../../http/rate-limit.ts';
 import { register } from '../../http/register.ts';
 import type { Using } from '../../hub.ts';
-import { noteFetchedKeys } from '../../keys/authority/issued-jwts.ts';
+import { recordFetchedKeys } from '../../keys/authority/issued-jwts.ts';
 import { jwtSignerOf } from '../../keys/authority/jwt-signer.ts';
 import { createJwtHandler, issClaimOf } from './issue-jwt.ts';
 
@@ -41,10 +41,10 @@ export function registerJwtRoutes(app: FastifyInstance, hub: Using<'keys'>): voi
     assertRecentlySynced(hub);
     return hub.authorities.trusted.map((version) => toJwtKey(jwtSignerOf(version).spkiDer));
   };
-  const noteFetch = createFetchRecorder(hub);
+  const recordFetch = createFetchRecorder(hub);
   const fetchKeys = async (request: FastifyRequest): Promise<readonly JwtKey[]> => {
     const keys = keysFor(request);
-    await noteFetch();
+    await recordFetch();
     return keys;
   };
   register(app, routes.jwks, async ({ request }) => toJwks(await fetchKeys(request), 'sig'));
@@ -69,7 +69,7 @@ function createFetchRecorder(hub: Using<'keys'>): () => Promise<void> {
     const { epoch } = hub;
     if (notedEpoch === epoch) return;
     notedEpoch = epoch;
-    await noteFetchedKeys(hub).catch(() => {
+    await recordFetchedKeys(hub).catch(() => {
       notedEpoch = undefined;
       hub.log.warn('the hub could not record that a verifier fetched its JWT keys; run `rollcall hub status`');
     });

@@ -2,7 +2,7 @@
 
 import { type Compromise, idOf, isOpen, type ReportCause, requestReport } from '@rollcall/core/internal/compromise';
 import { type Actor, appendAudits, hubActor } from '../../audit/audit.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { compromises } from '../../fleet/hosts/compromises.ts';
@@ -19,7 +19,7 @@ export async function storeCompromise(
   if (isSame(before, after)) return;
   await compromises.write(tx, vault, after.host, after);
   // The list of lockouts must get the report, even if the host was banned before.
-  if (before?.reportedAtMs !== after.reportedAtMs) await noteChange(tx, after.host);
+  if (before?.reportedAtMs !== after.reportedAtMs) await recordChange(tx, after.host);
   const states = new Map(before?.items.map((item) => [idOf(item), item.outcome?.how ?? 'open']));
   const entry = { at: clock.now(), actor, target: after.host, outcome: 'done' } as const;
   const changed = after.items.filter((item) => states.get(idOf(item)) !== (item.outcome?.how ?? 'open'));

@@ -11,8 +11,8 @@ import type { PinAnswer } from '@rollcall/core/pins';
 import type { HubTime } from '@rollcall/core/rotation';
 import { routes } from '@rollcall/protocol';
 import { assertStillAccepted, type Sender } from '../../access/authentication/authenticate.ts';
-import { isOwnCertificate, judgeSender } from '../../access/authentication/strongest-credential.ts';
-import { noteUnreadCertificate } from '../../access/authentication/unread-certificate.ts';
+import { evaluateSender, isOwnCertificate } from '../../access/authentication/strongest-credential.ts';
+import { recordUnreadCertificate } from '../../access/authentication/unread-certificate.ts';
 import { seeHostToken } from '../../access/host-tokens/see-host-token.ts';
 import { sendAuditCheckpoint } from '../../audit/audit-checkpoints.ts';
 import { findDatabaseFailure } from '../../database/failures.ts';
@@ -37,16 +37,16 @@ import { sendNames } from '../../keys/names/grant-names.ts';
 import { NO_DELIVERIES, sendDeliveries } from '../../secrets/assignments/due-deliveries.ts';
 import { recordProofs } from '../../secrets/assignments/record-proofs.ts';
 import { sendVariables } from '../../secrets/assignments/variables.ts';
-import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
 import { requestPods } from '../../secrets/evidence/record-pods.ts';
 import { recordAhead, recordReport } from '../../secrets/evidence/record-report.ts';
 import { recordUsage } from '../../secrets/evidence/record-usage.ts';
+import { authenticateAndNote } from '../../secrets/evidence/record-uses.ts';
 import { recordScan, requestRecheck, requestScan } from '../../secrets/scans/request-scans.ts';
 import { answerAdoptions } from '../adopt/answer-adoptions.ts';
 import { offerCertificate } from '../certify/certify-host.ts';
 import { orderReencryption } from '../encryption-key/order-reencryption.ts';
 import { exchangeOrders } from '../issued-login/exchange-orders.ts';
-import { judgeHostKey, pinForIgnored } from '../pin-keys/publish-host-key.ts';
+import { evaluateHostKey, pinForIgnored } from '../pin-keys/publish-host-key.ts';
 import { collectLostTokens } from '../restore/collect-lost-tokens.ts';
 import { takeBackCertificates } from '../restore/take-back-certificates.ts';
 import { exchangeLists } from '../restore/take-back-lists.ts';
@@ -54,9 +54,9 @@ import { answerStores } from './answer-stores.ts';
 import { correctAssignments } from './correct-assignments.ts';
 import { grantUnlessEdited } from './hold-edited.ts';
 import {
-  noteOldVersions,
   recordDeclaredLiveness,
   recordLiveness,
+  recordOldVersions,
   recordVersions,
   recordWeakerLiveness,
 } from './record-liveness.ts';
@@ -125,7 +125,7 @@ export async function receiveHeartbeat(
   let sender = await authenticateAndNote(hub, request, routes.heartbeat.path);
   const body = await readBody(sender);
   if (sender.authMethod !== 'shared-token' && sender.certificate === null) {
-    const noting = noteUnreadCertificate(hub, sender.entry, request.socket);
+    const noting = recordUnreadCertificate(hub, sender.entry, request.socket);
     if (noting !== undefined) await noting;
   }
   const time = hub.clock.read();
@@ -186,7 +186,7 @@ async function recordHeartbeat(
     hub.counts.add('instances', 'former_incarnation');
     return { pin: pinForIgnored(hub, entry) };
   }
-  const strength = judgeSender(hub, sender);
+  const strength = evaluateSender(hub, sender);
   // From any instance, or an attacker who is the current one could keep the hub from requiring the certificate.
   if (isOwnCertificate(entry, sender.certificate)) entry.certificateExpiresAt ??= sender.certificate.notAfterMs;
   const instance = followInstance(hub, heartbeat, strength);
@@ -194,7 +194,7 @@ async function recordHeartbeat(
   if (instance.kind === 'clone') await recordClone(hub, heartbeat);
 
   // A published key changes no pin without an operator, so any credential may publish one.
-  const pin = await judgeHostKey(hub, heartbeat);
+  const pin = await evaluateHostKey(hub, heartbeat);
   // If an operator had approved this key, the host has just begun a new incarnation.
   if (isFormer()) return { pin };
   await seeHostToken(hub, sender);
@@ -205,7 +205,7 @@ async function recordHeartbeat(
     recordUsage(hub, heartbeat, settled.usage);
     recordLiveness(hub, heartbeat);
   } else {
-    noteOldVersions(heartbeat, isBelieved);
+    recordOldVersions(heartbeat, isBelieved);
     if (isBelieved) isStored = await recordClaims(hub, heartbeat, instance.moves);
     else if (instance.moves) {
       await recordAhead(hub, heartbeat);

@@ -5,12 +5,12 @@ import { limits } from '@rollcall/core/limits';
 import { type HeartbeatBody, type JoinAnswer, routes } from '@rollcall/protocol';
 import type { FastifyInstance } from 'fastify';
 import type { AuthenticatedHost } from '../../access/authentication/authenticate.ts';
-import { judgeSender } from '../../access/authentication/strongest-credential.ts';
+import { evaluateSender } from '../../access/authentication/strongest-credential.ts';
 import { transact } from '../../database/transaction.ts';
 import { issueTicket } from '../../fleet/pools/tickets.ts';
 import { register } from '../../http/register.ts';
 import type { Hub } from '../../hub.ts';
-import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
+import { authenticateAndNote } from '../../secrets/evidence/record-uses.ts';
 import { depart } from '../turnover/depart.ts';
 import { receiveHeartbeat } from './heartbeat.ts';
 import { admitBody } from './large-heartbeats.ts';
@@ -39,7 +39,7 @@ export async function leaveFleet(
 ): Promise<{ host: string } & Pick<JoinAnswer, 'membership'>> {
   const senders: AuthenticatedHost[] = [];
   await receiveHeartbeat(hub, request, async (sender) => {
-    if (sender.authMethod === 'shared-token' || judgeSender(hub, sender) !== 'strongest')
+    if (sender.authMethod === 'shared-token' || evaluateSender(hub, sender) !== 'strongest')
       throw new RollcallError('unauthenticated');
     if (typeof hub.pools.get(sender.entry.pool)?.expireAfterMs !== 'number')
       throw new RollcallError('pool_not_ephemeral');

@@ -11,7 +11,7 @@ import { filterBySecret, findBySecret } from '../../database/by-secret.ts';
 import { intern } from '../../database/intern.ts';
 import { isBehind } from '../../fleet/hosts/follow-instance.ts';
 import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
-import { noteUsedVersions, usedVersionOf } from '../../fleet/liveness/used-versions.ts';
+import { recordUsedVersions, usedVersionOf } from '../../fleet/liveness/used-versions.ts';
 import { type HostEntry, isUnproven } from '../../fleet/registry/host-entry.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { versionIn } from '../../secrets/assignments/value-digests.ts';
@@ -76,7 +76,7 @@ function setSeen(
   entry: HostEntry,
   { sender, from, time }: ReceivedHeartbeat | ReceivedHeartbeat<SharedTokenCaller>,
 ): void {
-  if (!isHostFresh(entry, time.monotonicMs) || entry.authMethod !== sender.authMethod) samples.noteChange(entry.id);
+  if (!isHostFresh(entry, time.monotonicMs) || entry.authMethod !== sender.authMethod) samples.recordChange(entry.id);
   entry.lastSeenAt = time.nowMs;
   entry.seenMonotonic = time.monotonicMs;
   entry.intervalMs = pacing.intervalMs();
@@ -91,7 +91,7 @@ function setAgentVersion(entry: HostEntry, { agent }: ReceivedHeartbeat['body'])
 }
 
 /** Records that a host switched back to an old version, which blocks the rotation. Only a believed sender lifts that. */
-export function noteOldVersions({ sender, time: { monotonicMs } }: ReceivedHeartbeat, isBelieved: boolean): void {
+export function recordOldVersions({ sender, time: { monotonicMs } }: ReceivedHeartbeat, isBelieved: boolean): void {
   const { entry, version, tokens } = sender;
   if (version !== null && isBehind(entry, version)) entry.presentedOld = { version, monotonicMs };
   if (tokens.length === 0) return;
@@ -126,7 +126,7 @@ export function recordVersions(hub: Caches, heartbeat: ReceivedHeartbeat): void 
   if (version !== null && (isMasterBehind || usedVersionOf(entry, MASTER)?.reversion)) {
     const reversion = usedVersionOf(entry, MASTER)?.reversion ?? null;
     const before = { secret: MASTER, had: entry.provenVersion ?? version, isHadVerified: true, reversion };
-    noteUsedVersions(hub.secrets, entry, [useOf(MASTER, version)], isOnline, before);
+    recordUsedVersions(hub.secrets, entry, [useOf(MASTER, version)], isOnline, before);
   }
   if (!verified) return;
   const uses = tokens.map(({ secret, version: sent }): VersionUse => {
@@ -140,7 +140,7 @@ export function recordVersions(hub: Caches, heartbeat: ReceivedHeartbeat): void 
     if (findBySecret(body.proofs ?? [], secret) === undefined)
       uses.push(useOf(secret, hub.secrets.stateOf(secret).staying));
   }
-  noteUsedVersions(hub.secrets, entry, uses, true);
+  recordUsedVersions(hub.secrets, entry, uses, true);
 }
 
 /** Finds a token file in which another program has put an older version than the agent sends. */

@@ -6,7 +6,7 @@ import { limits } from '@rollcall/core/limits';
 import { isDrop, type MasterValue } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { expect, it, vi } from 'vitest';
-import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
+import { recordClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { REPLICA } from '../../secrets/evidence/evidence-rows.ts';
@@ -122,7 +122,7 @@ const stories: Record<string, (stage: Stage) => Promise<void>> = {
   'a rotation, and a later use of its old version': async (stage) => {
     const { hub, beat } = stage;
     await rotateUntil(stage, 'done');
-    noteClaimedVersion(hub, 'a', { secret: 'fleet', version: 1 }, { address: '192.0.2.7', isTokenOnly: true });
+    recordClaimedVersion(hub, 'a', { secret: 'fleet', version: 1 }, { address: '192.0.2.7', isTokenOnly: true });
     await beat();
     await hub.wall.advance(limits.reversionQuietMs);
   },

@@ -11,8 +11,8 @@ import { isBehind } from '../../fleet/hosts/follow-instance.ts';
 import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
 import type { Using } from '../../hub.ts';
 import { type AssignmentEntry, assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
-import { noteTokenUse } from '../../secrets/evidence/note-uses.ts';
 import { listUsage, type VerifierUsage } from '../../secrets/evidence/record-usage.ts';
+import { recordTokenUse } from '../../secrets/evidence/record-uses.ts';
 import { findDueScan } from '../../secrets/scans/request-scans.ts';
 import type { PresentedToken } from '../../secrets/versions/live-secrets.ts';
 import { hasMissedDisable } from './correct-assignments.ts';
@@ -81,7 +81,7 @@ export function repeatProofs(
   { tokens, retiring, counters }: SettledSecrets,
   request: IncomingMessage,
 ): AuthenticatedHost {
-  for (const token of retiring) noteTokenUse(hub, sender, token, request, routes.heartbeat.path);
+  for (const token of retiring) recordTokenUse(hub, sender, token, request, routes.heartbeat.path);
   for (const counter of counters) counter.count += 1;
   return { ...sender, tokens };
 }

@@ -4,10 +4,10 @@ import type { IncomingMessage } from 'node:http';
 import { type HeartbeatBody, routes } from '@rollcall/protocol';
 import type { AuthenticatedHost } from '../../access/authentication/authenticate.ts';
 import { field, type ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
-import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
+import { recordClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { heldAssignmentOf, versionIn } from '../../secrets/assignments/value-digests.ts';
-import { noteTokenUse } from '../../secrets/evidence/note-uses.ts';
+import { recordTokenUse } from '../../secrets/evidence/record-uses.ts';
 import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 
@@ -32,10 +32,10 @@ export function withProvenTokens(
     const token = hub.secrets.acceptedToken(secret, version);
     if (token !== undefined) {
       tokens.push(token);
-      noteTokenUse(hub, sender, token, request, routes.heartbeat.path);
+      recordTokenUse(hub, sender, token, request, routes.heartbeat.path);
     } else if (disabled++ < DISABLED_NOTED) {
       const address = request.socket.remoteAddress ?? '';
-      noteClaimedVersion(hub, sender.entry.id, { secret, version }, { address, isTokenOnly: false });
+      recordClaimedVersion(hub, sender.entry.id, { secret, version }, { address, isTokenOnly: false });
     }
   }
   return { ...sender, tokens };

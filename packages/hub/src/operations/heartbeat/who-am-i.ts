@@ -9,7 +9,7 @@ import { routes } from '@rollcall/protocol';
 import { authenticate } from '../../access/authentication/authenticate.ts';
 import { seeHostToken } from '../../access/host-tokens/see-host-token.ts';
 import type { Using } from '../../hub.ts';
-import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
+import { authenticateAndNote } from '../../secrets/evidence/record-uses.ts';
 
 interface WhoAmI {
   authMethod: AuthMethod;

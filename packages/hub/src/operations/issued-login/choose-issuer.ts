@@ -4,7 +4,7 @@ import { whyUnsupported } from '@rollcall/core/internal/capabilities';
 import { isHostFresh } from '@rollcall/core/liveness';
 import type { SecretRow, SetIssuerBody } from '@rollcall/protocol';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import type { MetaKey } from '../../database/meta-keys.ts';
 import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
@@ -48,7 +48,7 @@ function removeIssuer(hub: Deps, name: string, host: string, actor: Actor): Prom
     if ((await findRunning(tx, hub.vault, name)) !== undefined)
       throw new RollcallError('rotation_running', { hosts: [] });
     await deleteIssuer(tx, name);
-    await noteGrants(tx, hub.vault, [`issuer ${name} ${host}`], () => false);
+    await recordGrants(tx, hub.vault, [`issuer ${name} ${host}`], () => false);
     await auditChange(hub, tx, actor, 'issuer.set', name, { host: null });
   });
 }

@@ -60,7 +60,7 @@ async function setUp(system: Database = 'postgres'): Promise<void> {
   await rotate();
 }
 
-async function afterTwoLegs(system?: Database): Promise<void> {
+async function afterTwoPasses(system?: Database): Promise<void> {
   await setUp(system);
   await reach('done', 3);
   expect([programs(), works(OLD)]).toEqual(['app', false]);
@@ -137,7 +137,7 @@ async function expectReturn(): Promise<void> {
 it.each(['postgres', 'mysql', 'redis'] as const)(
   '%s: moves, enables for the whole time, and returns',
   async (system) => {
-    await afterTwoLegs(system);
+    await afterTwoPasses(system);
     const { versions, detour } = await enable();
     expect([versions[0]?.state, detour?.waitsFor?.rotation]).toEqual(['enabled', (await newest()).id]);
     expect((await showRotation(hub, 'db')).leg).toEqual({ number: 1, login: 'app', enables: 1 });
@@ -152,7 +152,7 @@ it.each(['postgres', 'mysql', 'redis'] as const)(
 );
 
 it('returns after `secret disable`, survives restarts, and can be repeated until the next rotation', async () => {
-  await afterTwoLegs();
+  await afterTwoPasses();
   for (let count = 0; count < 2; count += 1) {
     await enable(HOUR_MS);
     hub = await hub.restart();
@@ -192,7 +192,7 @@ it.each([
   ['the move is rolled back', () => rollBackRotation(hub, 'db', 'test', operator)],
   ['a leak takes over', leak],
 ])('never enables if %s during the move', async (_what, interrupt) => {
-  await afterTwoLegs();
+  await afterTwoPasses();
   await enable();
   expect(await codeOf(enable(HOUR_MS, 2))).toBe('version_enabled');
   expect(await codeOf(destroyDisabledVersion(hub, 'db', 1, operator))).toBe('version_enabled');
@@ -206,7 +206,7 @@ it.each([
 });
 
 it('ends the old password for good after a leak', async () => {
-  await afterTwoLegs();
+  await afterTwoPasses();
   await enable(HOUR_MS);
   await until(() => works(OLD));
   await leak();
@@ -217,7 +217,7 @@ it('ends the old password for good after a leak', async () => {
 });
 
 it('makes a scheduled rotation wait, which the way back then replaces', async () => {
-  await afterTwoLegs();
+  await afterTwoPasses();
   await enable(2 * HOUR_MS);
   await until(() => works(OLD));
   await changePolicy(hub, 'db', { set: { every: '1h' } }, operator);
@@ -232,7 +232,7 @@ it('makes a scheduled rotation wait, which the way back then replaces', async ()
 });
 
 it('waits for the allowed hours only to return', async () => {
-  await afterTwoLegs();
+  await afterTwoPasses();
   const hour = String((new Date(hub.clock.now()).getUTCHours() + 12) % 24).padStart(2, '0');
   await changePolicy(hub, 'db', { set: { allowedHours: [`${hour}:00-${hour}:30`] } }, operator);
   await enable();
@@ -248,7 +248,7 @@ it('does not blame a refused job on a later password of its user', async () => {
     await round();
     return (await show()).refusedCallers;
   };
-  await afterTwoLegs();
+  await afterTwoPasses();
   expect(await refuse(3, true)).toMatchObject([{ version: 3, earlierVersion: 1 }]);
   await enable();
   await reach('observe', 4);
@@ -263,7 +263,7 @@ it('does not blame a refused job on a later password of its user', async () => {
 });
 
 it('can be hastened as the status says', async () => {
-  await afterTwoLegs();
+  await afterTwoPasses();
   await changePolicy(hub, 'db', { set: { quietWindow: '50h' } }, operator);
   await enable();
   await reach('observe', 4);
@@ -277,7 +277,7 @@ it('can be hastened as the status says', async () => {
 });
 
 it('does not move programs for an issuer that cannot restore a password', async () => {
-  await afterTwoLegs();
+  await afterTwoPasses();
   restores = false;
   await round();
   expect([await codeOf(enable()), (await newest()).to]).toEqual(['agents_too_old', 3]);
@@ -288,7 +288,7 @@ it('does not move programs for an issuer that cannot restore a password', async 
 });
 
 it('does not enable for a request that a restore brings back', async () => {
-  await afterTwoLegs();
+  await afterTwoPasses();
   await enable();
   await reach('observe', 4);
   const backup = `${hub.file}.backup`;

@@ -1,5 +1,5 @@
 import { isRollcallError } from '@rollcall/core/errors';
-import { findWaiting, isWayBack } from '@rollcall/core/internal/legs';
+import { findWaiting, isSecondPass } from '@rollcall/core/internal/passes';
 import type { EnableRequest } from '@rollcall/core/rotation';
 import type { SecretRow } from '@rollcall/protocol';
 import type { Actor } from '../../audit/audit.ts';
@@ -10,7 +10,7 @@ import { enableVersion } from '../manage-secrets/disabled-versions.ts';
 import { showSecret } from '../manage-secrets/show-secret.ts';
 import { rollBackRotation } from '../rotate/rotation.ts';
 import { wakeIssuer } from './steps/await-issuer.ts';
-import { continueDetour } from './steps/way-back.ts';
+import { continueDetour } from './steps/second-pass.ts';
 
 /**
  * `secret enable`, and the first step of the detour that it may need. If the hub stops in between, the issuer's reports
@@ -25,7 +25,7 @@ export async function enableWithDetour(
   const row = await enableVersion(hub, secret, request, actor);
   const logins = await findLogins(hub, hub.db, secret);
   if (logins?.newest === undefined || findWaiting(logins) === undefined) return row;
-  if (isWayBack(logins.newest)) {
+  if (isSecondPass(logins.newest)) {
     await rollBackRotation(hub, logins.newest.id, `to enable version ${request.version}`, actor).catch(
       (error: unknown) => {
         // The way back then ends first, and programs move again.

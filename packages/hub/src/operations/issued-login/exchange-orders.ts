@@ -1,7 +1,7 @@
 /** The issuers' part of a heartbeat: stores their reports, and sends the orders that they lack. */
 
 import { findNewRefusals } from '@rollcall/core/internal/issuer-refusals';
-import { hasLostLogin, settleEnding } from '@rollcall/core/internal/legs';
+import { hasLostLogin, settleEnding } from '@rollcall/core/internal/passes';
 import {
   dateReport,
   decideOrder,
@@ -28,7 +28,7 @@ import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issued-login/issuer-record.ts';
 import { catchUp, refresh } from '../../transactions/refresh.ts';
 import { readOrderFacts, receiveValue } from './issued-value.ts';
-import { continueDetour } from './steps/way-back.ts';
+import { continueDetour } from './steps/second-pass.ts';
 
 type Deps = Using<'evidence' | 'keys'>;
 type Offer = NonNullable<HeartbeatBody['issuers']>[number];
@@ -117,7 +117,7 @@ async function recordReport(hub: Deps, entry: HostTrust, secret: string, sealed:
   const { issuer, evidence, request, created } = stored;
   if (stored.hasMoved) await refresh(hub);
   else if (stored.hasIssued) await catchUp(hub);
-  noteCallers(hub, secret, issuer, evidence);
+  recordCallers(hub, secret, issuer, evidence);
   await receiveValue(hub, secret, request, created);
   if (evidence.refuses.join() !== issuer.evidence?.refuses.join()) hub.samples.wake(secret);
   const isNews = evidence.phase !== issuer.evidence?.phase || evidence.checked !== issuer.evidence?.checked;
@@ -142,7 +142,7 @@ async function issueTestedVersion(
   return waiting.length > 0 && issueAssignments(hub, tx, secret, waiting, { isTested: true });
 }
 
-function noteCallers(hub: Deps, secret: string, issuer: IssuerRecord, { usage, refuses }: IssuerEvidence): void {
+function recordCallers(hub: Deps, secret: string, issuer: IssuerRecord, { usage, refuses }: IssuerEvidence): void {
   const { host, evidence: before } = issuer;
   for (const refusal of findNewRefusals(before?.usage?.refusals, usage?.refusals)) {
     const { version, address, userAgent, count, isVersionValid } = refusal;

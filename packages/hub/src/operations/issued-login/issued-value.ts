@@ -2,8 +2,8 @@
 
 import { isRollcallError } from '@rollcall/core/errors';
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
-import { planRoom, returnsByDefault } from '@rollcall/core/internal/legs';
 import { loginTestSpreadMs } from '@rollcall/core/internal/login-test';
+import { planRoom, returnsByDefault } from '@rollcall/core/internal/passes';
 import type { OrderFacts } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import { auditChange, hubActor } from '../../audit/audit.ts';

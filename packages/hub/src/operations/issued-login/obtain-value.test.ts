@@ -488,7 +488,7 @@ it('says which versions stay valid when their secret is deleted', async () => {
 describe('the way back to the original login', () => {
   const ended = async () =>
     (await listNotices(hub, 0)).flatMap(({ type, data }) => (type === 'rotation.ended' ? [data['to']] : []));
-  const reachWayBack = () => reach('disable').then(() => reach('planned'));
+  const reachSecondPass = () => reach('disable').then(() => reach('planned'));
   beforeEach(() => {
     issuer.away = [2];
   });
@@ -499,7 +499,7 @@ describe('the way back to the original login', () => {
     await joinNew(hub, 'off');
     const { id, terms } = await start({ batch: 7, exclude: ['off'] });
     expect((await status()).leg).toEqual({ number: 1, login: 'app' });
-    await reachWayBack();
+    await reachSecondPass();
     expect(await status()).toMatchObject({ rotation: { excluded: ['off'] }, leg: { number: 2, other: id } });
     expect((await showRotation(hub, id)).leg?.other).toBe(`${id}-back`);
     hub = await hub.restart();
@@ -540,7 +540,7 @@ describe('the way back to the original login', () => {
     [true, ['not_recorded']],
   ])('is verified only together with its first leg (record lost: %s)', async (isLost, codes) => {
     await start();
-    await reachWayBack();
+    await reachSecondPass();
     if (isLost) hub.tamper("delete from meta where key like 'verification %'");
     await reach('done');
     expect((await status()).verification?.reasons.map(({ code }) => code)).toEqual(codes);
@@ -566,7 +566,7 @@ describe('the way back to the original login', () => {
   it('has no deadline after a leak, and gives way to another leak', async () => {
     issuer.away = [2, 3];
     const { id } = await leak();
-    await reachWayBack();
+    await reachSecondPass();
     expect(await status()).toMatchObject({ verifyUntil: null, leg: { followsLeak: true } });
     expect(await ended()).toEqual([2]);
     expect((await listNotices(hub, 0))[0]?.text).toContain('has disabled the leaked version. Programs then return');
@@ -590,7 +590,7 @@ describe('the way back to the original login', () => {
     await rehearse();
     await reach('rolled_back');
     await start();
-    await reachWayBack();
+    await reachSecondPass();
     await rollBackRotation(hub, 'api', 'test', operator);
     await rounds(2);
     expect(await status()).toMatchObject({
@@ -608,7 +608,7 @@ describe('the way back to the original login', () => {
     await rounds(1);
     await startDueRuns(hub);
     const due = (await findRotationRow(hub, 'api'))?.due;
-    await reachWayBack();
+    await reachSecondPass();
     expect((await status()).policy?.isScheduled).toBe(true);
     await reach('done');
     expect(await findRotationRow(hub, 'api')).toMatchObject({ due, overdue: false, problem: null });

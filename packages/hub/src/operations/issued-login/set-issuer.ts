@@ -5,8 +5,8 @@ import { RollcallError } from '@rollcall/core/errors';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
 import type { SecretRow, SetIssuerBody } from '@rollcall/protocol';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordChange } from '../../database/changes.ts';
 import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Using } from '../../hub.ts';
@@ -71,8 +71,8 @@ export async function assignIssuer(
   const canceled = running?.lacksValue && !takesOver ? running.id : undefined;
   if (running !== undefined && canceled !== undefined) await cancelRotation(hub, tx, running, actor, 'issuer_set');
   const former = typeof before === 'object' ? [`issuer ${name} ${before.host}`] : [];
-  await noteGrants(tx, hub.vault, former, (grant) => grant === `issuer ${name} ${host}`);
-  await noteChange(tx);
+  await recordGrants(tx, hub.vault, former, (grant) => grant === `issuer ${name} ${host}`);
+  await recordChange(tx);
   await auditChange(hub, tx, actor, 'issuer.set', name, { host });
   return canceled;
 }

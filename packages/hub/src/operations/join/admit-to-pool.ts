@@ -59,7 +59,7 @@ export async function admitToPool(hub: Deps, join: PoolJoin): Promise<JoinAnswer
   const key = parseHostPublicKey(join.hostKey);
   const outcome = await awaitOrUnavailable(transact(hub.db, (tx) => admit(hub, tx, join, key)));
   if (typeof outcome !== 'string') return answerJoin(hub, outcome, join.certificate, join.from);
-  hub.pools.noteRefusal(join.pool.name, outcome, join.from);
+  hub.pools.recordRefusal(join.pool.name, outcome, join.from);
   throw new RollcallError('unauthenticated');
 }
 

@@ -52,7 +52,7 @@ export async function joinHost(
     });
   }
   const admission = await transact(hub.db, (tx) => admit(hub, tx, byJoinToken, body, from)).catch((error: unknown) => {
-    if (isRollcallError(error, 'unauthenticated')) noteEndedToken(hub, body.host, from);
+    if (isRollcallError(error, 'unauthenticated')) recordEndedToken(hub, body.host, from);
     throw error;
   });
   if (admission.outcome === 'joined') return answerJoin(hub, admission.host, admission.certificate, from);
@@ -69,11 +69,11 @@ export async function joinHost(
 }
 
 /** The hub has no key of an ended pool token, so only the host id suggests the pool. */
-function noteEndedToken({ pools }: Using<'pools'>, host: string, from: string): void {
+function recordEndedToken({ pools }: Using<'pools'>, host: string, from: string): void {
   const matching = pools.all().filter(({ hosts }) => matchesPoolPattern(hosts, host));
   const longest = Math.max(...matching.map(({ hosts }) => hosts.length));
   for (const { name } of matching.filter(({ hosts }) => hosts.length === longest))
-    pools.noteRefusal(name, describePoolRefusal('token_ended', name, host), from);
+    pools.recordRefusal(name, describePoolRefusal('token_ended', name, host), from);
 }
 
 type Admission =

@@ -25,7 +25,7 @@ import {
 } from '../../access/operators/operators.ts';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import type { Tx } from '../../database/schema.ts';
 import { listHostsInvitedBy, revokeTokensOfOperator } from '../../fleet/join-tokens/join-tokens.ts';
 import { deleteApprovedKeys } from '../../fleet/pins/host-keys.ts';
@@ -104,7 +104,7 @@ async function grantScope(
   const secret = secrets.find((one) => !tokens.includes(one));
   if (secret !== undefined) throw new RollcallError('secret_unknown', { secret });
   const granted = new Set<string>(namesOf({ pools, secrets }).map((one) => limitGrant(one, name)));
-  await noteGrants(tx, vault, [], (grant) => granted.has(grant));
+  await recordGrants(tx, vault, [], (grant) => granted.has(grant));
   return { pools: [...new Set(pools)].sort(), secrets: [...new Set(secrets)].sort() };
 }
 

@@ -7,8 +7,8 @@ import { limits } from '@rollcall/core/limits';
 import type { PoolSettings } from '@rollcall/protocol';
 import { releaseName } from '../../access/operators/limits.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordChange } from '../../database/changes.ts';
 import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { readHost, updateHost } from '../../fleet/hosts/host-rows.ts';
@@ -117,7 +117,7 @@ export async function deletePool(hub: Deps, tx: Tx, name: string, actor: Actor):
   const holder = POOL_PREFIX + name;
   const assigned = await tx.deleteFrom('participants').where('participant', '=', holder).returning('secret').execute();
   const secrets = assigned.map(({ secret }) => secret);
-  await noteGrants(
+  await recordGrants(
     tx,
     vault,
     secrets.map((secret) => `token ${secret} ${holder}`),
@@ -126,7 +126,7 @@ export async function deletePool(hub: Deps, tx: Tx, name: string, actor: Actor):
   await tx.deleteFrom('pools').where('name', '=', name).execute();
   await undeclareHolder(hub, tx, holder);
   await releaseName(hub, tx, holder, actor);
-  await noteChange(tx);
+  await recordChange(tx);
   await auditChange(hub, tx, actor, 'pool.removed', name, { secrets });
 }
 
@@ -214,7 +214,7 @@ async function moveHost(hub: Deps, tx: Tx, id: string, to: Pool | undefined, act
   const gained = (await listTokensOf(tx, vault, id)).filter((secret) => !had.includes(secret));
   await includeAgain(hub, tx, gained, [id]);
   for (const secret of gained) await issueAssignments(hub, tx, secret, [id]);
-  await noteGrants(
+  await recordGrants(
     tx,
     vault,
     from ? [`pool ${from.name} ${id}`] : [],

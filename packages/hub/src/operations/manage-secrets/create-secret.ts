@@ -12,7 +12,7 @@ import type { CreateSecretBody, ParticipantsBody, SecretRow } from '@rollcall/pr
 import { releaseName } from '../../access/operators/limits.ts';
 import { type Actor, appendAudit, auditChange } from '../../audit/audit.ts';
 import { findRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import { writeMeta } from '../../database/meta.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics, Using } from '../../hub.ts';
@@ -94,7 +94,7 @@ export async function storeSecret(
   if (body.variable !== undefined) await writeMeta(tx, hub.vault, `variable ${name}`, body.variable);
   const declared = await declareNewSecret(hub, tx, version, body);
   const participants = await addParticipants(hub, tx, name, body.usedBy ?? []);
-  await noteParticipants(hub, tx, name, []);
+  await recordParticipants(hub, tx, name, []);
   await appendAudit(tx, {
     at: now,
     actor,
@@ -140,7 +140,7 @@ export async function writeParticipants(
   }
   const added = await addParticipants(hub, tx, secret, body.add ?? [], gap);
   if (removed.length > 0) await withdrawToken(hub, tx, secret);
-  await noteParticipants(hub, tx, secret, removed.map(toStoredParticipant));
+  await recordParticipants(hub, tx, secret, removed.map(toStoredParticipant));
   await auditChange(hub, tx, actor, 'secret.participants_changed', secret, { added, removed });
 }
 
@@ -203,10 +203,15 @@ async function addParticipants(
  * A restore repeats removals, but not additions. So a change between `all` and a list of hosts is no removal: repeating
  * it would take the token from hosts that still need it.
  */
-async function noteParticipants({ vault }: Basics, tx: Tx, secret: string, removed: readonly string[]): Promise<void> {
+async function recordParticipants(
+  { vault }: Basics,
+  tx: Tx,
+  secret: string,
+  removed: readonly string[],
+): Promise<void> {
   const prefix = `token ${secret} `;
   const members = await readMembership(tx, vault, secret);
   const isKept = (grant: string) => grant.startsWith(prefix) && members.overlaps(grant.slice(prefix.length));
   const grants = removed.map((participant) => prefix + participant);
-  await noteGrants(tx, vault, grants, isKept);
+  await recordGrants(tx, vault, grants, isKept);
 }

@@ -5,7 +5,7 @@ import { isRunning } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import { releaseName } from '../../access/operators/limits.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import { deleteRecordsOfRotation } from '../../database/records.ts';
 import type { Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
@@ -62,7 +62,7 @@ export async function eraseSecret(
   for (const { id } of await listRotationsOf(tx, hub.vault, name)) await deleteRecordsOfRotation(tx, id);
   await deleteRotationsOf(tx, name);
   // The issuer then gets the order to forget its values.
-  if (valid !== undefined) await noteGrants(tx, hub.vault, [`issuer ${name} ${valid.issuer}`]);
+  if (valid !== undefined) await recordGrants(tx, hub.vault, [`issuer ${name} ${valid.issuer}`]);
   await deleteSecretRows(tx, name);
   await releaseName(hub, tx, name, actor);
   await auditChange(

@@ -5,7 +5,7 @@
 
 import { decodeUtf8, encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import { type Detour, findDetour, findWaiting, isRolledBack, needsDetour } from '@rollcall/core/internal/legs';
+import { type Detour, findDetour, findWaiting, isRolledBack, needsDetour } from '@rollcall/core/internal/passes';
 import { assertMayEndRecall } from '@rollcall/core/internal/recall';
 import { mayLoseKey } from '@rollcall/core/internal/uses';
 import { isSilent } from '@rollcall/core/issuers';

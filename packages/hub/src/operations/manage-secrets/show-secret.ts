@@ -55,12 +55,12 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
     ...(await showRestoreGap(hub, name)),
     ...(await showOutdatedFiles(hub, row)),
     recentCallers: recent.map(({ atMs, ...caller }) => ({ ...caller, lastAt: toTime(atMs) })),
-    refusedCallers: await judgeRefused(hub, db, name, refused),
+    refusedCallers: await evaluateRefused(hub, db, name, refused),
   };
 }
 
 /** Adds whether `secret enable` can help each caller. */
-export async function judgeRefused(
+export async function evaluateRefused(
   hub: Pick<Hub, 'vault' | 'epoch' | 'secrets' | 'trust'>,
   db: Db,
   secret: string,

@@ -46,7 +46,7 @@ async function publishHostKey(hub: Caches, entry: HostEntry, publication: Public
     decideWithoutKey(hub, entry, sent.published) ??
     (await queueWrite(hub, () => transact(hub.db, (tx) => decide(hub, tx, publication, sent))));
   if (changed) await hub.registry.reload(publication.host);
-  noteSeen(hub, { entry, decision, published: sent.published, from: publication.from });
+  recordSeen(hub, { entry, decision, published: sent.published, from: publication.from });
   switch (decision.kind) {
     case 'refused':
       throw new RollcallError('unauthenticated');
@@ -204,11 +204,11 @@ async function observe(
 }
 
 /** Caches the result for later heartbeats, and keeps evidence for operators who review a pending key. */
-function noteSeen(hub: Basics, { entry, decision, published, from }: Seen): void {
+function recordSeen(hub: Basics, { entry, decision, published, from }: Seen): void {
   entry.publishing = 'fingerprint' in published ? published.fingerprint : null;
   entry.unusableKey = published.state === 'malformed';
   if ('counted' in decision && decision.counted !== null) hub.counts.add('publications', decision.counted);
-  if (decision.kind === 'pending') noteHeartbeatOfPending(entry, decision.fingerprint, hub.clock.now(), from);
+  if (decision.kind === 'pending') recordHeartbeatOfPending(entry, decision.fingerprint, hub.clock.now(), from);
   // Record this use of the pinned key now, in case the host never sends another heartbeat.
   if (decision.kind === 'pinned') {
     entry.pinSeenAt = hub.clock.now();
@@ -236,7 +236,7 @@ function textOf(published: PublishedKey): string {
   return 'fingerprint' in published ? published.fingerprint : published.state;
 }
 
-function noteHeartbeatOfPending(entry: HostEntry, fingerprint: string, now: number, from: string): void {
+function recordHeartbeatOfPending(entry: HostEntry, fingerprint: string, now: number, from: string): void {
   const seen = entry.pendingHeartbeats.get(fingerprint) ?? { heartbeats: 0, lastSeenAt: 0, address: from };
   seen.heartbeats += 1;
   seen.lastSeenAt = now;
@@ -276,10 +276,10 @@ function valid(key: HostPublicKey): SentHostKey {
 }
 
 /** Evaluates the host key in a heartbeat. An unchanged key gets the cached result without a database query. */
-export async function judgeHostKey(hub: Caches, heartbeat: ReceivedHeartbeat): Promise<PinAnswer> {
+export async function evaluateHostKey(hub: Caches, heartbeat: ReceivedHeartbeat): Promise<PinAnswer> {
   const { sender, body, from, time } = heartbeat;
   const { entry } = sender;
-  const pin = judgeAgain(heartbeat) ?? (await publishHostKey(hub, entry, { host: entry.id, body, from }));
+  const pin = evaluateAgain(heartbeat) ?? (await publishHostKey(hub, entry, { host: entry.id, body, from }));
   if (entry.publishing === null) entry.withoutKeyAt = time.nowMs;
   if (pin.state !== 'pinned' || hub.trust.problem !== null) return pin;
   const aged: PinAnswer = hasOverlapEnded(hub, entry, time.nowMs) ? { ...pin, eraseFormer: true } : pin;
@@ -305,7 +305,7 @@ function isNewKeyDue({ settings }: Basics, { sender: { entry }, body, time }: Re
   return dueMs !== null && (time.nowMs >= dueMs || (body.counter ?? 0) < entry.proofs.counter);
 }
 
-function judgeAgain({ sender: { entry }, body, from, time }: ReceivedHeartbeat): PinAnswer | undefined {
+function evaluateAgain({ sender: { entry }, body, from, time }: ReceivedHeartbeat): PinAnswer | undefined {
   const published = publicationText(body);
   if (entry.pinState === 'pinned' && published === entry.pinFingerprint) {
     entry.pinSeenAt = time.nowMs;
@@ -316,7 +316,7 @@ function judgeAgain({ sender: { entry }, body, from, time }: ReceivedHeartbeat):
     return knownPin(entry);
   }
   if (entry.publication?.text !== published) return undefined;
-  if (entry.pendingHeartbeats.has(published)) noteHeartbeatOfPending(entry, published, time.nowMs, from);
+  if (entry.pendingHeartbeats.has(published)) recordHeartbeatOfPending(entry, published, time.nowMs, from);
   return entry.publication.answer;
 }
 

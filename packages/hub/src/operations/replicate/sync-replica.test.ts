@@ -21,7 +21,7 @@ import { requestAuthority } from '../../keys/authority/authority-request.ts';
 import { signOffline } from '../../keys/authority/sign-offline.ts';
 import { signPending } from '../../keys/hub-keys/rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from '../../keys/hub-keys/rotate-hub-keys.ts';
-import { callersOfVersion } from '../../secrets/shared-tokens/judge-callers.ts';
+import { callersOfVersion } from '../../secrets/shared-tokens/evaluate-callers.ts';
 import { suspendHost } from '../manage-hosts/suspend-host.ts';
 import { acceptTime, followTime } from '../restore/accept-time.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';

@@ -18,7 +18,7 @@ import { toTime } from '../../http/to-time.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { issuingOf, listAuthorities, writeAuthority } from '../../keys/authority/authorities.ts';
 import { deletePendingKeys } from '../../keys/hub-keys/hub-keys.ts';
-import { listRootIds, noteLostCertificates } from '../../keys/revocations/list-gaps.ts';
+import { listRootIds, recordLostCertificates } from '../../keys/revocations/list-gaps.ts';
 import { latestNowMs } from '../../keys/revocations/recovered-entries.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { refresh } from '../../transactions/refresh.ts';
@@ -72,7 +72,7 @@ export async function acceptRestore(hub: Deps, actor: Actor): Promise<RestoreAns
     await writeMeta(tx, hub.vault, 'epoch', String(epoch));
     await awaitLostHosts(hub, tx);
     await skipLostIncarnations(tx, hub.vault, hub.clock);
-    await noteLostCertificates(hub, tx);
+    await recordLostCertificates(hub, tx);
     // SPIFFE clients may have seen a later sequence number of the trust bundle. The hub's own time is that of the backup.
     await writeAuthority(tx, hub.vault, issuingOf(await listAuthorities(tx, hub.vault)), hub.clock.wallTime().nowMs);
     await auditChange(hub, tx, actor, 'hub.restore_accepted', 'hub', details);

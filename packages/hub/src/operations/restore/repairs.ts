@@ -6,7 +6,7 @@ import type { RemovedGrant, RestoreAnswer } from '@rollcall/protocol';
 import { limitGrant, removeFromLimits } from '../../access/operators/limits.ts';
 import { deleteOperator, listIntactOperators, namesOf } from '../../access/operators/operators.ts';
 import type { Actor, AuditEntry } from '../../audit/audit.ts';
-import { type Grant, noteGrants, verifierGrant } from '../../continuity/trust-changes/removed-grants.ts';
+import { type Grant, recordGrants, verifierGrant } from '../../continuity/trust-changes/removed-grants.ts';
 import { readVersions } from '../../continuity/trust-record/trust-seen.ts';
 import { readLastChange } from '../../database/changes.ts';
 import type { Tx } from '../../database/schema.ts';
@@ -202,5 +202,5 @@ async function repeatRemovals(hub: Using<'evidence'>, lost: readonly RemovedGran
     else for (const remove of holders) await changeVerifiers(hub, of, { remove }, actor);
   }
   // Another backup may contain grants that this one lacks, so the list keeps their removals too.
-  await transact(hub.db, (tx) => noteGrants(tx, hub.vault, hub.trust.record.removedGrants ?? []));
+  await transact(hub.db, (tx) => recordGrants(tx, hub.vault, hub.trust.record.removedGrants ?? []));
 }

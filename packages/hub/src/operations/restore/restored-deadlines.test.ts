@@ -13,7 +13,7 @@ import { versionValues } from '../../monitoring/metrics/rotation-values.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { enableVersion } from '../manage-secrets/disabled-versions.ts';
-import { judgeRefused, showSecret } from '../manage-secrets/show-secret.ts';
+import { evaluateRefused, showSecret } from '../manage-secrets/show-secret.ts';
 import { setDeadline } from '../rotate/change-rotation.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from '../rotate/rotation.ts';
@@ -299,5 +299,5 @@ it.each([0, HOUR_MS])('does not enable a leaked version that was adopted after %
     since: '',
     lastAt: '',
   };
-  expect(await judgeRefused(hub, hub.db, 'fleet', [caller])).toMatchObject([{ isLeaked: true }]);
+  expect(await evaluateRefused(hub, hub.db, 'fleet', [caller])).toMatchObject([{ isLeaked: true }]);
 });

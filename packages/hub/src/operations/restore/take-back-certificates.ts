@@ -5,7 +5,7 @@ import { parseCsrUse } from '@rollcall/core/keys';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { judgeHostCertificate, parseCertificate } from '@rollcall/x509';
 import { auditChange, hubActor } from '../../audit/audit.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { findHost, identitiesOf } from '../../fleet/hosts/host-rows.ts';
@@ -113,5 +113,5 @@ async function store(hub: Caches, tx: Tx, id: string, records: readonly Certific
   const assigned: readonly string[] = identitiesOf(host);
   const isUnassigned = lost.some(({ use }) => use.startsWith('service/') && !assigned.includes(`/${use}`));
   // The revocation list looks only at hosts that have changed, and at all hosts when the restore is accepted.
-  if (hub.trust.problem === null && (host?.status !== 'active' || isUnassigned)) await noteChange(tx, id);
+  if (hub.trust.problem === null && (host?.status !== 'active' || isUnassigned)) await recordChange(tx, id);
 }

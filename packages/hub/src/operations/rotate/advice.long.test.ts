@@ -21,7 +21,7 @@ import { requestAuthority } from '../../keys/authority/authority-request.ts';
 import { signOffline } from '../../keys/authority/sign-offline.ts';
 import { certify, leafOf, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
 import { listNotices } from '../../monitoring/webhook/notices.ts';
-import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
+import { authenticateAndNote } from '../../secrets/evidence/record-uses.ts';
 import type { StartInput } from '../../secrets/rotation/rotator.ts';
 import { addHost, issueJoinToken, rejoinHost } from '../join/add-host.ts';
 import { decideAuthMethodRule } from '../manage-access/decide-auth-method.ts';

@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { authenticate } from '../../access/authentication/authenticate.ts';
 import { addExisting, joinNew, requestWith, type TestHost } from '../../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
-import { noteUses } from '../../secrets/evidence/note-uses.ts';
+import { recordUses } from '../../secrets/evidence/record-uses.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
 import { decideAuthMethodRule } from '../manage-access/decide-auth-method.ts';
 import { listAuthMethodRows } from '../manage-access/show-auth-methods.ts';
@@ -51,7 +51,7 @@ function sharedTokenRequest(token: string, host?: string): IncomingMessage {
 /** Sends a request with only the shared token. Returns `done` or the error code. */
 async function useSharedToken(host?: string): Promise<string> {
   const request = sharedTokenRequest(OLD_TOKEN, host);
-  return codeOf(authenticate(hub, request).then((sender) => noteUses(hub, sender, request, '/v1/heartbeat')));
+  return codeOf(authenticate(hub, request).then((sender) => recordUses(hub, sender, request, '/v1/heartbeat')));
 }
 
 const start = (more: object = {}) => rotateSecret(hub, { secret: AUTH_METHOD, ...more });

@@ -27,7 +27,7 @@ import type { Db } from '../../database/schema.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
-import { ANY_VERSION } from '../../secrets/evidence/note-uses.ts';
+import { ANY_VERSION } from '../../secrets/evidence/record-uses.ts';
 import { insertRotation } from '../../secrets/rotation/rotations.ts';
 import {
   type Prediction,

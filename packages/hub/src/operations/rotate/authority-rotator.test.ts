@@ -10,7 +10,7 @@ import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { issuingOf, listAuthorities, toAuthorityRecord, writeAuthority } from '../../keys/authority/authorities.ts';
 import { requestAuthority } from '../../keys/authority/authority-request.ts';
-import { noteIssuedJwt, noteUnfetchedKeys } from '../../keys/authority/issued-jwts.ts';
+import { recordIssuedJwt, recordUnfetchedKeys } from '../../keys/authority/issued-jwts.ts';
 import { type RootSource, signOffline } from '../../keys/authority/sign-offline.ts';
 import { certify, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
 import { runSelfCheck } from '../../monitoring/health/self-checks.fixture.ts';
@@ -255,8 +255,8 @@ async function settle(body: (bundle: string) => Partial<HeartbeatBody> = () => (
 }
 
 const HELD = 'accept, authority jwt_key_recent';
-const issueJwt = () => transact(hub.db, (tx) => noteIssuedJwt(hub, tx));
-const asNewHub = () => transact(hub.db, (tx) => noteUnfetchedKeys(tx, hub.vault));
+const issueJwt = () => transact(hub.db, (tx) => recordIssuedJwt(hub, tx));
+const asNewHub = () => transact(hub.db, (tx) => recordUnfetchedKeys(tx, hub.vault));
 
 async function fetchKeys(url = '/v1/jwks', from = hub): Promise<void> {
   const app = Fastify().setValidatorCompiler(() => () => true);

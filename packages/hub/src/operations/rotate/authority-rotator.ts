@@ -2,7 +2,7 @@
 
 import { encodeHex, equalBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import { findRecentJwtKey, findUnprobedServers, judgeAuthorityItems } from '@rollcall/core/internal/unverified';
+import { evaluateAuthorityItems, findRecentJwtKey, findUnprobedServers } from '@rollcall/core/internal/unverified';
 import { limits } from '@rollcall/core/limits';
 import { hasMissedHeartbeats, isUnsynchronized } from '@rollcall/core/liveness';
 import {
@@ -177,19 +177,19 @@ export async function predictAuthority(
   return {
     hosts: splitAuthorityHosts(rotation, hosts).awake,
     blockers: sortBlockers(blockers.filter(needsFix)),
-    unverified: await judgeItems(hub, db, observing, findUnprobedServers(observing, hosts)),
+    unverified: await evaluateItems(hub, db, observing, findUnprobedServers(observing, hosts)),
     heldUntilMs,
   };
 }
 
-async function judgeItems(
+async function evaluateItems(
   hub: Caches,
   db: Db,
   rotation: Rotation,
   items: ReturnType<typeof findUnprobedServers>,
 ): Promise<readonly Unverified[]> {
   if (items.length === 0) return [];
-  return judgeAuthorityItems(rotation, items, {
+  return evaluateAuthorityItems(rotation, items, {
     isStrict: !decideStrictness({ setting: hub.settings.unverified }).authorityOnlyWarns,
     acceptances: await listAcceptances(db, hub.vault, AUTHORITY),
     poolOf: (host) => hub.registry.get(host)?.pool,
@@ -251,6 +251,6 @@ async function viewAuthority(hub: Caches, db: Db, rotation: Rotation): Promise<A
   const recentKey = findRecentJwtKey(rotation, parseCertificate(from.certificate).notAfterMs, nowMs);
   const isHeld = recentKey !== undefined && (await hasIssuedJwts(db, hub.vault)) && (await mayHaveKeyReaders(hub, db));
   const hold = isHeld ? recentKey : undefined;
-  const unverified = await judgeItems(hub, db, rotation, findUnprobedServers(rotation, hosts).concat(hold ?? []));
+  const unverified = await evaluateItems(hub, db, rotation, findUnprobedServers(rotation, hosts).concat(hold ?? []));
   return { ...observations, rotation, blockers, unverified, heldUntilMs: hold?.untilMs, versions: [from, to] };
 }

@@ -46,7 +46,7 @@ import { predictDisabling } from './auth-method-rotator.ts';
 import { predictAuthority } from './authority-rotator.ts';
 import { checkStart } from './rotation.ts';
 import { planCutover } from './show-cutover.ts';
-import { toJudgedRow, toUnverifiedRow } from './show-rotation.ts';
+import { toEvaluatedRow, toUnverifiedRow } from './show-rotation.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
 
@@ -170,7 +170,7 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     ...(restarts.length > 0 && { restarts }),
     ...(together && { cutover: together.cutover }),
     ...predictEnd(hub, secret, evidence),
-    blockers: sortBlockers(blockers).map(toJudgedRow),
+    blockers: sortBlockers(blockers).map(toEvaluatedRow),
     unverified: predictUnverifiedOf(evidence.kind, secret, evidence, nowMs).map(toUnverifiedRow),
     acceptances: evidence.acceptances.map(toAcceptanceRow),
     duration,
@@ -191,7 +191,7 @@ function predictEnd(
     // A process may have been connected since that search.
     const files = scan?.copies.filter(({ pid }) => pid === undefined) ?? [];
     const reason = kind === 'host' && scan !== null ? findCopy(rotation, { ...scan, copies: files }) : null;
-    return reason?.code === 'copy_found' ? toJudgedRow({ who: id, sinceMs: rotation.startedAtMs, ...reason }) : [];
+    return reason?.code === 'copy_found' ? toEvaluatedRow({ who: id, sinceMs: rotation.startedAtMs, ...reason }) : [];
   });
   const isSelfReported = !policyOf(hub, secret).unattended && present.some((one) => isOnlySelfReported(one, rotation));
   return { ...(copies.length > 0 && { copies }), ...(isSelfReported && { isSelfReported }) };
@@ -292,7 +292,7 @@ function planFleet(
     senders: hosts.map(({ id }) => id),
     assumedSenders: [],
     callers: [],
-    blockers: blockers.map(toJudgedRow),
+    blockers: blockers.map(toEvaluatedRow),
     unverified: [],
     acceptances: [],
     duration: estimate(hub, hosts, Math.max(1, hosts.length), observeMs),

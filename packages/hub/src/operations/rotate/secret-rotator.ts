@@ -7,7 +7,7 @@ import { recordLeak } from '../../secrets/versions/exposures.ts';
 import { assertKeyGate, assertMayHaveDeadline, guardStart } from '../encryption-key/guard-data.ts';
 import { wakeIssuer } from '../issued-login/steps/await-issuer.ts';
 import { askIssuer, findRoomStep } from '../issued-login/steps/obtain-value.ts';
-import { startNextLeg } from '../issued-login/steps/way-back.ts';
+import { startNextPass } from '../issued-login/steps/second-pass.ts';
 import {
   addRestoreGap,
   checkRestoreGap,
@@ -27,7 +27,7 @@ export const secretRotator: Rotator<RestoredView & EndingView & CutoverView> = {
 
   // These do nothing for a secret without an issuer.
   awaitedValue: { request: askIssuer, findStep: findRoomStep, remind: wakeIssuer },
-  startNext: startNextLeg,
+  startNext: startNextPass,
 
   async check(hub, db, latest, requested) {
     const input = await guardStart(hub, db, latest, requested);

@@ -31,10 +31,10 @@ import { showOldValues } from '../../secrets/versions/old-values.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
-import { readCutOffOfLegs, showLeg } from '../issued-login/steps/way-back.ts';
+import { readCutOffOfPasses, showPass } from '../issued-login/steps/second-pass.ts';
 import { showUnassigned } from '../manage-secrets/scan-hosts.ts';
 import { showDeclaration } from '../manage-secrets/show-declaration.ts';
-import { judgeRefused } from '../manage-secrets/show-secret.ts';
+import { evaluateRefused } from '../manage-secrets/show-secret.ts';
 import { showRunPolicy } from './apply-policy.ts';
 import { showReopenAction } from './reopen-rotation.ts';
 import { hostsDeadlineWouldCutOff, rotatorOf } from './rotator-of.ts';
@@ -56,7 +56,7 @@ export async function showRotation(
   if (isRunning(view.rotation)) hub.waitTimes.record(view, hub.clock.now());
   const toRow = (one: Blocker): BlockerRow => {
     const stuckSinceMs = hub.waitTimes.findStuckSinceMs(rotation.secret, one, hub.settings.heartbeatMs);
-    const row = toJudgedRow(withStores(hub, rotation.secret, one));
+    const row = toEvaluatedRow(withStores(hub, rotation.secret, one));
     return stuckSinceMs === undefined ? row : { ...row, stuckSince: toTime(stuckSinceMs) };
   };
   const { use, likelyUse, formatRisk, expires } = await showDeclaration(hub, hub.db, rotation.secret);
@@ -78,9 +78,9 @@ export async function showRotation(
     advancesAutomatically: isRunning(view.rotation) && rotator.continuesAutomatically(view),
     ...(await showRunPolicy(hub, view)),
     ...(await showCutover(hub, view.rotation)),
-    ...(await showLeg(hub, view)),
+    ...(await showPass(hub, view)),
     ...progress,
-    ...(refusedCallers && { refusedCallers: await judgeRefused(hub, hub.db, rotation.secret, refusedCallers) }),
+    ...(refusedCallers && { refusedCallers: await evaluateRefused(hub, hub.db, rotation.secret, refusedCallers) }),
     ...(await showManagedFiles(hub, rotation.secret)),
     ...(await showInnerTokens(hub, rotation.secret)),
     ...(await showUnconfirmed(hub, rotation.secret)),
@@ -93,7 +93,7 @@ export async function showRotation(
     ...showUnreadFiles(hub, view.rotation),
     ...showStaleVariables(hub, view.rotation),
     ...(await showOldValues(hub, hub.db, rotation.secret)),
-    cutOff: await readCutOffOfLegs(hub, view.rotation),
+    cutOff: await readCutOffOfPasses(hub, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
   };
   if (!isRunning(view.rotation)) return { ...status, ...(await showReopenAction(hub, view.rotation)) };
@@ -140,7 +140,7 @@ async function listGroups<T, Row extends BlockerRow>(
   return grouping.list(Math.max(1, most));
 }
 
-export function toJudgedRow(blocker: Blocker): BlockerRow {
+export function toEvaluatedRow(blocker: Blocker): BlockerRow {
   return { ...toBlockerRow(blocker), verdict: needsFix(blocker) ? 'blocked' : 'waiting' };
 }
 

@@ -2,7 +2,7 @@
 
 import { type Capability, whyUnsupported } from '@rollcall/core/internal/capabilities';
 import type { ScheduledWork } from '@rollcall/core/internal/schedule';
-import { judgeAge } from '@rollcall/core/internal/summary';
+import { evaluateAge } from '@rollcall/core/internal/summary';
 import { findAttention, isRehearsal } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
 import type { Calendar, RotationScheduleRow as Row } from '@rollcall/protocol';
@@ -14,7 +14,7 @@ import { policyOf } from '../../secrets/policy/policy.ts';
 import { findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
 import { readRecent } from '../rotate/read-recent.ts';
 import { rotatorOf } from '../rotate/rotator-of.ts';
-import { type JudgedSchedule, listSchedules } from './schedules.ts';
+import { type EvaluatedSchedule, listSchedules } from './schedules.ts';
 import { showRehearsal } from './show-rehearsals.ts';
 
 type Explain = (secret: string, isOverdue: boolean) => Promise<string | null>;
@@ -78,10 +78,10 @@ function hasOutlived({ secrets, clock }: Caches, secret: string, every: string):
     rotation: secrets.rotation(secret),
     periodMs: parseDuration(every),
   };
-  return judgeAge(facts, clock.now())?.isOverdue === true;
+  return evaluateAge(facts, clock.now())?.isOverdue === true;
 }
 
-async function toRow(hub: Caches, secret: string, found: JudgedSchedule, explain?: Explain): Promise<Row> {
+async function toRow(hub: Caches, secret: string, found: EvaluatedSchedule, explain?: Explain): Promise<Row> {
   const { schedule, step, startMs, unfinished, isOverdue: overdue } = found;
   const { every, timeZone, cron = `@every ${every}` } = schedule;
   const row = {

@@ -14,7 +14,7 @@ import {
 import { findProfileNamed } from '@rollcall/core/internal/secret-kinds';
 import type { PolicyAnswer, PolicyBody, SecretPolicy } from '@rollcall/protocol/internal/policy';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Caches, Using } from '../../hub.ts';
@@ -67,7 +67,7 @@ export async function writePolicy(
     const keepsTimes = !touches('every', 'schedule') && (policy.every !== undefined || !touches('timeZone'));
     await storeRotationSchedule(hub, tx, secret, policy, { keepsTimes, keepsRun: before !== 'unreadable' });
   }
-  await noteChange(tx);
+  await recordChange(tx);
   const after: SecretPolicy = { unattended: false, ...policy };
   const details = Object.fromEntries(changed.map((field) => [field, after[field] ?? null]));
   await auditChange(hub, tx, actor, 'secret.policy_changed', secret, details);

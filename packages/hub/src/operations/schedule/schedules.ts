@@ -1,9 +1,9 @@
 /** Sets, reads and removes the schedules of rotations and rehearsals. */
 import { RollcallError } from '@rollcall/core/errors';
-import { firstLegIdOf, isWayBack } from '@rollcall/core/internal/legs';
+import { firstPassIdOf, isSecondPass } from '@rollcall/core/internal/passes';
 import { nextAllowedMs, type Policy } from '@rollcall/core/internal/policy';
 import {
-  judgeSchedule,
+  evaluateSchedule,
   type ScheduledWork,
   type ScheduleState,
   type ScheduleVerdict,
@@ -113,7 +113,7 @@ export function removeSchedule(hub: Basics, work: ScheduledWork, secret: string,
   });
 }
 
-export interface JudgedSchedule extends Omit<ScheduleVerdict, 'state'> {
+export interface EvaluatedSchedule extends Omit<ScheduleVerdict, 'state'> {
   readonly schedule: Schedule;
   /** Whether `schedule` counts a run that the stored record does not count yet. */
   readonly hasMoved: boolean;
@@ -125,7 +125,7 @@ export async function findSchedule(
   tx: Tx,
   work: ScheduledWork,
   secret: string,
-): Promise<JudgedSchedule | undefined> {
+): Promise<EvaluatedSchedule | undefined> {
   const stored = await scheduleRecords[work].find(tx, hub.vault, secret);
   if (policyOf(hub, secret).isUnreadable)
     throw new RollcallError('store_unreadable', { table: 'meta', row: `policy ${secret}` });
@@ -138,11 +138,11 @@ export async function findSchedule(
 export async function listSchedules(
   hub: Caches,
   work: ScheduledWork,
-): Promise<(readonly [secret: string, found: Readable<JudgedSchedule>])[]> {
+): Promise<(readonly [secret: string, found: Readable<EvaluatedSchedule>])[]> {
   const records = await scheduleRecords[work].list(hub.db, hub.vault);
   if (records.length === 0) return [];
   const running = await listRunning(hub.db, hub.vault);
-  const judged: (readonly [string, Readable<JudgedSchedule>])[] = [];
+  const judged: (readonly [string, Readable<EvaluatedSchedule>])[] = [];
   for (const [secret, stored] of records) {
     const newest = running.get(secret) ?? hub.secrets.rotation(secret);
     const isDamaged = stored === 'unreadable' || newest === 'unreadable' || policyOf(hub, secret).isUnreadable;
@@ -156,8 +156,8 @@ export async function listSchedules(
 
 /** Two legs are one run, which began with the first. A rollback of the second does not undo the first. */
 async function asWholeRun({ vault }: Basics, db: Db, newest: Rotation | undefined): Promise<Rotation | undefined> {
-  if (newest === undefined || !isWayBack(newest) || newest.phase === 'rolled_back') return newest;
-  const first = await awaitOrUnreadable(findRotation(db, vault, firstLegIdOf(newest.id)));
+  if (newest === undefined || !isSecondPass(newest) || newest.phase === 'rolled_back') return newest;
+  const first = await awaitOrUnreadable(findRotation(db, vault, firstPassIdOf(newest.id)));
   return typeof first === 'object' ? { ...newest, from: first.from, startedAtMs: first.startedAtMs } : newest;
 }
 
@@ -167,8 +167,8 @@ function judge(
   secret: string,
   stored: Schedule,
   newest: Rotation | undefined,
-): JudgedSchedule {
-  const { state, ...verdict } = judgeSchedule(work, stored, newest, {
+): EvaluatedSchedule {
+  const { state, ...verdict } = evaluateSchedule(work, stored, newest, {
     nowMs: hub.clock.now(),
     quietWindowMs: quietWindowOf(hub, secret),
     lifetimeMs: hub.secrets.declaration(secret).lifetimeMs,

@@ -13,9 +13,9 @@ import { refresh } from '../../transactions/refresh.ts';
 import { storeStart } from '../rotate/rotation.ts';
 import { storeRehearsal } from './rehearse.ts';
 import {
+  type EvaluatedSchedule,
   failureOf,
   findSchedule,
-  type JudgedSchedule,
   listSchedules,
   type Schedule,
   scheduleRecords,
@@ -41,7 +41,7 @@ async function followSchedule(
   hub: Deps,
   work: ScheduledWork,
   secret: string,
-  seen: JudgedSchedule,
+  seen: EvaluatedSchedule,
   fence?: Fence,
 ): Promise<void> {
   const save = async (tx: Tx, problem: string | null): Promise<void> => {

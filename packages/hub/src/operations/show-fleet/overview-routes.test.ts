@@ -15,7 +15,7 @@ import { createHostKey, joinNew, requestWith, type TestHost } from '../../host.f
 import { codeOf, createTestHub, DAY_MS, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import type { HubStatus } from '../../monitoring/health/hub-status.ts';
 import { HISTORY_POINTS, HISTORY_STEP_MS } from '../../monitoring/metrics/history.ts';
-import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
+import { authenticateAndNote } from '../../secrets/evidence/record-uses.ts';
 import { createOperatorSocket } from '../../server/operator-listener.ts';
 import { addHost } from '../join/add-host.ts';
 import { importHosts } from '../join/import-hosts.ts';

@@ -1,6 +1,6 @@
 /** Adds what hosts report to the census of a map. */
 
-import { type Dependent, HEALTHY, judgeService } from '@rollcall/core/internal/dependents';
+import { type Dependent, evaluateService, HEALTHY } from '@rollcall/core/internal/dependents';
 import {
   agentItem,
   type Census,
@@ -86,7 +86,7 @@ export function verifierItem(
   const key = [running.secret, declared.name, probedPhaseOf(running)] as const;
   const probe = probes.find(...key);
   // The rotation's blockers say whether these are the right versions.
-  const condition = judgeService(
+  const condition = evaluateService(
     { probe, problem: probes.problemOf(...key) ?? null, file: HEALTHY },
     { send: null, accept: probe?.accepts ?? [] },
   );

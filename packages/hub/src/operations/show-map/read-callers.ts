@@ -6,7 +6,7 @@ import { type Caller, type Rotation, retiringVersion, stayingVersion } from '@ro
 import type { Using } from '../../hub.ts';
 import { timingOf } from '../../secrets/evidence/timing.ts';
 import type { Counterpart } from '../../secrets/kinds/counterpart.ts';
-import { judgeCallers } from '../../secrets/shared-tokens/judge-callers.ts';
+import { evaluateCallers } from '../../secrets/shared-tokens/evaluate-callers.ts';
 
 interface Verifiers {
   readonly counterpart: Counterpart;
@@ -23,7 +23,7 @@ export async function readCallers(
   const versions = hub.secrets.versions(secret);
   const staying = running ? stayingVersion(running) : versions.find(({ state }) => state === 'current')?.version;
   const recent = await hub.callers.recent(hub.db, secret);
-  const { unsettled, hasLost } = await judgeCallers(hub, hub.db, running ?? null, counterpart);
+  const { unsettled, hasLost } = await evaluateCallers(hub, hub.db, running ?? null, counterpart);
   const sessions = counterpart.listSessions();
   const ofListeners = running === undefined ? [] : callersOfListeners(hub, running, listeners);
   return {

@@ -3,7 +3,7 @@
 import { RETURN_MS } from '@rollcall/core/internal/turnover';
 import { auditChange, hubActor } from '../../audit/audit.ts';
 import type { Fence } from '../../continuity/replicas/replicas.ts';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import type { Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { awaitOrUnreadable, numberAbove } from '../../database/trust-row.ts';
@@ -82,7 +82,7 @@ export async function cleanUpPools(hub: Using<'pools'>, fence?: Fence): Promise<
     }
     await purgedRecord.write(tx, vault, purged);
     // The newest change must stay, because the next number follows from it.
-    await noteChange(tx);
+    await recordChange(tx);
     await tx
       .deleteFrom('changes')
       .where('host', 'in', ids)

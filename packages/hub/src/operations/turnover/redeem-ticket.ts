@@ -27,7 +27,7 @@ export function keyOf({ key }: Ticket): HostPublicKey {
 }
 
 /** Throws `unavailable` if a row is damaged, or if the result depends on a restore that is not accepted yet. */
-export async function judgeTicket(hub: Caches, db: Db, ticket: Ticket): Promise<ReturnType<typeof decideReturn>> {
+export async function evaluateTicket(hub: Caches, db: Db, ticket: Ticket): Promise<ReturnType<typeof decideReturn>> {
   const { vault, trust } = hub;
   const { host: id } = ticket;
   let own: HostRecord | undefined;

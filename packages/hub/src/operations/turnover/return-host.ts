@@ -28,7 +28,7 @@ import { MASTER } from '../../secrets/versions/secrets.ts';
 import { receiveChallengeRequest } from '../certify/certify-host.ts';
 import { NAMED_ROTATIONS } from '../rotate/rotator-of.ts';
 import { withdrawLostTokens } from './former-members.ts';
-import { judgeTicket, keepLaterTokens, keyOf, storeLostHost } from './redeem-ticket.ts';
+import { evaluateTicket, keepLaterTokens, keyOf, storeLostHost } from './redeem-ticket.ts';
 
 /**
  * Like `receiveChallengeRequest`, but also knows the keys of hosts that may return. For a host with a ticket, it tells
@@ -66,12 +66,12 @@ async function checkTicket(
   const ticket = verifyTicket(hub, body.host, body.ticket);
   if (ticket === undefined) return undefined;
   const { pool, host } = ticket;
-  const verdict = await judgeTicket(hub, hub.db, ticket);
+  const verdict = await evaluateTicket(hub, hub.db, ticket);
   if (verdict === 'known' || verdict === 'lost') {
-    if (body.isCopy === true) await noteCopy(hub, ticket, from);
+    if (body.isCopy === true) await recordCopy(hub, ticket, from);
     return verdict === 'lost' ? keyOf(ticket).bytes : undefined;
   }
-  hub.pools.noteRefusal(pool, describePoolRefusal(body.isCopy === true ? 'copied' : verdict, pool, host), from);
+  hub.pools.recordRefusal(pool, describePoolRefusal(body.isCopy === true ? 'copied' : verdict, pool, host), from);
   if (verdict === 'forgotten') throw new RollcallError('host_forgotten');
   return undefined;
 }
@@ -99,7 +99,7 @@ export async function readmit(
   const ticket = verifyTicket(hub, id, body.ticket);
   const wasLost =
     ticket !== undefined &&
-    (await judgeTicket(hub, tx, ticket)) === 'lost' &&
+    (await evaluateTicket(hub, tx, ticket)) === 'lost' &&
     keyOf(ticket).fingerprint === fingerprint;
   if (wasLost) await storeLostHost(hub, tx, ticket);
   if (!(await isAway(tx, id)) || (await findIntactPin(tx, vault, id))?.fingerprint !== fingerprint) return;
@@ -109,7 +109,7 @@ export async function readmit(
   if (member === undefined || pool === undefined || host === undefined) return;
   // A restored pool may be full of hosts that have ended since the backup.
   if (!wasLost && (await countMembers(tx, pool.name)) >= pool.maxHosts) {
-    hub.pools.noteRefusal(pool.name, describePoolRefusal('full', pool.name, id), from);
+    hub.pools.recordRefusal(pool.name, describePoolRefusal('full', pool.name, id), from);
     throw new RollcallError('pool_full', { name: pool.name });
   }
   await updateHost(tx, vault, withPoolIdentities({ ...host, status: 'active' }, { to: pool }));
@@ -166,9 +166,9 @@ async function findDeparted({ vault }: Basics, tx: Tx, id: string): Promise<Host
 }
 
 /** An agent has found its state on another machine, and stopped. The original host is not affected. */
-async function noteCopy(hub: Using<'pools'>, { host, pool }: Ticket, from: string): Promise<void> {
+async function recordCopy(hub: Using<'pools'>, { host, pool }: Ticket, from: string): Promise<void> {
   const { pools, clock } = hub;
-  pools.noteRefusal(pool, describePoolRefusal('copied', pool, host), from);
+  pools.recordRefusal(pool, describePoolRefusal('copied', pool, host), from);
   hub.counts.add('instances', 'clone');
   // An autoscaler starts many machines from the image, and each restarts its agent.
   if (clock.monotonic() - (pools.copyAlertedAtMs.get(pool) ?? -Infinity) < limits.cloneAlertMs) return;

@@ -2,7 +2,7 @@
 
 import type { DeclaredSecret } from '@rollcall/core/internal/fleet-file';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { type Grant, noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
+import { type Grant, recordGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import { type KeyedRecord, keyedRecord } from '../../database/records.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics } from '../../hub.ts';
@@ -35,7 +35,7 @@ export async function changePermission(
   await changeUnadopted(hub, tx, secret, { added, removed });
   const toGrant = (uri: string): string => adoptionGrant(secret, uri);
   const granted = new Set(from.map(toGrant));
-  await noteGrants(tx, hub.vault, removed.map(toGrant), (grant) => granted.has(grant));
+  await recordGrants(tx, hub.vault, removed.map(toGrant), (grant) => granted.has(grant));
   await auditChange(hub, tx, actor, 'secret.adopt_from_changed', secret, { added, removed });
 }
 

@@ -76,7 +76,7 @@ export async function writeProofs(hub: Deps, proofs: Proofs): Promise<void> {
   queues.set(hub, write);
   const written = await write(proofs);
   if (written === 'postponed') return writeProofs(hub, proofs);
-  if (written.onlyAssignments !== undefined) hub.registry.noteOnlyAssignments(written.onlyAssignments);
+  if (written.onlyAssignments !== undefined) hub.registry.recordOnlyAssignments(written.onlyAssignments);
   await hub.registry.catchUp();
   if (hub.registry.size <= limits.nudgingHosts) hub.nudgeRotation();
 }

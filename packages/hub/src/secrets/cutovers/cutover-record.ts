@@ -1,7 +1,7 @@
 /** Stores the state of each secret's newest cutover. */
 import type { Cutover } from '@rollcall/core/internal/cutover';
 import type { Rotation } from '@rollcall/core/rotation';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
@@ -21,7 +21,7 @@ export async function findCutover(db: Db, vault: Vault, { id, secret }: Rotation
 /** Writes the state, and makes every replica reload its cache. */
 export async function storeCutover(tx: Tx, vault: Vault, secret: string, cutover: Cutover): Promise<void> {
   await cutoverRecord.write(tx, vault, secret, cutover);
-  await noteChange(tx);
+  await recordChange(tx);
 }
 
 /** Returns the readable records by secret, for the cache. */

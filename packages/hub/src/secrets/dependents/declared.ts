@@ -35,11 +35,11 @@ export async function listDeclared(hub: Deps, db: Db, only?: string): Promise<De
         ? [{ secret, kind: 'service', name: 'verifiers', ...DAMAGED }]
         : list.map(({ name }) => ({ secret, kind: 'service', name: verifierId(name), ...IDLE })),
     ),
-    ...issuers.flatMap(([secret, record]) => (record && judgeIssuer(hub, secret, record)) ?? []),
+    ...issuers.flatMap(([secret, record]) => (record && evaluateIssuer(hub, secret, record)) ?? []),
   ];
 }
 
-function judgeIssuer(hub: Deps, secret: string, record: Readable<IssuerRecord>): Dependent | undefined {
+function evaluateIssuer(hub: Deps, secret: string, record: Readable<IssuerRecord>): Dependent | undefined {
   const named = { secret, kind: 'issuer', name: 'issuer' } as const;
   if (record === 'unreadable') return { ...named, ...DAMAGED };
   const { host, evidence } = record;

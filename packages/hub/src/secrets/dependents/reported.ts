@@ -3,9 +3,9 @@
 import {
   type Condition,
   type Dependent,
+  evaluateService,
+  evaluateTokenFile,
   HEALTHY,
-  judgeService,
-  judgeTokenFile,
   type Successor,
   toDependent,
 } from '@rollcall/core/internal/dependents';
@@ -26,7 +26,7 @@ export function reportedDependents(hub: Deps, entry: HostEntry, secret?: string)
   const isWanted = (one: { readonly secret: string }) =>
     (secret ?? one.secret) === one.secret && isAttended(entry, one.secret);
   const wanted = { tokenFiles: report.tokenFiles.filter(isWanted), services: report.services.filter(isWanted) };
-  const silence = judgeSilence(hub, entry);
+  const silence = evaluateSilence(hub, entry);
   const programs = listPrograms(entry, wanted);
   return [
     ...(silence ? programs.map((one) => silenced(one, silence)) : programs),
@@ -40,8 +40,8 @@ export function reportedStores(hub: Deps, entry: HostEntry, secret?: string): De
     const store = (secret ?? file.secret) === file.secret ? storeOf(entry, file) : undefined;
     if (store === undefined) continue;
     const storeVersion = file.store?.storeVersion;
-    const found = { ...store, ...(storeVersion && { storeVersion }), secret: file.secret, ...judgeFile(file) };
-    const silence = judgeSilence(hub, entry);
+    const found = { ...store, ...(storeVersion && { storeVersion }), secret: file.secret, ...evaluateFile(file) };
+    const silence = evaluateSilence(hub, entry);
     if (isAttended(entry, file.secret)) stores.push(silence ? silenced(found, silence) : found);
     else stores.push(toDependent(file.secret, { ...store, sinceMs: nullIfNever(entry.lastSeenAt) ?? 0 }));
   }
@@ -73,10 +73,10 @@ function listPrograms(
     const seen = {
       probe: probe?.revision === wanted?.revision ? probe : null,
       problem,
-      file: file ? judgeFile(file) : HEALTHY,
+      file: file ? evaluateFile(file) : HEALTHY,
     };
     const version = Math.max(0, ...(probe?.accepts ?? []));
-    const condition = judgeService(seen, wanted ?? { send: null, accept: [] });
+    const condition = evaluateService(seen, wanted ?? { send: null, accept: [] });
     found.push({ secret, kind: 'service', name, host, pool, ...(version > 0 && { version }), ...condition });
   }
   for (const file of files.values()) {
@@ -85,7 +85,7 @@ function listPrograms(
     const checksTokens = file.checksTokens === true && file.hasList === undefined;
     if (store !== undefined) continue;
     const condition: Condition =
-      checksTokens && file.problem === null ? { health: 'unknown', problem: 'probe_missing' } : judgeFile(file);
+      checksTokens && file.problem === null ? { health: 'unknown', problem: 'probe_missing' } : evaluateFile(file);
     const kind = checksTokens ? 'service' : 'program';
     // The version that a service sends does not say which it accepts.
     found.push({
@@ -102,8 +102,8 @@ function listPrograms(
   return found;
 }
 
-function judgeFile({ problem, cause, store, programs = [] }: TokenFileReport): Condition {
-  const condition = judgeTokenFile(problem, cause ?? store?.cause);
+function evaluateFile({ problem, cause, store, programs = [] }: TokenFileReport): Condition {
+  const condition = evaluateTokenFile(problem, cause ?? store?.cause);
   const crashed = programs.filter(({ state }) => state === 'crashed');
   const stopped = programs.filter(({ state }) => state === 'stopped');
   if (crashed.length === 0 && stopped.length > 0 && condition.health !== 'failing')
@@ -115,7 +115,7 @@ function judgeFile({ problem, cause, store, programs = [] }: TokenFileReport): C
 type Silence = Pick<Dependent, 'problem' | 'sinceMs'>;
 
 /** Why the host's report says nothing about the present. */
-function judgeSilence({ clock, reports }: Deps, entry: HostEntry): Silence | undefined {
+function evaluateSilence({ clock, reports }: Deps, entry: HostEntry): Silence | undefined {
   const sinceMs = nullIfNever(entry.lastSeenAt);
   const because = (problem: string): Silence => ({ problem, ...(sinceMs !== null && { sinceMs }) });
   if (entry.status === 'suspended') return because('host_suspended');

@@ -2,7 +2,7 @@
 import { serviceId } from '@rollcall/core/rotation';
 import type { HeartbeatBody, TokenReport } from '@rollcall/protocol';
 import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
-import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
+import { recordClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import { nullIfNever } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
 import { type DatedCall, dateCall } from './date-call.ts';
@@ -45,7 +45,7 @@ interface DatedUsage extends Omit<TokenReport, 'samples'> {
 /** Records the uses of the retiring or a disabled version. The quiet window restarts when the hub learns of one. */
 function recordUses(hub: Using<'evidence'>, verifier: string, usage: DatedUsage, nowMs: number): void {
   const nameOf: NameOf = (address, atMs) => hub.reports.podNames(usage.secret).of(address, atMs, verifier);
-  noteRefusedCallers(hub, verifier, usage, nowMs, nameOf);
+  recordRefusedCallers(hub, verifier, usage, nowMs, nameOf);
   const { secret, counter, session, uses, samples } = usage;
   const version = hub.secrets.retiring(secret);
   if (version === null) return;
@@ -74,7 +74,7 @@ function recordUses(hub: Using<'evidence'>, verifier: string, usage: DatedUsage,
 type NameOf = (address: string, atMs: number) => string;
 
 /** Records the callers that sent a disabled version. The verifier may have accepted it before it learned that. */
-function noteRefusedCallers(
+function recordRefusedCallers(
   hub: Using<'evidence'>,
   verifier: string,
   { secret, samples }: DatedUsage,
@@ -93,7 +93,7 @@ function noteRefusedCallers(
       count,
       atMs: nowMs,
     });
-    noteClaimedVersion(hub, host, { secret, version }, { address, isTokenOnly: true });
+    recordClaimedVersion(hub, host, { secret, version }, { address, isTokenOnly: true });
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { hasAnsweredCheck } from '@rollcall/core/internal/awaited-value';
 import type { PodNames } from '@rollcall/core/internal/callers';
-import { findWaiting } from '@rollcall/core/internal/legs';
+import { findWaiting } from '@rollcall/core/internal/passes';
 import type { Answer } from '@rollcall/core/internal/return-hosts';
 import { findIssuerBlockers, isSilent, issuerId } from '@rollcall/core/issuers';
 import { hasMissedHeartbeats, isHostFresh } from '@rollcall/core/liveness';
@@ -154,7 +154,7 @@ const OBSTACLE = {
 
 function planIssuer(hub: Caches, secret: string, issuer: IssuerRecord, nowMs: number): ReturnType<Counterpart['plan']> {
   const blockers = predictIssuerBlockers(hub, issuer, nowMs);
-  const originalLogin = planLegs(issuer, hub.secrets.stateOf(secret).staying);
+  const originalLogin = planPasses(issuer, hub.secrets.stateOf(secret).staying);
   const hasObstacle = issuer.evidence?.obstacle !== undefined && blockers.some(({ code }) => code === 'issuer_problem');
   return {
     blockers,
@@ -164,7 +164,7 @@ function planIssuer(hub: Caches, secret: string, issuer: IssuerRecord, nowMs: nu
   };
 }
 
-function planLegs(issuer: IssuerRecord, current: number): PlanAnswer['originalLogin'] {
+function planPasses(issuer: IssuerRecord, current: number): PlanAnswer['originalLogin'] {
   const original = issuer.evidence?.original;
   if (original === undefined) return undefined;
   const { login: name, returns, away } = original;

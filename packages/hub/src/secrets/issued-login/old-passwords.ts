@@ -1,6 +1,6 @@
 /** Reads and writes the old passwords that an issuer's record lists. The rules are in core's `old-password.ts`. */
 
-import type { LoginFacts, LoginVersion, OldPasswords } from '@rollcall/core/internal/legs';
+import type { LoginFacts, LoginVersion, OldPasswords } from '@rollcall/core/internal/passes';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Hub } from '../../hub.ts';

@@ -1,6 +1,6 @@
 /** What an issuer adds to the answers about a secret. Each function leaves a secret without an issuer as it is. */
 import { describeDependent } from '@rollcall/core/internal/dependents';
-import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/legs';
+import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/passes';
 import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
 import type { DependentRow } from '@rollcall/protocol/internal/dependents';
 import type { Db, Tx } from '../../database/schema.ts';

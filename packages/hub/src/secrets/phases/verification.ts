@@ -1,5 +1,5 @@
 /** Stores whether a finished rotation is verified. The rules are in core's `report/verification.ts`. */
-import { firstLegIdOf, isWayBack } from '@rollcall/core/internal/legs';
+import { firstPassIdOf, isSecondPass } from '@rollcall/core/internal/passes';
 import {
   describeVerification,
   type FinishedRotation,
@@ -51,7 +51,7 @@ export async function recordPhaseEnd(
     phases,
     isPastDeadline: !oldTokenVerifies(after, hub.clock.now()),
     ...(await readLeftBehind()),
-    ...(isWayBack(after) && { inherited: await readGaps(hub, tx, firstLegIdOf(id)) }),
+    ...(isSecondPass(after) && { inherited: await readGaps(hub, tx, firstPassIdOf(id)) }),
   });
   await verifications.write(tx, hub.vault, id, { gaps });
   await phaseEnds.delete(tx, id);

@@ -5,7 +5,7 @@ import { describeDamaged } from '@rollcall/core/internal/declaring';
 import { type Declaration, parseKeyList, pickDeclaration, type UseTerms } from '@rollcall/core/internal/uses';
 import type { TokenVersion } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
-import { noteChange } from '../../database/changes.ts';
+import { recordChange } from '../../database/changes.ts';
 import { type KeyedRecord, keyedRecord } from '../../database/records.ts';
 import type { Db, MetaTable, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable, openRow, readOrUnreadable } from '../../database/trust-row.ts';
@@ -60,7 +60,7 @@ export function damagedDeclaration(secret: string): RollcallError {
 
 export async function writeDeclaration(tx: Tx, vault: Vault, secret: string, stored: StoredDeclaration): Promise<void> {
   await declarationRecord.write(tx, vault, secret, stored);
-  await noteChange(tx);
+  await recordChange(tx);
 }
 
 /** Skips the versions of rotations that were rolled back. */

@@ -7,7 +7,7 @@ import { isRehearsal, type Rotation } from '@rollcall/core/rotation';
 import { routes, type VerifierRow, type VerifiersBody } from '@rollcall/protocol';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { noteGrants, verifierGrant } from '../../continuity/trust-changes/removed-grants.ts';
+import { recordGrants, verifierGrant } from '../../continuity/trust-changes/removed-grants.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics, Caches } from '../../hub.ts';
 import { commitChange } from '../../transactions/refresh.ts';
@@ -59,7 +59,7 @@ export async function updateVerifiers(
   );
   const grantsOf = (rows: readonly VerifierRow[]): string[] => rows.map((row) => verifierGrant(hub.vault, secret, row));
   const granted = new Set(grantsOf(verifiers));
-  await noteGrants(tx, hub.vault, grantsOf(before), (grant) => granted.has(grant));
+  await recordGrants(tx, hub.vault, grantsOf(before), (grant) => granted.has(grant));
   await auditChange(hub, tx, actor, 'secret.verifiers_changed', secret, {
     added: add?.name ?? null,
     url: add === undefined ? null : redactVerifier(add).url,

@@ -101,7 +101,7 @@ async function probeOne(
     const found = await (isRepeated ? probeNewFirst(hub, rotation, values, ask) : probe(hub, values, ask));
     if (isService) await recordRefusal(hub, rotation, participant, found);
     hub.probes.write(secret, participant, state, dateRefusal(found, null, hub.clock.now()));
-    hub.samples.noteChange(participant);
+    hub.samples.recordChange(participant);
     hub.samples.wake(secret);
     if (isRepeated) {
       hub.probes.repeatAt(
@@ -118,7 +118,7 @@ async function probeOne(
     problem = cause.code;
     hub.log.warn('the hub could not probe a verifier; check its address and certificate', { participant, ...cause });
   }
-  hub.probes.noteFailure(secret, participant, state, hub.clock.monotonic(), problem);
+  hub.probes.recordFailure(secret, participant, state, hub.clock.monotonic(), problem);
 }
 
 /** The results of probes are only in memory. Without this record, a restart would lose the time of the first refusal. */

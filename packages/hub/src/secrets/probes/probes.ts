@@ -35,7 +35,7 @@ export interface Probes {
   /** Call when the rotation of the token has ended. */
   forget(secret: string): void;
   /** Backs off the next probe for this state. `problem`: the error code, if the verifier gave no usable answer. */
-  noteFailure(secret: string, participant: string, state: string, nowMonotonicMs: number, problem?: string): void;
+  recordFailure(secret: string, participant: string, state: string, nowMonotonicMs: number, problem?: string): void;
   /** After a usable answer: when to probe again in the same state. */
   repeatAt(secret: string, participant: string, state: string, monotonicMs: number): void;
   /** Why the last probe for this state got no usable answer. */
@@ -70,7 +70,7 @@ export function createProbes(random: Random): Probes {
         for (const key of results.keys()) if (key.startsWith(`${secret} `)) results.delete(key);
       }
     },
-    noteFailure: (secret, participant, state, nowMs, problem) => {
+    recordFailure: (secret, participant, state, nowMs, problem) => {
       const times = (findFailure(secret, participant, state)?.times ?? 0) + 1;
       const againAtMs = nowMs + backoffMs(times - 1, random);
       failed.set(`${secret} ${participant}`, { state, times, againAtMs, problem });

@@ -66,7 +66,7 @@ function withFindings(record: RehearsalRecord, { phase }: Rotation, blockers: re
 }
 
 /** Call for every change of phase. `view` is from before the change. */
-export async function notePhaseEnd(
+export async function recordPhaseEnd(
   { vault }: Basics,
   tx: Tx,
   { rotation, participants }: Pick<TokenView, 'rotation' | 'participants'>,
@@ -94,7 +94,7 @@ export async function supersede(
 ): Promise<Rotation> {
   const after: Rotation = { ...rotation, phase, phaseStartedAtMs: hub.clock.now(), pausedBecause: null };
   await storeRotation(hub, tx, after, rotation.phase);
-  if (isRehearsal(rotation)) await notePhaseEnd(hub, tx, { rotation, participants: [] }, after, 'superseded');
+  if (isRehearsal(rotation)) await recordPhaseEnd(hub, tx, { rotation, participants: [] }, after, 'superseded');
   await recordRotation(hub, tx, after, hubActor, 'rotation.superseded', { out_of: rotation.phase });
   return after;
 }

@@ -37,7 +37,7 @@ export class Samples {
   }
 
   /** Concerns the rotations that the host is in, and those of the secrets that it `has` now. */
-  noteChange(host: string, has?: (secret: string) => boolean): void {
+  recordChange(host: string, has?: (secret: string) => boolean): void {
     this.#change += 1;
     for (const [secret, { groups, changed }] of this.#standings)
       if (groups === undefined || groups.keyOf(host) !== undefined || has?.(secret)) changed.set(host, this.#change);

@@ -42,7 +42,7 @@ import { toRefusedCallers } from '../evidence/show-refused.ts';
 import { showIssuer } from '../issued-login/issuer-record.ts';
 import { chooseNextValue } from '../kinds/next-value.ts';
 import { hasPassedOwnProbe, mayNeedProbes, probeVerifiers } from '../probes/probe-verifiers.ts';
-import { notePhaseEnd, supersede } from '../rehearsals/step-rehearsal.ts';
+import { recordPhaseEnd, supersede } from '../rehearsals/step-rehearsal.ts';
 import { forgetAcceptedCalls } from '../rotation/acceptances.ts';
 import { insertRotation } from '../rotation/rotations.ts';
 import { type RotationProgress, type Rotator, withoutExcluded } from '../rotation/rotator.ts';
@@ -166,7 +166,7 @@ export const tokenRotator: Rotator<TokenView> = {
 
   async enter(hub, tx, view, after) {
     const { rotation, participants } = view;
-    if (isRehearsal(rotation)) await notePhaseEnd(hub, tx, view, after);
+    if (isRehearsal(rotation)) await recordPhaseEnd(hub, tx, view, after);
     // After a cancellation, callers still need the rest of the recall.
     if (rotation.phase === 'planned' && isRunning(after)) await endRecall(hub, tx, rotation);
     if (!isRunning(after)) await endVersions(hub, tx, after);

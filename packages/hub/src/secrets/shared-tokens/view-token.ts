@@ -4,7 +4,7 @@ import { findBlockersOf, withoutReturningCallers } from '@rollcall/core/internal
 import { markLeaked } from '@rollcall/core/internal/leak-wording';
 import { findRecallBlockers } from '@rollcall/core/internal/recall';
 import { findReenablingBlockers, isReenabling } from '@rollcall/core/internal/reopen';
-import { judgeLostPods, withoutStalledWindows } from '@rollcall/core/internal/risks';
+import { evaluateLostPods, withoutStalledWindows } from '@rollcall/core/internal/risks';
 import type { SecretKind } from '@rollcall/core/internal/secret-kinds';
 import { findUnverifiedOf, type TokenEvidence } from '@rollcall/core/internal/unverified';
 import {
@@ -27,7 +27,7 @@ import { kindOfSecret } from '../versions/kind-of.ts';
 import { wasSupplied } from '../versions/old-values.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { allowForTurnover, describeTurnover } from './departed-evidence.ts';
-import { callersOfVersion, type JudgedCallers, judgeCallers } from './judge-callers.ts';
+import { callersOfVersion, type EvaluatedCallers, evaluateCallers } from './evaluate-callers.ts';
 import { withNamedSources } from './name-workloads.ts';
 import { observeParticipants } from './observe-participants.ts';
 import { hasOldSetup, readStrictness } from './strictness.ts';
@@ -92,18 +92,18 @@ export async function readEvidence(
   db: Db,
   secret: string,
   rotation: Rotation | null,
-): Promise<TokenEvidence & Pick<TokenView, 'kind' | 'counterpart'> & Pick<JudgedCallers, 'excused'>> {
+): Promise<TokenEvidence & Pick<TokenView, 'kind' | 'counterpart'> & Pick<EvaluatedCallers, 'excused'>> {
   const acceptances = await listAcceptances(db, hub.vault, secret);
   const pods = hub.reports.podNames(secret);
   const counterpart = await readCounterpart(hub, db, secret);
   const participants = [...counterpart.observe(rotation).participants];
-  const { unsettled, behind, excused, hasLost } = await judgeCallers(hub, db, rotation, counterpart);
+  const { unsettled, behind, excused, hasLost } = await evaluateCallers(hub, db, rotation, counterpart);
   await observeParticipants(hub, db, secret, rotation, (participant) => participants.push(participant), behind);
   const dependents = await listStoresAndOrphans(hub, db, secret);
   const hasOrphans = dependents.some(({ health }) => health === 'orphaned');
   const { quietWindowMs } = timingOf(hub, secret);
   return {
-    participants: participants.map((one) => judgeLostPods(withNamedSources(one, pods), rotation, quietWindowMs)),
+    participants: participants.map((one) => evaluateLostPods(withNamedSources(one, pods), rotation, quietWindowMs)),
     kind: kindOfSecret(hub.secrets, secret),
     counterpart,
     callersBehind: unsettled,

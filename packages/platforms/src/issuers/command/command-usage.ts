@@ -6,7 +6,7 @@ import { type Answer, counterKeyOf, type ListedUse, parseUsageAnswer, type Usage
 
 interface CommandUsage extends Required<Pick<Issuer, 'usage' | 'warn'>> {
   /** Takes `countedAs` from an answer to `test`. */
-  noteTest(value: string, countedAs: unknown): void;
+  recordTest(value: string, countedAs: unknown): void;
 }
 
 interface VersionAnswer extends UsageAnswer {
@@ -25,7 +25,7 @@ export function createCommandUsage(ask: (value: string) => Promise<Answer>, requ
   let wasUnstated = true;
 
   return {
-    noteTest(value, countedAs) {
+    recordTest(value, countedAs) {
       if (countedAs === undefined || countedAs === null) return;
       if (typeof countedAs !== 'object') throw new Error('"countedAs" must be an object with "address" and "program"');
       tests.set(value, [...(tests.get(value) ?? []), counterKeyOf(countedAs as Answer)]);
@@ -46,8 +46,8 @@ export function createCommandUsage(ask: (value: string) => Promise<Answer>, requ
       }
       tests.clear();
       if (answers.length < versions.length) return { delayMs: 0, gaps: [{ code: 'usage_unsupported' }] };
-      noteListed(answers, cursor, note);
-      noteCounted(answers, cursor, note);
+      recordListed(answers, cursor, note);
+      recordCounted(answers, cursor, note);
       const delayMs = Math.max(0, ...answers.map((answer) => answer.delayMs));
       const partial = answers.find(({ isComplete = !requiresCoverage }) => !isComplete);
       if (partial === undefined) return { delayMs, gaps: [] };
@@ -59,7 +59,7 @@ export function createCommandUsage(ask: (value: string) => Promise<Answer>, requ
   };
 }
 
-function noteListed(answers: readonly VersionAnswer[], cursor: UsageCursor, note: (use: Use) => void): void {
+function recordListed(answers: readonly VersionAnswer[], cursor: UsageCursor, note: (use: Use) => void): void {
   const listed = answers.flatMap(({ version, uses }) => uses.map((use) => ({ version, ...use })));
   const digestOf = (use: ListedUse): string => hash('sha256', JSON.stringify(use), 'base64url').slice(0, 16);
   const known = new Set(cursor.listed);
@@ -67,7 +67,7 @@ function noteListed(answers: readonly VersionAnswer[], cursor: UsageCursor, note
   cursor.listed = listed.map(digestOf);
 }
 
-function noteCounted(answers: readonly VersionAnswer[], cursor: UsageCursor, note: (use: Use) => void): void {
+function recordCounted(answers: readonly VersionAnswer[], cursor: UsageCursor, note: (use: Use) => void): void {
   const tallies: Record<string, Tally> = {};
   for (const { version, reading, own } of answers.toSorted((a, b) => a.version - b.version)) {
     const refusalsName = `refusals of ${version}`;

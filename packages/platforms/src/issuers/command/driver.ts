@@ -45,7 +45,7 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
     async (value: string, { isUrgent }: Ending) =>
       void (await call(action, value, { urgent: isUrgent }));
 
-  const { usage, warn, noteTest } = createCommandUsage((value) => call('usage', value), requiresCoverage);
+  const { usage, warn, recordTest } = createCommandUsage((value) => call('usage', value), requiresCoverage);
 
   /** The optional actions that the latest answer to `test` named. A command gets no others. */
   let supported: readonly unknown[] | undefined;
@@ -53,7 +53,7 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
     const { accepted, supports, countedAs } = await call('test', value);
     if (typeof accepted !== 'boolean') throw new Error('the response must contain "accepted": true or false');
     supported = Array.isArray(supports) ? supports : [];
-    if (accepted) noteTest(value, countedAs);
+    if (accepted) recordTest(value, countedAs);
     return accepted;
   };
 

@@ -12,7 +12,7 @@ import { feedsReplica, listThreads, nameReplica, type Thread } from './sessions.
 import { type Server, show } from './sql.ts';
 
 /** What one server has shown since the last reading. */
-interface Sight {
+interface ServerSnapshot {
   readonly uses: readonly Omit<Use, 'userAgent'>[];
   /** One for each connection. */
   readonly open: readonly Pick<Use, 'version' | 'address'>[];
@@ -48,12 +48,12 @@ export function createMysqlUsage(
     // Counters have no order. A caller that has used two versions has most likely moved to the newer one.
     const ordered = versions.toSorted((a, b) => a.version - b.version);
     const subject = { logins, versions: ordered, nowMs: clock.now() };
-    const first = await look(primary, subject, cursor);
+    const first = await observeServer(primary, subject, cursor);
     const others = await Promise.all(
       replicas.map((replica) =>
         // A restart of an ignored replica must not start the quiet window again.
-        look(replica, subject, replica.isIgnored ? {} : cursor).catch(
-          (error: unknown): Sight => ({
+        observeServer(replica, subject, replica.isIgnored ? {} : cursor).catch(
+          (error: unknown): ServerSnapshot => ({
             uses: [],
             open: [],
             threads: [],
@@ -62,18 +62,18 @@ export function createMysqlUsage(
         ),
       ),
     );
-    const sights = [first, ...others];
-    const threads = sights.flatMap((sight) => sight.threads);
+    const snapshots = [first, ...others];
+    const threads = snapshots.flatMap((snapshot) => snapshot.threads);
     for (const { version } of ordered) {
-      for (const use of sights.flatMap(({ uses }) => uses))
+      for (const use of snapshots.flatMap(({ uses }) => uses))
         if (use.version === version) note({ ...use, userAgent: '', mayBeTest: true });
-      const open = sights.flatMap((sight) => sight.open).filter((one) => one.version === version);
+      const open = snapshots.flatMap((snapshot) => snapshot.open).filter((one) => one.version === version);
       for (const [address, { length }] of Map.groupBy(open, (thread) => thread.address))
         note({ version, address, userAgent: '', open: length, mayBeTest: true });
     }
 
     const gaps = [primary, ...replicas].flatMap(({ name, isIgnored }, at) =>
-      isIgnored ? [gapOf('sessions_unseen', name)] : (sights[at]?.gaps ?? []),
+      isIgnored ? [gapOf('sessions_unseen', name)] : (snapshots[at]?.gaps ?? []),
     );
     const fed = threads.filter(feedsReplica);
     const used = fed.filter(({ user, address }) => !ignored.includes(user) && !ignored.includes(address));
@@ -95,11 +95,11 @@ export function createMysqlUsage(
 }
 
 /** Moves the cursor only after everything is read, so that a failure loses no use. */
-async function look(
+async function observeServer(
   { name, isContainer, connect, ownLogins, ownRefusals }: Server,
   { logins, versions, nowMs }: Subject,
   cursor: UsageCursor,
-): Promise<Sight> {
+): Promise<ServerSnapshot> {
   const refusalsName = `refusals at ${name}`;
   const logName = `log at ${name}`;
   const { [name]: before, [refusalsName]: refusedBefore, [logName]: logBefore } = cursor.counters ?? {};
@@ -116,32 +116,32 @@ async function look(
   }));
   const own = ownLogins.splice(0);
   const tests = ownRefusals.splice(0);
-  const sight = {
+  const snapshot = {
     // The server lists a session for a moment after it has ended.
     threads: all.filter((thread) => !own.some(({ id, user }) => id === thread.id && user === thread.user)),
     isCluster: CLUSTERS.some((variable) => variables.get(variable)),
     replicaId: all.some(({ user }) => user === 'system user') ? variables.get('server_id') : undefined,
   };
-  const clients = sight.threads.filter(({ command }) => !NO_CLIENT.includes(command));
+  const clients = snapshot.threads.filter(({ command }) => !NO_CLIENT.includes(command));
   const rest = Object.fromEntries(
     Object.entries(cursor.counters ?? {}).filter(([key]) => ![name, refusalsName, logName].includes(key)),
   );
   cursor.counters = rest;
   if (single !== undefined && (log === undefined || typeof reading === 'string'))
-    return { ...sight, uses: [], open: [], gaps: [{ code: 'usage_unsupported' }] };
+    return { ...snapshot, uses: [], open: [], gaps: [{ code: 'usage_unsupported' }] };
   const open = byUser(
     clients.map(({ user, address }) => ({ user, address })),
     versions,
   );
   if (typeof reading === 'string')
-    return { ...sight, uses: [], open, gaps: [gapOf('logins_unseen', `${name} ${reading}`)] };
+    return { ...snapshot, uses: [], open, gaps: [gapOf('logins_unseen', `${name} ${reading}`)] };
   const counted = compareCounters(before && expectOwn(before, own.map(reading.keyOf)), reading);
   if (counted.hasMissed) cursor.hasMissed = true;
   if (log !== undefined) {
     const { tally, hasMissed, ...found } = attribute(logBefore, log, { all, clients, own, grown: counted.grown });
     cursor.counters = { ...rest, [name]: counted.tally, [logName]: tally };
     if (hasMissed) cursor.hasMissed = true;
-    return { ...sight, ...found, gaps: [] };
+    return { ...snapshot, ...found, gaps: [] };
   }
   const refused = compareCounters(
     refusedBefore &&
@@ -158,14 +158,14 @@ async function look(
     ...counted.grown.map(({ user, address }) => ({ user, address })),
     ...refused.grown.flatMap(({ user, address, gain, isLocked }) => (isLocked ? { user, address, refused: gain } : [])),
   ];
-  return { ...sight, uses: byUser(uses, versions), open, gaps: [] };
+  return { ...snapshot, uses: byUser(uses, versions), open, gaps: [] };
 }
 
 /** Where users take turns, each stands for its newest version. */
 function byUser(
   uses: readonly (Pick<Use, 'address' | 'refused'> & { readonly user: string })[],
   versions: readonly HeldVersion[],
-): Sight['uses'] {
+): ServerSnapshot['uses'] {
   const newest = new Map(versions.map(({ value, version }) => [loginOf(value, 'mysql')?.user, version]));
   return uses.flatMap(({ user, ...use }) => {
     const version = newest.get(user);

@@ -6,7 +6,7 @@ import { describeError } from '../../error-text.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import { addressOf, createConnect } from './connect.ts';
 import { createPgBouncer, type PgBouncer, type Pools, USE_AUTH_QUERY } from './pgbouncer.ts';
-import { noteRefusals, type Servers } from './servers.ts';
+import { recordRefusals, type Servers } from './servers.ts';
 import type { PostgresSettings } from './settings.ts';
 
 export interface Poolers {
@@ -95,7 +95,7 @@ export function createPoolers(
   const works = async (postgres: string, login: PostgresLogin): Promise<boolean> => {
     const container = postgres === settings.postgres ? settings.container : undefined;
     const open = createConnect({ postgres, container }, { ...context, timeoutMs: DISABLED_TEST_MS });
-    const logIn = noteRefusals(open, (await primary()).ownRefusals, context);
+    const logIn = recordRefusals(open, (await primary()).ownRefusals, context);
     return logIn({ application, login, asCaller: true }, (query) => query(PROBE)).then(Boolean, () => false);
   };
 

@@ -35,7 +35,7 @@ export function createPostgresUsage(
 ): Pick<Issuer, 'usage' | 'close'> {
   const readers = servers.all.map((server, index) => {
     const log = chooseLog(ports, settings, server, index === 0);
-    return { server, log, look: createServerUsage(ports, server, log, settings) };
+    return { server, log, observe: createServerUsage(ports, server, log, settings) };
   });
   const { logins = [] } = settings;
   const sortSessions = createSessionSorter();
@@ -46,7 +46,7 @@ export function createPostgresUsage(
     async usage(versions, cursor: PostgresCursor, note, leniency) {
       const versionOf = new Map(versions.map(({ version, value }) => [postgresLoginOf(value)?.user ?? '', version]));
       let nameOf = (address: string, _isOpen: boolean): string => address;
-      const noteLogin = (
+      const recordLogin = (
         { user, address, application }: LoggedLogin,
         more: Pick<Use, 'open' | 'refused' | 'mayBeTest'>,
       ): void => {
@@ -63,14 +63,14 @@ export function createPostgresUsage(
       const looks = await Promise.all(
         readers
           .filter(({ server }) => answering.includes(server))
-          .map(async ({ server, look }) => ({
+          .map(async ({ server, observe }) => ({
             server,
-            ...(await look(
+            ...(await observe(
               [...versionOf.keys(), ...logins],
               cursor,
               (login) => {
                 if (server === found.primary) onLogin?.(login);
-                noteLogin(
+                recordLogin(
                   login,
                   login.refusal === undefined
                     ? { open: 0 }
@@ -98,15 +98,15 @@ export function createPostgresUsage(
         looks.map(async ({ server, readLog }) => [server, await readLog()] as const),
       );
 
-      const sessions = looks.flatMap((look) => look.sessions.filter(look.needsPassword));
+      const sessions = looks.flatMap((observe) => observe.sessions.filter(observe.needsPassword));
       const { open, brief, hasMissed } = sortSessions(sessions, pools, ports.clock.monotonic());
       if (hasMissed) cursor.hasMissed = true;
-      for (const session of brief) noteLogin(session, { open: 0 });
+      for (const session of brief) recordLogin(session, { open: 0 });
       const callers = open.filter(({ application }) => !application.startsWith(ports.application));
       for (const same of Map.groupBy(callers, ({ user, address, application }) =>
         [user, address, application].join('\n'),
       ).values())
-        if (same[0] !== undefined) noteLogin(same[0], { open: same.length });
+        if (same[0] !== undefined) recordLogin(same[0], { open: same.length });
 
       const logs = new Map(
         results.map((result) => {

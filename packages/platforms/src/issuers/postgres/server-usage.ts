@@ -14,7 +14,7 @@ export interface Session extends LoggedLogin {
   readonly hasWorked: boolean;
 }
 
-export interface Look {
+export interface ServerObservation {
   readonly sessions: readonly Session[];
   /** Passes on the logins and refusals of callers, up to this look at most. */
   readLog(): Promise<LogCoverage>;
@@ -22,12 +22,12 @@ export interface Look {
   needsPassword(session: Session): boolean;
 }
 
-export type LookAtServer = (
+export type ObserveServer = (
   users: readonly string[],
   cursor: PostgresCursor,
   onLogin: (login: LoggedLogin) => void,
   onOwnLogin?: (login: LoggedLogin) => void,
-) => Promise<Look>;
+) => Promise<ServerObservation>;
 
 const ADDRESS = `coalesce(client_hostname, host(client_addr), case when client_port = -1 then '[local]' else 'unknown' end)`;
 
@@ -52,7 +52,7 @@ export function createServerUsage(
   server: Server,
   log: LogSource,
   { owner, container }: Pick<PostgresSettings, 'owner' | 'container'>,
-): LookAtServer {
+): ObserveServer {
   const { ownRefusals } = server;
   let ownAddress: string | undefined;
   let logsMethods = false;

@@ -28,7 +28,7 @@ export function createServers(settings: PostgresSettings, context: IssuerContext
     const at = address ?? addressOf(settings.postgres ?? '');
     const name = formatServerAddress(at);
     const ownRefusals = context.ownRefusals?.at(name) ?? [];
-    return { ...at, name, connect: noteRefusals(open, ownRefusals, context), ownRefusals };
+    return { ...at, name, connect: recordRefusals(open, ownRefusals, context), ownRefusals };
   };
   let latest = serverAt();
   const others = (settings.replicas ?? []).filter((name) => name !== latest.name);
@@ -55,7 +55,7 @@ export function createServers(settings: PostgresSettings, context: IssuerContext
 }
 
 /** Stores each login before it tries it. Otherwise, the next start would take its refusal for that of a caller. */
-export function noteRefusals(open: Open, list: OwnRefusal[], { clock, signal, ownRefusals }: IssuerContext): Open {
+export function recordRefusals(open: Open, list: OwnRefusal[], { clock, signal, ownRefusals }: IssuerContext): Open {
   return async (target, act) => {
     if (target.login === undefined) return open(target, act);
     const entry = {

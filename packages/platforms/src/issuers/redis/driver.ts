@@ -12,7 +12,7 @@ import { assertEndedAtOwnAddress } from './own-address.ts';
 import { atEach, createVisit, describeMissed, type MissedServer, type Server } from './servers.ts';
 import { DEFAULT_USER, issuerUserOf, type RedisSettings, usersOf } from './settings.ts';
 import { findUnlisted, type UnlistedServer } from './topology.ts';
-import { noteUnseen, readSight } from './unseen-logins.ts';
+import { readSnapshot, recordUnseen } from './unseen-logins.ts';
 import { findServerGaps, listOpenConnections, readRefusals } from './usage.ts';
 import { UserFiles } from './user-files.ts';
 import { type Account, hashOf, readUsers } from './users.ts';
@@ -120,11 +120,11 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
           const login = loginOf(value, 'redis');
           return login === undefined ? [] : { version, user: login.user, password: login.password };
         });
-        const sights = hasTwoUsers ? await atEach(servers, readSight) : [];
-        const clients = sights.flatMap((sight) => sight.clients);
+        const snapshots = hasTwoUsers ? await atEach(servers, readSnapshot) : [];
+        const clients = snapshots.flatMap((snapshot) => snapshot.clients);
         for (const use of listOpenConnections(clients, held)) note(use);
         const gaps: UsageGap[] = hasTwoUsers
-          ? noteUnseen(cursor, sights, phase ?? '', context.clock.now())
+          ? recordUnseen(cursor, snapshots, phase ?? '', context.clock.now())
           : [{ code: 'usage_unsupported' }];
         for (const use of await readRefusals(servers, logins, held, cursor)) note(use);
         return { delayMs: 0, gaps: [...gaps, ...(await findServerGaps(servers, missed, isIgnored))] };

@@ -10,7 +10,7 @@ import {
   startRedisServer,
 } from '../../../../../tests/e2e/harness/redis-server.ts';
 import type { UsageCursor } from '../../issuer.ts';
-import { noteUnseen } from './unseen-logins.ts';
+import { recordUnseen } from './unseen-logins.ts';
 
 const AUTH = `AUTH app ${REDIS_PASSWORD}`;
 
@@ -58,7 +58,7 @@ async function setUp(flavor: RedisFlavor) {
 
 it('forgets a missed login after a day, but not while it decides a rotation', () => {
   const after = (hours: number, phase: string) =>
-    noteUnseen({ unseen: { readings: {}, phase, count: 1, lastMs: 0 } }, [], phase, hours * 3_600_000).length;
+    recordUnseen({ unseen: { readings: {}, phase, count: 1, lastMs: 0 } }, [], phase, hours * 3_600_000).length;
   expect([after(24, 'done'), after(26, 'done'), after(999, 'observe'), after(999, 'reverting')]).toEqual([1, 0, 1, 1]);
 });
 

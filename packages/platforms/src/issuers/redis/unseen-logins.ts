@@ -4,7 +4,7 @@ import type { LoginReading, UnseenLogins, UsageCursor } from '../../issuer.ts';
 import { type Client, countCalls, readClients, readInfo } from './replies.ts';
 import type { Server } from './servers.ts';
 
-export interface Sight {
+export interface ServerSnapshot {
   readonly server: string;
   /** Without those of the issuers. */
   readonly clients: readonly Client[];
@@ -19,7 +19,7 @@ const PROVING = ['observe', 'reverting'];
 /** The login tests of hosts, and programs that restart, look like short jobs. */
 const MOVING = ['accept', 'switch'];
 
-export function readSight(server: Server): Promise<Sight> {
+export function readSnapshot(server: Server): Promise<ServerSnapshot> {
   const { name, own } = server;
   return own.inTurn(async () => {
     // Both go in one packet. Should a login still come between them, this order counts it as unseen.
@@ -40,7 +40,7 @@ export function readSight(server: Server): Promise<Sight> {
 }
 
 /** The logins between two readings whose user is unknown. `undefined` if the server has lost its counts. */
-function countUnseen(before: LoginReading, { clients, reading }: Sight): number | undefined {
+function countUnseen(before: LoginReading, { clients, reading }: ServerSnapshot): number | undefined {
   const { all, own } = reading;
   const ofOthers = (what: 'connections' | 'logins'): number =>
     all[what] - before.all[what] - (own[what] - (own.epoch === before.own.epoch ? before.own[what] : 0));
@@ -54,21 +54,26 @@ function countUnseen(before: LoginReading, { clients, reading }: Sight): number 
 }
 
 /** Updates the cursor. During a quiet window, the gap never disappears: that would forget a caller, and restart the window. */
-export function noteUnseen(cursor: UsageCursor, sights: readonly Sight[], phase: string, nowMs: number): UsageGap[] {
+export function recordUnseen(
+  cursor: UsageCursor,
+  snapshots: readonly ServerSnapshot[],
+  phase: string,
+  nowMs: number,
+): UsageGap[] {
   cursor.unseen ??= { readings: {}, phase, count: 0, lastMs: nowMs };
   const { unseen } = cursor;
   const isProving = PROVING.includes(phase);
   const hasMoved = MOVING.includes(phase) || MOVING.includes(unseen.phase);
-  const isFirst = sights.some(({ server }) => unseen.readings[server] === undefined);
+  const isFirst = snapshots.some(({ server }) => unseen.readings[server] === undefined);
   if (isProving ? hasMoved : nowMs - unseen.lastMs > PREDICTS_MS) unseen.count = 0;
   if (isProving && hasMoved) cursor.hasMissed = true;
   if (!isProving) unseen.resetAt = undefined;
   unseen.phase = phase;
-  for (const sight of sights) {
-    const before = unseen.readings[sight.server];
-    const count = before === undefined || hasMoved ? 0 : countUnseen(before, sight);
-    unseen.readings[sight.server] = sight.reading;
-    if (count === undefined && isProving) unseen.resetAt = sight.server;
+  for (const snapshot of snapshots) {
+    const before = unseen.readings[snapshot.server];
+    const count = before === undefined || hasMoved ? 0 : countUnseen(before, snapshot);
+    unseen.readings[snapshot.server] = snapshot.reading;
+    if (count === undefined && isProving) unseen.resetAt = snapshot.server;
     if (count) Object.assign(unseen, { count: unseen.count + count, lastMs: nowMs });
   }
   const place = describeUnseen(unseen, isProving) ?? (isFirst ? 'it has only just started to count logins' : undefined);

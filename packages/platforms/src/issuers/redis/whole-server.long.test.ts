@@ -65,7 +65,7 @@ for (const flavor of ['redis', 'valkey'] as const) {
           const node = await startNode(flavor, layout);
           const before = node.read('redis.conf');
           const rotations = createRotations(() => node.settings, parseCredential(node.urlOf('')));
-          await rotations.runLeg('leak', { onSwitch: async () => undefined });
+          await rotations.runPass('leak', { onSwitch: async () => undefined });
           expect(await redisAccepts(node.urlOf(''))).toBe(false);
           expect(node.read('redis.conf')).toEqual(before);
           expect(await rotations.plan()).toEqual([

@@ -8,7 +8,7 @@ import { usesOf, workloadOf } from '../../kubernetes-pods.ts';
 import type { Environment } from '../../proxy-choice.ts';
 import { ignoreNotFound, isPlatformError } from '../../secret-store.ts';
 import type { ConsumedStore, Consumers, WrittenKeys } from '../../store-provider.ts';
-import { type Progress, RESTART_ATTEMPTS } from './judge-restart.ts';
+import { type Progress, RESTART_ATTEMPTS } from './evaluate-restart.ts';
 import { markKeys } from './kept-keys.ts';
 import { restartAnnotation } from './outdated-pods.ts';
 import { type Change, optInOf, planPods, RESTARTABLE } from './plan-pods.ts';

@@ -57,12 +57,12 @@ export function lagsOf(pod: Pod, secret: WrittenSecret, optIn: OptIn): readonly 
   return uses.flatMap((use) => {
     // A key without a history is not Rollcall's.
     const history = secret.keys.get(use.key);
-    const until = history && judgeUse(pod, use, history, secret, optIn !== undefined);
+    const until = history && evaluateUse(pod, use, history, secret, optIn !== undefined);
     return until === undefined ? [] : { key: use.key, changedAtMs: history?.at(-1)?.fromMs ?? 0, until };
   });
 }
 
-function judgeUse(
+function evaluateUse(
   pod: Pod,
   use: SecretUse,
   history: KeyHistory,
@@ -82,7 +82,9 @@ function judgeUse(
   // An init container has usually copied the value into a file for the others.
   const isSetup = spec.initContainers?.includes(container) === true && container.restartPolicy !== 'Always';
   const times = { ...secret, msOf, isCurrent };
-  return way === 'mount' && !readsOnce && !isSetup ? judgeMount(pod, times) : judgeStart(pod, use, isSetup, times);
+  return way === 'mount' && !readsOnce && !isSetup
+    ? evaluateMount(pod, times)
+    : evaluateStart(pod, use, isSetup, times);
 }
 
 interface Times extends Pick<WrittenSecret, 'nowMs' | 'mountDelayMs'> {
@@ -92,7 +94,7 @@ interface Times extends Pick<WrittenSecret, 'nowMs' | 'mountDelayMs'> {
   readonly isCurrent: (fromMs: number, untilMs?: number) => boolean;
 }
 
-function judgeMount(pod: Pod, { nowMs, mountDelayMs, msOf, isCurrent }: Times): Lag['until'] | undefined {
+function evaluateMount(pod: Pod, { nowMs, mountDelayMs, msOf, isCurrent }: Times): Lag['until'] | undefined {
   const { metadata } = pod;
   const lost = findLossOfNode(pod);
   if (lost && !isCurrent(msOf(lost.lastTransitionTime) - 2 * mountDelayMs)) return 'node';
@@ -102,7 +104,7 @@ function judgeMount(pod: Pod, { nowMs, mountDelayMs, msOf, isCurrent }: Times): 
   return isCurrent(nowMs - mountDelayMs) ? undefined : 'mount';
 }
 
-function judgeStart(
+function evaluateStart(
   { status }: Pod,
   { container, way }: SecretUse,
   isSetup: boolean,

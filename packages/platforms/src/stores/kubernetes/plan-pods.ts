@@ -1,8 +1,8 @@
 /** Decides which workload restarts next, which mounts to refresh, and what a rotation waits for. */
 import { hasEnded, type Job, type Pod, type Workload } from '../../kubernetes-objects.ts';
 import { missedWrapping, workloadOf } from '../../kubernetes-pods.ts';
+import { evaluateRestart, lastChangeMs, type Progress, type Restartable } from './evaluate-restart.ts';
 import { describeHolds, type Hold, isFailure } from './holds.ts';
-import { judgeRestart, lastChangeMs, type Progress, type Restartable } from './judge-restart.ts';
 import { type Lag, lagsOf, type OptIn, type WrittenSecret } from './outdated-pods.ts';
 import { hasFailed, isLeftToOperator, isReplacingPods } from './rollout.ts';
 
@@ -92,7 +92,7 @@ function takeTurns(
   nowMs: number,
 ): Pick<PodPlan, 'restart' | 'progress'> & { readonly waits: readonly Hold[] } {
   const checksFromMs = optedIn.some(({ outdated }) => outdated.size > 0) ? 0 : Math.max(0, nowMs - BLAME_MS);
-  const judged = optedIn.map((one) => ({ ...one, checksFromMs })).map((one) => ({ ...one, ...judgeRestart(one) }));
+  const judged = optedIn.map((one) => ({ ...one, checksFromMs })).map((one) => ({ ...one, ...evaluateRestart(one) }));
   const isStopped = judged.some(({ hold }) => isFailure(hold));
   const [restart, waits]: [Change[], Hold[]] = [[], []];
   let isTurn = true;

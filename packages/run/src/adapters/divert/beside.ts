@@ -38,7 +38,7 @@ export interface Parts {
   readonly setFates: (fates: Readonly<Record<Family, Fates>>) => void;
 }
 
-const LOOK_MS = { serving: 200, otherwise: 25, ports: 1_000 } as const;
+const POLL_MS = { serving: 200, otherwise: 25, ports: 1_000 } as const;
 const URGENT_DRAIN_MS = 2_000;
 /** Between two versions that no request tells apart, only the agent can choose. It follows a new front at once. */
 const FIRST_ORDER_MS = 5_000;
@@ -126,8 +126,8 @@ export class Beside {
   /** Resolves when the diversion no longer works, or when a front on demand is no longer needed. */
   async run(): Promise<'lost' | 'spent'> {
     const { front, ports, check } = this.#parts;
-    const look = (): void => {
-      front.look(check?.read());
+    const poll = (): void => {
+      front.poll(check?.read());
       const isPassedBy = this.#setFates().IPv4.absent === 'pass' && this.findPathFault() !== undefined;
       const bypassed = ports.filter(({ hasBypass, hasSideDoor }) => hasBypass || hasSideDoor || isPassedBy);
       const version = findRefused(this.#view());
@@ -137,8 +137,8 @@ export class Beside {
         ...bypassed.map(({ port: id }) => ({ kind: 'bypassed', version: 0, id }) as const),
       ]);
     };
-    survive(look);
-    setInterval(() => survive(look), LOOK_MS.serving);
+    survive(poll);
+    setInterval(() => survive(poll), POLL_MS.serving);
     void this.#followServer();
     void this.#followPaths();
     while (!ports.some(({ isLost }) => isLost)) {
@@ -146,8 +146,8 @@ export class Beside {
       const fates = this.#setFates();
       const diverted = (['IPv4', 'IPv6'] as const).filter((family) => fates[family].present === 'divert');
       const isOpen = Object.values(fates).some(({ present }) => present === 'pass') && this.#server !== 'gone';
-      for (const port of ports) await port.look(diverted, isOpen).catch(warnAbout);
-      await sleep(LOOK_MS.ports);
+      for (const port of ports) await port.poll(diverted, isOpen).catch(warnAbout);
+      await sleep(POLL_MS.ports);
     }
     return 'lost';
   }
@@ -178,7 +178,7 @@ export class Beside {
     for (;;) {
       const action = await this.#step().catch(warnAbout);
       const isBusy = action !== 'keep' && action !== 'close';
-      await sleep(isBusy ? Math.min(1_000, LOOK_MS.otherwise + this.#findingMs() / 20) : LOOK_MS.serving);
+      await sleep(isBusy ? Math.min(1_000, POLL_MS.otherwise + this.#findingMs() / 20) : POLL_MS.serving);
     }
   }
 
@@ -190,7 +190,7 @@ export class Beside {
       if (this.#isTrial || !isRestarting) await Promise.all(ports.map(({ path }) => path.testIfDue().catch(warnAbout)));
       this.#setFates();
       if (this.#isCutOff()) front.turnAway?.(false);
-      await sleep(LOOK_MS.ports);
+      await sleep(POLL_MS.ports);
     }
   }
 
@@ -240,7 +240,7 @@ export class Beside {
     // A front on demand has only just taken the port, so its last look may be older than a direct connection.
     const isBypassed = ({ hasBypass, isClear }: WatchedPort): boolean => (this.#plan.isOnDemand ? !isClear : hasBypass);
     while (this.#parts.ports.some(isBypassed) && performance.now() - startMs < timeoutMs())
-      await sleep(LOOK_MS.serving);
+      await sleep(POLL_MS.serving);
     if (this.#parts.run.group !== undefined) {
       this.#isClosing = true;
       this.#setFates();
@@ -278,7 +278,7 @@ export class Beside {
     const isSame = last?.invocation === invocation && last.backend.token.token === token.token && !last.isEnded;
     const backend = isSame
       ? last.backend
-      : { to, token, isWayBack: token.version < (last?.backend.token.version ?? 0) };
+      : { to, token, isRollback: token.version < (last?.backend.token.version ?? 0) };
     const readiness = check && !found ? 'waiting' : await front.probe(backend, timeoutMs, isLate());
     if (readiness !== 'ready' && readiness !== 'worse') {
       if (isLate()) this.#obstacle = readiness === 'unguarded' ? 'unguarded' : 'silent';

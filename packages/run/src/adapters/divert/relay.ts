@@ -14,9 +14,9 @@ const TRIES = 256;
 /** After a search has found no free port, new connections fail for this long without another search. */
 const EXHAUSTED_MS = 1_000;
 /** Only while the server's backlog is full does a connection on this host take any time. */
-const CONNECTED_LOOK_MS = 10;
+const CONNECTED_POLL_MS = 10;
 /** TCP repeats a lost first step of a handshake after a second. */
-const TEST = { lookMs: 50, waitMs: 1_200 } as const;
+const TEST = { pollMs: 50, waitMs: 1_200 } as const;
 
 interface Begun {
   readonly fd: number;
@@ -58,10 +58,10 @@ export class Relay {
     const begun = this.#begin(server, undefined, true);
     if (typeof begun === 'string') return OCCUPIED.includes(begun) ? 'exhausted' : 'refused';
     try {
-      for (let waitedMs = 0; !isConnected(begun.fd); waitedMs += TEST.lookMs) {
+      for (let waitedMs = 0; !isConnected(begun.fd); waitedMs += TEST.pollMs) {
         if (hasFailed(begun.fd)) return 'refused';
         if (waitedMs >= TEST.waitMs) return 'dropped';
-        await sleep(TEST.lookMs);
+        await sleep(TEST.pollMs);
       }
       return undefined;
     } finally {
@@ -133,16 +133,16 @@ export class Relay {
   /** Node takes a given descriptor for connected, so this adds the event that a new socket would have. */
   #adopt<Kind extends Socket>(socket: Kind, { fd, slot }: Begun, server: Endpoint): Kind {
     const setConnecting = (connecting: boolean): Kind => Object.assign(socket, { connecting });
-    const look = (): void => {
+    const poll = (): void => {
       this.#waiting.delete(socket);
       if (socket.destroyed) return;
       if (isConnected(fd) || socket.bytesRead > 0) setConnecting(false).emit('connect');
       else {
         this.#waiting.set(socket, server);
-        setTimeout(look, CONNECTED_LOOK_MS);
+        setTimeout(poll, CONNECTED_POLL_MS);
       }
     };
-    process.nextTick(look);
+    process.nextTick(poll);
     return setConnecting(true)
       .on('error', ({ code }: NodeJS.ErrnoException) => code === 'ECONNREFUSED' && this.onRefused())
       .once('close', () => this.#free(slot));

@@ -9,15 +9,15 @@ import { WatchedPath } from './watch-path.ts';
 
 /** A connection that waits in the server's backlog has no owner yet, so one look without any is not enough. */
 const CLEAR_LOOKS = 3;
-const TEST_AFTER_LOOKS = 5;
-const LOST_AFTER_LOOKS = 20;
+const TEST_AFTER_POLLS = 5;
+const LOST_AFTER_POLLS = 20;
 
 const FAMILIES = ['IPv4', 'IPv6'] as const;
 
 /** What shows that the diversion works for one address family. */
 interface Arrivals {
   hasAny: boolean;
-  quietLooks: number;
+  quietPolls: number;
   test?: Socket;
 }
 
@@ -34,8 +34,8 @@ export class WatchedPort {
   readonly #routes: FrontPlan['routes'];
   #looksLeft = CLEAR_LOOKS;
   readonly #arrivals: Readonly<Record<Family, Arrivals>> = {
-    IPv4: { hasAny: false, quietLooks: 0 },
-    IPv6: { hasAny: false, quietLooks: 0 },
+    IPv4: { hasAny: false, quietPolls: 0 },
+    IPv6: { hasAny: false, quietPolls: 0 },
   };
 
   /** `listener` is the position of the port in the plan. */
@@ -54,7 +54,7 @@ export class WatchedPort {
 
   /** Not even the front's own test has arrived for a long time. */
   get isLost(): boolean {
-    return FAMILIES.some((family) => this.#arrivals[family].quietLooks > LOST_AFTER_LOOKS);
+    return FAMILIES.some((family) => this.#arrivals[family].quietPolls > LOST_AFTER_POLLS);
   }
 
   /** The path is broken at the address where the front asks whether the server is ready. */
@@ -80,7 +80,7 @@ export class WatchedPort {
       const arrivals = this.#arrivals[familyOf(called)];
       if (socket.localPort === this.port) {
         arrivals.hasAny = true;
-        arrivals.quietLooks = 0;
+        arrivals.quietPolls = 0;
         this.path.recordCall(called);
       }
       const { test } = arrivals;
@@ -95,7 +95,7 @@ export class WatchedPort {
   }
 
   /** Call this once a second. `diverted` are the families that the front takes now. `isOpen`: new connections pass the front by. */
-  async look(diverted: readonly Family[], isOpen: boolean): Promise<void> {
+  async poll(diverted: readonly Family[], isOpen: boolean): Promise<void> {
     for (const family of FAMILIES) this.#testDiversion(family, diverted.includes(family));
     const listeners = await this.#readListeners();
     this.hasSideDoor = listeners.some((one) => !this.#covers(one) && !this.#own.neighbors.includes(one.address));
@@ -115,8 +115,8 @@ export class WatchedPort {
     const arrivals = this.#arrivals[family];
     // Installing the diversion again would not repair a broken path.
     const address = isDiverted && this.path.findFault(family) === undefined ? this.#findTestAddress(family) : undefined;
-    arrivals.quietLooks = address === undefined ? 0 : arrivals.quietLooks + 1;
-    if (address === undefined || (arrivals.hasAny && arrivals.quietLooks % TEST_AFTER_LOOKS !== 0)) return;
+    arrivals.quietPolls = address === undefined ? 0 : arrivals.quietPolls + 1;
+    if (address === undefined || (arrivals.hasAny && arrivals.quietPolls % TEST_AFTER_POLLS !== 0)) return;
     arrivals.test?.destroy();
     arrivals.test = new Socket().on('error', () => undefined).connect(this.port, address);
     arrivals.test.resume();

@@ -26,7 +26,7 @@ export interface Outdated {
 }
 
 const WAIT_MS = 10_000;
-const LOOK_MS = 25;
+const POLL_MS = 25;
 
 /** For one secret. */
 export class ProgramFiles {
@@ -82,7 +82,7 @@ export class ProgramFiles {
       hasLostAgent ||= this.#running !== undefined && !this.#hasAgent();
       const outdated = this.#listOutdated(token);
       if (outdated.length === 0 || !(hasLostAgent || outdated.some(({ path }) => this.#isManaged(path)))) break;
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
     [this.#awaited, this.#running] = [undefined, token];
     this.#claim();

@@ -107,7 +107,7 @@ export class Admission {
     const { tokens, search, notices } = this.#proxy;
     const found = findMisplaced(request, tokens, search.form);
     if (found === undefined || this.#isExpired(found.proof)) return undefined;
-    if (tokens.accepts(found.proof.version)) notices.noteMisplaced(found.place, this.#clock.monotonic());
+    if (tokens.accepts(found.proof.version)) notices.recordMisplaced(found.place, this.#clock.monotonic());
     return found.proof;
   }
 
@@ -124,7 +124,7 @@ export class Admission {
         .join();
     const credential = [...new Set(others)].join('') || read('authorization') || read('cookie');
     if (!plan.sharesPort && (credential || read('access-control-request-method')))
-      notices.noteDeclined(
+      notices.recordDeclined(
         `${credential ? 'another credential' : 'a preflight'} from ${address}`,
         this.#clock.monotonic(),
       );

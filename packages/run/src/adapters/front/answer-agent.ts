@@ -13,7 +13,7 @@ import type { PodGuard } from './pod-guard.ts';
 export function answerAgent(proxy: ProxyState, log: UseLog, guard: PodGuard, exchange: Http1Exchange): boolean {
   const { response } = exchange;
   const { headers } = response.req;
-  if (guard.turnsAway(response)) return true;
+  if (guard.rejectMisdirected(response)) return true;
   if (USES_HEADER in headers)
     guard.answer(response, (question) => log.answer(question, proxy.tokens.accepted, proxy.target?.token));
   else if (POD_HEADERS.started in headers)

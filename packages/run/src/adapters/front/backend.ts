@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readTcpListeners, type TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
 import type { Address } from '../../plan.ts';
-import { judgeListeners, type ListenerVerdict } from '../../proxy/judge-listeners.ts';
+import { evaluateListeners, type ListenerVerdict } from '../../proxy/evaluate-listeners.ts';
 import { attempt } from '../files/usable-files.ts';
 import { listDescendants } from '../process/process-tree.ts';
 import { dial } from '../system/dial.ts';
@@ -26,7 +26,7 @@ export async function inspectBackend(to: Address, fronts: readonly AddressInfo[]
   const others = listeners.filter(
     (one) => !fronts.some(({ address, port }) => address === one.address && port === one.port),
   );
-  return judgeListeners(
+  return evaluateListeners(
     others.map(({ address, uid }) => ({ address, isOwn: isOwn(uid) })),
     to.host,
   );

@@ -11,7 +11,7 @@ import type { Address, ProxyPlan, Token } from '../../plan.ts';
 import type { Gate, Passage } from '../../proxy/gate.ts';
 import type { Notices } from '../../proxy/notices.ts';
 import type { OtherCallers } from '../../proxy/other-callers.ts';
-import { isRefusal, isSuccess, noteAnswer, type ProgramAnswers, routeOf } from '../../proxy/program-answers.ts';
+import { isRefusal, isSuccess, type ProgramAnswers, recordAnswer, routeOf } from '../../proxy/program-answers.ts';
 import type { UseLog } from '../../proxy/use-log.ts';
 import { warnAbout } from '../system/log.ts';
 import type { Connection } from './connection.ts';
@@ -138,7 +138,7 @@ export class Call implements Watcher, Passage {
    * If a route's first answer is a refusal, sending the request again with the previous token tells them apart.
    */
   repeatsAfter(status: number): boolean {
-    const target = this.#judgedTarget();
+    const target = this.#evaluatedTarget();
     if (!isRefusal(status) || target === undefined || !this.#isRepeatable()) return false;
     const { answers, previous } = target;
     if (this.#refusedBy === answers || !this.#proxy.tokens.accepts(previous?.version)) return false;
@@ -150,14 +150,14 @@ export class Call implements Watcher, Passage {
 
   onStatus(status: number): void {
     const { other, isExpired, request } = this.#admitted;
-    if (other !== undefined) this.#noteOther(other, status);
+    if (other !== undefined) this.#recordOther(other, status);
     if (isExpired && isSuccess(status)) for (const version of this.versions) this.#proxy.countUse(version, this.caller);
     // A program that checks bodies refuses as it does for any other fault in them.
     const isBodyRefused = Boolean(request.body) && this.#proxy.search.isPassive && (status === 400 || status === 500);
-    const answers = this.#judgedTarget()?.answers;
+    const answers = this.#evaluatedTarget()?.answers;
     if (answers === undefined) return;
     if (this.#refusedBy === answers && status < 400) answers.hasKeptToken = true;
-    else noteAnswer(answers, routeOf(this.method, this.url), isBodyRefused ? 401 : status);
+    else recordAnswer(answers, routeOf(this.method, this.url), isBodyRefused ? 401 : status);
   }
 
   onFailure(code: string | undefined): void {
@@ -222,18 +222,18 @@ export class Call implements Watcher, Passage {
     return log ? (log.versions.get(one) ?? Number.NaN) < (log.versions.get(other) ?? Number.NaN) : one < other;
   }
 
-  #noteOther({ credential, unread }: OtherRequest, status: number): void {
+  #recordOther({ credential, unread }: OtherRequest, status: number): void {
     const { notices } = this.#proxy;
     const caller = `${this.caller.address} ${this.userAgent.slice(0, limits.userAgentCharacters)}`.trim();
     this.sentTo?.others?.note({ caller, route: routeOf(this.method, this.url), credential }, status);
     if (this.exchange.isUpgrade ? status !== 101 : !isSuccess(status)) return;
-    if (credential !== '') this.#proxy.log?.noteOtherUse();
+    if (credential !== '') this.#proxy.log?.recordOtherUse();
     notices.hasOtherLogins ||= credential !== '';
     notices.unread ??= unread && `${unread} from ${this.caller.address}`;
   }
 
   /** A response shows whether the current process knows its token only if the request had it, and the path needs it. */
-  #judgedTarget(): Target | undefined {
+  #evaluatedTarget(): Target | undefined {
     const { isExempt, isExpired, findings } = this.#admitted;
     const isTelling =
       !isExempt && !isExpired && findings.length > 0 && this.versions.length > 0 && this.sentTo === this.#proxy.target;

@@ -32,7 +32,7 @@ describe.each(['--listen', '--listen with TLS', '--hold'])('a download through %
       onTestFinished(() => front.close(true));
     } else ({ front } = await startFront({ ports: [port], ...(hasTls && { tls: createCertificate() }) }));
     onTestFinished(() => daemon.close().closeAllConnections());
-    const backend = { to: port.to, token: NEW, isWayBack: false };
+    const backend = { to: port.to, token: NEW, isRollback: false };
     await front.probe(backend, WAIT.timeout, true);
     front.serve(backend);
     const open = async (offset = 0): Promise<IncomingMessage> => {

@@ -37,12 +37,12 @@ export async function startFront(
   const front = new TokenFront({ ...usual, holdTimeoutMs: 60_000, ...plan }, mount);
   await front.listen();
   onTestFinished(() => front.close(true));
-  front.look({ accept: [NEW, OLD], disabled: [] });
+  front.poll({ accept: [NEW, OLD], disabled: [] });
   let backend: Backend;
   return {
     front,
     serve: async (token, isLate = true) => {
-      backend = { to: plan.ports[0].to as Address, token, isWayBack: false };
+      backend = { to: plan.ports[0].to as Address, token, isRollback: false };
       const readiness = await front.probe(backend, WAIT.timeout, isLate);
       front.serve(backend);
       return readiness;

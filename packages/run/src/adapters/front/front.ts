@@ -9,7 +9,7 @@ export interface Backend {
   readonly to: Address;
   /** The token of the program's first secret. */
   readonly token: Token;
-  readonly isWayBack: boolean;
+  readonly isRollback: boolean;
 }
 
 /**
@@ -24,7 +24,7 @@ export interface Front {
   /** Connections are held until `serve`. */
   listen(): Promise<void>;
   /** Call this several times a second. It keeps the time limits. */
-  look(tokens: Tokens | undefined): void;
+  poll(tokens: Tokens | undefined): void;
   /** For the run file of the first secret. */
   claims(): Claim[];
   /** Whether the process that has the traffic refuses what the previous one accepted. */

@@ -28,7 +28,7 @@ export class PodGuard {
   }
 
   /** Refuses a request that a mesh has sent here instead of to another pod, and then returns true. */
-  turnsAway(response: ServerResponse): boolean {
+  rejectMisdirected(response: ServerResponse): boolean {
     const address = response.req.headers[POD_HEADERS.address];
     if (address === undefined) return false;
     if (isOwnAddress(String(address), response.req)) response.setHeader(POD_HEADERS.reached, address);
@@ -36,7 +36,7 @@ export class PodGuard {
     return response.writableEnded;
   }
 
-  /** Call `turnsAway` first. */
+  /** Call `rejectMisdirected` first. */
   answer(response: ServerResponse, answerTo: (question: PodQuestion) => PodAnswer | undefined): void {
     const mounted = this.#readKeys();
     const text = String(response.req.headers[USES_HEADER]);

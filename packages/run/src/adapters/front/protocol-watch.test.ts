@@ -60,7 +60,7 @@ async function startBehindFront(protocol: Protocol, plan: Partial<ProxyPlan> = {
   const server = await startServer(port.to, protocol);
   const { front, ...started } = await startFront({ ports: [port], ...plan });
   const claimed = (): string[] => {
-    front.look({ accept: [NEW, OLD], disabled: [] });
+    front.poll({ accept: [NEW, OLD], disabled: [] });
     return started.claimed();
   };
   return { ...started, server, claimed, at: port.listen };
@@ -141,6 +141,6 @@ it('reports a TLS server that never becomes ready, because it closes plain conne
   onTestFinished(() => void server.close());
   const { front, serve, claimed } = await startFront({ ports: [port] });
   expect(await serve(OLD)).toBe('waiting');
-  front.look(undefined);
+  front.poll(undefined);
   await expect.poll(claimed, WAIT).toEqual(['tls']);
 });

@@ -33,7 +33,7 @@ async function start({ readyPath, ...settings }: Partial<PortPlan> & { readyPath
     onTestFinished(() => void socket.destroy());
     return socket;
   };
-  return { front, backend: { to, token: { version: 1, token: 'unused' }, isWayBack: false }, run, call };
+  return { front, backend: { to, token: { version: 1, token: 'unused' }, isRollback: false }, run, call };
 }
 
 /** Speaks first, and repeats its input only after the end of it. */
@@ -68,7 +68,7 @@ it('holds connections up to the limit, and keeps one that the program has refuse
 it('turns a connection away after the hold timeout', async () => {
   const { front, call } = await start({ holdTimeoutMs: 0 });
   const socket = call().resume();
-  await expect.poll(() => [front.look(), socket.errored], WAIT).toMatchObject([undefined, { code: 'ECONNRESET' }]);
+  await expect.poll(() => [front.poll(), socket.errored], WAIT).toMatchObject([undefined, { code: 'ECONNRESET' }]);
 });
 
 it.each([

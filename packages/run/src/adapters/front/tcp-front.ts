@@ -70,7 +70,7 @@ export class TcpFront implements Front {
     });
   }
 
-  look(): void {
+  poll(): void {
     this.#expire(this.#clock.monotonic());
   }
 

@@ -29,7 +29,7 @@ async function startProcess(name: string): Promise<Backend & { server: Server; s
   const stop = (): void => server.close().closeAllConnections();
   onTestFinished(stop);
   const { port } = server.address() as AddressInfo;
-  return { to: { host: '127.0.0.1', port, text: '' }, token: OLD, isWayBack: false, server, stop };
+  return { to: { host: '127.0.0.1', port, text: '' }, token: OLD, isRollback: false, server, stop };
 }
 
 async function start() {

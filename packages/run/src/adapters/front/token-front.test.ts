@@ -67,7 +67,7 @@ it('refuses another key unless the port is shared, and says that the program mig
 it('lets no disabled version work, although the program still has it', async () => {
   const { front, statusWith } = await start();
   expect(await statusWith(OLD.token)).toBe(200);
-  front.look({ accept: [NEW], disabled: [] });
+  front.poll({ accept: [NEW], disabled: [] });
   expect([await statusWith(OLD.token), await statusWith(NEW.token)]).toEqual([403, 200]);
 });
 

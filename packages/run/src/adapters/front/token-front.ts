@@ -3,9 +3,9 @@ import type { Socket } from 'node:net';
 import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
 import { type Claim, toPlaceClaims } from '@rollcall/core/internal/run';
 import type { Address, Port, ProxyPlan, Token, Tokens } from '../../plan.ts';
-import type { ListenerVerdict } from '../../proxy/judge-listeners.ts';
+import type { ListenerVerdict } from '../../proxy/evaluate-listeners.ts';
 import { OtherCallers } from '../../proxy/other-callers.ts';
-import { isRefusal, judgeAnswers, type ProgramAnswers } from '../../proxy/program-answers.ts';
+import { evaluateAnswers, isRefusal, type ProgramAnswers } from '../../proxy/program-answers.ts';
 import type { UseLog } from '../../proxy/use-log.ts';
 import { warn, warnAbout } from '../system/log.ts';
 import { inspectBackend } from './backend.ts';
@@ -64,14 +64,14 @@ export class TokenFront implements Front {
     return this.#proxy.listen((port, caller) => this.#recordUnparsed(port, caller));
   }
 
-  look(tokens: Tokens | undefined): void {
+  poll(tokens: Tokens | undefined): void {
     if (tokens !== undefined) this.#proxy.update(tokens);
     const { misplaced, declined, unread } = this.#proxy.notices;
     this.#warnOnce('run_token_misplaced', misplaced && `it was in ${misplaced.place}`);
     this.#warnOnce('run_others_refused', declined);
     this.#warnOnce('run_requests_unread', unread);
     for (const watch of this.#watches.values()) void watch.testIfDue();
-    for (const { serverTls } of this.#plan.ports) serverTls?.look();
+    for (const { serverTls } of this.#plan.ports) serverTls?.poll();
     const mismatches = this.#listMismatches();
     for (const kind of ['tls', 'not_http'] as const) {
       const found = mismatches.find((claim) => claim.kind === kind);
@@ -285,17 +285,17 @@ export class TokenFront implements Front {
   }
 
   /** The way back is not compared with the process that has failed. */
-  #findEarlier({ isWayBack, token }: Backend): Earlier | undefined {
+  #findEarlier({ isRollback, token }: Backend): Earlier | undefined {
     const last = this.#last;
     const earlier = last && { token: last.backend.token, answers: last.answers };
-    return isWayBack ? [earlier, last?.before].find((one) => one?.token.token === token.token) : earlier;
+    return isRollback ? [earlier, last?.before].find((one) => one?.token.token === token.token) : earlier;
   }
 
   #hasOnlyRefused(): boolean {
-    return this.#isServing && this.#last !== undefined && judgeAnswers(this.#last.answers, undefined) === 'doubtful';
+    return this.#isServing && this.#last !== undefined && evaluateAnswers(this.#last.answers, undefined) === 'doubtful';
   }
 }
 
 function isWorse({ answers, before, ports }: Answered): boolean {
-  return ports.some(({ isUnguarded }) => isUnguarded) || judgeAnswers(answers, before?.answers) === 'worse';
+  return ports.some(({ isUnguarded }) => isUnguarded) || evaluateAnswers(answers, before?.answers) === 'worse';
 }

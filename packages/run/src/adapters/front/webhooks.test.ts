@@ -81,7 +81,7 @@ async function start({ header, verify }: Maker, token: Token, sharesPort = false
   await once(server, 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   const { front, serve, claimed } = await startFront({ ports: [port], places: { hmacHeader: [header] }, sharesPort });
-  front.look({ accept: [NEW, OLD], disabled: [] });
+  front.poll({ accept: [NEW, OLD], disabled: [] });
   expect(await serve(token)).toBe('ready');
   const countUse = vi.spyOn(TokenProxy.prototype, 'countUse');
   onTestFinished(() => countUse.mockRestore());
@@ -129,7 +129,7 @@ describe.each([
     [true, 400],
   ])('fails with a disabled version that the program still has (shared port: %s)', async (sharesPort, status) => {
     const { deliver, front } = await start(maker, OLD, sharesPort);
-    front.look({ accept: [NEW], disabled: [] });
+    front.poll({ accept: [NEW], disabled: [] });
     expect(await deliver(maker.sign([OLD.token], now()))).toBe(status);
     expect(await deliver(maker.sign([NEW.token], now()))).toBe(200);
   });
@@ -146,14 +146,14 @@ describe.each([
 
   it('pass if one has an accepted version', async () => {
     const { deliver, counted, front } = await start(maker, OLD);
-    front.look({ accept: [NEW], disabled: [] });
+    front.poll({ accept: [NEW], disabled: [] });
     expect([await deliver(maker.sign([WRONG, OLD.token, NEW.token], now())), counted()]).toEqual([200, [2]]);
   });
 
   it('are all checked, however many there are', async () => {
     const { deliver, front } = await start(maker, OLD, true);
     const others = Array.from({ length: 99 }, () => createKey(24));
-    front.look({ accept: [NEW], disabled: [] });
+    front.poll({ accept: [NEW], disabled: [] });
     expect(await deliver(maker.sign([...others, NEW.token], now()))).toBe(200);
     expect(await deliver(maker.sign([...others, OLD.token], now()))).toBe(400);
   });

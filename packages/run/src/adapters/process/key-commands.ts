@@ -37,7 +37,7 @@ export class KeyCommands {
   }
 
   /** `id` names the program in its claims. */
-  look(files: readonly (Tokens | undefined)[], id: number): void {
+  poll(files: readonly (Tokens | undefined)[], id: number): void {
     for (const [at, { path }] of this.#plan.secrets.entries()) {
       if (this.#ordered.some(({ isRunning }) => isRunning)) return;
       const hasTwoKeys = chooseToken(files[at])?.other !== undefined;

@@ -38,7 +38,7 @@ interface Started {
   pid: number | undefined;
 }
 
-const LOOK_MS = 20;
+const POLL_MS = 20;
 /** A process this young may have started just after a signal to the whole unit. */
 const YOUNG_MS = 250;
 
@@ -108,7 +108,7 @@ export class Program {
 
   reapOrphans(): void {
     reapOrphans(this.#listPids());
-    this.#survivors?.look(this.#listPids());
+    this.#survivors?.poll(this.#listPids());
   }
 
   /**
@@ -137,7 +137,7 @@ export class Program {
         // A process of another user cannot be stopped, and keeps its claim.
         if (attempt(() => process.kill(pid, isOver ? 'SIGKILL' : signal)) === undefined) this.#strangers.add(pid);
       }
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
     if (!this.#runs.delete(run)) return;
     if (others === 'leave') {

@@ -9,7 +9,7 @@ import type { Signal } from '../../supervisor/state.ts';
 
 /** How far apart the signal and the shell's report can be on a busy host. */
 const APART_MS = 500;
-const LOOK_MS = 5;
+const POLL_MS = 5;
 
 export class StopWitness {
   readonly #heardAtMs = new Map<string, number>();
@@ -28,7 +28,7 @@ export class StopWitness {
 
   /** Call this when the wrapper gets the signal. */
   async hasReachedAll(signal: Signal): Promise<boolean> {
-    for (const startMs = performance.now(); performance.now() < startMs + APART_MS; await sleep(LOOK_MS)) {
+    for (const startMs = performance.now(); performance.now() < startMs + APART_MS; await sleep(POLL_MS)) {
       const heardAtMs = this.#heardAtMs.get(`${signal}`);
       if (this.#heardAtMs.delete(`${signal}`) && heardAtMs !== undefined && heardAtMs > startMs - APART_MS) return true;
     }

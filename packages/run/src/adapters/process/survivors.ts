@@ -27,7 +27,7 @@ export class Survivors {
   }
 
   /** A process that has ended may have left children with the secret. */
-  look(programs: readonly number[]): void {
+  poll(programs: readonly number[]): void {
     for (const [credential, pids] of this.#holders) if (!pids.every(isRunning)) this.#claim(credential, programs);
   }
 

@@ -94,7 +94,7 @@ export class TlsPort implements ServerTls {
     return offer === undefined ? to : this.#secure(to, offer, (protocol) => (agreed === 'h2' ? protocol : agreed));
   }
 
-  look(): void {
+  poll(): void {
     const { to, mayBypass, testIntervalMs = TEST_INTERVAL_MS } = this.#parts;
     if (!mayBypass()) for (const caller of this.#bypassing.keys()) caller.destroy();
     if (performance.now() < this.#nextTestMs) return;

@@ -50,7 +50,7 @@ export async function startTlsFront(key: string): Promise<TlsFront> {
     ...{ mayBypass: () => bypass.isAllowed, holdLimit: 9, holdTimeoutMs: 20_000, testIntervalMs: 100 },
   });
   const started = await startFront({ ports: [{ listen, to: serverTls.to, readyPath, serverTls }] });
-  const timer = setInterval(() => started.front.look(undefined), 50);
+  const timer = setInterval(() => started.front.poll(undefined), 50);
   onTestFinished(() => clearInterval(timer));
   return { ...started, listen, to, keyFile, bypass };
 }

@@ -7,7 +7,7 @@ import type { Connection } from '../../records/connection.ts';
 import { readWrapperFlag } from '../../records/earlier-options.ts';
 import type { ListLine } from '../list-lines.ts';
 import type { UnitSurvey } from '../plan-places.ts';
-import { findObstacle } from './judge-unit.ts';
+import { findObstacle } from './evaluate-unit.ts';
 import { variableFor } from './secret-values.ts';
 
 interface Choice extends Pick<UnitSurvey, 'unit' | 'options' | 'from' | 'held' | 'files'> {

@@ -16,7 +16,7 @@ import { type Connection, findKept, type UnitRecord, wrappedConnection } from '.
 import { serviceNameOf } from '../../records/unit-names.ts';
 import type { UnitSurvey } from '../plan-places.ts';
 import { checkRewrite } from './check-rewrite.ts';
-import { assertWrappable } from './judge-unit.ts';
+import { assertWrappable } from './evaluate-unit.ts';
 import { planPorts } from './plan-ports.ts';
 import { assertNameFree, withDefaults } from './run-options.ts';
 import { findValues, variableFor } from './secret-values.ts';

@@ -9,7 +9,7 @@ import {
   isReplacedByLost,
   whyKeepDisabled,
 } from '@rollcall/core/internal/awaited-value';
-import { isDisplaced, planRoom } from '@rollcall/core/internal/legs';
+import { isDisplaced, planRoom } from '@rollcall/core/internal/passes';
 import { isEnabled, type Rotation, waitsForRestoreGap } from '@rollcall/core/rotation';
 import { type Actor, auditChange, hubActor } from '../../../audit/audit.ts';
 import { alignDeadline } from '../../../continuity/lost-changes/lost-rotations.ts';

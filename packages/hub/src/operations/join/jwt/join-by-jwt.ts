@@ -49,7 +49,7 @@ export function createJwtJoin(
   return async ({ pool: name, jwt, hostKey }, from) => {
     const pool = await hub.pools.find(name);
     const refuse = (cause: string) => {
-      hub.pools.noteRefusal(name, cause, from);
+      hub.pools.recordRefusal(name, cause, from);
       return new RollcallError('unauthenticated');
     };
     if (pool?.jwt === undefined) throw refuse('No pool of this name has a JWT rule.');

@@ -109,7 +109,7 @@ it('ends only the streams of a version that has ended, and the others for a rest
   const old = open(OLD.token);
   const current = open(NEW.token);
   await Promise.all([old.say('the'), current.say('the')]);
-  const looking = setInterval(() => front.look({ accept: [NEW], disabled: [] }), 50);
+  const looking = setInterval(() => front.poll({ accept: [NEW], disabled: [] }), 50);
   onTestFinished(() => clearInterval(looking));
   expect(await old.ended).toMatchObject({ code: grpc.status.UNAVAILABLE });
   await Promise.all([current.say('more'), sleep(5_000)]);

@@ -47,7 +47,7 @@ export class HalfClose {
     const isLate = !first.isBeforeHead;
     let checks = 0;
     let nextByteAt = 0;
-    const look = (): void => {
+    const poll = (): void => {
       const [current] = this.#unanswered;
       if (isLate && current === first && this.#unanswered.size === 1) first.passEnd();
       if (checks >= nextByteAt && current?.isBeforeHead && this.#ahead < STATUS_LINE.length && socket.writable) {
@@ -57,9 +57,9 @@ export class HalfClose {
       } else check();
       checks += 1;
     };
-    const timer = setInterval(look, CHECK_MS).unref();
+    const timer = setInterval(poll, CHECK_MS).unref();
     socket.once('close', () => clearInterval(timer));
-    look();
+    poll();
   }
 
   /** Node writes each head itself, in one piece. Returns a function that writes past this filter. */

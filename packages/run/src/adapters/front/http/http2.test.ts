@@ -319,7 +319,7 @@ it.each(['reads on', 'loses its version'])('outlasts the daemon for a slow reade
   else
     await expect
       .poll(() => {
-        front.look({ accept: [OLD], disabled: [] });
+        front.poll({ accept: [OLD], disabled: [] });
         return caller.rstCode;
       }, WAIT)
       .toBeGreaterThan(0);

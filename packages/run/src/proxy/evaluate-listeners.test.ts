@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { judgeListeners } from './judge-listeners.ts';
+import { evaluateListeners } from './evaluate-listeners.ts';
 
 it.each([
   [['127.0.0.1', '::1'], [], 'loopback'],
@@ -10,5 +10,5 @@ it.each([
   [[], [], 'unknown'],
 ])('takes its own listeners %j beside %j as %s', (own: string[], others: string[], verdict) => {
   const listeners = [...own, ...others].map((address) => ({ address, isOwn: own.includes(address) }));
-  expect(judgeListeners(listeners, '127.0.0.1')).toBe(verdict);
+  expect(evaluateListeners(listeners, '127.0.0.1')).toBe(verdict);
 });

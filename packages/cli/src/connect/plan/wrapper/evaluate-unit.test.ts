@@ -1,6 +1,6 @@
 import { needsRestart, type Properties } from '@rollcall/core/internal/units';
 import { expect, it } from 'vitest';
-import { assertWrappable } from './judge-unit.ts';
+import { assertWrappable } from './evaluate-unit.ts';
 
 const running: Properties = { LoadState: 'loaded', ActiveState: 'active', Type: 'simple' };
 

@@ -6,7 +6,7 @@ import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hu
 import { receiveHeartbeat } from '../../operations/heartbeat/heartbeat.ts';
 import { approvePin } from '../../operations/pin-keys/decide-pin.ts';
 import { importToken, OLD_TOKEN, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { authenticateAndNote } from './note-uses.ts';
+import { authenticateAndNote } from './record-uses.ts';
 
 let hub: TestHub;
 let host: TestHost;

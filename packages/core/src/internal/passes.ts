@@ -1,6 +1,6 @@
 /** Rotations that use a second login only in passing. */
 
-export * from '../rotation/model/legs.ts';
+export * from '../rotation/model/passes.ts';
 export type * from '../secret-kinds/issued-login/detour.ts';
 export * from '../secret-kinds/issued-login/old-password.ts';
-export * from '../secret-kinds/issued-login/way-back.ts';
+export * from '../secret-kinds/issued-login/second-pass.ts';

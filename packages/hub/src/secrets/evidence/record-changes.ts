@@ -7,8 +7,8 @@ import type { Samples } from '../rotation/samples.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { HostReport, ReportedService } from './host-reports.ts';
 
-export function noteRead(samples: Samples, entry: HostEntry): void {
-  samples.noteChange(entry.id, (secret) => concernsEveryHost(secret) || assignmentOf(entry, secret) !== undefined);
+export function recordRead(samples: Samples, entry: HostEntry): void {
+  samples.recordChange(entry.id, (secret) => concernsEveryHost(secret) || assignmentOf(entry, secret) !== undefined);
 }
 
 function concernsEveryHost(secret: string): boolean {
@@ -17,7 +17,7 @@ function concernsEveryHost(secret: string): boolean {
 
 /** A service that refuses the new version fails requests until hosts have returned, so its rotation must not rest. */
 export function noteReport(samples: Samples, host: string, before: HostReport | undefined, after: HostReport): void {
-  samples.noteChange(host);
+  samples.recordChange(host);
   const known = new Set(before?.services.map(answerOf));
   for (const service of after.services) if (!known.has(answerOf(service))) samples.wake(service.secret);
 }

@@ -3,7 +3,7 @@ import type { Finding } from './doctor.ts';
 import type { PlatformCheck } from './platform-checks.ts';
 
 /** One finding for each platform and code. `command` repeats the checks. */
-export function judgePlatforms(checks: readonly PlatformCheck[], command: string): Finding[] {
+export function evaluatePlatforms(checks: readonly PlatformCheck[], command: string): Finding[] {
   const faults = checks.filter(({ result }) => result === 'denied' || result === 'failed');
   return [...Map.groupBy(faults, ({ platform, code }) => `${code} ${platform}`).values()].map((group) => {
     const { platform, code = 'internal' } = group[0] as PlatformCheck;

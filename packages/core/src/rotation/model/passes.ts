@@ -7,15 +7,15 @@ import type { Rotation } from './phases.ts';
 /** A leak can take over a way back that has no value yet. It keeps the id, and its own way back gets a number. */
 const BACK = /-back(\d*)$/;
 
-export function isWayBack({ id, reason }: Pick<Rotation, 'id' | 'reason'>): boolean {
+export function isSecondPass({ id, reason }: Pick<Rotation, 'id' | 'reason'>): boolean {
   return reason === 'planned' && BACK.test(id);
 }
 
-export function wayBackIdOf(id: string): string {
+export function secondPassIdOf(id: string): string {
   return BACK.test(id) ? id.replace(BACK, (_all, count: string) => `-back${Number(count || 1) + 1}`) : `${id}-back`;
 }
 
-export function firstLegIdOf(id: string): string {
+export function firstPassIdOf(id: string): string {
   return id.replace(BACK, (_all, count: string) =>
     count === '' ? '' : `-back${count === '2' ? '' : Number(count) - 1}`,
   );

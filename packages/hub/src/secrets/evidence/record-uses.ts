@@ -13,9 +13,9 @@ import type { UseSource } from '@rollcall/core/rotation';
 import { routes } from '@rollcall/protocol';
 import { type AuthHub, authenticate, isCacheFresh, type Sender } from '../../access/authentication/authenticate.ts';
 import { declaredHostOf, readClaim } from '../../access/authentication/claim.ts';
-import { noteRefusal } from '../../access/authentication/note-refusal.ts';
+import { recordRefusal } from '../../access/authentication/record-refusal.ts';
 import type { HubClock } from '../../continuity/clock/hub-clock.ts';
-import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
+import { recordClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import type { Registry } from '../../fleet/registry/registry.ts';
 import type { Counts } from '../../http/counts.ts';
 import { kindOfSecret } from '../versions/kind-of.ts';
@@ -50,20 +50,20 @@ export async function authenticateAndNote(
     const sender = await authenticate(hub, request, route === routes.heartbeat.path ? 'heartbeat' : 'request');
     if (!owners.has(request.socket))
       owners.set(request.socket, sender.authMethod === 'shared-token' ? '' : sender.entry.id);
-    noteUses(hub, sender, request, route);
+    recordUses(hub, sender, request, route);
     if (sender.authMethod === 'shared-token') {
       const address = request.socket.remoteAddress ?? '';
-      noteClaimedVersion(hub, sender.declaredHost, sender.token, { address, isTokenOnly: true });
+      recordClaimedVersion(hub, sender.declaredHost, sender.token, { address, isTokenOnly: true });
     }
     return sender;
   } catch (error) {
-    if (isRollcallError(error, 'unauthenticated')) noteRefusedUses(hub, request, route, mayBeOld);
+    if (isRollcallError(error, 'unauthenticated')) recordRefusedUses(hub, request, route, mayBeOld);
     throw error;
   }
 }
 
 /** Runs for every refused request and never affects the response, so refusals stay uniform. */
-function noteRefusedUses(
+function recordRefusedUses(
   hub: AuthHub & RefusalRecorders,
   request: IncomingMessage,
   route: string,
@@ -78,14 +78,14 @@ function noteRefusedUses(
     const found = hub.secrets.findToken(presented);
     if (found === undefined || kindOfSecret(hub.secrets, found.secret).isCheckedElsewhere) continue;
     const address = request.socket.remoteAddress ?? '';
-    if (!mayBeOld) noteClaimedVersion(hub, claim.host, found, { address, isTokenOnly: claim.kind === 'shared' });
+    if (!mayBeOld) recordClaimedVersion(hub, claim.host, found, { address, isTokenOnly: claim.kind === 'shared' });
     if (!hub.secrets.disabled(found.secret).includes(found.version)) continue;
     hasDisabledToken = true;
     const host = declaredHostOf(hub, claim);
     const caller = { verifier: REPLICA, address, userAgent: userAgentOf(request, hub.secrets), host };
     hub.refused.note(found.secret, found.version, { ...caller, count: 1, atMs: hub.clock.now() });
   }
-  noteRefusal(hub, claim, request.socket, hasDisabledToken);
+  recordRefusal(hub, claim, request.socket, hasDisabledToken);
 }
 
 interface RefusalRecorders {
@@ -101,10 +101,10 @@ interface Recorders {
   readonly secrets: Pick<LiveSecrets, 'retiring' | 'redact'>;
 }
 
-export function noteUses(hub: Recorders, sender: Sender, request: IncomingMessage, route: string): void {
+export function recordUses(hub: Recorders, sender: Sender, request: IncomingMessage, route: string): void {
   const { callers, evidence, secrets } = hub;
   const source = () => ({ ...sentFrom(hub, request, route), ...hostOf(sender) });
-  const note = (token: PresentedToken) => noteTokenUse(hub, sender, token, request, route);
+  const note = (token: PresentedToken) => recordTokenUse(hub, sender, token, request, route);
   if (sender.authMethod !== 'shared-token') {
     const { version } = sender;
     if (version !== null) {
@@ -126,7 +126,7 @@ export function noteUses(hub: Recorders, sender: Sender, request: IncomingMessag
     evidence.note(disablingOf['shared-token'], ANY_VERSION, source());
 }
 
-export function noteTokenUse(
+export function recordTokenUse(
   hub: Recorders,
   sender: Sender,
   { secret, version, kind }: PresentedToken,

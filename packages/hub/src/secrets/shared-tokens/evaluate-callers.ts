@@ -30,7 +30,7 @@ import type { Counterpart } from '../kinds/counterpart.ts';
 import { policyOf } from '../policy/policy.ts';
 import { findRemovedCopies, findStoppedServices, withHosts } from './caller-hosts.ts';
 
-export interface JudgedCallers {
+export interface EvaluatedCallers {
   /** Callers that may still need the retiring version, newest first. */
   readonly unsettled: readonly Caller[];
   /** Callers whose last request used the retiring version, by `callerKey`. */
@@ -42,12 +42,12 @@ export interface JudgedCallers {
 
 const shown = { most: limits.callersPerSecret, networkOf };
 
-export async function judgeCallers(
+export async function evaluateCallers(
   hub: Using<'evidence'>,
   db: Db,
   rotation: Rotation | null,
   counterpart: Pick<Counterpart, 'delayMs' | 'observe'>,
-): Promise<JudgedCallers> {
+): Promise<EvaluatedCallers> {
   if (rotation === null || !isRunning(rotation))
     return { unsettled: [], behind: new Set(), excused: new Set(), hasLost: false };
   const { secret, phase } = rotation;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { durableState, random } from '../fleet.fixture.ts';
 import { decideStart } from '../startup/start.ts';
 import { describeAgent } from './agent-status.ts';
-import { judgeAgent } from './judge-agent.ts';
+import { evaluateAgent } from './evaluate-agent.ts';
 import type { ObservedAgent } from './observed-agent.ts';
 
 function codesOf(listener: ListenerStatus | undefined): readonly string[] {
@@ -28,7 +28,7 @@ function codesOf(listener: ListenerStatus | undefined): readonly string[] {
     given: [],
     running,
   };
-  return judgeAgent(agent).map(({ code }) => code);
+  return evaluateAgent(agent).map(({ code }) => code);
 }
 
 it.each<[string, ListenerStatus | undefined, readonly string[]]>([

@@ -1,7 +1,7 @@
 /** The two legs of a rotation in words. */
 import { citeCommand } from '../remedies/fix.ts';
 
-interface LegStatus {
+interface PassStatus {
   readonly rotation: { readonly secret: string; readonly from: number; readonly phase: string };
   readonly leg: {
     readonly number: number;
@@ -12,7 +12,7 @@ interface LegStatus {
   };
 }
 
-export function describeLeg({ rotation, leg }: LegStatus): string {
+export function describePass({ rotation, leg }: PassStatus): string {
   const { number, login, other, followsLeak, enables } = leg;
   if (enables !== undefined) return describeDetour(rotation, login, enables);
   const command = citeCommand('rotation status', other ?? rotation.secret);
@@ -23,7 +23,7 @@ export function describeLeg({ rotation, leg }: LegStatus): string {
     : `1 of 2. For the second pass, back to ${login}, see ${command}`;
 }
 
-function describeDetour({ secret, phase }: LegStatus['rotation'], login: string, version: number): string {
+function describeDetour({ secret, phase }: PassStatus['rotation'], login: string, version: number): string {
   const leg = `1 of 2, to a temporary login, so that ${login} can be given the password of version ${version} again. The second pass follows when that version is disabled`;
   if (phase === 'observe')
     return `${leg}. To skip the rest of the quiet window, and cut off whatever still uses ${login}: ${citeCommand('rotation set-deadline', secret, '--until', '0s')}`;

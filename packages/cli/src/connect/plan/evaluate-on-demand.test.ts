@@ -1,6 +1,6 @@
 import type { FrontPlan } from '@rollcall/run/internal/fronts';
 import { expect, it } from 'vitest';
-import { assertOnDemand } from './judge-on-demand.ts';
+import { assertOnDemand } from './evaluate-on-demand.ts';
 
 const hold = [':80'];
 const frontWith = (check: object | undefined): FrontPlan => ({ check }) as FrontPlan;

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { judgeSite, type SeenSite, type SiteVerdict } from './judge-site.ts';
+import { evaluateSite, type SeenSite, type SiteVerdict } from './evaluate-site.ts';
 
 const place = { file: '/site', line: 7 };
 const judge = (site: Partial<SeenSite>): SiteVerdict =>
-  judgeSite(
+  evaluateSite(
     {
       files: [],
       edits: [],

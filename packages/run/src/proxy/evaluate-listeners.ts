@@ -9,7 +9,7 @@ export interface PortListener {
 export type ListenerVerdict = 'foreign' | 'exposed' | 'unknown' | 'loopback';
 
 /** A connection to `host` has just succeeded. `listeners` excludes that of the wrapper. */
-export function judgeListeners(listeners: readonly PortListener[], host: string): ListenerVerdict {
+export function evaluateListeners(listeners: readonly PortListener[], host: string): ListenerVerdict {
   const covering = listeners.filter(({ address }) => ['::', '0.0.0.0', host].includes(address));
   if (covering.some(({ isOwn }) => !isOwn)) return 'foreign';
   if (listeners.some(({ address, isOwn }) => isOwn && address !== '::1' && !address.startsWith('127.')))

@@ -35,7 +35,7 @@ export interface Judgment {
 /** For one change. An operator that owns the workload may reset its template each time. */
 export const RESTART_ATTEMPTS = 3;
 
-export function judgeRestart(one: Restartable): Judgment {
+export function evaluateRestart(one: Restartable): Judgment {
   const { name, workload, outdated } = one;
   const old = [...outdated].filter(([pod]) => !isLeftToOperator(workload, pod));
   const dueMs = Math.max(0, ...old.map(([, changedAtMs]) => changedAtMs));

@@ -1,6 +1,7 @@
 /** When a rotation returns to the login that programs had before. */
-import { isWayBack, wayBackIdOf } from '../../rotation/model/legs.ts';
+
 import { stayingVersion } from '../../rotation/model/participant.ts';
+import { isSecondPass, secondPassIdOf } from '../../rotation/model/passes.ts';
 import { isRunning, phases, type Rotation } from '../../rotation/model/phases.ts';
 import { issuerId } from './evidence.ts';
 import type { IssuerState } from './next-version.ts';
@@ -28,16 +29,16 @@ export function returnsByDefault(
   isUnattended: boolean,
 ): boolean {
   if (endsOn === undefined) return false;
-  if (evidence?.kind !== 'postgres' || newest === undefined || !isRunning(newest) || isWayBack(newest)) return true;
-  const needsOneLeg = newest.phase === 'planned' && evidence.original?.away.includes(newest.from) === true;
-  return needsOneLeg || isUnattended || newest.terms.auto === 'all';
+  if (evidence?.kind !== 'postgres' || newest === undefined || !isRunning(newest) || isSecondPass(newest)) return true;
+  const needsOnePass = newest.phase === 'planned' && evidence.original?.away.includes(newest.from) === true;
+  return needsOnePass || isUnattended || newest.terms.auto === 'all';
 }
 
 /** Whether a way back follows if the rotation is completed. None follows a way back, whatever the issuer has created. */
-export function isFirstLeg(rotation: Rotation, { host, evidence }: IssuerState): boolean {
+export function isFirstPass(rotation: Rotation, { host, evidence }: IssuerState): boolean {
   const { reason, phase, from, to, excluded } = rotation;
   const original = evidence?.original;
-  if (original?.returns !== true || reason === 'rehearsal' || isWayBack(rotation)) return false;
+  if (original?.returns !== true || reason === 'rehearsal' || isSecondPass(rotation)) return false;
   if (excluded.includes(issuerId(host))) return false;
   // An attacker's session that the issuer cannot end would pass for one with the new password.
   if (reason === 'leak' && evidence?.usage?.gaps.some(({ code }) => code === 'sessions_unseen')) return false;
@@ -49,16 +50,16 @@ export function isFirstLeg(rotation: Rotation, { host, evidence }: IssuerState):
 /** A leg of a detour. It needs no operator, and waits for the hosts that `newest` has excluded, which may be back. */
 export function decideMove(id: string, newest: Rotation, highestVersion: number, nowMs: number): Rotation {
   // A rotation that was canceled without a value keeps its number.
-  const leg = decideWayBack(newest, Math.max(highestVersion, newest.to));
+  const leg = decideSecondPass(newest, Math.max(highestVersion, newest.to));
   const times = { startedAtMs: nowMs, phaseStartedAtMs: nowMs };
   return { ...leg, ...times, id, from: stayingVersion(newest), excluded: [], terms: { ...leg.terms, auto: 'all' } };
 }
 
 /** Nothing can refuse this start: what would refuse another one blocks a phase instead. */
-export function decideWayBack(first: Rotation, highestVersion: number): Rotation {
+export function decideSecondPass(first: Rotation, highestVersion: number): Rotation {
   const { id, secret, to, excluded, terms, phaseStartedAtMs } = first;
   return {
-    id: wayBackIdOf(id),
+    id: secondPassIdOf(id),
     secret,
     from: to,
     to: highestVersion + 1,

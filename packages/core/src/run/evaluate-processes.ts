@@ -14,7 +14,7 @@ export interface ProcessVerdict {
 const NAMED_PROCESSES = 3;
 
 /** `wanted` is the holding that a new process would get. */
-export function judgeProcesses(
+export function evaluateProcesses(
   claims: readonly Claim[],
   wanted: number | null,
   accept: readonly number[],

@@ -3,15 +3,15 @@
 import { limits } from '@rollcall/core/limits';
 import {
   type DecidedAuthMethod,
+  evaluatePrivacy,
+  evaluateSpace,
   type FileInfo,
   type Finding,
   type HubRootFileJson,
   type HubStatusAnswer,
-  judgePrivacy,
-  judgeSpace,
   shellWord,
 } from '@rollcall/protocol';
-import { judgePlatforms, type PlatformCheck } from '@rollcall/protocol/internal/platform-checks';
+import { evaluatePlatforms, type PlatformCheck } from '@rollcall/protocol/internal/platform-checks';
 import { certificateRootPath, recoveryKeyPath } from '../../adapters/hub-paths.ts';
 import { listNames } from '../../http/list-names.ts';
 import { type AuthorityEnds, checkAuthorityEnds, REQUEST_COMMAND } from '../../keys/authority/authority-ends.ts';
@@ -80,19 +80,19 @@ export interface StoredState {
 }
 
 /** Returns the findings in the order they should be fixed. */
-export function judgeHub(observed: ObservedHub): Finding[] {
+export function evaluateHub(observed: ObservedHub): Finding[] {
   if (observed.directory.state === 'absent') return [missingDirectory(observed)];
   return [
-    ...judgeDirectory(observed),
-    ...judgeKek(observed),
-    ...judgePlatforms(observed.platforms ?? [], commandFor(observed)),
-    ...judgeOfflineKey(observed),
-    ...judgeRecoveryKey(observed),
-    ...judgeDatabase(observed),
-    ...judgeSocket(observed),
-    ...judgeHubRootFile(observed),
-    ...judgeRunning(observed),
-    ...judgeSpace(observed.dir, observed.freeBytes, limits.hubDiskFreeBytes),
+    ...evaluateDirectory(observed),
+    ...evaluateKek(observed),
+    ...evaluatePlatforms(observed.platforms ?? [], commandFor(observed)),
+    ...evaluateOfflineKey(observed),
+    ...evaluateRecoveryKey(observed),
+    ...evaluateDatabase(observed),
+    ...evaluateSocket(observed),
+    ...evaluateHubRootFile(observed),
+    ...evaluateRunning(observed),
+    ...evaluateSpace(observed.dir, observed.freeBytes, limits.hubDiskFreeBytes),
   ];
 }
 
@@ -111,7 +111,7 @@ function missingDirectory({ dir }: ObservedHub): Finding {
   return { code: 'data_dir_missing', about: dir, text, remedy: CHECK_WITH_CONFIG };
 }
 
-function judgeDirectory({ dir, directory, directoryUnwritable, uid }: ObservedHub): Finding[] {
+function evaluateDirectory({ dir, directory, directoryUnwritable, uid }: ObservedHub): Finding[] {
   const unwritable: Finding = {
     code: 'data_dir_not_writable',
     about: dir,
@@ -122,12 +122,12 @@ function judgeDirectory({ dir, directory, directoryUnwritable, uid }: ObservedHu
         : `chown -R ${uid} ${shellWord(dir)}`,
   };
   return [
-    ...judgePrivacy(directory, { path: dir, uid, loose: 'data_dir_loose_mode', foreign: 'data_dir_wrong_owner' }),
+    ...evaluatePrivacy(directory, { path: dir, uid, loose: 'data_dir_loose_mode', foreign: 'data_dir_wrong_owner' }),
     ...(directoryUnwritable === null ? [] : [unwritable]),
   ];
 }
 
-function* judgeKek(observed: ObservedHub): Iterable<Finding> {
+function* evaluateKek(observed: ObservedHub): Iterable<Finding> {
   const { dir, kekPath, kek, kekFingerprint, kekProblem, isKekUnchecked, stored, uid } = observed;
   const about = kekPath;
   const word = shellWord(kekPath);
@@ -142,7 +142,7 @@ function* judgeKek(observed: ObservedHub): Iterable<Finding> {
   const owner =
     kek.state === 'exists' && kek.uid === 0 && (kekFingerprint ?? kekProblem ?? isKekUnchecked) !== undefined ? 0 : uid;
   const isInside = kekPath.startsWith(`${dir}/`);
-  yield* judgePrivacy(kek, { path: kekPath, uid: owner, loose: 'kek_loose_mode', foreign: 'kek_wrong_owner' });
+  yield* evaluatePrivacy(kek, { path: kekPath, uid: owner, loose: 'kek_loose_mode', foreign: 'kek_wrong_owner' });
   if (isInside) {
     const text = 'The key is in the data directory, so every copy of the data includes the key that decrypts it.';
     yield { code: 'kek_in_data_dir', about, text, remedy: `mv ${word} ${shellWord(`${dir}.kek`)}` };
@@ -160,7 +160,7 @@ function* judgeKek(observed: ObservedHub): Iterable<Finding> {
   }
 }
 
-function judgeOfflineKey({ offlineKey, certificateRoot, offlineKeyPath }: ObservedHub): Finding[] {
+function evaluateOfflineKey({ offlineKey, certificateRoot, offlineKeyPath }: ObservedHub): Finding[] {
   const paths = [
     ...(offlineKey.state === 'absent' ? [] : [offlineKeyPath]),
     ...(certificateRoot.state === 'absent' ? [] : [certificateRootPath(offlineKeyPath)]),
@@ -174,7 +174,7 @@ function judgeOfflineKey({ offlineKey, certificateRoot, offlineKeyPath }: Observ
   return [{ code: 'offline_key_present', about, text, remedy }];
 }
 
-function judgeRecoveryKey({ recoveryKey, offlineKeyPath }: ObservedHub): Finding[] {
+function evaluateRecoveryKey({ recoveryKey, offlineKeyPath }: ObservedHub): Finding[] {
   if (recoveryKey.state === 'absent') return [];
   const about = recoveryKeyPath(offlineKeyPath);
   const text =
@@ -183,14 +183,14 @@ function judgeRecoveryKey({ recoveryKey, offlineKeyPath }: ObservedHub): Finding
   return [{ code: 'offline_key_present', about, text, remedy }];
 }
 
-function judgeDatabase(observed: ObservedHub): Finding[] {
+function evaluateDatabase(observed: ObservedHub): Finding[] {
   const { dir, databaseUrl, database, stored, uid } = observed;
   const about = databaseUrl ?? `${dir}/hub.db`;
   if (stored.state === 'absent') {
     const text = `No hub database was found. If the hub uses another database, such as PostgreSQL, pass its configuration file with --config. ${RESTORE_ADVICE}`;
     return [{ code: 'database_missing', about, text, remedy: CHECK_WITH_CONFIG }];
   }
-  const privacy = judgePrivacy(database, {
+  const privacy = evaluatePrivacy(database, {
     path: about,
     uid,
     loose: 'database_loose_mode',
@@ -204,10 +204,10 @@ function judgeDatabase(observed: ObservedHub): Finding[] {
         : `psql ${shellWord(about)} -c 'select version from schema_version'`;
     return [...privacy, { code: 'database_unreadable', about, text, remedy }];
   }
-  return [...privacy, ...judgeSchema(observed, about, stored), ...judgeContents(observed, about, stored)];
+  return [...privacy, ...evaluateSchema(observed, about, stored), ...evaluateContents(observed, about, stored)];
 }
 
-function judgeSchema({ dir }: ObservedHub, about: string, { schema, knownSchema }: StoredState): Finding[] {
+function evaluateSchema({ dir }: ObservedHub, about: string, { schema, knownSchema }: StoredState): Finding[] {
   if (schema > knownSchema) {
     const text = `A newer version of Rollcall wrote this database: it has schema ${schema}, and this version supports ${knownSchema}.`;
     const remedy = 'rollcall --version  # then install a newer package: docs/operations/upgrade.md';
@@ -218,7 +218,7 @@ function judgeSchema({ dir }: ObservedHub, about: string, { schema, knownSchema 
   return [{ code: 'schema_older', about, text, remedy: `df -h ${shellWord(dir)}` }];
 }
 
-function* judgeContents(
+function* evaluateContents(
   { nowMs, hubRoot, running }: ObservedHub,
   about: string,
   { contents }: StoredState,
@@ -242,7 +242,7 @@ function* judgeContents(
   if (hubRoot !== null && hubRoot.root !== contents.hubRoot) yield otherRoot('the database has a different root');
 }
 
-function judgeSocket({ dir, socket, socketPathBytes, uid, isLocked, running }: ObservedHub): Finding[] {
+function evaluateSocket({ dir, socket, socketPathBytes, uid, isLocked, running }: ObservedHub): Finding[] {
   const about = `${dir}/operator.sock`;
   const tooLong: Finding = {
     code: 'socket_path_too_long',
@@ -257,13 +257,13 @@ function judgeSocket({ dir, socket, socketPathBytes, uid, isLocked, running }: O
     remedy: `fuser -v ${shellWord(`${dir}/hub.db.lock`)}`,
   };
   return [
-    ...judgePrivacy(socket, { path: about, uid, loose: 'socket_loose_mode', foreign: 'socket_wrong_owner' }),
+    ...evaluatePrivacy(socket, { path: about, uid, loose: 'socket_loose_mode', foreign: 'socket_wrong_owner' }),
     ...(socketPathBytes > limits.unixSocketPathBytes ? [tooLong] : []),
     ...(isLocked && running === null ? [silent] : []),
   ];
 }
 
-function judgeHubRootFile({ dir, hubRootFile, hubRoot, running }: ObservedHub): Finding[] {
+function evaluateHubRootFile({ dir, hubRootFile, hubRoot, running }: ObservedHub): Finding[] {
   if (hubRootFile.state === 'absent' || hubRoot === null) {
     const about = `${dir}/hub-root.json`;
     const text = hubRootFile.state === 'absent' ? 'The hub-root file is missing.' : 'The file is not a hub-root file.';
@@ -287,7 +287,7 @@ function otherRoot(what: string): Finding {
 }
 
 /** The failed self-checks of the running hub. */
-function judgeRunning({ dir, running }: ObservedHub): Finding[] {
+function evaluateRunning({ dir, running }: ObservedHub): Finding[] {
   return (running?.checks ?? [])
     .filter(({ ok }) => !ok)
     .map(({ name, detail }) => ({

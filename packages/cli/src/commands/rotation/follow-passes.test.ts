@@ -1,7 +1,7 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { done } from '../../fixtures/answers.fixture.ts';
-import { followLegs } from './watch-rotation.ts';
+import { followPasses } from './watch-rotation.ts';
 
 it.each([
   ['planned', 'done', 'r-back'],
@@ -18,7 +18,7 @@ it.each([
             rotation: { ...done.rotation, id: 'r', reason },
             leg: { number: 1, login: 'app', ...(hasTurned && { other: 'r-back' }) },
           };
-    const read = followLegs(show, chosen, until);
+    const read = followPasses(show, chosen, until);
     await read();
     hasTurned = true;
     expect([(await read()).rotation.id, (await read()).rotation.id]).toEqual([expected, expected]);

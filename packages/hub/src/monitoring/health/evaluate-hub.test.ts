@@ -1,7 +1,7 @@
 /** Findings that a test cannot cause in a real directory: clocks, disks, mounts, and failed self-checks. */
 import { limits } from '@rollcall/core/limits';
 import { describe, expect, it } from 'vitest';
-import { judgeHub, type ObservedHub, type StoredState } from './judge-hub.ts';
+import { evaluateHub, type ObservedHub, type StoredState } from './evaluate-hub.ts';
 
 const NOW_MS = Date.UTC(2026, 10, 29, 12);
 const file = (mode = 0o600) => ({ state: 'exists', kind: 'file', mode, uid: 7 }) as const;
@@ -100,22 +100,22 @@ const rows: readonly [string, Partial<ObservedHub>, RegExp][] = [
 
 describe('diagnosing a hub', () => {
   it('reports nothing for a healthy hub, running or stopped, even at each threshold', () => {
-    expect(judgeHub(healthy)).toEqual([]);
-    expect(judgeHub({ ...healthy, isLocked: true, running, socket: { ...file(), kind: 'socket' } })).toEqual([]);
-    expect(judgeHub({ ...healthy, freeBytes: null, stored: { ...stored, contents: null } })).toEqual([]);
+    expect(evaluateHub(healthy)).toEqual([]);
+    expect(evaluateHub({ ...healthy, isLocked: true, running, socket: { ...file(), kind: 'socket' } })).toEqual([]);
+    expect(evaluateHub({ ...healthy, freeBytes: null, stored: { ...stored, contents: null } })).toEqual([]);
     const edge = { ...contents, floorMs: NOW_MS + limits.clockSkewMs };
     expect(
-      judgeHub({ ...healthy, socketPathBytes: limits.unixSocketPathBytes, stored: { ...stored, contents: edge } }),
+      evaluateHub({ ...healthy, socketPathBytes: limits.unixSocketPathBytes, stored: { ...stored, contents: edge } }),
     ).toEqual([]);
   });
 
   it.each(rows)('finds only %s, with its remedy: %#', (code, change, remedy) => {
-    const findings = judgeHub({ ...healthy, ...change });
+    const findings = evaluateHub({ ...healthy, ...change });
     expect(findings).toEqual([expect.objectContaining({ code, remedy: expect.stringMatching(remedy) })]);
   });
 
   it('shortens fingerprints', () => {
-    const [finding] = judgeHub({ ...healthy, kekFingerprint: 'ab'.repeat(32) });
+    const [finding] = evaluateHub({ ...healthy, kekFingerprint: 'ab'.repeat(32) });
     expect(finding?.text).not.toContain('ab'.repeat(9));
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { findPortObstacle, findUnitObstacle, type PortListener, routesOf, type WantedPort } from './judge-ports.ts';
+import { findPortObstacle, findUnitObstacle, type PortListener, routesOf, type WantedPort } from './evaluate-ports.ts';
 
 const usual = { reusesAddress: true, hasDevice: false, takesBoth: false };
 const at = (address: string, options = {}, isOwn = true): PortListener => ({

@@ -9,7 +9,7 @@ import { knownCertificate } from './client-certificate.ts';
 /** Takes the refusals of unknown hosts, so that the response time does not show whether a host exists. */
 const UNKNOWN = createEntry('');
 
-export function noteRefusal(hub: AuthHub, claim: Claim, socket: Socket, hasDisabledToken: boolean): void {
+export function recordRefusal(hub: AuthHub, claim: Claim, socket: Socket, hasDisabledToken: boolean): void {
   const { registry, authorities, clock } = hub;
   const atMs = clock.now();
   const presented = knownCertificate(socket);

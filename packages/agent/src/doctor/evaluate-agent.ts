@@ -3,13 +3,13 @@
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import { hintOf, subjectOfFile } from '@rollcall/core/internal/error-hints';
 import { limits } from '@rollcall/core/limits';
-import { type Finding, judgePrivacy, judgeSpace, type ServiceStatus, shellWord } from '@rollcall/protocol';
-import { judgePlatforms } from '@rollcall/protocol/internal/platform-checks';
-import { judgeTokenFiles } from './judge-token-files.ts';
+import { evaluatePrivacy, evaluateSpace, type Finding, type ServiceStatus, shellWord } from '@rollcall/protocol';
+import { evaluatePlatforms } from '@rollcall/protocol/internal/platform-checks';
+import { evaluateTokenFiles } from './evaluate-token-files.ts';
 import type { GivenFile, ObservedAgent, ProbedHub } from './observed-agent.ts';
 
 /** Findings of `rollcall doctor` about services and their check ports. */
-export function judgeServices({ directory, running, unsafeSockets = [] }: ObservedAgent): Finding[] {
+export function evaluateServices({ directory, running, unsafeSockets = [] }: ObservedAgent): Finding[] {
   const code = 'socket_directory_unsafe';
   const unsafe = unsafeSockets.map(({ socket, directory, fix }) => ({
     code,
@@ -31,7 +31,7 @@ export function judgeServices({ directory, running, unsafeSockets = [] }: Observ
   return [...unsafe, ...reported];
 }
 
-export function judgeCheckPorts({ unprivilegedPorts = [] }: ObservedAgent): Finding[] {
+export function evaluateCheckPorts({ unprivilegedPorts = [] }: ObservedAgent): Finding[] {
   const { text, hint } = errorTable.check_port_unprivileged;
   return unprivilegedPorts.map(({ name, listen }) => ({
     code: 'check_port_unprivileged',
@@ -51,21 +51,21 @@ const remedies: Readonly<Record<string, (service: ServiceStatus) => string>> = {
 };
 
 /** Returns the findings in the order in which to fix them. */
-export function judgeAgent(agent: ObservedAgent): Finding[] {
+export function evaluateAgent(agent: ObservedAgent): Finding[] {
   if (agent.directoryInfo.state === 'absent') return [missingDirectory(agent)];
   return [
-    ...judgeDirectory(agent),
-    ...judgeSlots(agent),
-    ...judgeIdentity(agent),
-    ...agent.given.flatMap((file) => judgeGiven(agent, file)),
-    ...judgeHubs(agent),
-    ...judgeListener(agent),
-    ...judgeRunning(agent),
-    ...judgeTokenFiles(agent),
-    ...judgePlatforms(agent.platforms ?? [], `rollcall doctor --state ${shellWord(agent.directory)}`),
-    ...judgeServices(agent),
-    ...judgeCheckPorts(agent),
-    ...judgeSpace(agent.directory, agent.freeBytes, limits.agentDiskFreeBytes),
+    ...evaluateDirectory(agent),
+    ...evaluateSlots(agent),
+    ...evaluateIdentity(agent),
+    ...agent.given.flatMap((file) => evaluateGiven(agent, file)),
+    ...evaluateHubs(agent),
+    ...evaluateListener(agent),
+    ...evaluateRunning(agent),
+    ...evaluateTokenFiles(agent),
+    ...evaluatePlatforms(agent.platforms ?? [], `rollcall doctor --state ${shellWord(agent.directory)}`),
+    ...evaluateServices(agent),
+    ...evaluateCheckPorts(agent),
+    ...evaluateSpace(agent.directory, agent.freeBytes, limits.agentDiskFreeBytes),
   ];
 }
 
@@ -79,7 +79,7 @@ function missingDirectory({ directory }: ObservedAgent): Finding {
   };
 }
 
-function judgeDirectory({
+function evaluateDirectory({
   directory,
   directoryInfo,
   directoryUnwritable,
@@ -103,15 +103,20 @@ function judgeDirectory({
     remedy: `mv ${word} /var/lib/rollcall-agent`,
   };
   return [
-    ...judgePrivacy(directoryInfo, { path: directory, uid, loose: 'state_loose_mode', foreign: 'state_wrong_owner' }),
+    ...evaluatePrivacy(directoryInfo, {
+      path: directory,
+      uid,
+      loose: 'state_loose_mode',
+      foreign: 'state_wrong_owner',
+    }),
     ...(directoryUnwritable === null ? [] : [unwritable]),
     ...(socketPathBytes > limits.unixSocketPathBytes ? [tooLong] : []),
   ];
 }
 
-function judgeSlots({ directory, slots, uid, identity }: ObservedAgent): Finding[] {
+function evaluateSlots({ directory, slots, uid, identity }: ObservedAgent): Finding[] {
   const privacy = slots.flatMap(({ path, info }) =>
-    judgePrivacy(info, { path, uid, loose: 'slot_loose_mode', foreign: 'slot_wrong_owner' }),
+    evaluatePrivacy(info, { path, uid, loose: 'slot_loose_mode', foreign: 'slot_wrong_owner' }),
   );
   const torn = slots.filter(({ content }) => content === 'torn');
   const newer = slots.filter(({ content }) => content === 'newer');
@@ -146,7 +151,7 @@ function judgeSlots({ directory, slots, uid, identity }: ObservedAgent): Finding
   ];
 }
 
-function judgeIdentity({ directory, slots, identity }: ObservedAgent): Finding[] {
+function evaluateIdentity({ directory, slots, identity }: ObservedAgent): Finding[] {
   const isEmpty = slots.every(({ content }) => content === 'absent');
   if (!isEmpty && (identity === null || identity.hasCredential)) return [];
   const text = isEmpty
@@ -157,7 +162,7 @@ function judgeIdentity({ directory, slots, identity }: ObservedAgent): Finding[]
 }
 
 /** A file may be missing once the host has a credential. Files that exist are always checked. */
-function judgeGiven({ uid, identity }: ObservedAgent, { key, path, info, root }: GivenFile): Finding[] {
+function evaluateGiven({ uid, identity }: ObservedAgent, { key, path, info, root }: GivenFile): Finding[] {
   const isSecret = key !== 'hub_root_file';
   const missing: Finding = {
     code: 'given_file_missing',
@@ -174,7 +179,7 @@ function judgeGiven({ uid, identity }: ObservedAgent, { key, path, info, root }:
   return [
     ...(info.state === 'absent' && identity?.hasCredential !== true ? [missing] : []),
     ...(isSecret
-      ? judgePrivacy(info, { path, uid, loose: 'given_file_loose_mode', foreign: 'given_file_wrong_owner' })
+      ? evaluatePrivacy(info, { path, uid, loose: 'given_file_loose_mode', foreign: 'given_file_wrong_owner' })
       : []),
     ...(info.state === 'exists' && root !== undefined && identity !== null && root !== identity.hubRoot
       ? [foreign]
@@ -182,11 +187,11 @@ function judgeGiven({ uid, identity }: ObservedAgent, { key, path, info, root }:
   ];
 }
 
-function judgeHubs({ hubs, directory }: ObservedAgent): Finding[] {
-  return hubs.flatMap((hub) => [...judgeConnection(hub, directory), ...judgeClock(hub)]);
+function evaluateHubs({ hubs, directory }: ObservedAgent): Finding[] {
+  return hubs.flatMap((hub) => [...evaluateConnection(hub, directory), ...evaluateClock(hub)]);
 }
 
-function judgeConnection({ url, failure }: ProbedHub, directory: string): Finding[] {
+function evaluateConnection({ url, failure }: ProbedHub, directory: string): Finding[] {
   if (failure === null) return [];
   const address = url.replace(/^https:\/\//, '').replace(/\/+$/, '');
   if (failure.hop !== undefined) {
@@ -208,7 +213,7 @@ function judgeConnection({ url, failure }: ProbedHub, directory: string): Findin
   return [{ code: 'hub_unreachable', about: url, text, remedy }];
 }
 
-function judgeClock({ url, dateMs, localMs }: ProbedHub): Finding[] {
+function evaluateClock({ url, dateMs, localMs }: ProbedHub): Finding[] {
   const skewMs = dateMs === null ? 0 : localMs - dateMs;
   if (Math.abs(skewMs) <= limits.clockSkewMs) return [];
   const text = `The clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} the hub at ${url}. If this clock is right, correct the hub’s clock, then run \`rollcall hub accept-time\`.`;
@@ -216,7 +221,7 @@ function judgeClock({ url, dateMs, localMs }: ProbedHub): Finding[] {
 }
 
 /** A listener that is configured but closed makes the host unreachable. */
-function judgeListener({ directory, running }: ObservedAgent): Finding[] {
+function evaluateListener({ directory, running }: ObservedAgent): Finding[] {
   const { open, address = null, reason } = running?.listener ?? {};
   if (open !== false || address === null) return [];
   const hint = running?.problems.find(({ code }) => code === reason)?.hint ?? 'The agent has not opened it yet.';
@@ -225,7 +230,7 @@ function judgeListener({ directory, running }: ObservedAgent): Finding[] {
 }
 
 /** Problems that the running agent reports and no other finding covers. */
-function judgeRunning({ directory, running }: ObservedAgent): Finding[] {
+function evaluateRunning({ directory, running }: ObservedAgent): Finding[] {
   const reported = new Set<string | null | undefined>([
     running?.listener?.reason,
     ...[...(running?.tokenFiles ?? []), ...(running?.services ?? [])].map(({ problem }) => problem),

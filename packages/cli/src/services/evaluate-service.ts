@@ -34,7 +34,7 @@ export interface Problem {
   readonly hint: string;
 }
 
-export function judgeService(
+export function evaluateService(
   file: TokenFileStatus,
   status: AgentStatusAnswer,
   answer: AgentProbeAnswer | undefined,

@@ -1,17 +1,17 @@
-/** Starts and shows the legs of a rotation or a detour. The rules are in core's `way-back.ts` and `old-password.ts`. */
+/** Starts and shows the legs of a rotation or a detour. The rules are in core's `second-pass.ts` and `old-password.ts`. */
 import { encodeHex } from '@rollcall/core/bytes';
 import {
   decideMove,
-  decideWayBack,
+  decideSecondPass,
   findDetour,
   findDetourStep,
   findDetourVersion,
-  firstLegIdOf,
-  isFirstLeg,
-  isWayBack,
+  firstPassIdOf,
+  isFirstPass,
+  isSecondPass,
   restorePassword,
-  wayBackIdOf,
-} from '@rollcall/core/internal/legs';
+  secondPassIdOf,
+} from '@rollcall/core/internal/passes';
 import { describeBatch, type Rotation, type TokenVersion } from '@rollcall/core/rotation';
 import type { RotationStatus } from '@rollcall/protocol';
 import { hubActor } from '../../../audit/audit.ts';
@@ -32,16 +32,16 @@ import { askIssuer } from './obtain-value.ts';
 type View = ObservedRotation & { readonly issuer?: IssuerRecord | undefined };
 
 /** Call in the transaction that ends a rotation, so that no crash and no other start can come between the legs. */
-export async function startNextLeg(hub: Using<'evidence'>, tx: Tx, { issuer }: View, ended: Rotation): Promise<void> {
+export async function startNextPass(hub: Using<'evidence'>, tx: Tx, { issuer }: View, ended: Rotation): Promise<void> {
   if (issuer === undefined) return;
   const { id, secret } = ended;
   if (findDetour({ issuer, newest: ended, epoch: hub.epoch }) !== undefined) {
     await continueDetour(hub, tx, secret);
     return;
   }
-  if (ended.phase !== 'done' || !isFirstLeg(ended, issuer)) return;
-  const rotation = decideWayBack(ended, highestOf(await listVersions(tx, hub.vault, secret)));
-  await startLeg(hub, tx, rotation, { follows: id });
+  if (ended.phase !== 'done' || !isFirstPass(ended, issuer)) return;
+  const rotation = decideSecondPass(ended, highestOf(await listVersions(tx, hub.vault, secret)));
+  await startPass(hub, tx, rotation, { follows: id });
   const run = await awaitOrUnreadable(scheduledRunRecord.find(tx, hub.vault, secret));
   if (run !== 'unreadable' && run?.id === id)
     await scheduledRunRecord.write(tx, hub.vault, secret, { ...run, id: rotation.id });
@@ -60,7 +60,7 @@ export async function continueDetour(hub: Using<'evidence'>, tx: Tx, secret: str
   if (step === 'move') {
     const id = `r-${encodeHex(hub.random(6))}`;
     await changeOldPasswords(hub, tx, secret, { detour: { ...detour, after: id, hasMoved: true } });
-    await startLeg(hub, tx, move(id), { enables: detour.version });
+    await startPass(hub, tx, move(id), { enables: detour.version });
   } else if (step === 'enable' && version !== undefined && findBan(hub, version) === undefined) {
     const restored = restorePassword(logins, detour, nowMs);
     await changeOldPasswords(hub, tx, secret, restored);
@@ -70,15 +70,15 @@ export async function continueDetour(hub: Using<'evidence'>, tx: Tx, secret: str
   } else {
     await changeOldPasswords(hub, tx, secret, { detour: undefined });
     if (step !== 'return') return true;
-    const id = wayBackIdOf(newest.id);
-    await startLeg(hub, tx, move(id), { follows: newest.id });
+    const id = secondPassIdOf(newest.id);
+    await startPass(hub, tx, move(id), { follows: newest.id });
     // Nobody is present, so the allowed hours apply as they do to a scheduled run.
     await scheduledRunRecord.write(tx, hub.vault, secret, { id });
   }
   return true;
 }
 
-async function startLeg(hub: Basics, tx: Tx, rotation: Rotation, cause: AuditDetails): Promise<void> {
+async function startPass(hub: Basics, tx: Tx, rotation: Rotation, cause: AuditDetails): Promise<void> {
   const { secret, reason, excluded, terms } = rotation;
   await insertRotation(tx, hub.vault, rotation);
   await askIssuer(hub, tx, { secret, reason, exclude: excluded, deadlineMs: null }, hubActor);
@@ -91,7 +91,7 @@ function highestOf(versions: readonly TokenVersion[]): number {
 }
 
 /** For `rotation status`. */
-export async function showLeg(
+export async function showPass(
   hub: Basics & Pick<Hub, 'epoch'>,
   { rotation, issuer }: View,
 ): Promise<Pick<RotationStatus, 'leg'>> {
@@ -101,13 +101,13 @@ export async function showLeg(
   const enables = await findEnabledByDetour(hub, issuer, rotation);
   if (enables !== undefined) return { leg: { number: 1, login, enables } };
   const find = (id: string) => awaitOrUnreadable(findRotation(hub.db, hub.vault, id));
-  if (isWayBack(rotation)) {
-    const other = firstLegIdOf(rotation.id);
+  if (isSecondPass(rotation)) {
+    const other = firstPassIdOf(rotation.id);
     const first = await find(other);
     return { leg: { number: 2, login, other, followsLeak: first !== 'unreadable' && first?.reason === 'leak' } };
   }
-  if (rotation.phase !== 'done') return isFirstLeg(rotation, issuer) ? { leg: { number: 1, login } } : {};
-  const other = wayBackIdOf(rotation.id);
+  if (rotation.phase !== 'done') return isFirstPass(rotation, issuer) ? { leg: { number: 1, login } } : {};
+  const other = secondPassIdOf(rotation.id);
   return (await find(other)) === undefined ? {} : { leg: { number: 1, login, other } };
 }
 
@@ -122,9 +122,9 @@ async function findEnabledByDetour(
 }
 
 /** The way back takes the place of the first leg in the status, and must not hide who missed its deadline. */
-export async function readCutOffOfLegs(hub: Basics, rotation: Rotation): Promise<string[]> {
-  const first = isWayBack(rotation)
-    ? await readCutOff(hub, hub.db, { ...rotation, id: firstLegIdOf(rotation.id) })
+export async function readCutOffOfPasses(hub: Basics, rotation: Rotation): Promise<string[]> {
+  const first = isSecondPass(rotation)
+    ? await readCutOff(hub, hub.db, { ...rotation, id: firstPassIdOf(rotation.id) })
     : [];
   return [...new Set([...first, ...(await readCutOff(hub, hub.db, rotation))])];
 }

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { errorTable } from '@rollcall/core/errors';
 import { hintOf } from '@rollcall/core/internal/error-hints';
 import type { Finding } from '@rollcall/protocol/internal/proxies';
-import type { ServiceCheck } from './judge-service.ts';
+import type { ServiceCheck } from './evaluate-service.ts';
 import type { Site } from './read-site.ts';
 
 export interface SeenSite extends Site {
@@ -18,7 +18,7 @@ export type SiteVerdict = Pick<ServiceCheck, 'problem' | 'warnings'>;
 
 const REPEAT = errorTable.proxy_site_harmed.hint;
 
-export function judgeSite(site: SeenSite, secret: string): SiteVerdict {
+export function evaluateSite(site: SeenSite, secret: string): SiteVerdict {
   const { uses, unread, findings, outdated, hasFormerLines } = site;
   if (unread !== undefined) {
     const risks = hasFormerLines

@@ -4,7 +4,7 @@ import { type Finding, isStoreUri, shellWord } from '@rollcall/protocol';
 import { parentOf } from '../token-files/token-file-names.ts';
 import type { GivenTokenFile, ObservedAgent } from './observed-agent.ts';
 
-export function judgeTokenFiles({ directory, running, tokenFiles = [], platforms = [] }: ObservedAgent): Finding[] {
+export function evaluateTokenFiles({ directory, running, tokenFiles = [], platforms = [] }: ObservedAgent): Finding[] {
   return tokenFiles.flatMap((tokenFile) => {
     const status = running?.tokenFiles?.find(({ name }) => name === tokenFile.name);
     const problem = status?.problem ?? problemOf(tokenFile, status !== undefined);

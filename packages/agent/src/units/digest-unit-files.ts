@@ -12,7 +12,7 @@ export interface ReadFile {
 }
 
 /** `managed` has all managed files of the host. `undefined` until the agent has found each secret in the present content. */
-export function sightFiles(
+export function digestUnitFiles(
   files: readonly ReadFile[],
   managed: readonly Pick<TokenFileState, 'path' | 'inFile'>[],
 ): Omit<Sighting, 'loads'> | undefined {

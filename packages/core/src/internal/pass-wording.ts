@@ -1,0 +1,1 @@
+export * from '../wording/passes.ts';
