@@ -5,7 +5,7 @@ const read = (name) => readFileSync(new URL(name, import.meta.url), 'utf8');
 
 export default {
   title: 'Rollcall',
-  description: 'Authenticate the hosts of a fleet, and rotate their credentials without rejecting a valid request.',
+  description: 'Authenticate the hosts of a fleet, and rotate the credentials of their programs.',
   head: [
     ['link', { rel: 'icon', href: 'data:,' }],
     ['style', {}, read('style.css')],
