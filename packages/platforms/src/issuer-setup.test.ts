@@ -15,5 +15,5 @@ it.each([
 
 it('guesses no address for a socket', () => {
   const credential = parseCredential('postgresql://a:b@/x?host=/run/postgresql', {});
-  expect(() => readApplication(credential, 'postgres')).toThrow('entry yourself');
+  expect(() => readApplication(credential, 'postgres')).toThrow('configuration manually');
 });

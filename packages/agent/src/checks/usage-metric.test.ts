@@ -34,7 +34,7 @@ it.each([
   ['stays the same', [4], 'the counter did not rise after a request with the secondary token'],
   ['falls', [4, 1], 'the counter did not rise after a request with the secondary token'],
   ['appears with the value 0', [undefined, 0], 'the counter did not rise after a request with the secondary token'],
-  ['does not exist', [undefined], 'the page has no such series'],
+  ['does not exist', [undefined], 'the metrics page has no such series'],
   ['cannot be read after the request', [4, FAILED], 'status 503'],
 ])('begins no count if the counter %s', async (_what, readings, cause) => {
   expect(await run(readings)).toEqual({ requests: 1, cause });

@@ -258,6 +258,6 @@ describe('a host', () => {
       for (const form of formsOf(secret)) expect(output).not.toContain(form);
     }
     expect(output).not.toMatch(/rc[a-z]_/);
-    expect(output).toContain('a delivery was applied');
+    expect(output).toContain('the agent applied a delivery');
   });
 });

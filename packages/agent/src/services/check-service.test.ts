@@ -606,7 +606,7 @@ describe('the usage metric', () => {
     const host = createHost(FILE_WITH_SECONDARY, { ...UNIT, ...METRIC });
     host.server.isCounting = false;
     await host.enter(SWITCH, undefined, 60_000);
-    expect(host.status()).toMatchObject({ reports: false, detail: 'the page has no such series' });
+    expect(host.status()).toMatchObject({ reports: false, detail: 'the metrics page has no such series' });
     expect(host.report().usage?.uses).toEqual([]);
   });
 

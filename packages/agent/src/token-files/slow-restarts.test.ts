@@ -65,7 +65,7 @@ it('an agent that stops during the drain completes the restart, and does not rep
   const running = start();
   await reached('drain');
   const stopped = running.stop();
-  await expect.poll(() => running.log.at(-1)?.message, { timeout: 10_000 }).toContain('before it stops');
+  await expect.poll(() => running.log.at(-1)?.message, { timeout: 10_000 }).toContain('before the agent exits');
   release('drain', 'restart');
   await stopped;
   await start().until('web', { state: 'reloaded' });

@@ -192,7 +192,7 @@ describe('credentials', () => {
   it.each<[string, string, string, Reply?]>([
     ['misconfigured', 'check AWS_PROFILE', '[profile other]\nregion=eu-west-1'],
     ['misconfigured', 'no such file', `${role}.absent`],
-    ['denied', 'nor an instance role', '[profile ops]\nregion=eu-west-1'],
+    ['denied', 'and the instance role provide none', '[profile ops]\nregion=eu-west-1'],
     ['denied', 'credential_process', '[profile ops]\ncredential_process=echo secret-identity >&2 && false'],
     [
       'denied',

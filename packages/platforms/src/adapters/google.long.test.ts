@@ -79,7 +79,7 @@ it.each([
   ['misconfigured', 'no such file', '{"private_key":"secret-identity"}'],
   ['misconfigured', 'not a valid JSON credential', write('secret-identity')],
   ['misconfigured', 'more than', write(Buffer.alloc(4 * 2 ** 20 + 1))],
-  ['misconfigured', 'a file that it names', write(federation(undefined, `${write('')}.absent`))],
+  ['misconfigured', 'a file that it refers to', write(federation(undefined, `${write('')}.absent`))],
   ['denied', 'invalid_grant: [redacted] is stale', write(federation(`${failing}/400`))],
   ['denied', 'answered', write(federation(`${failing}/404`))],
   ['unreachable', 'answered', write(federation(`${failing}/503`))],

@@ -43,7 +43,7 @@ it.each([
   [`exec: {command: /bin/cat, args: ["${dir}/large"]}`, undefined, 'printed more than'],
   [`exec: {command: /bin/echo, args: ['{"status":{"other":"hunter2"}}']}`, undefined, 'no ExecCredential'],
   ['token: hunter2, as: admin', undefined, 'uses `as`'],
-  ['exec: {command: /bin/echo, args: [hunter2]}', undefined, 'gave no credential'],
+  ['exec: {command: /bin/echo, args: [hunter2]}', undefined, 'returned no credential'],
   ['token: hunter2', 'server: "http://k.example"', 'https'],
   ['token: hunter2', 'server: "https://k.example", insecure-skip-tls-verify: true', 'insecure'],
 ])('refuses %s with %s, and repeats no secret', async (user, cluster, expected) => {

@@ -308,7 +308,7 @@ function receiveNotices() {
 
 it.each([
   ['nobody if it runs again soon', true, []],
-  ['a person if it stays away', false, [{ text: expect.stringContaining('`a/web` did not come back') }]],
+  ['a person if it stays away', false, [{ text: expect.stringContaining('`a/web` did not become healthy') }]],
 ])('a program whose host reboots in its turn calls %s', async (_what, returns, expected) => {
   const { sent, notify } = receiveNotices();
   for (const secret of SECRETS) await rotate(secret);
@@ -329,7 +329,7 @@ it('stops at a program that does not come back, tells a person once, and goes on
   machines[0].program = { state: 'lost', cause: 'exited with status 3' };
   await notify();
   expect(sent).toMatchObject([
-    { text: expect.stringMatching(/`a\/web` did not come back.*status 3\. It is not running/) },
+    { text: expect.stringMatching(/`a\/web` did not become healthy.*status 3\. It is not running/) },
   ]);
 
   machines[0].program = undefined;
@@ -475,9 +475,9 @@ it('lists the restarts in the plan, with their losses and their time', async () 
   const plan = await planRotation(hub, 'db');
   expect(describePlan(plan, String).map(([, text]) => text)).toEqual(
     expect.arrayContaining([
-      'api: 1 instance, last took 2 s. The new process starts first',
+      'api: 1 instance, last took 2 s. The new process starts before the old one stops',
       'With TLS, HTTP/2, WebSockets or any other protocol, a busy connection can lose a request',
-      'web: 2 instances, 1 at a time, last took 7 s. If it serves requests, those are lost meanwhile, unless a load balancer tries another instance',
+      'web: 2 instances, 1 at a time, last took 7 s. If it serves requests, they fail during the restart, unless a load balancer tries another instance',
     ]),
   );
   expect(plan.duration.switchMs).toBeGreaterThan(2 * 37_000);
@@ -496,21 +496,21 @@ it('says in the plan that a port held on demand can lose a request, unless an in
   expect(await read()).toContain('lost only if');
   machines[0].program = { handover: 'closes', holdsOnDemand: true };
   await settle();
-  expect(await read()).toMatch(/New connections wait meanwhile\n.*a connection that stays open can be lost/);
+  expect(await read()).toMatch(/New connections wait during the restart\n.*a connection that stays open can be lost/);
   expect(await read()).not.toContain('lost only if');
   machines[1].program = { handover: 'closes' };
   await settle();
-  expect(await read()).toContain('those are lost meanwhile');
+  expect(await read()).toContain('they fail during the restart');
 });
 
 it('says in the plan what a program behind --hold refuses, but only of a token that it may check', async () => {
   const read = async (changes: object = {}) =>
     describePlan({ ...(await planRotation(hub, 'db')), ...changes }, String).join('\n');
-  expect(await read()).not.toMatch(/refused|Its open/);
+  expect(await read()).not.toMatch(/refused|Open (streams|connections)/);
   for (const machine of machines) machine.program = { handover: 'holds' };
   await settle();
-  expect(await read()).toMatch(/Its open connections end.*\nrefused,only if web checks this token/);
+  expect(await read()).toMatch(/Open connections are closed.*\nrefused,only if web checks this token/);
   expect(await read({ kind: 'issued' })).not.toContain('refused');
   const restarts = (await planRotation(hub, 'db')).restarts?.map((one) => ({ ...one, front: 'listen' }));
-  expect(await read({ restarts })).toMatch(/Its open streams end.*memory\nduration/);
+  expect(await read({ restarts })).toMatch(/Open streams are closed.*memory\nduration/);
 });

@@ -149,13 +149,17 @@ it('says that a pruned name is not free, and that new users get the earlier valu
   const host = await joinWeb();
   const earlier = value();
   expect(await notes(reused)).toEqual([]);
-  expect(await notes({}, { prune: true })).toContainEqual(expect.stringContaining('The name is not free'));
+  expect(await notes({}, { prune: true })).toContainEqual(
+    expect.stringContaining('Repeat the command afterwards to free the name'),
+  );
   await prune({ secrets: {} });
 
-  const warning = /keeps its earlier value.*have it now: team\..*`rollcall secret delete api`/;
+  const warning = /keeps its earlier value.*can access it now: team\..*`rollcall secret delete api`/;
   expect(await notes(reused)).toEqual([expect.stringMatching(warning)]);
   const limited: Operator = { ...operator, role: 'operator', scope: { pools: ['web'], secrets: ['api'] } };
-  expect(await notes({ api }, {}, limited)).toEqual([expect.stringContaining('Other limited operators may have it')]);
+  expect(await notes({ api }, {}, limited)).toEqual([
+    expect.stringContaining('Other limited operators may have access to it'),
+  ]);
   const { changes } = await applySetup(hub, { file: { version: 1, secrets: reused } }, admin);
   expect([changes[0]?.note, value()]).toEqual([expect.stringMatching(warning), earlier]);
 
@@ -202,7 +206,7 @@ it('keeps what the file omits of a policy, and the redacted part of a URL', asyn
   const verifiers = { billing: { url: 'https://billing.example/?[redacted]', header: 'X-Key' } };
   const accepted_risks = [{ code: 'log_truncated', for: 'all', reason: 'everywhere' }];
   const secret = { used_by: [], verifiers, accepted_risks, policy: { schedule: '0 9 * * 1' } };
-  await expectRefusal(() => apply({ secrets: { api: secret } }), 'lacks the redacted part');
+  await expectRefusal(() => apply({ secrets: { api: secret } }), 'has no matching full URL');
   const answer = await applySetup(hub, { file: { version: 1, secrets: { bill: secret } } }, admin);
   expect(JSON.stringify(answer)).not.toContain('hidden');
   expect(await listVerifiers(hub.db, hub.vault, 'bill')).toEqual([{ name: 'billing', url, header: 'X-Key' }]);
@@ -241,7 +245,7 @@ it('revokes the token of an operator only when access is taken away', async () =
   await prune({ secrets: { api }, operators: fleet.operators });
   await expectRefusal(() => apply({ operators: { team: { role: 'operator' } } }), 'removes the limits');
   const operators = { root, team: { ...team, pools: [] } };
-  await expectRefusal(() => apply({ operators }), 'revokes the token');
+  await expectRefusal(() => apply({ operators }), 'revokes their token');
   expect(hub.trust.refusesOperator(digest)).toBe(false);
   await prune({ operators });
   expect([hub.trust.refusesOperator(digest), (await exported()).operators]).toEqual([true, operators]);
@@ -306,7 +310,7 @@ it('never undeclares or prunes an encryption key', async () => {
   expect(await prune(await exported())).toEqual([]);
   await expectRefusal(() => prune({ secrets: fleet.secrets }), 'never pruned');
   await expectRefusal(() => apply(withKey({ use: 'sent' })), 'secret declare key');
-  await expectRefusal(() => apply(withKey({ lifetime: '1d' })), 'only the use signs has a lifetime');
+  await expectRefusal(() => apply(withKey({ lifetime: '1d' })), 'a lifetime applies only to the use signs');
 });
 
 it('removes a schedule and makes the value fixed in one run', async () => {

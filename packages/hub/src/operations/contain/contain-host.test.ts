@@ -384,7 +384,7 @@ it('keeps a pool token that ended the others after the host was locked out', asy
 
 it.each([
   [{ use: 'fixed' }, '--done secret:api'],
-  [{ expires: 'never' }, 'revoke the old one'],
+  [{ expires: 'never' }, 'revoke the old key'],
 ] as const)('promises no rotation of a secret with %j, and leaves it to a person', async (declared, advice) => {
   await declareSecret(hub, 'api', declared, operator);
   const { changes, items } = await report({ dryRun: true });

@@ -529,7 +529,7 @@ describe('the way back to the original login', () => {
     await rounds(1);
     expect(valid()).toEqual([keyOf(1), keyOf(2)]);
     await rounds(2);
-    expect((await status()).issuer?.warnings).toEqual([expect.stringContaining('To return to app')]);
+    expect((await status()).issuer?.warnings).toEqual([expect.stringContaining('To move them back to app')]);
     await start({ auto });
     await reach('accept');
     expect(orders.findLast(({ request }) => request !== null)?.returns).toBe(true);
@@ -582,7 +582,9 @@ describe('the way back to the original login', () => {
     await reach('done');
     expect(await status()).toMatchObject({ rotation: { to: 2 }, unverified: [{ code: 'sessions_unseen' }] });
     await rounds(2);
-    expect((await status()).issuer?.warnings).toEqual([expect.stringContaining('first end the leaked sessions')]);
+    expect((await status()).issuer?.warnings).toEqual([
+      expect.stringContaining('first close any sessions with the leaked password'),
+    ]);
   });
 
   it('follows no rehearsal, no rollback and no other way back', async () => {
@@ -595,7 +597,7 @@ describe('the way back to the original login', () => {
     await rounds(2);
     expect(await status()).toMatchObject({
       rotation: { phase: 'rolled_back' },
-      issuer: { warnings: [expect.stringContaining('To return to app')] },
+      issuer: { warnings: [expect.stringContaining('To move them back to app')] },
     });
     await start();
     await reach('done');

@@ -280,7 +280,7 @@ describe('listeners and callers', () => {
     const runJob = (token: string) => authenticateAndNote(hub, requestWith(['X-Node-Token', token]), '/v1/whoami');
     await start();
     await runJob(OLD_TOKEN);
-    await follow('caller_not_switched', 'run it once', () => runJob(a.tokenText('fleet')));
+    await follow('caller_not_switched', 'run the job once', () => runJob(a.tokenText('fleet')));
   });
 
   it('after a leak, the intruder gets no new version, and an earlier deadline locks it out', async () => {

@@ -319,7 +319,7 @@ describe('a set command', () => {
     await start();
     await until(phase, 'rolled_back', () => expect(peers[1].sends).toBe(1));
     expect(restarts().flat()).not.toContain(2);
-    expect((await status()).cutover?.failure).toContain('did not get the new version');
+    expect((await status()).cutover?.failure).toContain('did not receive the new version');
   });
 
   it('gives its host no restart slot between the start of that rollback and its first step', async () => {

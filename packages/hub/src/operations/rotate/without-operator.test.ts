@@ -165,7 +165,7 @@ describe('a service that loses the new version', () => {
     await lose(verifier);
     expect(await state()).toEqual(['switch', `${verifier} version_rejected`]);
     expect(await pause()).toMatchObject({ refusedBy: verifier });
-    const text = expect.stringMatching(`returned its hosts.*${verifier}`);
+    const text = expect.stringMatching(`switched its hosts back.*${verifier}`);
     expect(await listNotices(hub, 0)).toMatchObject([{ text, data: { reason: 'paused' } }]);
     stale = undefined;
     await reach('done');

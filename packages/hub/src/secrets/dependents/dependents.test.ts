@@ -175,7 +175,7 @@ describe('a store', () => {
     await settle();
     const { blockers, unverified = [] } = await showRotation(hub, 'fleet');
     expect([...blockers, ...unverified]).toContainEqual(expect.objectContaining({ code, place: URI }));
-    expect(templatesOf({ code, names: [], place: URI })[1]).toContain('take the store over');
+    expect(templatesOf({ code, names: [], place: URI })[1]).toContain('take over the store');
   });
 
   it('is kept by a replica that never heard from the host', async () => {

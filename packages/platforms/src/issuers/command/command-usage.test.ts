@@ -48,7 +48,7 @@ it.each([
   [{ counters: [], epoch: '' }, '"all" or "open"'],
   [counted([], 7), '"epoch"'],
   [counted([null]), 'needs "count"'],
-  [counted([{ count: '3' }]), 'whole numbers'],
+  [counted([{ count: '3' }]), 'integers'],
   [counted([{ count: 1 }, { count: 2 }]), 'the same'],
 ])('refuses %j', async (answer, cause) => {
   await expect(observe(open(answer))).rejects.toThrow(cause);

@@ -87,5 +87,5 @@ it('saves a test key that has replaced the current one', async () => {
 
 it('ends a command that hangs', async () => {
   const issuer = await openIssuer({ command: vendor('test) sleep 30;;').command, timeoutMs: 100 });
-  await expect(issuer.test(CURRENT)).rejects.toThrow('did not end within 100 ms');
+  await expect(issuer.test(CURRENT)).rejects.toThrow('did not exit within 100 ms');
 });

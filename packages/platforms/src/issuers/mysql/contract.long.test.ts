@@ -215,9 +215,13 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
 
     it.each([
       ['taken', 'create user taken_b', 'can log in'],
-      ['mixed', `create user mixed@'192.0.2.1' identified by 'other'`, 'another password'],
+      ['mixed', `create user mixed@'192.0.2.1' identified by 'other'`, 'a different password'],
       ['stray', `create user stray_b@'127.0.0.1' account lock`, 'has no account'],
-      ['stale', 'create table app.gone (a int); grant select on app.gone to stale; drop table app.gone', 'is gone'],
+      [
+        'stale',
+        'create table app.gone (a int); grant select on app.gone to stale; drop table app.gone',
+        'no longer exists',
+      ],
       ['weak', 'revoke create user on *.* from rollcall', 'GRANT CREATE USER'],
       ['blind', 'revoke process on *.* from rollcall', 'GRANT PROCESS'],
     ])('check fails like create, and its remedy works: %s', async (user, fault, cause) => {
@@ -264,8 +268,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       const issuer = await open('root');
       const { current } = await adopt('outside');
       const root = parseCredential(`mysql://root:${passwordOf(current)}@127.0.0.1:${server.port}/app`);
-      await expect(issuer.check?.(root)).rejects.toThrow('a user of their own');
-      await expect(disable(issuer, current)).rejects.toThrow('not in the setting logins');
+      await expect(issuer.check?.(root)).rejects.toThrow('a separate user for the programs');
+      await expect(disable(issuer, current)).rejects.toThrow('not listed in the setting logins');
       await queryMysql(as(current), 'do 1');
     });
 
@@ -282,7 +286,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       const session = await stayConnected(current);
       await server.query(`revoke connection${isMysql ? '_' : ' '}admin on *.* from rollcall`);
       const warnings = await issuer.warn?.(current, {});
-      await expect(disable(issuer, current, true)).rejects.toThrow('may not end session');
+      await expect(disable(issuer, current, true)).rejects.toThrow('lacks the privilege to kill session');
       expect(await issuer.test(current)).toBe(false);
       await follow(warnings?.[0]);
       await disable(issuer, current, true);
@@ -372,7 +376,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       expect(await observe(issuer, current, cursor)).toEqual(['missed']);
       await server.restart(isMysql ? ['--performance-schema-accounts-size=1'] : ['--userstat']);
       expect(await observe(issuer, current, cursor)).toEqual([
-        expect.stringMatching(isMysql ? /^logins_unseen.*no room/ : /^missed/),
+        expect.stringMatching(isMysql ? /^logins_unseen.*cannot count all logins/ : /^missed/),
       ]);
     });
   });

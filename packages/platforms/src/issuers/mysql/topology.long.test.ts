@@ -202,7 +202,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         const { issuer: before, current } = await adopt('moved', 'moved_b');
         const other = await create(before, current);
         const issuer = await open(['moved']);
-        expect(await tryDisable(issuer, other, [current])).toContain('not in the setting logins');
+        expect(await tryDisable(issuer, other, [current])).toContain('not listed in the setting logins');
         await disable(before, other, [current]);
         await issuer.changes?.destroy(other, { keep: [current], isUrgent: false });
         expect([await issuer.test(other), await issuer.test(await create(issuer, current))]).toEqual([false, true]);
@@ -225,7 +225,9 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         await server.query(
           'set sql_log_bin = 0; create procedure app.p() do 1; grant execute on procedure app.p to caller',
         );
-        await expect(create(issuer, current)).rejects.toThrow(`would stop the replica 127.0.0.1:${replica.port}`);
+        await expect(create(issuer, current)).rejects.toThrow(
+          `would stop replication at the replica 127.0.0.1:${replica.port}`,
+        );
         const unaware = await open(['caller', 'caller_b'], []);
         expect(await unaware.warn?.(current, {})).toEqual([
           expect.stringContaining('app.p exist at a replica at 127.0.0.1'),
@@ -259,10 +261,8 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         };
         onTestFinished(() => filter(), 60_000);
         await filter('app.%');
-        expect(await issuer.warn?.(current, {})).toEqual([
-          expect.stringMatching(`${replica.port}.*let mysql.% through`),
-        ]);
-        await expect(issuer.check?.(current)).rejects.toThrow('let mysql.% through');
+        expect(await issuer.warn?.(current, {})).toEqual([expect.stringMatching(`${replica.port}.*replicate mysql.%`)]);
+        await expect(issuer.check?.(current)).rejects.toThrow('replicate mysql.%');
         await filter('app.%', 'mysql.%');
         await issuer.check?.(current);
         await expect.poll(() => issuer.warn?.(current, {}), WAIT).toEqual([]);
@@ -276,7 +276,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         await delay(3_600);
         const next = await create(issuer, current);
         const status = () => failureOf(issuer.assertUsable?.(next, current));
-        await expect.poll(status, WAIT).toMatch(/3600 s late; wait, or add it to ignore_replicas/);
+        await expect.poll(status, WAIT).toMatch(/delay changes by 3600 s; wait, or add it to ignore_replicas/);
         await delay(0);
         await expect.poll(status, WAIT).toBe('');
         await replica.query(`set sql_log_bin = 0; alter user tardy identified by '${accountOf(current).password}'`);
@@ -364,7 +364,9 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         const issuer = await open(['busy'], []);
         await replica.query('stop replica sql_thread; alter user busy with max_user_connections 1');
         const session = await connect(current, replica.port);
-        await expect.poll(() => tryDisable(issuer, current, []), WAIT).toMatch(/does not say.*max_user_connections/);
+        await expect
+          .poll(() => tryDisable(issuer, current, []), WAIT)
+          .toMatch(/does not show whether.*max_user_connections/);
         expect(await tryDisable(issuer, current, [], false, { isRollback: true })).toBe('');
         await session?.close();
         await expect.poll(() => tryDisable(issuer, current, []), WAIT).toContain('still accepts');
@@ -383,7 +385,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         const user = `tls${query.length}`;
         const current = atReplica(`${(await adopt(user)).url.replace('127.0.0.1', 'localhost')}?${query}`);
         const warn = async () => (await open([user], [])).warn?.(current, {});
-        await expect.poll(warn, WAIT).toEqual([expect.stringMatching(/does not try.*ssl-ca/)]);
+        await expect.poll(warn, WAIT).toEqual([expect.stringMatching(/will not test.*ssl-ca/)]);
         // Only MySQL generates certificates.
         if (!isMysql) return;
         const issuer = await open([user], [], `?ssl-ca=${server.dir}/data/ca.pem`);
@@ -403,7 +405,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         onTestFinished(
           async () => void (await server.query('set @a = 1 /*M! , global max_password_errors = default */')),
         );
-        expect(await issuer.warn?.(current, {})).toContainEqual(expect.stringContaining('does not try'));
+        expect(await issuer.warn?.(current, {})).toContainEqual(expect.stringContaining('will not test'));
         const next = await create(issuer, current);
         await disable(issuer, current, [next]);
         await visit(next);
@@ -430,7 +432,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
     it('warns of clients that depend on the cache of passwords, and fills it at each server', async () => {
       const { issuer, current, url } = await adopt('plain');
       const warn = (query: string) => issuer.warn?.(parseCredential(`${url}?useSSL=false${query}`), {});
-      expect(await warn('')).toEqual([expect.stringContaining('turns TLS off')]);
+      expect(await warn('')).toEqual([expect.stringContaining('disables TLS')]);
       expect(await warn('&allowPublicKeyRetrieval=true')).toEqual([]);
       const expectCached = async (value: string): Promise<void> => {
         for (const { port } of [server, replica]) {

@@ -24,7 +24,7 @@ async function start() {
       hasMissed: cursor.hasMissed,
     };
   };
-  expect((await pass(0, 'earlier')).cause).toContain('has not shown');
+  expect((await pass(0, 'earlier')).cause).toContain('does not show');
   expect(await pass(1, 'earlier m0 m1')).toEqual({ uses: [], minutes: 0, hasMissed: true });
   const restart = (): void => {
     log = open();
@@ -58,5 +58,5 @@ it('is no evidence once it stalls or keeps failing', async () => {
   expect(await pass(3, error)).toMatchObject({ minutes: 2, cause: undefined });
   expect((await pass(4, error)).cause).toBe('log_command failed: throttled');
   expect((await pass(21, 'm1')).cause).toBeUndefined();
-  expect((await pass(22, 'm1')).cause).toContain('has not shown');
+  expect((await pass(22, 'm1')).cause).toContain('does not show');
 });

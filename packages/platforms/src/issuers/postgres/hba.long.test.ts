@@ -105,7 +105,7 @@ describe.skipIf(!findPostgres(15))('pg_hba.conf', () => {
     await earlier.look();
     const { issuer, look } = await watch(JSON.parse(JSON.stringify(earlier.cursor)));
     expect(await look()).toEqual({
-      unproven: 'pg_hba.conf admits app from 127.0.0.2 (line 3), and app_a has never come that way',
+      unproven: 'pg_hba.conf allows app from 127.0.0.2 (line 3), but app_a has not been seen to connect from there',
     });
 
     expect((await server.psql(setupOf(settings()).join('\n'))).code).toBe(0);
@@ -138,7 +138,7 @@ describe.skipIf(!findPostgres(15))('pg_hba.conf', () => {
     expect(await call('app_a')).toBe(false);
     await look();
     expect((await look()).refused).toBe(
-      'pg_hba.conf refuses app_a from 127.0.0.2 (line 3); admit app,app_a,app_b there, and reload the server',
+      'pg_hba.conf refuses app_a from 127.0.0.2 (line 3); allow app,app_a,app_b in pg_hba.conf, and reload the server',
     );
     await load(NEAR, FOR_ALL);
     expect((await look()).refused).toBeUndefined();

@@ -113,8 +113,8 @@ describe.skipIf(servers.some(({ version }) => !findPostgres(version))).each(serv
       const { issuer, first } = await adopt('weak');
       await server.query('alter role weak_issuer nocreaterole; revoke pg_signal_backend from weak_issuer', admin);
       await expect(issuer.check(first)).rejects.toThrow('rollcall agent issuer-setup contract');
-      await follow((await issuer.warn(first, {})).find((text) => text.includes('After a leak')));
-      expect(String(await issuer.warn(first, {}))).not.toContain('After a leak');
+      await follow((await issuer.warn(first, {})).find((text) => text.includes('needs after a leak')));
+      expect(String(await issuer.warn(first, {}))).not.toContain('needs after a leak');
       await setUp('weak');
       await issuer.check(first);
     });

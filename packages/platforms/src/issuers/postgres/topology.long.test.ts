@@ -143,7 +143,9 @@ for (const version of [15, 18] as const) {
       expect(await accept(next)).toMatch(/^waits.*slot kept/);
       expect(await look()).toMatch(/standby_unseen.*slot kept/);
       const lenient = { isLenient: true };
-      expect(await issuer.warn(current, lenient)).toContainEqual(expect.stringMatching(/^Hosts may switch.*slot kept/));
+      expect(await issuer.warn(current, lenient)).toContainEqual(
+        expect.stringMatching(/^Hosts might switch.*slot kept/),
+      );
       expect(await outcomeOf(issuer.assertUsable(next, current, lenient))).toBe('done');
       const { gaps } = await issuer.usage([], {}, () => undefined, lenient);
       expect(gaps.flatMap(({ code, place }) => (place?.includes('slot kept') ? code : []))).toEqual([
@@ -260,7 +262,7 @@ for (const version of [15, 18] as const) {
 
         const { issuer, current, look, uses, warn, disable } = await open({ pgbouncer, replicas, logQuery });
         await issuer.assertUsable(current, undefined);
-        expect(await warn()).not.toMatch(/pooler|PgBouncer(?! at \S+ cannot end single clients)/);
+        expect(await warn()).not.toMatch(/pooler|PgBouncer(?! at \S+ cannot disconnect individual clients)/);
         await expect.poll(look, WAIT).toBe('');
         expect(await primary.query(`select from pg_stat_activity where usename = 'pooled'`)).not.toEqual([]);
         await queryOnce(urlOf('pooled', port), 'select', 'job');
@@ -289,7 +291,7 @@ for (const version of [15, 18] as const) {
       it('warns of a pooler that has the password in a file', async () => {
         const { port, pgbouncer } = await startPooler('filed');
         expect(await (await (await adopt('filed', port))({ pgbouncer })).warn()).toContain(
-          'will not know the new login',
+          'will not accept the new login',
         );
       });
 

@@ -23,9 +23,9 @@ const usual = (shop: Shop): Deployment => ({ ...shop, findings: [ownQueries(shop
 
 const pooled = (shop: Shop, ...findings: Finding[]): Deployment => ({
   ...shop,
-  findings: [...findings, ownQueries(shop), { says: /cannot end single clients/ }],
+  findings: [...findings, ownQueries(shop), { says: /cannot disconnect individual clients/ }],
   afterLeak: {
-    says: /it keeps clients of app/,
+    says: /it still has clients logged in as app/,
     async remedy(text) {
       for (const command of text.match(/(?:KILL|RESUME) "\w+"/g) ?? []) await shop.pooler?.run(command);
     },

@@ -107,7 +107,7 @@ for (const flavor of ['redis', 'valkey'] as const) {
       expect(await accepted(server.urlOf('app_b', 'stale'))).toEqual([false]);
 
       await server.send('ACL', 'SETUSER', 'app', '~other');
-      await expect(issuer.assertUsable?.(next, old)).rejects.toThrow('the rules of app and app_b differ');
+      await expect(issuer.assertUsable?.(next, old)).rejects.toThrow('the ACL rules of app and app_b differ');
       await server.send('ACL', 'SETUSER', 'app_b', '~other');
       await issuer.assertUsable?.(next, old);
     });
@@ -118,9 +118,9 @@ for (const flavor of ['redis', 'valkey'] as const) {
       const current = parseCredential(await server.addLogin('app'));
       for (const [fault, cause, repair] of [
         ['app_b on >theirs', 'app_b can log in', 'app_b off'],
-        ['app >second', 'has another password', 'app <second'],
+        ['app >second', 'has an additional password', 'app <second'],
         ['app nopass', 'accepts any password', `app >${REDIS_PASSWORD}`],
-        ['rollcall -client|kill', 'may not run CLIENT KILL', 'rollcall +client|kill'],
+        ['rollcall -client|kill', 'is not allowed to run CLIENT KILL', 'rollcall +client|kill'],
         ['rollcall off', 'cannot log in at', 'rollcall on'],
       ] as const) {
         await server.send('ACL', 'SETUSER', ...fault.split(' '));
@@ -129,7 +129,7 @@ for (const flavor of ['redis', 'valkey'] as const) {
         await issuer.check?.(current);
       }
       await expect(disable(issuer, parseCredential(server.urlOf('admin')), current)).rejects.toThrow(
-        'not in the setting',
+        'not listed in the setting',
       );
     });
 
@@ -163,7 +163,7 @@ for (const flavor of ['redis', 'valkey'] as const) {
 
         writeFileSync(server.file, oldFile);
         expect(await afterRestart()).toEqual([true, false, false]);
-        await expect(issuer.check?.(last)).rejects.toThrow('restart with an old file');
+        await expect(issuer.check?.(last)).rejects.toThrow('restarted with an outdated file');
         expect(await issuer.list?.([last])).toEqual([
           { id: `a password of default at ${addressOf(server)}`, isKnown: false },
         ]);

@@ -102,7 +102,8 @@ for (const flavor of ['redis', 'valkey'] as const) {
         expect(await read()).toBe('none');
         await lose();
         // The replica's new link may be halfway through its login, which adds a number.
-        for (const phase of ['observe', 'reverting']) expect(await read(phase)).toMatch(/lost its count|at least/);
+        for (const phase of ['observe', 'reverting'])
+          expect(await read(phase)).toMatch(/lost its login count|at least/);
       }
     });
   });

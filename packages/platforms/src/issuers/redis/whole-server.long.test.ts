@@ -20,10 +20,10 @@ const renamed = { conf: [REQUIREPASS, RENAME_CONFIG] };
 const plain = { conf: [REQUIREPASS, MODULE, ...acl.slice(1)], isRewritten: true };
 
 const topologies = Object.entries<Topology>({
-  'the official image’s arguments': { ...image, fixes: /repeat the module tiny/ },
+  'the official image’s arguments': { ...image, fixes: /duplicate the module tiny/ },
   'requirepass in a plain file that stays': { ...plain, fixes: /`requirepass`/, stays: NO_ACLFILE },
   'a replica and two users': { conf: [], acl, logins, hasReplica: true },
-  'an included file': { ...including, fixes: /repeat the user accounting/ },
+  'an included file': { ...including, fixes: /duplicate the user accounting/ },
   'CONFIG renamed': { ...renamed, fixes: /Without CONFIG/ },
   'CONFIG renamed, an aclfile and two users': { conf: [RENAME_CONFIG], acl, logins },
   'an aclfile and one user': { conf: [], acl },
@@ -39,7 +39,7 @@ const topologies = Object.entries<Topology>({
   },
   'an included file after a rewrite': { ...including, isRewritten: true, fixes: NO_ACLFILE },
   'the official image after a rewrite': { ...image, isRewritten: true, fixes: NO_ACLFILE },
-  'only arguments': { args: [REQUIREPASS], fixes: /no file for its users/ },
+  'only arguments': { args: [REQUIREPASS], fixes: /no file in which to save its users/ },
   'a replica and one user': { conf: [], acl, hasReplica: true },
 });
 
@@ -69,7 +69,7 @@ for (const flavor of ['redis', 'valkey'] as const) {
           expect(await redisAccepts(node.urlOf(''))).toBe(false);
           expect(node.read('redis.conf')).toEqual(before);
           expect(await rotations.plan()).toEqual([
-            expect.stringMatching(/a restart would bring back.*#move-to-an-aclfile/),
+            expect.stringMatching(/a restart would restore.*#move-to-an-aclfile/),
           ]);
           await node.moveToAclfile();
           expect(await redisAccepts(node.urlOf(''))).toBe(false);
@@ -94,7 +94,7 @@ for (const flavor of ['redis', 'valkey'] as const) {
           const node = await startNode(flavor, { conf: [REQUIREPASS], included: [userLine(user)] });
           const issuer = await openIssuer(node.settings, undefined, {});
           const current = parseCredential(node.urlOf(''));
-          await expect(issuer.check?.(current)).rejects.toThrow('could repeat the user');
+          await expect(issuer.check?.(current)).rejects.toThrow('could duplicate the user');
           await node.moveToAclfile();
           await issuer.check?.(current);
         },
@@ -110,15 +110,15 @@ for (const flavor of ['redis', 'valkey'] as const) {
         // The issuer cannot read the file of a server on another host.
         const path = /config_file:(\S+)/.exec(await node.send<string>('INFO'))?.[1] ?? '';
         renameSync(path, `${path}.away`);
-        await expect(fresh.check?.(current)).rejects.toThrow('repeat the module tiny');
+        await expect(fresh.check?.(current)).rejects.toThrow('duplicate the module tiny');
         await upgraded.check?.(current);
         renameSync(`${path}.away`, path);
         await node.send('ACL', 'SETUSER', 'later');
-        await expect(upgraded.check?.(current)).rejects.toThrow('repeat the user later');
+        await expect(upgraded.check?.(current)).rejects.toThrow('duplicate the user later');
         await node.send('CONFIG', 'REWRITE');
         for (const issuer of [fresh, upgraded]) await issuer.check?.(current);
         await node.send('ACL', 'SETUSER', 'rollcall', '-config|rewrite');
-        await expect(fresh.check?.(current)).rejects.toThrow(/may not run CONFIG REWRITE.*aclfile/);
+        await expect(fresh.check?.(current)).rejects.toThrow(/is not allowed to run CONFIG REWRITE.*aclfile/);
         await node.send('ACL', 'SETUSER', 'rollcall', '-config');
         await node.moveToAclfile();
         await fresh.check?.(current);

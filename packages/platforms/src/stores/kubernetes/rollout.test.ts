@@ -13,11 +13,11 @@ const done = { replicas: 2, updatedReplicas: 2, availableReplicas: 2 };
 it.each([
   ['Deployment', done, {}, undefined],
   ['Deployment', {}, { replicas: 0 }, undefined],
-  ['Deployment', { ...done, observedGeneration: 1 }, {}, 'waits for its controller'],
+  ['Deployment', { ...done, observedGeneration: 1 }, {}, 'is waiting for its controller'],
   ['Deployment', { ...done, replicas: 3 }, {}, 'still has old pods'],
   ['Deployment', { ...done, availableReplicas: 1 }, {}, 'has 1 of 2 pods available'],
   ['Deployment', {}, { paused: true }, 'is paused'],
-  ['StatefulSet', {}, { updateStrategy: { type: 'OnDelete' } }, 'waits until you delete its pods'],
+  ['StatefulSet', {}, { updateStrategy: { type: 'OnDelete' } }, 'is waiting for you to delete its pods'],
   ['DaemonSet', { desiredNumberScheduled: 3, updatedNumberScheduled: 2 }, {}, 'has 2 of 3 new pods'],
   ['DaemonSet', { desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 3 }, {}, undefined],
 ])('describes a %s with %j and %j', (kind, status, spec, expected) => {
