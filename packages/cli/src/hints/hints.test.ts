@@ -203,9 +203,9 @@ it.each([
 it.each([
   ['port 80, in the header X-Key', 'On web-1, repeat the command that connected port 80, and add `--header X-Key`.'],
   ['port 80, in the header Cookie', 'add `--cookie NAME`'],
-  ['port 80, in the path', 'No flag covers'],
-  ['port 80, in the header --force', 'No flag covers'],
-  ['port 80', 'Its log names the place.'],
+  ['port 80, in the path', 'No flag supports'],
+  ['port 80, in the header --force', 'No flag supports'],
+  ['port 80', 'The log of `rollcall run` shows where the token was found.'],
 ])('a misplaced token at %s has its fix', (place, text) => {
   expect(adviceOn({ code: 'token_misplaced', names: ['web-1/api'], place })).toContain(text);
 });

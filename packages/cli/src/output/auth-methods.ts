@@ -18,7 +18,7 @@ export function formatAuthMethods(
     { title: 'HOSTS', align: 'right' as const },
     { title: 'CHANGED' },
   ];
-  const unseen = neverSeen === 0 ? '' : `, ${neverSeen} never seen`;
+  const unseen = neverSeen === 0 ? '' : `; ${neverSeen} never seen`;
   return [
     ...formatTable(columns, rows, view.width),
     ...(exceptions.length === 0 ? [] : ['', ...formatExceptions(exceptions, view)]),

@@ -32,15 +32,15 @@ describe('a problem', () => {
     expect(format(suspended, other, { ...suspended, names: ['c'] })).toEqual([
       '  a, c',
       '    The host is suspended.',
-      '    If you trust it again, run `rollcall host resume HOST`. Otherwise, evict it,',
-      '    or continue without it:',
+      '    If you trust the host again, run `rollcall host resume HOST`. Otherwise,',
+      '    evict it, or continue without it:',
       '    `rollcall rotation exclude master HOST --reason TEXT`.',
       '  b',
       '    The hub is waiting for a heartbeat from this host. Last seen: never.',
       '    Check `rollcall hub status` first: the hub needs its database to record',
       '    heartbeats. Then start the agent, or continue without the host:',
-      '    `rollcall rotation exclude master b --reason TEXT`. Requests to and from',
-      '    programs that still run there can then fail.',
+      '    `rollcall rotation exclude master b --reason TEXT`. If you exclude the host,',
+      '    requests to and from programs that still run on it can fail.',
     ]);
   });
 

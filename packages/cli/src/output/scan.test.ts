@@ -57,7 +57,7 @@ it('gives a leaked version its own steps, and says which leaked versions it coul
   const lines = formatScan(answer, { width: 200, style: plainStyle, nowMs: 0 });
   expect(lines).toContain('  On web-1: systemctl daemon-reload && systemctl try-restart nginx.service');
   expect(lines.join('\n')).toMatch(
-    /3 \(leaked\).*version 1 of api is unsearchable.*every leaked version of api: web-2/s,
+    /3 \(leaked\).*version 1 of api cannot be searched for.*every leaked version of api: web-2/s,
   );
   expect(lines.join()).not.toContain('rollcall service connect');
 });

@@ -40,7 +40,7 @@ it.each([
   [`SECRET_KEY=${A}$x`, 'Line 1 is ambiguous'],
   [`DATABASE_URL=postgres://alice:${A}$x@db/x`, 'Line 1 is ambiguous'],
   [`DATABASE_URL=postgres://alice:${A}#x@db/x`, '%XX'],
-  [`DB_USER=alice DB_HOST=db DB_PASSWORD=${A}`, 'which database'],
+  [`DB_USER=alice DB_HOST=db DB_PASSWORD=${A}`, 'which kind of database'],
   [`PRIVATE_KEY='${A} ${A}'`, '2 lines'],
   ['ADMIN_PASSWORD=alice', 'too short'],
 ])('leaves out what it cannot import, and says why: %#', async (lines, reason) => {

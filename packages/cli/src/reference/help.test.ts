@@ -14,7 +14,7 @@ it('shows the common flags of `service connect` first, and hides --force', async
   const { stdout } = await transcript(['service', 'connect', '--help']);
   const [, common = ''] = stdout.split(/^\S.*:$/m);
   expect(common.match(/^ {2}--[a-z-]+/gm)?.join('')).toBe('  --secret  --listen  --check  --dry-run  --yes');
-  expect(stdout).toMatch(/^Override a refusal:\n {2}--allow-tracked-file/m);
+  expect(stdout).toMatch(/^Override a safety check:\n {2}--allow-tracked-file/m);
   expect(stdout).not.toContain('--force');
 });
 

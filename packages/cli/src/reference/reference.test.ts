@@ -18,7 +18,7 @@ it.each([
   ['host list', '`viewer`'],
   ['secret scan', '`operator`'],
   ['secret verifier', '`viewer` to list, `admin` to change'],
-  ['release sign', 'none; it works on this machine'],
+  ['release sign', 'none; it runs locally'],
 ])('names the role of %s', (command, role) => {
   expect(describeRole(command)).toBe(role);
 });

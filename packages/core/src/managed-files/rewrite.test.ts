@@ -101,12 +101,12 @@ describe('a login', () => {
     [`user=app\nusername=app\npassword=${OLD}`, 'no single user'],
     [`User=app\nEnvironment=PASSWORD=${OLD}`, 'no single user'],
     [`docker exec -u app db env PGPASSWORD=${OLD} psql`, 'no single user'],
-    [`PGUSER=app\nPGPASSWORD=${OLD}\npg_dump -U app`, 'line 3 names it again'],
-    [`DB_USER=app\nDB_PASS=${OLD}\nURL=mysql://app:$DB_PASS@db`, 'line 3 names it again'],
-    [`[client]\nuser=app\npassword=${OLD}\n[mysqldump]\nuser=app`, 'line 5 names it again'],
-    [`URL=postgres://app:${OLD}@db:5432`, 'names no database'],
-    [`db:5432:shop:app:${OLD}`, 'do not take their user from .pgpass'],
-    [`# backups\r\n*:*:*:app:${OLD}\r\n`, 'do not take their user from .pgpass'],
+    [`PGUSER=app\nPGPASSWORD=${OLD}\npg_dump -U app`, 'line 3 also contains the user name'],
+    [`DB_USER=app\nDB_PASS=${OLD}\nURL=mysql://app:$DB_PASS@db`, 'line 3 also contains the user name'],
+    [`[client]\nuser=app\npassword=${OLD}\n[mysqldump]\nuser=app`, 'line 5 also contains the user name'],
+    [`URL=postgres://app:${OLD}@db:5432`, 'specifies no database'],
+    [`db:5432:shop:app:${OLD}`, 'do not read the user name from .pgpass'],
+    [`# backups\r\n*:*:*:app:${OLD}\r\n`, 'do not read the user name from .pgpass'],
   ])('cannot change its user in %j, but can change its password', (text, cause) => {
     expect(refusal(() => replace(text, app, appB))).toContain(cause);
     expect(replace(text, app, { ...appB, user: 'app' })).toBe(text.replace(OLD, NEW));
@@ -131,13 +131,13 @@ describe('a login', () => {
     const text = file('app_a', OLD);
     const from = login('app_a', OLD);
     expect(replace(text, from, login('app', NEW))).toBe(file('app', NEW));
-    expect(refusal(() => replace(text, from, login('app', NEW, 'other')))).toContain('a field besides');
+    expect(refusal(() => replace(text, from, login('app', NEW, 'other')))).toContain('a field other than');
   });
 
   it('is refused if another of its fields would stay behind', () => {
     const text = `SID=first\nTOKEN=${OLD}`;
     const from = { ...token(OLD), rest: ['first'] };
-    expect(refusal(() => replace(text, from, { ...token(NEW), rest: ['second'] }))).toContain('a field besides');
+    expect(refusal(() => replace(text, from, { ...token(NEW), rest: ['second'] }))).toContain('a field other than');
     expect(replace(text, from, { ...token(NEW), rest: ['first'] })).toContain(NEW);
   });
 });
@@ -176,13 +176,13 @@ describe('a token', () => {
   });
 
   it.each('"\'`$\\;|&<>(){}#%*, \n'.split(''))('cannot bring %j into a file', (mark) => {
-    expect(refusal(() => replace(`A=${OLD}`, token(OLD), token(`${NEW}${mark}x`)))).toContain('may need an escape');
+    expect(refusal(() => replace(`A=${OLD}`, token(OLD), token(`${NEW}${mark}x`)))).toContain('may need escaping');
   });
 
   it('may have its marks in another order only within single quotes', () => {
     const from = token(`(${OLD})$`);
     const to = token(`$(${NEW})`);
-    expect(refusal(() => replace(`A="${from.secret}"`, from, to))).toContain('may need an escape');
+    expect(refusal(() => replace(`A="${from.secret}"`, from, to))).toContain('may need escaping');
     expect(replace(`A='${from.secret}'`, from, to)).toBe(`A='${to.secret}'`);
   });
 

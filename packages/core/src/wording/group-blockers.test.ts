@@ -51,7 +51,7 @@ it('names the id of a single process only', () => {
 it('still mentions the copies that a host or an older hub did not name', () => {
   expect(groupBlockers([{ ...copies('a', 7, CRON), more: 2 }]).at(-1)).toMatchObject({ code: 'many_copies' });
   expect(say('{place}{more}', [{ who: 'a', code: 'copy_found', place: CRON, more: 2 }])).toEqual([
-    `a: ${CRON} and in 2 more places`,
+    `a: ${CRON} and in 2 more locations`,
   ]);
 });
 

@@ -10,7 +10,7 @@ it.each([
     { place: 'kubernetes://shop/secrets/sh.helm.release.v1.shop.v1#release' },
     /Helm.*dismiss.*secret scan/,
   ],
-  ['copy_found', { place: '/etc/crontab' }, /^See the fix/],
+  ['copy_found', { place: '/etc/crontab' }, /^Run `rollcall secret scan SECRET` to see how to fix/],
   ['old_version_used', { address: 'shop/job/once' }, /secretKeyRef/],
   ['old_version_used', { address: '10.0.0.1' }, /rollcall run/],
   ['caller_not_switched', { address: 'shop/cronjob/report' }, /secretKeyRef/],

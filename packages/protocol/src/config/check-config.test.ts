@@ -38,8 +38,8 @@ describe('a check', () => {
 
   it.each<[object, RegExp]>([
     [{ command: undefined }, /command/],
-    [{ command: ' ' }, /command: must be a line for the shell/],
-    [{ command: ['ping'] }, /command: must be a line for the shell/],
+    [{ command: ' ' }, /command: must be a shell command/],
+    [{ command: ['ping'] }, /command: must be a shell command/],
     [{ token_files: '/etc/token' }, /token_files: must be a list/],
     [{ unit: 'hostd' }, /unit: must be the full name of a service/],
     [{ metrics_url: undefined }, /set both metrics_url and usage_metric/],
@@ -87,7 +87,7 @@ describe('a secondary', () => {
 
   it.each<[object, RegExp]>([
     [{ in_place: undefined }, /secondary: requires in_place/],
-    [{ secondary: '/etc/token' }, /must be another file than path/],
+    [{ secondary: '/etc/token' }, /must be a different file from path/],
     [{ secondary: '/etc/../etc/token' }, /must be an absolute path/],
     [{ secondary: 'list:yaml' }, /must be an absolute path/],
     [{ restart_unit: 'hostd.service' }, /cannot be combined with a restart/],

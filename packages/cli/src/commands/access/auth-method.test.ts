@@ -20,14 +20,14 @@ describe('rollcall auth-method list', () => {
     expect(lines[3]).toMatch(/^host-token +UNREADABLE +2 +-$/);
     expect(stdout).toMatch(/HOST OVERRIDE +AUTH METHOD +ACCEPTED +CHANGED\n/);
     expect(stdout).toContain('  Agent upgrade is due on Monday.');
-    expect(lines.at(-1)).toBe('12 hosts counted by last heartbeat, 3 never seen');
+    expect(lines.at(-1)).toBe('12 hosts counted, each by the auth method of its last heartbeat; 3 never seen');
   });
 
   it('omits the table of overrides if there are none', async () => {
     const answer = { ...listedAuthMethods, exceptions: [], neverSeen: 0 };
     const { stdout } = await transcript(['auth-method', 'list'], { answers: { listAuthMethods: answer } });
     expect(stdout).not.toContain('HOST OVERRIDE');
-    expect(stdout).toContain('12 hosts counted by last heartbeat\n');
+    expect(stdout).toContain('12 hosts counted, each by the auth method of its last heartbeat\n');
   });
 });
 

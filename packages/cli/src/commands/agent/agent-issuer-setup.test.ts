@@ -18,7 +18,7 @@ it('prints the script without hub, agent, database or password', async () => {
 
 it.each([
   ['other', 'has no issuer for other'],
-  ['mail', 'has no script'],
+  ['mail', 'has no setup script'],
 ])('prints no script for %s', async (secret, cause) => {
   expect(await run(secret)).toMatchObject({ exit: 2, stdout: '', stderr: expect.stringContaining(cause) });
 });

@@ -7,7 +7,7 @@ it.each([
   ['./job', 'the program is missing'],
   ['--secret fleet=TOKEN -- job', 'VARIABLE=NAME'],
   ['--secret master -- job', 'master key'],
-  ['--grant app -- job', '--grant starts no program'],
+  ['--grant app -- job', '--grant cannot be combined with a program'],
   ['--template a.tmpl -- job', '--template requires {template}'],
   ['--exempt-path /a -- job', '--exempt-path requires --listen'],
   ['--listen :80 -- job', '--listen requires --to'],

@@ -11,7 +11,7 @@ it.each([
   ['--check needs a command', ['hostd', '--check', ' ']],
   ['--drop-token-check requires --unwrap', ['hostd', '--drop-token-check']],
   ['--discard-container-data requires a unit', ['/etc/token', '--discard-container-data']],
-  ['--force requires the name of one program', ['hostd', 'web', '--force']],
+  ['--force requires the name of exactly one program', ['hostd', 'web', '--force']],
   ['--secondary requires --check', ['hostd', '--secondary', 'OLD']],
   ['--usage-metric requires --check', ['hostd', '--usage-metric', 'hits']],
   ['--set-command requires --check', ['hostd', '--set-command', 'set']],
@@ -20,10 +20,10 @@ it.each([
     'with --secondary, the server accepts both versions',
     ['hostd', '--check', 'ping', '--set-command', 'set', '--secondary', 'OLD'],
   ],
-  ['--check requires the name of one program', ['hostd', 'web', ...CHECK]],
-  ['--check requires the name of one program', CHECK],
-  ['--restart-unit is for files without a unit', ['hostd', ...CHECK, '--restart-unit', 'hostd']],
-  ['--reload-command is for files without a unit', ['hostd', '--reload-command', '/bin/true']],
+  ['--check requires the name of exactly one program', ['hostd', 'web', ...CHECK]],
+  ['--check requires the name of exactly one program', CHECK],
+  ['--restart-unit applies only when you connect files without a unit', ['hostd', ...CHECK, '--restart-unit', 'hostd']],
+  ['--reload-command applies only when you connect files without a unit', ['hostd', '--reload-command', '/bin/true']],
 ])('says that %s for %j', async (message, words) => {
   expect(await connect(words)).toMatchObject({ exit: 2, stderr: expect.stringContaining(message) });
 });

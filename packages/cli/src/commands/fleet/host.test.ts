@@ -203,13 +203,13 @@ describe('commands that cannot be undone', () => {
   it('evict lists the secrets that the host still knows', async () => {
     const { stdout } = await transcript(['host', 'evict', 'agent-7', '--yes', '--ban'], { answers });
     const text = stdout.replaceAll('\n', ' ');
-    expect(text).toContain('agent-7 has the master key, or keys that an eviction does not change');
+    expect(text).toContain('agent-7 knows the master key, or has keys that an eviction does not change');
     expect(stdout).toContain('\n  rollcall rotation start master --reason leak\n');
     expect(text).not.toContain('still know');
     const shared = { ...answers.evictHost, heldSecrets: ['ci-token'] };
     const other = await transcript(['host', 'evict', 'agent-7', '--yes'], { answers: { evictHost: shared } });
     expect(other.stdout).toContain('still know ci-token');
-    expect(other.stdout).not.toContain('has the master key');
+    expect(other.stdout).not.toContain('knows the master key');
     const nothing = { ...answers.evictHost, heldSecrets: [] };
     const own = await transcript(['host', 'evict', 'agent-7', '--yes'], { answers: { evictHost: nothing } });
     expect(own.stdout).toBe(

@@ -63,7 +63,7 @@ describe('rollcall pin list', () => {
     });
     expect(stdout).toContain('silent, last seen 10 min ago');
     expect(stdout).toContain('still publishing');
-    expect(stdout).toContain('two take turns');
+    expect(stdout).toContain('two agents alternate');
     expect(stdout).toContain('fresh at startup (self-reported)');
     expect(stdout).toContain('rollcall agent status');
   });
@@ -102,7 +102,7 @@ describe('first use', () => {
       answers: { acceptFirstUse: { until: null, accepted: [], exposed: 0 } },
     });
     expect(asked[0]?.body).toEqual({ on: false });
-    expect(stdout).toContain('First use is off.');
+    expect(stdout).toContain('Trust on first use is off.');
   });
 
   it('lists exposed hosts with reasons, and the next command', async () => {

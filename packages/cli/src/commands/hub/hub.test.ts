@@ -220,6 +220,6 @@ it.each([null, { changes: 0, versions: [] }])(
     const parts = { '@rollcall/hub': async () => hub };
     const { stdout } = await transcript(['hub', 'restore', 'night.backup', '--dir', made.dir], { parts });
     expect(stdout.includes('rollcall operator list')).toBe(lost === null);
-    expect(stdout).not.toContain('changes are lost');
+    expect(stdout).not.toContain('changes made after the backup are lost');
   },
 );

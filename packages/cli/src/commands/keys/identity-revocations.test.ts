@@ -23,7 +23,7 @@ it.each([
 const until = '2027-01-01T00:00:00Z';
 
 it.each([
-  [{ lostCertificatesUntil: until }, 'certificates that web-1 got in the lost period'],
+  [{ lostCertificatesUntil: until }, 'certificates that it issued to web-1 after that backup'],
   [{}, 'certificates that were lost in the restore'],
 ])('names the step for lost certificates once, for %j', async (lost, words) => {
   const json = { host: 'web-1', heldSecrets: [], ...lost };

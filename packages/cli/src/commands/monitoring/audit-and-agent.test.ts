@@ -223,7 +223,7 @@ describe('rollcall agent wait', () => {
     ['a file is missing', [], [[current, missing]], 3, 'not written yet'],
     ['another file is missing', ['web'], [[current, missing]], 0, 'are current'],
     ['the name is unknown', ['db'], [[current]], 2, 'no token file with that name'],
-    ['the agent never starts', [], [null], 1, 'No agent runs'],
+    ['the agent never starts', [], [null], 1, 'No agent is running'],
   ])('when %s', async (_, names, answers, exit, text) => {
     const readAgentStatus = async () => {
       const tokenFiles = answers.length > 1 ? answers.shift() : answers[0];

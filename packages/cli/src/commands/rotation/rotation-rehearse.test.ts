@@ -16,5 +16,8 @@ it('stops watching once the wait for an issuer is a finding', async () => {
       showRehearsal: () => reports.shift() ?? late,
     },
   });
-  expect([exit, stdout]).toEqual([3, expect.stringMatching(/issuer does not report.*continues in the withdrawing/s)]);
+  expect([exit, stdout]).toEqual([
+    3,
+    expect.stringMatching(/issuer is not reporting.*still running, in the withdrawing/s),
+  ]);
 });

@@ -80,7 +80,7 @@ describe('rollcall rotation start', () => {
     expect(text.match(/your own programs/g)).toHaveLength(1);
     expect(text).not.toMatch(/terminal|sign-on|session/);
     expect(text).toMatch(
-      /cannot: - derive any key from version 4.*replace the pinned key.*certificate.*may: - own an unconfirmed key/,
+      /cannot: - derive any key from version 4.*replace the pinned key.*certificate.*may: - own a host key that was pinned on first use and is not confirmed/,
     );
   });
 
@@ -121,7 +121,7 @@ describe('rollcall rotation status', () => {
     expect(asked[0]?.path).toBe('/v1/rotations/master');
     expect(stdout).toContain('master 3 → 4: switch is blocked; 8 of 12 hosts switched.\n');
     expect(stdout).toContain('planned → accept → [switch] → observe → disable → done');
-    expect(stdout).toContain('8 of 12 hosts switched (9 told to); 12 verifiers accept both');
+    expect(stdout).toContain('8 of 12 hosts switched (9 told to switch); 12 verifiers accept\n               both');
     expect(stdout).toMatch(/To decide:\n.*rotation exclude.*Waiting for:\n.*Wait a few heartbeats/s);
     expect(stdout).toContain(
       `  ${LONG_ID}\n    The hub is waiting for a heartbeat from this host. Last seen: 3 d ago.\n`,
@@ -142,7 +142,7 @@ describe('rollcall rotation status', () => {
     const answers = { showRotation: { ...unblocked, rotation, advancesAutomatically } };
     const { stdout } = await transcript(['rotation', 'status', 'api'], { answers });
     expect(stdout).toContain('has no blockers');
-    expect(stdout.includes('waits for you, or for a deadline')).toBe(explains);
+    expect(stdout.includes('waits for you or for a deadline')).toBe(explains);
   });
 
   it('shows the outlook of the hub, whatever the other fields suggest', async () => {
@@ -185,7 +185,7 @@ describe('rollcall rotation status', () => {
       const text = await shown(lockedOut, verb, 'master');
       expect(text).toContain('master 3 → 4: done, 2 hosts missed the deadline\n');
       expect(text).toMatch(/missed deadline +web-1, web-2\n/);
-      expect(text).toContain('agents recover when they return');
+      expect(text).toContain('agents recover when they reconnect');
       expect(JSON.parse(await shown(lockedOut, verb, 'master', '--json'))).toMatchObject({
         cutOff: ['web-1', 'web-2'],
       });
@@ -459,7 +459,7 @@ it('rollcall rotation plan offers to connect only the ports that are not service
   };
   const { stdout } = await transcript(['rotation', 'plan', 'fleet'], { answers: { planRotation } });
   expect(stdout.match(/daemon .*/g)).toEqual(['daemon (port 9090) on a']);
-  expect(stdout).toContain('`rollcall secret scan fleet` prints the command');
+  expect(stdout).toContain('`rollcall secret scan fleet` prints the\ncommand');
 });
 
 describe('rollcall rotation watch', () => {

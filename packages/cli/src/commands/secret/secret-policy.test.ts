@@ -32,7 +32,7 @@ it.each([
     answers: { changePolicy: answer },
   });
   expect(asked[0]?.body).toEqual(body);
-  expect(stdout).toMatch(/every 3 minutes.*running, held up \(issuer silent\).*after the running rotation.*50 hours/s);
+  expect(stdout).toMatch(/every 3 minutes.*running, delayed \(issuer silent\).*after the running rotation.*50 hours/s);
   expect(stdout).toContain(HINT);
 });
 

@@ -38,20 +38,20 @@ describe('rollcall secret scan', () => {
     const { exit, stdout } = await scan(answer([{ copies: [updated, cron, job] }, {}]));
     expect(exit).toBe(3);
     expect(stdout.split('\n')).toEqual([
-      'Found fleet in 2 places to fix, on 1 host. Follow the steps below.',
+      'Found fleet in 2 locations to fix, on 1 host. Follow the steps below.',
       '',
       'HOST   VERSION  FIX      LOCATION',
       'web-1        1  replace  /etc/cron.d/quarterly-report',
       'web-1        1  restart  python3, process 812, port 8080',
       'web-1        2  none     /srv/app/node.env',
       '',
-      'Move the process to the address of --to, and start it like this. If it does not',
-      'check the token, replace --listen with --hold.',
+      'Make the process listen on the --to address, and start it like this. If it does',
+      'not check the token, replace --listen with --hold.',
       'On web-1:',
       '  rollcall run --secret fleet --listen ADDRESS --to 127.0.0.1:18080 -- PROGRAM',
       '',
-      'Rollcall cannot tell which program reads these files. Connect each that is in',
-      'use, on a terminal.',
+      'Rollcall cannot tell which program reads these files. Connect each file that is',
+      'in use, on a terminal.',
       'On web-1:',
       '  rollcall service connect /etc/cron.d/quarterly-report',
       '',
@@ -72,14 +72,14 @@ describe('rollcall secret scan', () => {
     ['/etc/systemd/system/nginx.service.d/token.conf', false],
   ])('takes a copy in %s for the old check of a proxy: %s', async (place, isCheck) => {
     const { stdout } = await scan(answer([{ copies: [{ ...cron, place }] }]));
-    expect([stdout.includes('remove that old check'), stdout.includes('service connect')]).toEqual([isCheck, true]);
+    expect([stdout.includes('remove the old check'), stdout.includes('service connect')]).toEqual([isCheck, true]);
   });
 
   it.each([
     [answer([{ copies: [updated] }]), /^No copies of fleet to fix on 1 searched host\. HOST/],
     [answer([{ copies: [updated], more: 1 }]), /^There may be copies of fleet: .* 0 of 1 host\. HOST/],
     [answer([{ copies: [cron] }, { isComplete: false }]), /^Found .* There may be more: .* 1 of 2 hosts\. HOST/],
-    [answer([{ hashes: [{ ...cron, hash: 'bcrypt' }] }]), /^Found fleet in 1 place to fix/],
+    [answer([{ hashes: [{ ...cron, hash: 'bcrypt' }] }]), /^Found fleet in 1 location to fix/],
   ])('leads with the finding: %#', async (found, finding) => {
     expect((await scan(found)).stdout.replaceAll(/\s+/g, ' ')).toMatch(finding);
   });
@@ -173,7 +173,7 @@ describe('rollcall secret scan', () => {
   it('sums up protected processes in one line', async () => {
     const init = { place: '/proc/1/environ', reason: 'protected_process', dismissed: null } as const;
     const { stdout } = await scan(answer([{ unread: 40, skipped: [init] }]));
-    expect(stdout).toContain('Skipped processes that the agent may not read on: web-1');
+    expect(stdout).toContain('Skipped processes that the agent has no permission to read, on: web-1');
     expect(stdout).not.toContain('/proc');
   });
 
@@ -273,7 +273,7 @@ describe('rollcall secret scan --repo', () => {
       answers: { showSecret: secret, tokenDigests: digests },
       files: { '/repo': {}, '/repo/a': { text: token } },
     });
-    expect(stdout).toMatch(/^Found fleet in 1 place\.\n/);
+    expect(stdout).toMatch(/^Found fleet in 1 location\.\n/);
     expect(stdout.includes('Encodings: plain')).toBe(flags.length > 0);
   });
 

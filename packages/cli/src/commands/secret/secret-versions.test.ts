@@ -50,5 +50,7 @@ it.each([
     answers: { showSecret: shown, enableVersion: shown },
   });
   expect(exit).toBe(0);
-  expect(/programs lose version 1 .*no --verify.*Re-encrypt/.test(stderr.replace(/\s+/g, ' '))).toBe(isWarned);
+  expect(/programs lose version 1 .*--verify command does not run.*Re-encrypt/.test(stderr.replace(/\s+/g, ' '))).toBe(
+    isWarned,
+  );
 });

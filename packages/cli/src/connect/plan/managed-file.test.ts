@@ -62,7 +62,7 @@ it('remembers a skipped copy in the drop-in', async () => {
 
 describe('two secrets with one value', () => {
   const held = ['api', 'enc'];
-  const refusal = { code: 'managed_file_ambiguous', details: { cause: 'two secrets have the value of API_TOKEN' } };
+  const refusal = { code: 'managed_file_ambiguous', details: { cause: 'two secrets match the value of API_TOKEN' } };
 
   it('cannot get the same place in one command', async () => {
     await expect(plan({ held })).rejects.toMatchObject(refusal);

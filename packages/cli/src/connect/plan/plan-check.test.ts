@@ -176,7 +176,9 @@ describe('the choice between a reload and a restart', () => {
   it('never changes from a reload to a restart', async () => {
     const { plan } = await createHost();
     await plan();
-    await expect(plan({ restart: true })).rejects.toSatisfy(refusal('check_unsupported', 'connected with a reload'));
+    await expect(plan({ restart: true })).rejects.toSatisfy(
+      refusal('check_unsupported', 'already connected, and set to reload'),
+    );
     expect((await plan({ secondary: undefined })).kind).toBe('files');
   });
 
@@ -202,17 +204,17 @@ describe('a refusal', () => {
 
   // biome-ignore format: a table
   it.each<[text: string, code: string, refused: Case, control: Case]>([
-    ['cannot prove a secondary', 'check_unsupported', { target: { triedCheck: { isHealthOnly: true } } }, {}],
-    ['needs no front', 'check_unsupported', { options: { listen: [':7070'] } }, {}],
+    ['cannot show that the server accepts a second token', 'check_unsupported', { target: { triedCheck: { isHealthOnly: true } } }, {}],
+    ['does not need a front', 'check_unsupported', { options: { listen: [':7070'] } }, {}],
     ['a job accepts no requests', 'check_unsupported', { properties: { Type: 'oneshot', ActiveState: 'inactive' } }, {}],
     ['fleet is a key', 'check_unsupported', { held: { isKey: true } }, {}],
     ['contains another token', 'check_unsupported', { second: 'the-token-of-a-partner\n' }, { second: `${TOKEN}\r\n` }],
     ['contains another token', 'check_unsupported', { second: NEXT, held: rotating }, { second: '\n', held: rotating }],
     ['no file with the token contains OLD', 'check_unsupported', { primary: `A=${TOKEN}\n`, options: variable }, { primary: `A=${TOKEN}\nOLD=\n`, options: variable }],
-    ['Name the one setting', 'check_unsupported', { primary: twice, options: { ...bothPlaces, secondary: 'list:comma' } }, { primary: twice, options: { ...bothPlaces, secondary: 'list:comma:ACCEPTED' } }],
+    ['Specify the one setting', 'check_unsupported', { primary: twice, options: { ...bothPlaces, secondary: 'list:comma' } }, { primary: twice, options: { ...bothPlaces, secondary: 'list:comma:ACCEPTED' } }],
     ['--secondary must be', 'usage', { options: { secondary: 'list:yaml' } }, { options: { secondary: 'list:lines' } }],
     ['a reload cannot be combined', 'usage', { options: { reloadCommand: '/bin/true', restart: true } }, { options: { reloadCommand: '/bin/true' } }],
-    ['names no counter', 'usage', { options: { usageMetric: 'rate(hits[5m])' } }, { options: { usageMetric: METRIC } }],
+    ['is not a valid counter', 'usage', { options: { usageMetric: 'rate(hits[5m])' } }, { options: { usageMetric: METRIC } }],
     ['requires --secondary', 'usage', { options: { secondary: undefined, usageMetric: METRIC } }, { options: { usageMetric: METRIC } }],
   ])('says "%s" (%s)', async (text, code, refused, control) => {
     await expect(plan(refused)).rejects.toSatisfy(refusal(code, text));
@@ -239,7 +241,7 @@ describe('a refusal', () => {
     await expect(plan()).rejects.toSatisfy(refusal('check_unsupported', 'symbolic link'));
     rmSync(secondPath);
     writeFileSync(secondPath, Buffer.alloc(2_000_000));
-    await expect(plan()).rejects.toSatisfy(refusal('check_unsupported', 'no file with a token'));
+    await expect(plan()).rejects.toSatisfy(refusal('check_unsupported', 'not a regular file that contains a token'));
     rmSync(secondPath);
     // The trial must not leave a file empty that was missing, because the server may then accept an empty token.
     expect((await plan()).trial).toMatchObject({ isEmptyNow: false });
@@ -324,13 +326,17 @@ describe('a set command', () => {
 
   it.each<[string, string, Case]>([
     ['check_unsupported', 'wrong value', { target: { triedCheck: { isHealthOnly: true } } }],
-    ['check_unsupported', 'run at once', { target: { triedCheck: { isHealthOnly: false, rejectsSentVersion: true } } }],
+    [
+      'check_unsupported',
+      'run immediately',
+      { target: { triedCheck: { isHealthOnly: false, rejectsSentVersion: true } } },
+    ],
     ['check_unsupported', 'is a key', { held: { isKey: true } }],
     ['check_unsupported', 'has an issuer', { isIssued: true }],
     ['usage', 'contains the secret itself', { options: { ...options, setCommand: `set ${TOKEN}` } }],
     ['usage', 'does not contain fleet', { primary: 'other', options: { ...options, secret: ['fleet'] } }],
     ['usage', 'Leave out --drain', { ...onServer, options: { ...onServer.options, drain: 'true' } }],
-    ['usage', 'Name only that secret', { ...onServer, options: { ...options, secret: ['TOKEN=fleet'] } }],
+    ['usage', 'Specify only that secret', { ...onServer, options: { ...options, secret: ['TOKEN=fleet'] } }],
   ])('is refused with %s: %s', async (code, text, given) => {
     await expect(plan({ options, ...given })).rejects.toSatisfy(refusal(code, text));
     expect((await plan({ options })).checks).toHaveLength(1);

@@ -31,7 +31,7 @@ it('proposes no front for a program that checks nothing', async () => {
 
 it('proves an example, and asks again after one that the server does not confirm', async () => {
   const { questions, flags } = await converse(serverOf(orders), '-H X-Key:TOKEN /other', '-H X-Key:TOKEN /orders');
-  expect(questions[1]).toMatch(/must be refused without the secret.* answered 404\./);
+  expect(questions[1]).toMatch(/must fail without the secret.* answered 404\./);
   expect(flags).toEqual({
     secret: ['api', 'mail'],
     listen: [':8000'],

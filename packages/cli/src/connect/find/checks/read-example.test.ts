@@ -24,9 +24,9 @@ it.each([
 });
 
 it.each([
-  ['yes', 'It needs one path'],
-  ['curl /a /b', 'It needs one path'],
-  ['curl https://localhost/a', 'has no TLS'],
+  ['yes', 'The request needs exactly one path'],
+  ['curl /a /b', 'The request needs exactly one path'],
+  ['curl https://localhost/a', 'plain HTTP, without TLS'],
   ['curl /botTOKEN/x/TOKEN/send', 'in the path itself'],
   [`curl -H 'X-Key: a-real-token' /a`, 'Write TOKEN, JWT or HMAC'],
 ])('says what %s lacks, and repeats none of it', (text, problem) => {

@@ -33,7 +33,7 @@ it.each([
   ['another secret', '/a $MIXED', '/a $PLAIN', '/a --token {rollcall:TOKEN} -v --tls-key /etc/a.key'],
   ['in a form', `/a ${btoa(TOKEN)}`, `/a ${TOKEN}`, '/a {rollcall:TOKEN}'],
   [
-    'user of a login',
+    'user name of a database login',
     '/a -u app -p $DB_PASSWORD',
     '/shop -u $DB_USER -p $DB_PASSWORD',
     '/shop -u {rollcall:DB_USER} -p {rollcall:DB_PASSWORD}',

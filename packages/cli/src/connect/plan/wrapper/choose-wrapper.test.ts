@@ -49,7 +49,7 @@ it.each<[Case, string]>([
   [{ options: { listen: [':80'], tlsIdentity: '/web' }, from: { isWrapped: false } }, '--tls-identity'],
   [{ options: { drainTimeout: '5s' } }, '--drain-timeout'],
   [{ options: { listen: [':80'] }, from: listening }, 'already'],
-  [{ options: { secret: ['other'] } }, 'no file of the unit has other'],
+  [{ options: { secret: ['other'] } }, 'no file of the unit contains other'],
   [{ options: { secret: ['TOKEN=app'] } }, 'no variable TOKEN'],
   [{ list: 'missing' }, 'add the line OLD_KEYS= to /etc/a.env'],
   [{ list: 'present', options: { verify: 'true' }, variables: [] }, '--verify'],
