@@ -206,7 +206,7 @@ async function followAccessLog(): Promise<void> {
     ['log_lost', 'log_truncated', 'log_malformed'].every((gap) => unverified.some(({ code }) => code === gap)),
   );
   for (const advice of ['gzip or zstd.', 'not with `copytruncate`.', 'reload the proxy.'])
-    expect(flat(printed)).toContain(`${advice} This stays listed`);
+    expect(flat(printed)).toContain(`${advice} This item stays listed`);
   expect(await serviceProblem()).toBe('service_log_malformed');
   write(file, format);
   await reloadNginx();

@@ -48,7 +48,7 @@ it('sets up a hub, finds drift, and names what a removal cuts off', { timeout: 4
   await rollcall(0, 'apply -f team.yaml --dry-run');
   const teams = pathOf('teams');
   mkdirSync(join(teams, 'old'), { recursive: true });
-  expect(await rollcall(2, `apply -f ${teams}`)).toContain('has no fleet file');
+  expect(await rollcall(2, `apply -f ${teams}`)).toContain('contains no fleet file');
   fleet().write('teams/all.yml', exported);
   fleet().write('teams/fleet.schema.json', '{"title": "no fleet file"}');
   expect(await rollcall(0, `apply -f ${teams} --dry-run --prune`)).toMatch(/No changes.*old is a directory/s);
@@ -56,7 +56,7 @@ it('sets up a hub, finds drift, and names what a removal cuts off', { timeout: 4
   expect(await rollcall(3, `apply -f ${teams} --dry-run --prune`)).toContain('mail');
   fleet().write('next.yaml', exported.replace('- pool:web', '- db-1').replace(/ {2}ci:\n.*\n/, ''));
   expect(await rollcall(3, 'apply -f next.yaml --dry-run')).toMatch(/kept without --prune.*pool:web.*1 change to/s);
-  expect(await rollcall(2, 'apply -f next.yaml --prune')).toMatch(/cuts off:\s+api: .*app on web-1.*--yes/s);
+  expect(await rollcall(2, 'apply -f next.yaml --prune')).toMatch(/These lose access:\s+api: .*app on web-1.*--yes/s);
   expect(await rollcall(0, 'apply -f next.yaml --prune --yes')).toContain('Made 3 changes.');
   await fleet().waitUntil('the host has dropped the token', async () => !hasToken(), PATIENTLY);
 });

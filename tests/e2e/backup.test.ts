@@ -100,7 +100,9 @@ it('without the checkpoint, keeps an evicted host out, and names and survives th
   await loseDatabase();
   const before = readFileSync(checkpoint);
 
-  expect(await succeed(at, 'hub', 'restore', ...args, '--backup-only')).toContain('Some later changes are lost');
+  expect(await succeed(at, 'hub', 'restore', ...args, '--backup-only')).toContain(
+    'Some changes made after the backup are lost',
+  );
   await at.startHub();
   await expectAccepted(at, ['old']);
   await Promise.all([expectRejected(at, 'bad'), expectRejected(at, 'new'), sleep(2 * limits.checkpointMs)]);
@@ -185,7 +187,9 @@ it('restores a SQLite backup on a new machine, into PostgreSQL if available', as
   const flags = postgres === undefined ? [] : onPostgres;
   if (postgres !== undefined) await emptyPostgres();
 
-  expect(await succeed(at, 'hub', 'restore', ...args, ...flags)).toContain('no readable trust record');
+  expect(await succeed(at, 'hub', 'restore', ...args, ...flags)).toContain(
+    'The trust record, which preserves evictions across a restore, is missing or unreadable',
+  );
   expect(readFileSync(at.files.hubRoot)).toEqual(hubRoot);
   await at.startHub(...flags);
   await expectAccepted(at, ['old']);

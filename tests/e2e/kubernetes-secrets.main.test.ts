@@ -92,7 +92,9 @@ describe.skipIf(!hasHelm)('a token in a Kubernetes Secret', () => {
     // These only make each scan slow.
     for (let n = 0; n < 13; n += 1) await cluster.api('DELETE', `/api/v1/namespaces/archive/secrets/large-${n}`);
     const advice = (await fleet.rollcall('secret', 'scan', 'fleet')).stdout.replaceAll(/\s+/g, ' ');
-    expect(advice).toContain('make its readers use a key that an agent writes, restart them, then remove the copy');
+    expect(advice).toContain(
+      'point the programs that read it at a key that an agent writes, restart them, and then remove the copy',
+    );
     expect(advice).not.toContain('cron line');
     await cluster.api('DELETE', `${SHOP}/pods/literal`);
     for (const [, namespace, object, key = ''] of advice.matchAll(

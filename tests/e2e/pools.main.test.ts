@@ -82,7 +82,7 @@ it('refuses to run a copied state, and lets the original leave', { timeout: 200_
   const copied = fleet().startAgent('copy');
   expect((await copied.ended).code).toBe(3);
   expect(copied.stderr()).toContain('state_copied');
-  expect(await rollcall('pool', 'show', 'web')).toContain('a copy of the state of web-image');
+  expect(await rollcall('pool', 'show', 'web')).toContain('a copy of the state directory of web-image');
 
   const restarted = await launch('web-image');
   expect(await rollcall('agent', 'leave', '--state', original)).toBe('web-image has left the fleet.\n');

@@ -318,7 +318,7 @@ describe.skipIf(!hasVault || !hasMoto)('secret stores (needs vault and moto_serv
   it('has a clean scan once the reader of a copy uses the key of the agent', async () => {
     const token = await inVault();
     await vault.call('POST', 'secret/data/ci/fleet', { data: { token, legacy: token } });
-    expect(await printed('secret', 'scan', 'fleet')).toMatch(/ci\/fleet#legacy .*use a key that an agent writes/);
+    expect(await printed('secret', 'scan', 'fleet')).toMatch(/ci\/fleet#legacy .*at a key that an agent writes/);
     await underTraffic(async () => {
       await vault.call('POST', 'secret/data/ci/fleet', { data: { token } });
       expect(await printed('secret', 'scan', 'fleet')).toMatch(/No copies of fleet(?!.*LOCATION)/s);

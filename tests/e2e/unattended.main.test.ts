@@ -48,7 +48,7 @@ it('starts a scheduled rotation, and tells the webhook when it needs a person an
   const ready = await at.waitUntil('the rotation waits', () => events.find(({ data }) => data.reason === 'ready'), {
     withinMs: 180_000,
   });
-  expect(ready.text).toContain('The rotation of token, in phase observe, waits for an operator');
+  expect(ready.text).toContain('The rotation of token, in phase observe, is waiting for an operator');
   expect((await at.rollcall('rotation', 'unschedule', 'token', '--json')).json<Calendar>()).toEqual({ schedules: [] });
   await at.waitUntil('the rotation advances', () => at.ask('POST', '/v1/rotations/token/advance', {}), whileBlocked);
   await at.waitUntil('the end is announced', () => events.some(({ type }) => type === 'rotation.ended'));

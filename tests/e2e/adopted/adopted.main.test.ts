@@ -98,7 +98,7 @@ describe.skipIf(!hasHelm)('adopted Secrets', () => {
     await cluster.api('POST', `${SHOP}/secrets`, secret('session', { KEY }, annotations));
     await team.untilEvent('session', /^Adopted/);
     await team.fleet.ask('POST', '/v1/rotations', { secret: 'session', auto: 'all' });
-    await team.untilEvent('session', /^RotationBlocked.*Each container that reads the key/);
+    await team.untilEvent('session', /^RotationBlocked.*Each container that reads either the current key/);
     const list = JSON.parse(await team.stored('session', 'FALLBACKS'));
     expect(list).toEqual([KEY, expect.stringMatching(/^[\da-f]{32}$/)]);
     expect(await team.stored('session', 'KEY')).toBe(KEY);

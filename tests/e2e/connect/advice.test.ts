@@ -189,7 +189,7 @@ describe.skipIf(proxyNames.some((name) => findTool(name) === undefined))('the ad
     sites.write(proxy, keepsGlobalLine ? (/import .*caddy-options.*/.exec(connected)?.[0] ?? 'missing') : '');
     sites.replace(proxy, upstream, `127.0.0.1:${listen}`);
     await sites.reload(proxy);
-    const directory = /then delete (\S+)/.exec(unwrapped(removed))?.[1] ?? '';
+    const directory = /finish by deleting (\S+)/.exec(unwrapped(removed))?.[1] ?? '';
     renameSync(directory, host.path('deleted'));
     await sites.reload(proxy);
     await expectNoFinding(`port-${listen}`);

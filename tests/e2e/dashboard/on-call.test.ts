@@ -43,7 +43,7 @@ describe.skipIf(chromiumPath === undefined)('the person on call (needs chromium 
     await fleet.ask('POST', `/v1/secrets/${SECRET}/policy`, { set: { owner: '<b>ops</b>' } });
     await page.getByRole('cell', { name: '<b>ops</b>' }).waitFor();
     await fleet.ask('POST', '/v1/rotations', { secret: SECRET });
-    await page.getByText('waits for an operator to advance it').waitFor();
+    await page.getByText('is waiting for an operator to advance it').waitFor();
     expect(await findBarriers(page)).toEqual([]);
   });
 

@@ -44,7 +44,9 @@ describe.skipIf(chromiumPath === undefined)('a caller without an agent (needs ch
     await fleet.ask('POST', '/v1/secrets', { name: 'deploy', usedBy: ['ops'] });
     await page.keyboard.press('Escape');
     await press(page.getByRole('link', { name: 'Rotations' }).first());
-    await page.getByRole('row', { name: /command:..ci ops .*store_refused: store_command ended with 1/ }).waitFor();
+    await page
+      .getByRole('row', { name: /command:..ci ops .*store_refused: store_command exited with status 1/ })
+      .waitFor();
     expect(await findBarriers(page)).toEqual([]);
   });
 });

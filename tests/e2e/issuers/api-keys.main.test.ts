@@ -119,7 +119,7 @@ describe('API keys', { timeout: 120_000 }, () => {
     const plan = await fleet().rollcall('rotation', 'plan', 'storage');
     expect(plan.stdout).toContain('The issuer failed');
     const faults = [
-      ['sleep 30', 'did not end within 2000 ms'],
+      ['sleep 30', 'did not exit within 2000 ms'],
       [`echo '{"error":"${keyOf('a')} is denied"}'`, '[redacted] is denied'],
       [
         `echo '{"credential":{"id":"b","key":"${keyOf('b')}","path":"/tmp"}}'`,

@@ -237,7 +237,7 @@ describe.runIf(hasPostgres)('the PostgreSQL issuer', { timeout: 180_000 }, () =>
     await configure(`${/Turn on `?(\w+)/.exec(advice)?.[1]} = on`);
     await secret.until('logins are seen again', async () => !(await unverified()).includes('logins_unlogged'));
     await expect(secret.post('advance', {})).rejects.toThrow('phase_blocked');
-    expect(advice).toContain('Make that program reconnect with its token file.');
+    expect(advice).toContain('Make that program reconnect with the credential in its token file.');
     await secret.until('the file has the new login', async () => secret.read('url') !== old);
     const reconnected = await connect(secret.read('url'));
     const results = await whileCalling(

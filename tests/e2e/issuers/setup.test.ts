@@ -154,9 +154,9 @@ describe('agent issuer-setup', { timeout: 400_000 }, () => {
     await query(`create role git login password '${PASSWORD}'; select pg_reload_conf()`);
     const { uid, mode } = statSync(file);
     const url = `postgresql://git:${PASSWORD}@127.0.0.1:${port}/postgres`;
-    expectExit(await setUpOnTerminal('git', url, [/Add them, and reload/, 'n']), 1, 'Left to do');
+    expectExit(await setUpOnTerminal('git', url, [/Add these lines and reload/, 'n']), 1, 'Left to do');
     expect(readFileSync(file, 'utf8')).toBe(own);
-    expectExit(await setUpOnTerminal('git', url, [/Add them, and reload/, 'y']), 0);
+    expectExit(await setUpOnTerminal('git', url, [/Add these lines and reload/, 'y']), 0);
     expect(readFileSync(file, 'utf8').split('\n')).toEqual([
       expect.stringMatching(/^host postgres rollcall_git_\w+ samehost scram-sha-256$/),
       ...own.replace('host all git', 'host all git_a,git_b 127.0.0.0/8 md5\n$&').split('\n'),
@@ -244,11 +244,11 @@ describe('agent issuer-setup', { timeout: 400_000 }, () => {
     expectExit(
       await setUp('queue', server.urlOf(''), ['--yes', '--config', fleet.write('other.yaml', '{}')]),
       1,
-      'did not take',
+      'did not load',
     );
     expect(existsSync(join(fleet.dir, 'other.d/queue.issuer.yaml'))).toBe(false);
     expectExit(await setUp('queue', server.urlOf('')), 0);
-    expectExit(await setUp('rival', server.urlOf('')), 2, 'another issuer for the same user');
+    expectExit(await setUp('rival', server.urlOf('')), 2, 'another issuer already manages the same user');
     await server.kill();
     await server.start();
     const cache = await expectNewVersion('cache', url);

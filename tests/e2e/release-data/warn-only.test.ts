@@ -38,7 +38,7 @@ it('the scripts of 0.2.0 keep working, until the hub is set to stop', async () =
   await at.startHub('--unverified', 'stop');
   expect(await warned(at)).toEqual([]);
   await at.waitUntil('the hosts report', async () =>
-    (await at.run('rotation', 'plan', 'api')).includes('stop and ask'),
+    (await at.run('rotation', 'plan', 'api')).includes('stop for confirmation'),
   );
   const started = at.start([
     'rotation',

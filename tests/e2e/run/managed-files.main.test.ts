@@ -123,7 +123,7 @@ describe('managed files', { timeout: 240_000 }, () => {
   it('show each copy by name, and leave a key with the same value to root', async () => {
     const path = fleet().write('searched/two', twoWith(FIRST));
     const { stdout } = await service('connect', path, '--yes');
-    expect(stdout).toMatch(/API_TOKEN = \*+ +gets fleet\n.*DATA_KEY = \*+ +stays for now/);
+    expect(stdout).toMatch(/API_TOKEN = \*+ +gets fleet\n.*DATA_KEY = \*+ +stays unchanged for now/);
     expect((await service('list')).stdout).toContain('managed_file_copy_undecided');
     expect(await service('connect', path, '--skip', 'DATA_KYE')).toMatchObject({ code: 2 });
     expect(await service('connect', path, '--skip', 'DATA_KEY')).toMatchObject({ code: 0 });
@@ -210,7 +210,7 @@ describe('managed files', { timeout: 240_000 }, () => {
     await expect.poll(() => daemon.stdout(), WAIT).toBe(before);
     linkSync(pathOf('env'), join(fleet().dir, 'snapshot'));
     await rollcall('rotation', 'start', 'fleet', '--reason', 'leak', '--deadline', '15s', '--yes');
-    await expect.poll(async () => JSON.stringify((await status()).blockers), WAIT).toContain('second name');
+    await expect.poll(async () => JSON.stringify((await status()).blockers), WAIT).toContain('another hard link');
     await expect.poll(() => daemon.stdout(), WAIT).not.toBe(before);
     await expect.poll(() => `${before}${/=(.*)/.exec(read('two'))?.[1]}\n`, WAIT).toBe(daemon.stdout());
   });

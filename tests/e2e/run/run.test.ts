@@ -395,7 +395,7 @@ describe('a daemon', { timeout: 120_000 }, () => {
     });
     await prints(daemon, 'served');
     await expect.poll(() => problemsOn('b'), WAIT).toContain('run_backend_exposed');
-    await expect.poll(() => rollcall('rotation plan fleet'), WAIT).toContain('beyond loopback');
+    await expect.poll(() => rollcall('rotation plan fleet'), WAIT).toContain('an address other than loopback');
     await rollcall(`service remove port-8443 --state ${fleet().stateOf('b')}`);
     // No agent tracks the daemon now, so its token is a stray copy.
     await expect

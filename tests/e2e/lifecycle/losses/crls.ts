@@ -107,7 +107,7 @@ async function staysRevoked(scene: Scene): Promise<void> {
 
 export async function isRevokedAfterRestore(scene: Scene): Promise<void> {
   const kept = await copyCertificate(scene, scene.lost);
-  expect(await scene.lose()).toContain(`certificates that ${scene.lost} got in the lost period`);
+  expect(await scene.lose()).toContain(`certificates that it issued to ${scene.lost} after that backup`);
   await untilRefused(scene, kept);
   await copyCertificate(scene, SURVIVOR);
 }
