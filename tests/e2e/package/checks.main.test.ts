@@ -140,7 +140,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
 
   it('whose reload stops working blocks a planned rotation, and restarts at the deadline of a leak', async () => {
     const server = await deploy('deaf');
-    expect(await server.connect('--secondary SECOND --yes')).toMatch(/restarts\s+once/);
+    expect(await server.connect('--secondary SECOND --yes')).toMatch(/restarts\s+it\s+once/);
     const processes = await server.processes();
     await machine.run(`touch ${server.file}.no-reload`);
     await server.start();
@@ -164,7 +164,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
       'the counter blocks the rotation',
       async () => {
         answers.push(await server.ask(server.first));
-        return (await machine.run(`${server.status} || true`)).includes('Its own counter');
+        return (await machine.run(`${server.status} || true`)).includes('The server’s own usage counter');
       },
       { withinMs: 240_000, everyMs: 0 },
     );
@@ -182,7 +182,9 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
   it('is only watched for its health if the command accepts any value', async () => {
     const server = await deploy('health', { path: '/health', settings: '' });
     await expect(server.connect('--secondary list:comma --yes')).rejects.toThrow('check_unsupported');
-    expect(await server.connect('--reload-unit health --yes')).toContain('cannot verify a version');
+    expect(await server.connect('--reload-unit health --yes')).toMatch(
+      /cannot\s+use\s+it\s+to\s+verify\s+which\s+version/,
+    );
     await server.start();
     await eventually(`${server.status} --json | grep no_service`);
     expect(await server.current()).toBe(server.first);

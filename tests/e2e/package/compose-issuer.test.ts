@@ -112,7 +112,7 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('a database in Comp
 
   it('gets no issuer while it is stopped', async () => {
     await compose('shop', 'stop db');
-    await expect(setUp('shop')).rejects.toThrow(/issuer_setup_failed.*compose:shop\/db\s+does\s+not\s+run/s);
+    await expect(setUp('shop')).rejects.toThrow(/issuer_setup_failed.*compose:shop\/db\s+is\s+not\s+running/s);
     await compose('shop', 'up --detach --wait');
   });
 
@@ -144,7 +144,7 @@ describe.skipIf(!canBootMachines || !findTool('micromamba'))('a database in Comp
     await compose('shop', 'exec -T db pg_dump -U app shop');
     const journal = await machine.run('journalctl -u rollcall-agent');
     expect(journal).toContain('the new login works from this host');
-    expect(journal).not.toContain('switches untested');
+    expect(journal).not.toContain('without a successful test');
   });
 
   it('changes a user in the Compose file together with its password in .env', async () => {

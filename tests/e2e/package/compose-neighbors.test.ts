@@ -66,7 +66,9 @@ describe.skipIf(!canBootMachines)('a host with Compose', { timeout: 600_000 }, (
     const proposed = await host.run('rollcall service connect --dry-run 2>&1 || true');
     expect(proposed).toContain('/srv/books/app.conf');
     expect(proposed).not.toMatch(/Keep \S+(?:orders|archive)|service connect.*archive/);
-    expect(proposed.replaceAll(/\s+/g, ' ')).toMatch(/may contain data, and stay as they are: .*\/srv\/books\/archive/);
+    expect(proposed.replaceAll(/\s+/g, ' ')).toMatch(
+      /may contain data, so Rollcall does not change them: .*\/srv\/books\/archive/,
+    );
     expect(JSON.parse(await host.run(`${CONNECT} books --json`))).toMatchObject({
       files: [{ path: '/srv/books/app.conf' }],
       leftOut: ['/srv/books/orders'],
@@ -139,7 +141,7 @@ describe.skipIf(!canBootMachines)('a host with Compose', { timeout: 600_000 }, (
     await host.deploy('snap', { services: { web: app({ env_file: '.env' }) } });
     await host.run('mkdir /run/snap.docker; mv /run/docker.pid /run/snap.docker; mv /usr/bin/docker /root');
     await host.shows('rollcall secret scan snap', 'compose:snap/web');
-    expect(await host.refuse(`${CONNECT} compose:snap/web`)).toContain('that of a snap');
+    expect(await host.refuse(`${CONNECT} compose:snap/web`)).toContain('that is not from a snap');
     await host.run(`mv /root/docker /usr/bin; ${CONNECT} compose:snap/web`);
   });
 });

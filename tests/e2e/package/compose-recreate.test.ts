@@ -161,7 +161,7 @@ describe.skipIf(!canBootMachines)('a recreated Compose service', { timeout: 900_
     await host.deploy('tied', { services: { web: app({ environment: { TOKEN } }), worker } });
     await host.run(`${CONNECT} compose:tied/web; touch /var/lib/flags/broken`);
     await host.start('tied');
-    await host.shows('rollcall rotation status tied', 'together with a connected one is down.*compose:tied/worker');
+    await host.shows('rollcall rotation status tied', 'together with a connected service is down.*compose:tied/worker');
     expect(await host.ask('tied-web-1')).toBe(first('tied'));
     await host.run('rm /var/lib/flags/broken');
     await host.finish('tied');

@@ -76,7 +76,7 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.shows('rollcall rotation status drift', 'the image drift has changed');
     await write('/another');
     await host.run('docker tag app drift');
-    await host.shows('rollcall rotation status drift', 'it has /another');
+    await host.shows('rollcall rotation status drift', 'it contains /another');
     expect([await host.runOf('drift-web-1'), await host.valueOf('drift')]).toEqual([run, value]);
 
     await host.run('docker exec drift-web-1 /busybox rm /another');
@@ -159,7 +159,9 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
       host.run(`docker exec api-open-1 /busybox wget -qO- --header 'X-Node-Token: ${token}' web:8000`);
     const listen = `${CONNECT} compose:api/web --listen :8080`;
     expect(await host.refuse(listen)).toContain('--exempt-path');
-    expect(await host.refuse(`${CONNECT} compose:api/open --listen :8000`)).toContain('its only check');
+    expect(await host.refuse(`${CONNECT} compose:api/open --listen :8000`)).toContain(
+      'the server must also check tokens itself',
+    );
     expect(await host.run('ls /etc/systemd/system /sys/fs/bpf')).not.toContain('rollcall-front');
     expect(await fromHost('', 'has')).toBe('200');
     expect(await host.run(`${listen} --exempt-path /health --exempt-path /has 2>&1`)).toMatch(

@@ -59,7 +59,7 @@ describe.skipIf(!canBootMachines)('hosts that connect together', { timeout: 600_
 
   it('restart their instances one after another', async () => {
     const outputs = await onBoth(`${connect('app')} --yes 2>&1`);
-    expect(outputs.filter((one) => one.includes('It has restarted, and stays up.'))).toHaveLength(2);
+    expect(outputs.filter((one) => one.includes('It has restarted, and is running.'))).toHaveLength(2);
     expect(outputs.filter((one) => one.includes('Waiting for the restart of app.service on web-'))).toHaveLength(1);
     const gaps = (await onBoth('tail -n 2 /srv/times-app')).map((times) => times.split('\n').map(Number));
     const [[, upAt = Number.NaN] = [], [downAt] = []] = gaps.sort(([a = 0], [b = 0]) => a - b);

@@ -197,7 +197,7 @@ while True: tcp.accept()[0].close()`;
     };
     await machine.run('rollcall secret import dns --env-file /etc/dns.env --variable TOKEN --format keep');
     await eventually('rollcall agent status | grep -w dns');
-    expect(await connect('8053')).toMatch(/from\s+loopback.*unit_socket_lost.*UDP port 8053/s);
+    expect(await connect('8053')).toMatch(/from\s+the\s+loopback.*unit_socket_lost.*UDP port 8053/s);
     expect(await machine.run('systemctl cat dns')).not.toContain('rollcall run');
     // With a leading zero, Rollcall does not take the second argument for the port.
     expect(await connect('8053 08053')).toContain('Connected dns.service');

@@ -131,10 +131,10 @@ describe.skipIf(!canBootMachines)('the search in containers', { timeout: 900_000
     );
 
     // That unit could end with a container, so connecting is refused until the project runs detached.
-    expect(await advise('ways')).toContain('An attached');
+    expect(await advise('ways')).toContain('runs this project in the foreground');
     await expect(follow(commands.slice(0, 1))).rejects.toThrow('compose_unusable');
     await machine.run('systemctl stop shop; cd /data/shop; docker compose up -d; docker stop shop-standby-1');
-    expect(await advise('ways')).not.toContain('An attached');
+    expect(await advise('ways')).not.toContain('runs this project in the foreground');
     await follow(commands.slice(0, -1));
     await start('ways');
     await shows('ways', 'would probably keep the old version: compose:shop/web');

@@ -238,8 +238,8 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     web3 = await bootRoot(join(dir, 'web-3'), control);
     machines.splice(-1, 1, web3);
     await eventually(web3, 'rollcall agent status');
-    const answer = await eventually(control, `${shown} | grep 'before stopped with its host'`);
-    expect(answer).toContain('after stopped with its host');
+    const answer = await eventually(control, `${shown} | grep 'before stopped when its host shut down'`);
+    expect(answer).toContain('after stopped when its host shut down');
   });
 
   it('restarts only the running services in an upgrade, and keeps the configuration', async () => {

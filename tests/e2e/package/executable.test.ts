@@ -133,7 +133,7 @@ describe.skipIf(process.platform !== 'linux')('the single executable', () => {
     socket.destroy();
     const threads = globSync(`/proc/${daemons.at(-1)?.pid}/task/*/comm`).map((path) => readFileSync(path, 'utf8'));
     expect(threads).toContain('challenges\n');
-    expect(log).not.toContain('the thread for challenges failed');
+    expect(log).not.toContain('the worker thread for challenges failed');
   });
 
   it('runs a hub and an agent, which still scans after its file was moved', async () => {

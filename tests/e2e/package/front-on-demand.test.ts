@@ -45,7 +45,7 @@ describe.skipIf(!canBootMachines)('a front on demand', { timeout: 600_000 }, () 
     const outcomes = await call(async () => {
       // A file that is newer than the server makes the command restart it.
       const said = await host.run(`touch /etc/held.env; ${HOLD} --on-demand 2>&1`);
-      expect(said.replaceAll(/\s+/g, ' ')).toContain('a connection that stays open can be lost');
+      expect(said.replaceAll(/\s+/g, ' ')).toContain('a connection that is already open can be lost');
       expect(await host.invocationOf('held')).not.toBe(run);
       expect(await host.run(TRACES)).toBe(NONE);
       expect(await host.run(`${HOLD} --on-demand`)).toContain('already connected');

@@ -99,7 +99,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     await host.run(
       `systemd-run -u early ${AS_STRANGER} bash -c 'exec 3<> /dev/tcp/192.0.2.1/8002; sleep 500'; sleep 1`,
     );
-    expect(await host.run(`${connect} 2>&1`)).toContain('connections from before');
+    expect(await host.run(`${connect} 2>&1`)).toContain('connections that were opened before');
     await host.run('rollcall rotation start shared --auto all');
     await host.eventually('rollcall rotation status shared | grep front_bypassed');
     expect(await host.run('sleep 5; cat /etc/shared.token')).toBe(first('shared'));

@@ -28,7 +28,7 @@ describe.skipIf(!canBootMachines)('a front for HTTPS', { timeout: 600_000 }, () 
     expect(await host.run(`! ${connect} --listen :443 2>&1`)).toContain('unit_tls_unsupported');
     await restartWith('');
     await host.run(`${connect} --listen :443`);
-    expect(await host.run(`! ${connect} --listen :80 2>&1`)).toMatch(/answers\s+no\s+TLS\s+handshake/);
+    expect(await host.run(`! ${connect} --listen :80 2>&1`)).toMatch(/does\s+not\s+answer\s+a\s+TLS\s+handshake/);
     const withCertificate = `${connect} --listen :443 --tls-cert ${LIVE}/fullchain.pem`;
     expect(await host.run(`! ${withCertificate} 2>&1`)).toMatch(/leave\s+out\s+--tls-cert/);
   });

@@ -69,7 +69,7 @@ describe.skipIf(!canBootMachines)('an active unit', { timeout: 600_000, concurre
     await finished('script');
     await machine.run('systemctl kill script');
     await start('script');
-    await eventually('rollcall rotation status script | grep "its daemon has ended"');
+    await eventually('rollcall rotation status script | grep "its daemon has exited"');
     await machine.run('systemctl restart script');
     await finished('script');
     const daemon = '/proc/$(systemctl status script | grep -oP "\\d+(?= sleep)")';

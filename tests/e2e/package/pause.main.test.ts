@@ -61,7 +61,9 @@ describe.skipIf(!canBootMachines)('a host with a server and two jobs', { timeout
     await eventually(`! grep ${FIRST} /etc/nightly.env && rollcall rotation status api | grep ": done"`);
     const status = await show('rollcall rotation status api');
     const isRecorded = !(await machine.run('findmnt -no OPTIONS -T /etc')).includes('noatime');
-    expect(status).toContain(isRecorded ? 'result verified not read /etc/monthly.env on web No read' : 'cannot tell');
+    expect(status).toContain(
+      isRecorded ? 'result verified not read /etc/monthly.env on web No program is known to have read' : 'cannot tell',
+    );
   });
 
   it('keeps the manual repair of a paused server without hub or agent, and blocks a rotation until it is resumed', async () => {

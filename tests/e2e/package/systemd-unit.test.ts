@@ -161,7 +161,7 @@ socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"${text}", path)'`);
     await eventually('systemctl is-failed till');
     const log = (await machine.run('journalctl --sync; journalctl -o cat -u till')).replaceAll(/\s+/g, ' ');
     await expect(machine.run(`${RUN} --grant till`)).rejects.toThrow('token_file_owner_unknown');
-    await expect(machine.run(`${RUN} --grant 61234`)).rejects.toThrow('no permanent account');
+    await expect(machine.run(`${RUN} --grant 61234`)).rejects.toThrow('not a permanent account');
     const commands = log.match(/(?<=`)(?:useradd|rollcall run) [^`]+/g) ?? [];
     expect(commands).toHaveLength(2);
     await machine.run(commands.join('; '));

@@ -11,7 +11,7 @@ export async function connectFronts(site: Site, unit: string, command: string): 
   for (const host of site.hosts) outputs.push(await host.run(`${command} --yes 2>&1`));
   site.say(`connected ${unit}:\n${outputs[0]}`);
   await judgeUnwrapped(site, unit, before);
-  return outputs.some((output) => /Warning: connections from before/.test(output));
+  return outputs.some((output) => /Warning: connections that were opened before/.test(output));
 }
 
 /** The arguments of the unit's main process, for each host. */

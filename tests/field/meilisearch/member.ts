@@ -38,7 +38,7 @@ export const meilisearch: Member = behindFront({
       return send(caller, SEARCH, { method: 'OPTIONS', headers, expects: /access-control-allow-origin/ });
     },
   },
-  drops: { 'its own keys': /derives from this secret end/ },
+  drops: { 'its own keys': /derives from this secret stop working/ },
   accompany: searchWithDerivedKey,
 });
 

@@ -22,7 +22,7 @@ const ROTATION_MS = 900_000;
 const STOPPED_MS = 60_000;
 /** It confirms a plan, and trusts its own agents. It accepts a risk only if the application's answers do. */
 const CONSENT: Answers = [
-  [/(?:Connect|Import|Continue|Set up|Restart|Trust|Add them)[^?]*\? \[y\/N\] $/, 'y'],
+  [/(?:Connect|Import|Continue|Set up|Restart|Trust|Add these lines)[^?]*\? \[y\/N\] $/, 'y'],
   [/cannot tell which program reads .*Choose \[1\]: $/, ''],
 ];
 const PRINTED = /^(?:(?:\S.* o|O)n (.+):| +(rollcall [a-z][^`#]*?)(?: +# on (\S+))?)$/gm;

@@ -97,7 +97,7 @@ function countHostsAhead({ agents, snapshot }: World): number {
 async function revokeLostKey(site: Site, hub: Hub): Promise<void> {
   const { world, vendor } = site;
   if (!world.faultsStopped || !world.hasLostRecords || vendor.hasRoom) return;
-  if (!(await showSecret(hub, hub.db, SECRET)).issuer?.problem?.includes('the one that no host sends')) return;
+  if (!(await showSecret(hub, hub.db, SECRET)).issuer?.problem?.includes('the credential that no host sends')) return;
   const sent = listCallers(site).map(([, value]) => value);
   world.coverage.note('the hub named a lost key that left no room');
   vendor.set(

@@ -24,7 +24,7 @@ export class Secret {
       rollcall secret policy ${this.name} --unattended`);
     await this.accept('no_service');
     const findDelivery = `journalctl -u rollcall-agent -o cat | grep -F '"of":"${this.name}"'`;
-    for (const host of hosts) await host.waitForOutput(findDelivery, /a delivery was applied/);
+    for (const host of hosts) await host.waitForOutput(findDelivery, /the agent applied a delivery/);
   }
 
   /** Accepts an unverified item for all rotations. */
