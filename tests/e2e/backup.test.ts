@@ -187,8 +187,8 @@ it('restores a SQLite backup on a new machine, into PostgreSQL if available', as
   const flags = postgres === undefined ? [] : onPostgres;
   if (postgres !== undefined) await emptyPostgres();
 
-  expect(await succeed(at, 'hub', 'restore', ...args, ...flags)).toContain(
-    'The trust record, which preserves evictions across a restore, is missing or unreadable',
+  expect(await succeed(at, 'hub', 'restore', ...args, ...flags)).toMatch(
+    /The trust record, which preserves evictions across a restore, is missing or\s+unreadable/,
   );
   expect(readFileSync(at.files.hubRoot)).toEqual(hubRoot);
   await at.startHub(...flags);

@@ -108,7 +108,7 @@ describe('the hub tells only operators why it refuses, and stores nothing', () =
     expect((await present('small', first)).json()).toMatchObject({ host });
     await run('host', 'evict', host, '--ban', '--yes');
     await run('host', 'remove', host, '--yes');
-    await expectRefusal('small', first, 'has already joined');
+    await expectRefusal('small', first, 'joined before');
     expect((await present('small', second)).status).toBe(200);
   });
 });
