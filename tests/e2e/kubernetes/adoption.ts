@@ -150,7 +150,7 @@ async function release(scene: Scene, current: string): Promise<void> {
   await until('the replaced Secret is repaired', async () => (await dataOf('till-jobs/other'))['token'] === current);
   await kubectl('annotate -n till-jobs secret/same rollcall/secret-');
   await kubectl('annotate -n till secret/api rollcall/accept- rollcall/send=send');
-  await untilEvent('till/api', /^Adopted.* in send\./);
+  await untilEvent('till/api', /^Adopted.* in these keys: send\./);
   const events = [await untilEvent('till-jobs/same', /^Released.*was removed/)];
   await allow(scene, 'till/api');
   await fleet.ask('POST', '/v1/rotations', { secret: 'till', auto: 'all' });
