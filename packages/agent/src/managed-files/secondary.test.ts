@@ -144,19 +144,19 @@ describe('a secondary file', () => {
     ['contains an unknown value', ({ secondPath }) => fs.writeFileSync(secondPath, 'the-token-of-a-partner\n')],
     ['is readable by more users', ({ secondPath }) => fs.chmodSync(secondPath, 0o644)],
     ['does not exist', ({ secondPath }) => fs.rmSync(secondPath)],
-    ['has a second name', ({ secondPath }) => fs.linkSync(secondPath, `${secondPath}.bak`)],
+    ['has another hard link', ({ secondPath }) => fs.linkSync(secondPath, `${secondPath}.bak`)],
     [
-      'has a symbolic link',
+      'contains a symbolic link',
       ({ secondPath }) => {
         fs.renameSync(secondPath, `${secondPath}.real`);
         fs.symlinkSync(`${secondPath}.real`, secondPath);
       },
     ],
-  ])('is refused if it %s', (cause, damage) => expectRefusal(damage, cause));
+  ])('is refused with the cause: %s', (cause, damage) => expectRefusal(damage, cause));
 
   // Skipped where the test is not root: only root can give a file away.
   it.runIf(isRoot)('is refused if it has another owner', () =>
-    expectRefusal(({ secondPath }) => fs.chownSync(secondPath, 1234, 0), 'has another owner'),
+    expectRefusal(({ secondPath }) => fs.chownSync(secondPath, 1234, 0), 'has a different owner'),
   );
 
   // Skipped where the test is not root: only root can give a file away.

@@ -398,7 +398,7 @@ it('names a crashed instance, also after a restart of the hub, until its host is
   const down = { code: 'instance_down', waitsFor: 'c', place: 'web' };
   expect((await planRotation(hub, 'db')).blockers).toContainEqual(expect.objectContaining(down));
   expect((await showHost(hub, 'c')).dependents).toContainEqual(
-    expect.objectContaining({ health: 'failing', cause: 'web has ended, and is not running' }),
+    expect.objectContaining({ health: 'failing', cause: 'web has exited, and is not running' }),
   );
   await rotate('db');
   expect(await restartAll()).toEqual([]);

@@ -146,7 +146,7 @@ describe('hosts', () => {
   it('host_not_joined: the agent starts', async () => {
     await start();
     const { token = '' } = await addHost(hub, { host: 'c' }, operator);
-    await follow('host_not_joined', 'Start its agent', async () => {
+    await follow('host_not_joined', 'Start the host’s agent', async () => {
       const c = createTestHost('c');
       await c.join(hub, token);
       agents.set(c, {});
@@ -239,7 +239,7 @@ describe('hosts', () => {
     await follow('token_unassigned', 'secret assign', () => changeParticipants(hub, secret, { add: ['a'] }, operator));
   });
 
-  it.each(['Start their agents', 'host remove'])('names_unused: %s', async (words) => {
+  it.each(['Start the agents', 'host remove'])('names_unused: %s', async (words) => {
     const { token } = await issueJoinToken(hub, { hosts: 'db-[1-2]' }, operator);
     await start();
     await follow('names_unused', words, async () => {

@@ -109,7 +109,7 @@ describe('a reimaged machine with a JWT', () => {
     expect(await codeOf(former.heartbeat(hub))).toBe('unauthenticated');
     expect((await exportSetup(hub, undefined)).pools?.['web']?.members ?? []).toEqual([]);
     await expire();
-    await expectRefusal(byJwt('a', isLongLived), 'unauthenticated', 'has joined before');
+    await expectRefusal(byJwt('a', isLongLived), 'unauthenticated', 'has already joined');
   });
 
   it.each<[string, (host: TestHost) => Promise<unknown>]>([

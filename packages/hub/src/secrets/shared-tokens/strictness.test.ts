@@ -80,7 +80,7 @@ it('lists where an upgraded hub is more lenient, until the named settings end th
   await upgrade();
   await hub.db.deleteFrom('meta').where('key', '=', 'strict_dependents').execute();
   expect((await showLenience(hub)).lenient).toEqual([
-    expect.stringMatching(/before 0\.3\.0: fleet.*`unverified: stop`/),
+    expect.stringMatching(/before version 0\.3\.0: fleet.*`unverified: stop`/),
     expect.stringMatching(/^Stores that no agent updates.*`unverified: stop`/),
     expect.stringMatching(/former keys.*`host_key\.overlap: 60d`/),
   ]);

@@ -20,7 +20,7 @@ export async function pairAccounts(session: Session, from: string, user: string)
   const stray = targets.find(({ host }) => !sources.some((source) => source.host === host));
   if (stray !== undefined)
     throw new Error(
-      `${from} has no account for the host ${stray.host}, but the other login has one; run DROP USER ${stray.name}, unless it is the definer of a view, routine, trigger or event`,
+      `${from} has no account for the host ${stray.host}, but the other login has one; unless that account is the definer of a view, routine, trigger or event, run DROP USER ${stray.name}`,
     );
   const pairs: Pair[] = [];
   for (const source of sources) {

@@ -123,8 +123,8 @@ for (const version of [15, 18] as const) {
       const listed = await open({ replicas });
       await pause();
       const next = await plain.create();
-      expect(await plain.accept(next)).toMatch(/^waits: the standby second lacks.* add second to/);
-      expect(await listed.accept(next)).toContain(`waits: the standby ${replicas[0]} lacks`);
+      expect(await plain.accept(next)).toMatch(/^waits: the standby second has not received.* add second to/);
+      expect(await listed.accept(next)).toContain(`waits: the standby ${replicas[0]} does not accept`);
       expect(await (await open({ ignoreReplicas: ['second'] })).accept(next)).toBe('done');
       const afterLeak = () => outcomeOf(plain.issuer.assertUsable(next, plain.current, { isLeak: true }));
       if (version === 15) await expect.poll(afterLeak, { ...WAIT, interval: 3_000 }).toBe('done');
@@ -262,7 +262,9 @@ for (const version of [15, 18] as const) {
 
         const { issuer, current, look, uses, warn, disable } = await open({ pgbouncer, replicas, logQuery });
         await issuer.assertUsable(current, undefined);
-        expect(await warn()).not.toMatch(/pooler|PgBouncer(?! at \S+ cannot disconnect individual clients)/);
+        expect(await warn()).not.toMatch(
+          /pooler|PgBouncer(?! at \S+ cannot disconnect individual clients| to 1\.24 or later)/,
+        );
         await expect.poll(look, WAIT).toBe('');
         expect(await primary.query(`select from pg_stat_activity where usename = 'pooled'`)).not.toEqual([]);
         await queryOnce(urlOf('pooled', port), 'select', 'job');
