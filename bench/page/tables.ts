@@ -346,7 +346,11 @@ const vault: Table = {
     agents('20 hosts accept a new token', 'change', 'ms'),
     agents('20 hosts send it; for Rollcall, after probes', 'send', 'ms', 'change'),
     agents('Load of these hosts in 10 idle seconds', 'requests', 'requests'),
-    agents('Private memory of an idle agent', 'memory', 'MB'),
+    [
+      'Private memory of an agent shortly after its start',
+      '{vault_agents.memory_ratio} times',
+      'Vault: {vault_agents.vault_memory} MB',
+    ],
   ],
   'vault-agents-default': [
     [
