@@ -73,7 +73,9 @@ describe('the container of a server', () => {
 
   it('is not guessed if two projects have the password', () => {
     const twins = [...all, containerOf('staging/db', { variables: ['POSTGRES_PASSWORD=other'] })];
-    expect(() => choose({ password: 'other' }, twins)).toThrow('fits compose:blog/db and compose:staging/db');
+    expect(() => choose({ password: 'other' }, twins)).toThrow(
+      'matches several servers, compose:blog/db and compose:staging/db',
+    );
     expect(choose({ password: 'other', file: '/srv/staging/.env' }, twins)).toBe('compose:staging/db');
   });
 

@@ -59,10 +59,10 @@ it.each<[string, Secret]>([
   ['unknown annotation rollcall/acept', secretWith({ acept: 'a:comma' })],
   ['KEY:comma', secretWith({ accept: 'token' })],
   ['only the token', secretWith({}, { env: `A=${TOKEN}\nB=1` })],
-  ['several different tokens', secretWith({ accept: 'a:comma' }, { a: `${TOKEN},b,c` })],
-  ['no JSON list', secretWith({ accept: 'token:json' })],
+  ['too many different tokens', secretWith({ accept: 'a:comma' }, { a: `${TOKEN},b,c` })],
+  ['does not contain a JSON list', secretWith({ accept: 'token:json' })],
   ['immutable', { ...secretWith(), immutable: true }],
-  ['has no shared token', { ...secretWith(), type: 'kubernetes.io/service-account-token' }],
+  ['does not contain a shared token', { ...secretWith(), type: 'kubernetes.io/service-account-token' }],
   ...['api.bank.svc/', 'http://192.0.2.1/', 'api@bank/', 'api:8080/'].map((probe): [string, Secret] => [
     'in this namespace',
     secretWith({ probe }),

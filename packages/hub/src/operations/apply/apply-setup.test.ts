@@ -226,7 +226,7 @@ it('keeps an identity that moves between a host and its pool', async () => {
     ]);
   }
   const moved = { ...fleet, pools: { ...fleet.pools, db: {}, other: { members: ['db-1'] } } };
-  await expectRefusal(() => apply(moved), 'out of the pool db');
+  await expectRefusal(() => apply(moved), 'from the pool db');
   await prune(moved);
   expect(hub.registry.get('db-1')).toMatchObject({ pool: 'other', identities: ['/service/db'] });
 });
@@ -272,9 +272,9 @@ it('allows each operator what the single commands allow', async () => {
   expect(await prune(await exportSetup(hub, team.scope), team)).toEqual([]);
   await expectRefusal(
     () => apply({ secrets: { db: api, none: api }, operators: {} }, {}, team),
-    'beyond',
-    'beyond',
-    'beyond',
+    'outside the pools and secrets',
+    'outside the pools and secrets',
+    'outside the pools and secrets',
   );
   await expectRefusal(
     () => apply({ secrets: { api: { used_by: ['all'] } }, pools: { web: { hosts: '*' } } }, {}, team),

@@ -272,7 +272,7 @@ it('waits for the login and the move of an issuer, and shows why its secret cann
   const { items } = await report({ done: ['issuer-login:db'] });
   expect(items.find(({ id }) => id === 'secret:db')).toMatchObject({
     state: 'open',
-    text: expect.stringContaining('does not report'),
+    text: expect.stringContaining('has no current report from the issuer'),
   });
 });
 

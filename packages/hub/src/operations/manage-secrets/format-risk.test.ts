@@ -26,5 +26,5 @@ it.each<[string, object, string | undefined]>([
   await rotateSecret(hub, { secret: 'api' });
   expect([imported, plan, await showRotation(hub, 'api')].map((one) => one.formatRisk)).toEqual([risk, risk, risk]);
   const warning = describePlan(plan, (names) => names.join()).find(([label]) => label === 'warning');
-  expect(/^api is (\w+)/.exec(warning?.[1] ?? '')?.[1]).toBe(risk);
+  expect(/^api is (\w+)/.exec(warning?.[1] ?? '')?.[1]).toBe(risk === 'hex' ? 'hexadecimal' : risk);
 });

@@ -9,7 +9,7 @@ const vendor = await scratchServer(({ url = '', headers }, response) => {
 
 it.each([
   ['/', []],
-  ['/200', ['it is accepted']],
+  ['/200', ['a wrong secret is accepted']],
   ['/503', ['test_url returned HTTP status 503']],
 ])('with %s fails for %j', async (path, causes) => {
   const cases = await issuerContract(() => openIssuer({ testUrl: vendor + path }), KEY);

@@ -16,7 +16,7 @@ const open = (tokenFile: string, read = `[ ! -e ${FILE} ] || cat ${FILE}`, write
 storeContract(command, { open, openFailing: () => open('any', 'exit 1', 'cat; exit 1') });
 
 it.each([
-  ['echo secret; exit 3', 'store_read_command ended with 3'],
+  ['echo secret; exit 3', 'store_read_command exited with status 3'],
   ['head -c 300000 /dev/zero', 'store_read_command printed more than 262144 bytes'],
 ])('reports the read command `%s` without its output', async (script, message) => {
   await expect((await open('any', script)).read(new AbortController().signal)).rejects.toMatchObject({ message });
