@@ -54,7 +54,7 @@ export const topologies = {
   'a partial replica without a granted column': {
     replica: 'partial',
     further: 'select (id)',
-    againstTwo: /would stop the replica 127.0.0.1:\d+.*reports.sales.id/,
+    againstTwo: /would stop replication at the replica 127.0.0.1:\d+.*reports.sales.id/,
   },
   'a managed server': { admin: RDS_ADMIN, flags: ['--loose-log-error-verbosity=3'] },
 } satisfies Record<string, Topology>;
