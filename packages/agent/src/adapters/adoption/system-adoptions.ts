@@ -1,4 +1,12 @@
-/** Connects adoptions to the cluster and the disk. An agent without `adopt_namespaces` loads none of this. */
+/**
+ * Runs the adoption of Kubernetes Secrets, in which the hub takes over the value of a Secret that a team has annotated,
+ * and the agent writes later versions to that Secret. The agent treats each adopted Secret as a token file: a
+ * destination for the current version of a secret.
+ *
+ * The decisions are in `../../adoption/`. This file connects them to the API server and the disk. For each namespace it
+ * lists and watches Secrets, and publishes Kubernetes Events about them. It also stores the list of adoptions, so that
+ * they survive a restart. An agent without `adopt_namespaces` does not load this file.
+ */
 
 import { hash } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
@@ -31,22 +39,36 @@ interface Ports extends AdoptionPorts, RecordPorts, Pick<StorePorts, 'openStore'
   readonly hubRoot: Uint8Array;
   readonly configured: () => readonly TokenFileConfig[];
   readonly states: () => readonly TokenFileState[];
-  /** `tokenFiles` has a new result. */
+  /** Called when the result of `tokenFiles` has changed. */
   readonly onChange: () => void;
 }
 
 export interface SystemAdoptions extends Pick<StorePorts, 'openStore'> {
+  /** Adds the agent's adoption requests to each heartbeat. */
   readonly reports: ReportsPort;
+  /** Returns a token file configuration for each adopted Secret. */
   tokenFiles(): readonly TokenFileConfig[];
+  /**
+   * Returns `states`, with what the cluster shows about the readers of each adopted Secret: whether the probe misses a
+   * server that may check the token, and whether every reader loads the list of accepted versions.
+   */
   withGaps(states: readonly TokenFileState[]): readonly ReportedState[];
-  /** Call this before the state's assignments reach a token file or a probe. */
+  /**
+   * Applies the hub's latest answer about adoptions. Call this before the assignments in `state` reach a token file or
+   * a probe.
+   */
   update(state: AgentState): void;
+  /** Runs the background loops until `signal` aborts. They log and retry their failures. */
   run(signal: AbortSignal): Promise<void>;
 }
 
 const LIST_EVERY_MS = 60_000;
 const RETRY_MS = 5_000;
 
+/**
+ * Creates the adoptions for the namespaces in `given`, starting from the record on disk. If the record is missing or
+ * unreadable, it starts with none. Nothing is read from the cluster until `run` is called.
+ */
 export async function createSystemAdoptions(ports: Ports, given: readonly string[]): Promise<SystemAdoptions> {
   const { clock, log, configured } = ports;
   const namespaces = [...new Set(given)];
@@ -58,7 +80,7 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
     return [];
   });
   const adoptions = createAdoptions(ports, { namespaces, configured, remembered });
-  const followers: (() => void)[] = [];
+  const wakeLoops: (() => void)[] = [];
   const running: Promise<void>[] = [];
   const tokenFiles = (): TokenFileConfig[] =>
     adoptions
@@ -67,17 +89,24 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
   let applied = JSON.stringify(tokenFiles());
   let saved = JSON.stringify(remembered);
   let lastAnswer: unknown;
-  /** By namespace, if a Secret in it has a list. */
+  /**
+   * The pod specs of each namespace in which a Secret has the `accept` annotation, and so contains a list of accepted
+   * versions. The value is `undefined` if the pods could not be listed.
+   */
   const pods = new Map<string, readonly Pod['spec'][] | undefined>();
 
-  function settle(): void {
-    const now = JSON.stringify(tokenFiles());
-    if (now !== applied) ports.onChange();
-    applied = now;
-    for (const hurry of followers) hurry();
+  /** Calls `onChange` if the token files have changed, and wakes the loops that store the record and publish Events. */
+  function announceChanges(): void {
+    const current = JSON.stringify(tokenFiles());
+    if (current !== applied) ports.onChange();
+    applied = current;
+    for (const wakeLoop of wakeLoops) wakeLoop();
   }
 
-  /** Logs each new failure once. Returns the function that hurries the next round. */
+  /**
+   * Starts a loop that runs `work` every `everyMs`, or after `RETRY_MS` if it failed. Logs `failure` whenever the cause
+   * is new. Returns a function that starts the next round early, but does not shorten the wait after a failure.
+   */
   function repeat(failure: string, everyMs: number, signal: AbortSignal, work: () => Promise<void>): () => void {
     const wakeup = createWakeup();
     const run = async (): Promise<void> => {
@@ -98,12 +127,16 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
   }
 
   async function save(): Promise<void> {
-    const now = adoptions.adopted();
-    if (JSON.stringify(now) !== saved) await writeAdoptions(ports, now);
-    saved = JSON.stringify(now);
+    const current = adoptions.adopted();
+    if (JSON.stringify(current) !== saved) await writeAdoptions(ports, current);
+    saved = JSON.stringify(current);
   }
 
-  async function look(
+  /**
+   * Lists the Secrets of a namespace, updates the adoptions from them, and restores annotations that an adopted Secret
+   * has lost. `noticed` collects the changes that the watch reports while the list request is in progress.
+   */
+  async function syncNamespace(
     namespace: string,
     view: NamespaceView,
     noticed: Map<string, Secret>,
@@ -114,10 +147,11 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
     if (secrets.some((one) => annotationsOf(one).has('accept')))
       pods.set(namespace, await listSpecs(view, signal).catch(() => undefined));
     const hasServer = await findServers(view, secrets, signal);
-    // If the list undid what the watch has reported meanwhile, a rollback could look like a removed annotation.
+    // Prefer what the watch has reported meanwhile. The list may be older, and could make a rollback look like the
+    // removal of an annotation.
     const latest = secrets.map((one) => noticed.get(one.metadata.name) ?? one);
     adoptions.see(namespace, latest, hasServer);
-    settle();
+    announceChanges();
     for (const { seen, adoption } of adoptions.within(namespace).filter((one) => one.hasLostAnnotations())) {
       if (seen === undefined || adoption === undefined) continue;
       const { name, uid } = seen.secret.metadata;
@@ -126,31 +160,33 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
     }
   }
 
+  /** Publishes the status and the problems of each annotated Secret in a namespace as Kubernetes Events. */
   async function publish(namespace: string, signal: AbortSignal): Promise<void> {
     const states = new Map(ports.states().map((state) => [state.path, state]));
-    for (const one of adoptions.within(namespace)) {
-      const notes = one.notes();
-      const state = one.adoption && states.get(one.uri);
+    for (const annotated of adoptions.within(namespace)) {
+      const notes = annotated.notes();
+      const state = annotated.adoption && states.get(annotated.uri);
       const problems = [...describeStore(state), ...describeRepair(clock.now(), state)];
-      const untold = problems.filter((problem) => !notes.some(({ key }) => key.includes(problem.key)));
-      await publishEvents(clock, one, [...notes, ...untold], signal);
+      const unreported = problems.filter((problem) => !notes.some(({ key }) => key.includes(problem.key)));
+      await publishEvents(clock, annotated, [...notes, ...unreported], signal);
     }
   }
 
+  /** Starts the watch and the two loops for one namespace. */
   function follow(namespace: string, signal: AbortSignal): void {
     const view = viewOf(namespace, process.env);
     const noticed = new Map<string, Secret>();
     const cannot = (what: string): string =>
       `the agent cannot ${what} in ${namespace}; check its RBAC role and the API server`;
-    const hurry = repeat(cannot('track changes to Secrets'), LIST_EVERY_MS, signal, () =>
-      look(namespace, view, noticed, signal),
+    const wakeLoop = repeat(cannot('track changes to Secrets'), LIST_EVERY_MS, signal, () =>
+      syncNamespace(namespace, view, noticed, signal),
     );
-    followers.push(repeat(cannot('create Events'), RETRY_MS, signal, () => publish(namespace, signal)));
+    wakeLoops.push(repeat(cannot('create Events'), RETRY_MS, signal, () => publish(namespace, signal)));
     const notice = ({ object }: { readonly object: Secret }): void => {
       const known = adoptions.within(namespace).find(({ uri }) => uri.endsWith(`/${object.metadata.name}`));
       known?.notice(object);
       if (known !== undefined) noticed.set(object.metadata.name, object);
-      if (known !== undefined || annotationsOf(object).size > 0) hurry();
+      if (known !== undefined || annotationsOf(object).size > 0) wakeLoop();
     };
     view.follow('secrets', notice, signal);
   }
@@ -181,12 +217,12 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
       if (answer === undefined || answer === lastAnswer) return;
       lastAnswer = answer;
       adoptions.hear(answer, state.durable);
-      settle();
+      announceChanges();
     },
     async run(stop) {
       const signal = AbortSignal.any([stop]);
       setMaxListeners(0, signal);
-      followers.push(
+      wakeLoops.push(
         repeat('the agent cannot store its record of adopted Secrets; check the disk', LIST_EVERY_MS, signal, save),
       );
       for (const namespace of namespaces) follow(namespace, signal);
@@ -195,20 +231,28 @@ export async function createSystemAdoptions(ports: Ports, given: readonly string
   };
 }
 
-/** A CronJob has no pod between its runs. */
+/** Lists the specs of unfinished pods and of CronJob templates, because a CronJob has no pod between its runs. */
 async function listSpecs(view: NamespaceView, signal: AbortSignal): Promise<Pod['spec'][]> {
   const [pods, cronJobs] = await Promise.all([view.list('pods', signal), view.list('cronjobs', signal)]);
   const templates = cronJobs.map(({ spec }) => spec.jobTemplate.spec.template);
   return [...pods.filter((pod) => !hasEnded(pod)), ...templates].map(({ spec }) => spec);
 }
 
+/**
+ * Returns a function that tells whether a server which the probe does not reach may read some keys of a Secret. Lists
+ * pods and endpoints only if the agent has to guess the keys of some Secret.
+ */
 async function findServers(view: NamespaceView, secrets: readonly Secret[], signal: AbortSignal): Promise<HasServer> {
   if (!secrets.some(hasGuessedKeys)) return () => false;
   const [pods, slices] = await Promise.all([view.list('pods', signal), view.list('endpointslices', signal)]);
   return (secret, keys) => hasUnprobedServer(secret, keys, pods, slices);
 }
 
-/** An adopted Secret stays its team's: the agent never creates it, and removes no key that the annotations have dropped. */
+/**
+ * Wraps a store so that reads show only `keys`, and throw `PlatformError` (`refused`) if the Secret does not exist. An
+ * adopted Secret still belongs to its team, so the agent must never create it, or remove a key that the annotations no
+ * longer list.
+ */
 function confineStore(store: SecretStore, keys: readonly string[]): SecretStore {
   return {
     ...store,

@@ -1,4 +1,11 @@
-/** Compares a Compose service with its files, and finds what keeps a rotation from changing only its secrets. */
+/**
+ * Checks that recreating a Docker Compose service would change only its secrets, by comparing its containers with its
+ * Compose files. The Compose driver (`compose.ts`) and `rollcall connect` both use these checks.
+ *
+ * An obstacle is a reason not to recreate the service. `compose_differs` means that recreating it would deploy an
+ * unrelated edit, and `compose_unusable` covers the other reasons here. A service's settings are a map of texts, such
+ * as its environment variables, its mounts, and the files that Compose copies into it.
+ */
 import { realpath } from 'node:fs/promises';
 import { holdsOnly } from '@rollcall/core/internal/run';
 import { type Container, composeFilesOf, settingsOf } from '@rollcall/core/internal/units';
@@ -34,12 +41,12 @@ import {
 } from './run-compose.ts';
 import { findTeamCommand } from './watch-team.ts';
 
-/** One secret in one file of the service. */
+/** One secret in one managed file, which is a file of the service in which the agent replaces the secret. */
 export interface ServiceFile extends KnownSecret {
   readonly name: string;
   readonly path: string;
   readonly secret: string;
-  /** Absent before the agent manages the file. */
+  /** A number that encodes which versions the file contains (see `holdingOf`). Absent until the file is managed. */
   readonly holding?: number | undefined;
 }
 
@@ -48,26 +55,37 @@ interface Project {
   readonly config: ComposeConfig;
 }
 
+/** The comparison of a service's containers with its Compose files. */
 export interface Reading {
-  /** Absent if the service gets its secrets only from mounted files. */
+  /** The Compose command and configuration. Absent if the service reads its secrets only from mounted files. */
   readonly project?: Project;
-  /** Present if the service has hooks. Compose then stops and starts it, also if its containers stay. */
+  /** The same, if the service has lifecycle hooks. Compose then stops and starts it, even if it is not recreated. */
   readonly withHooks?: Project | undefined;
-  /** What its files ask for, and what each container has. */
+  /** The settings that the Compose files specify. */
   readonly wanted: ReadonlyMap<string, string>;
+  /** The settings of each container. */
   readonly actual: readonly ReadonlyMap<string, string>[];
+  /** The files that are not mounted into the container, so that their secrets can reach it only through settings. */
   readonly unmounted: readonly ServiceFile[];
+  /** The files whose secret has different versions in a container's settings than in the Compose files. */
   readonly outdated: readonly ServiceFile[];
 }
 
 const unusable = (cause: string): Obstacle => ({ problem: 'compose_unusable', cause });
 const differs = (cause: string): Obstacle => ({ problem: 'compose_differs', cause });
 
+/** Resolves to the host paths that are mounted into a container, with symbolic links resolved where possible. */
 export async function listMounted({ Mounts }: Container): Promise<string[]> {
   return Promise.all(Mounts.flatMap(({ Source }) => (Source ? realpath(Source).catch(() => Source) : [])));
 }
 
-/** With `always`, the result has the project also if the service gets its secrets only from mounted files. */
+/**
+ * Compares a service's containers with its Compose files. Resolves to a `compose_unusable` obstacle if the comparison
+ * needs Compose, and Compose is missing, too old, or cannot read the project.
+ *
+ * A service that reads its secrets only from mounted files does not have to be recreated, so its result has no
+ * `project`. Pass `always` to require the project in that case too.
+ */
 export async function readService(
   target: Target,
   files: readonly ServiceFile[],
@@ -80,31 +98,37 @@ export async function readService(
   const config = compose && (await readConfig(compose, target));
   const wanted = config ? wantedSettings(config, service) : new Map<string, string>();
   const actual = await Promise.all(containers.map((one) => readActual(one, wanted)));
-  const isSet = files.some((file) =>
+  const hasSecretInSettings = files.some((file) =>
     [wanted, ...actual].some((one) => file.hasHash || versionsIn(one, file).length > 0),
   );
-  // Compose may copy a secret from such a file into the container, which only its output shows.
+  // Compose may copy a secret from an env file into the container, and only the output of Compose would show that.
   const { directory, envFiles } = composeFilesOf(containers[0]);
   const isUnknown =
     compose !== undefined && !config && files.some(({ path }) => [...envFiles, `${directory}/.env`].includes(path));
   const withHooks = config && hasHooks(config, service) ? { compose, config } : undefined;
-  if (!always && !isSet && !isUnknown && unmounted.length === 0)
+  if (!always && !hasSecretInSettings && !isUnknown && unmounted.length === 0)
     return { wanted: new Map(), actual: [], ...(withHooks && { withHooks, wanted, actual }), unmounted, outdated: [] };
   if (compose === undefined) return unusable('it needs Compose 2.19 or later, as `docker compose`');
   if (config === undefined) return unusable(`\`docker compose config ${service}\` fails`);
-  // An edit may have renamed the setting.
-  const lacks = (one: ReadonlyMap<string, string>, file: ServiceFile): boolean =>
-    unmounted.includes(file) && hasHolding(wanted, file) && !hasHolding(one, file) && versionsIn(one, file).length > 0;
+  // Also compare the versions regardless of the setting that contains them, because an edit may have renamed it.
+  const lacksVersions = (settings: ReadonlyMap<string, string>, file: ServiceFile): boolean =>
+    unmounted.includes(file) &&
+    hasHeldVersions(wanted, file) &&
+    !hasHeldVersions(settings, file) &&
+    versionsIn(settings, file).length > 0;
   const outdated = new Set(
-    actual.flatMap((one) => [
-      ...compareSettings(wanted, one, files).outdated,
-      ...files.filter((file) => lacks(one, file)),
+    actual.flatMap((settings) => [
+      ...compareSettings(wanted, settings, files).outdated,
+      ...files.filter((file) => lacksVersions(settings, file)),
     ]),
   );
   return { project: { compose, config }, withHooks, wanted, actual, unmounted, outdated: [...outdated] };
 }
 
-/** The settings of each other service of the project, in all profiles. `undefined` if Compose cannot tell. */
+/**
+ * Resolves to the settings of every other service of the project, in all profiles, by service name. Resolves to
+ * `undefined` if Compose is missing or cannot read the project.
+ */
 export async function readOtherServices(target: Target): Promise<Map<string, Map<string, string>> | undefined> {
   const compose = await findCompose(target);
   const config = compose && (await readProjectConfig(compose, target));
@@ -112,55 +136,68 @@ export async function readOtherServices(target: Target): Promise<Map<string, Map
   return config && new Map(others.map((name) => [name, wantedSettings(config, name)]));
 }
 
-function hasHolding(settings: ReadonlyMap<string, string>, file: ServiceFile): boolean {
+/**
+ * Returns whether the settings contain the versions that the file contains. Also returns true if that cannot be
+ * checked, because the file is not managed yet or contains a hash of the secret.
+ */
+function hasHeldVersions(settings: ReadonlyMap<string, string>, file: ServiceFile): boolean {
   return file.holding === undefined || file.hasHash || holdsOnly(file.holding, versionsIn(settings, file));
 }
 
+/** Reads a container's settings, including its mounts and the copied files that `wanted` lists. */
 async function readActual(container: Container, wanted: ReadonlyMap<string, string>): Promise<Map<string, string>> {
   const actual = settingsOf(container);
   for (const { Source, Destination } of container.Mounts) actual.set(MOUNTED + Destination, Source);
   for (const path of listCopied(wanted)) {
-    // Compose copies it only when it starts the container.
+    // The file may be missing, because Compose copies it only when it starts the container.
     const content = await readContainerFile(container, path);
     if (content !== undefined) actual.set(COPIED + path, content.toString());
   }
   return actual;
 }
 
+/** Lists the paths in the container to which Compose copies files. */
 function listCopied(wanted: ReadonlyMap<string, string>): string[] {
   return [...wanted.keys()].flatMap((key) => (key.startsWith(COPIED) ? key.slice(COPIED.length) : []));
 }
 
-/** Apart from the data in its layer. */
+/**
+ * Resolves to the first reason why the service cannot be restarted safely, or to `undefined` if there is none. Data in
+ * the container's writable layer is checked separately, with `listLayerData`.
+ */
 export async function findObstacle(
   target: Target,
   files: readonly ServiceFile[],
   reading: Reading,
 ): Promise<Obstacle | undefined> {
-  const cause = findLostFile(files, reading) ?? findLostUser(files, reading) ?? (await findTie(target));
+  const cause = findLostFile(files, reading) ?? findLostUser(files, reading) ?? (await findRestartConflict(target));
   if (cause !== undefined) return unusable(cause);
-  return findEdit(target, files, reading);
+  return findUndeployedEdit(target, files, reading);
 }
 
-/** A new container would not have what the agent has written. */
+/** Describes a file whose versions of a secret would not all reach a new container, if there is one. */
 function findLostFile(files: readonly ServiceFile[], { wanted, unmounted }: Reading): string | undefined {
   const isMounted = (secret: string): boolean => files.some((one) => one.secret === secret && !unmounted.includes(one));
   const [lost] = [...Map.groupBy(files, ({ secret }) => secret)].flatMap(([secret, same]) => {
-    return isMounted(secret) || same.some((file) => hasHolding(wanted, file)) ? [] : same;
+    return isMounted(secret) || same.some((file) => hasHeldVersions(wanted, file)) ? [] : same;
   });
   return lost && `it would not receive every version of ${lost.secret} that ${lost.path} contains`;
 }
 
-/** A new container would have a login's password with another user. */
+/** Describes a login whose password would reach a new container without the matching user name, if there is one. */
 function findLostUser(files: readonly ServiceFile[], { wanted, unmounted }: Reading): string | undefined {
-  // The files of one login change one after another.
+  // The agent writes the files of one login one after another, so check only once they contain the same versions.
   const isSettled = (file: ServiceFile): boolean =>
     files.every(({ secret, holding }) => secret !== file.secret || holding === file.holding);
   const lost = unmounted.find((file) => isSettled(file) && !hasUser(wanted, file, file.holding));
   return lost && `it would not receive the user name that goes with the password of ${lost.secret}`;
 }
 
-async function findTie(target: Target): Promise<string | undefined> {
+/**
+ * Describes why the containers cannot be stopped safely, if they are paused, an attached `docker compose up` runs them,
+ * or another container shares their namespaces.
+ */
+async function findRestartConflict(target: Target): Promise<string | undefined> {
   const { containers } = target;
   if (containers.some(({ State }) => State.Status === 'paused')) return 'it is paused';
   if (findTeamCommand(subjectOf(target)) === 'attaches')
@@ -170,14 +207,21 @@ async function findTie(target: Target): Promise<string | undefined> {
     );
   const names = containers.flatMap(({ Id, Name }) => [Id, Name.slice(1)]).map((one) => `container:${one}`);
   const all = await listContainers();
-  const sharer = all.find(({ HostConfig: { NetworkMode, PidMode, IpcMode } }) =>
+  const sharingContainer = all.find(({ HostConfig: { NetworkMode, PidMode, IpcMode } }) =>
     [NetworkMode, PidMode, IpcMode].some((mode) => names.includes(mode)),
   );
-  return sharer && `${sharer.Name.slice(1)} shares its network, PID or IPC namespace, and would lose it in a restart`;
+  return (
+    sharingContainer &&
+    `${sharingContainer.Name.slice(1)} shares its network, PID or IPC namespace, and would lose it in a restart`
+  );
 }
 
-/** Compose judges the files as they would be with the container's own secrets. */
-async function findEdit(
+/**
+ * Resolves to an obstacle if recreating the service would change more than its secrets: its image, a file, a proxy
+ * variable, another setting, or its networks. To ignore the rotation's own changes, it asks Compose about a copy of the
+ * configuration that contains the container's current secrets.
+ */
+async function findUndeployedEdit(
   target: Target,
   files: readonly ServiceFile[],
   reading: Reading,
@@ -186,7 +230,7 @@ async function findEdit(
     wanted,
     actual: [actual = new Map<string, string>()],
   } = reading;
-  // Hooks come from the files and may run the image, so they would deploy an edit too.
+  // Hooks are read from the Compose files and may run the image, so even a restart with hooks could deploy an edit.
   const project = reading.project ?? reading.withHooks;
   if (project === undefined) return undefined;
   const { compose, config } = project;
@@ -219,14 +263,21 @@ async function findEdit(
     : unusable(`it would lose the network ${network}; add that network to its Compose file`);
 }
 
-/** Resolves to the image that the container's settings name, unless that differs from what the container runs. */
+/**
+ * Resolves to the image that the container's image name refers to now. Resolves to `undefined` if there is no such
+ * image, or if it differs from the image that the container runs.
+ */
 async function readUnchangedImage(container: Container): Promise<Image | undefined> {
   const named = await askEngine<Image>(`/images/${container.Config.Image}/json?manifests=1`);
   if (named === undefined || named.Id === container.Image) return named;
   return isSameImage(container, named, await askEngine<Image>(`/images/${container.Image}/json`)) ? named : undefined;
 }
 
-/** The paths with data that a new container would lack, apart from `discards`. It lists at most `most`. */
+/**
+ * Lists up to `most` paths in the containers' writable layers whose data would be lost if the service were recreated.
+ * Skips mounts, files that Compose copies in, and `discards`, the paths that an operator has agreed to lose. The list
+ * is empty if the service does not have to be recreated.
+ */
 export async function listLayerData(
   { containers }: Target,
   { project, wanted }: Reading,

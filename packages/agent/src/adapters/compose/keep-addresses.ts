@@ -1,4 +1,9 @@
-/** Starts and removes the placeholder containers with which a service keeps its addresses. `addresses.ts` explains them. */
+/**
+ * Lets a Compose service keep its IP addresses while the agent replaces its containers, because a proxy such as nginx
+ * resolves a name only when it starts. Docker gives a starting container the lowest free address, so this file fills
+ * each free address below the service's own with a placeholder container, and removes the placeholders afterward.
+ * `../../compose/addresses.ts` computes how many are needed.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { hash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -17,23 +22,26 @@ import {
 } from '../../compose/addresses.ts';
 import { readAddresses, writeAddresses } from './address-record.ts';
 
-/** Runs `docker` with these arguments, and resolves to whether it has succeeded. */
+/** Runs `docker` with these arguments and optional standard input, and resolves to whether it succeeded. */
 export type RunDocker = (args: readonly string[], input?: Uint8Array) => Promise<boolean>;
 
 const IMAGE = 'rollcall-placeholder';
 const EMPTY_TAR = new Uint8Array(1_024);
 /** The image is empty, so a placeholder runs the host's `sleep`. */
 const PROGRAM_DIRECTORIES = ['/bin', '/lib', '/lib64', '/usr/bin', '/usr/lib', '/usr/lib64'];
-/** A placeholder removes itself if its replacement is killed. */
+/** A placeholder exits and is removed after this time, in case the process that started it is killed. */
 const PLACEHOLDER_SECONDS = 900;
-/** A service of another project can take long to stop, and must not delay this one for that long. */
+/**
+ * How long to wait for a network's lock before continuing without it. A service of another project can be slow to stop,
+ * and must not delay this service for that long.
+ */
 const LOCK_SECONDS = 120;
 
 /** Keeps the addresses of a service and its dependents during one replacement. */
 export class AddressKeeper {
   readonly #unit: string;
   readonly #docker: RunDocker;
-  /** By network: the process that holds its lock. */
+  /** The `flock` process for each network. Closing its standard input releases the lock. */
   readonly #locks = new Map<string, ChildProcess>();
 
   /** `unit` is the connected service that is being replaced. */
@@ -42,12 +50,15 @@ export class AddressKeeper {
     this.#docker = docker;
   }
 
-  /** Prepares the next start of that service or of a dependent. Resolves to false if a placeholder does not start. */
+  /**
+   * Prepares the next start of `unit`, which is the connected service or a dependent that restarts with it. Locks its
+   * networks, records its addresses on disk, and starts the placeholders. Resolves to false if one does not start.
+   */
   async keep(unit: string): Promise<boolean> {
     await this.#lockNetworks(await listContainersOf(unit));
     const containers = await listContainersOf(unit);
     const running = await listRunning();
-    // A rollback must return to the addresses from before the first attempt, whose container may have none by now.
+    // A rollback must restore the addresses from before the first attempt, and the container may have lost them since.
     const earlier = (await readAddresses(this.#unit)).filter((one) => listNeighbors(one, running).length > 0);
     const known = [...earlier, ...listKnownAddresses(unit, containers, running)];
     const records = [...new Map(known.map((one) => [JSON.stringify(one), one])).values()];
@@ -58,14 +69,17 @@ export class AddressKeeper {
     return true;
   }
 
-  /** Removes the placeholders, and lets replacements in other projects continue. */
+  /** Removes the placeholders and releases the network locks, so that replacements in other projects can continue. */
   async release(): Promise<void> {
     await this.#remove(await this.#listPlaceholders());
     for (const holder of this.#locks.values()) holder.stdin?.end();
     this.#locks.clear();
   }
 
-  /** Two services that are down together could swap their addresses, also if they belong to different projects. */
+  /**
+   * Locks the containers' networks. Otherwise two services that are down at the same time could swap addresses, even if
+   * they belong to different projects.
+   */
   async #lockNetworks(containers: readonly Container[]): Promise<void> {
     for (const network of listNetworksWithNames(containers)) {
       if (this.#locks.has(network)) continue;
@@ -77,6 +91,10 @@ export class AddressKeeper {
     }
   }
 
+  /**
+   * Starts placeholders on the free addresses below `addresses`, and removes any that received one of `addresses`.
+   * Resolves to false if the image cannot be created or a placeholder does not start.
+   */
   async #fillNetwork({ network, addresses }: KnownAddresses): Promise<boolean> {
     const details = await askEngine<Network>(`/networks/${encodeURIComponent(network)}`);
     const count = details === undefined ? 0 : countPlaceholders(details, addresses);
@@ -84,8 +102,9 @@ export class AddressKeeper {
     const hasImage = (await askEngine(`/images/${IMAGE}/json`)) !== undefined;
     let isFilled = hasImage || (await this.#docker(['import', '-', IMAGE], EMPTY_TAR));
     for (let started = 0; isFilled && started < count; started++) isFilled = await this.#startPlaceholder(network);
-    const isInTheWay = (one: Container): boolean => addressesIn(one, network).some((own) => addresses.includes(own));
-    await this.#remove((await this.#listPlaceholders()).filter(isInTheWay));
+    const occupiesWantedAddress = (one: Container): boolean =>
+      addressesIn(one, network).some((own) => addresses.includes(own));
+    await this.#remove((await this.#listPlaceholders()).filter(occupiesWantedAddress));
     return isFilled;
   }
 

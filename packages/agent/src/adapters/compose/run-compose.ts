@@ -1,4 +1,8 @@
-/** Finds Compose, and asks it about a service. Its messages may have secrets, so none of them leaves this file. */
+/**
+ * Finds the Docker Compose program, and runs the commands that inspect a service without changing it. A `Target` is one
+ * service of a project, with its containers. Compose's error messages may contain secrets, so they are never logged or
+ * returned, and a failed command results in `undefined`.
+ */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -22,14 +26,20 @@ import { findUnsafeProgram } from '../system/system-processes.ts';
 
 const LIMITS = { timeout: 60_000, killSignal: 'SIGKILL', maxBuffer: 16 * 2 ** 20 } as const;
 
-/** Only one that no other user can replace. */
+/**
+ * Resolves to the path of the first program with this name in `SYSTEM_PATH` that no other user can replace, or to
+ * `undefined` if there is none.
+ */
 export async function findProgram(name: string): Promise<string | undefined> {
   for (const path of SYSTEM_PATH.split(':').map((folder) => `${folder}/${name}`))
     if (existsSync(path) && (await findUnsafeProgram(path)) === undefined) return path;
   return undefined;
 }
 
-/** Some builds do not know their version, so this asks for what Rollcall needs. */
+/**
+ * Resolves to the command for `docker compose` or `docker-compose`, or to `undefined` if neither is usable. It looks
+ * for the required flags in the help text, because some builds do not report their version.
+ */
 export async function findCompose(target: Target): Promise<Command | undefined> {
   for (const [name = '', ...rest] of [['docker', 'compose'], ['docker-compose']]) {
     const path = await findProgram(name);
@@ -39,7 +49,10 @@ export async function findCompose(target: Target): Promise<Command | undefined> 
   return undefined;
 }
 
-/** `undefined` if Compose cannot read the project's files, or they lack the service. */
+/**
+ * Resolves to the output of `compose config` for the service. Resolves to `undefined` if Compose cannot read the
+ * project's files, or if they do not define the service.
+ */
 export async function readConfig(compose: Command, target: Target): Promise<ComposeConfig | undefined> {
   const words = ['config', '--format', 'json', target.service];
   const config = await readJson(compose, target, words);
@@ -52,7 +65,10 @@ export function readProjectConfig(compose: Command, target: Target): Promise<Com
   return readJson(compose, target, ['--profile', '*', 'config', '--format', 'json']);
 }
 
-/** `overrides` are the contents of further Compose files. */
+/**
+ * Runs Compose with the arguments `words`, and parses its output. `overrides` are the contents of additional Compose
+ * files. If the command fails, it tries once more without the services' `build.ssh` settings.
+ */
 async function readJson(
   compose: Command,
   target: Target,
@@ -72,7 +88,10 @@ async function readJson(
   return json ? (JSON.parse(json) as ComposeConfig) : undefined;
 }
 
-/** Resolves to whether the containers were created from this project, by any version of Compose. `undefined` if Compose fails. */
+/**
+ * Resolves to whether the service's containers were created from `config`, by any version of Compose. Resolves to
+ * `undefined` if the dry run of `compose up` fails.
+ */
 export async function isDeployed(
   compose: Command,
   target: Target,
@@ -84,9 +103,9 @@ export async function isDeployed(
   if (output === undefined) return undefined;
   if (changesNothing(output.stdout + output.stderr, target.containers.some(isRunning))) return true;
   if (!changesOnlyContainers(output.stdout + output.stderr)) return false;
-  // Compose also recreates a container after its own upgrade or an identical rebuild.
+  // Compare the hashes, because Compose also recreates a container after its own upgrade or an identical rebuild.
   if (hasConfigHash(target, listConfigHashes(config.services?.[target.service] ?? {}))) return true;
-  // Older versions count `depends_on` as a setting, and `--no-deps` removes that.
+  // Older versions include `depends_on` in the hash, but `--no-deps` removes it. So also ask for the project's hashes.
   const lines = (await ask('--profile', '*', 'config', '--hash', '*'))?.stdout.split('\n') ?? [];
   const prefix = `${target.service} `;
   return hasConfigHash(
@@ -95,7 +114,10 @@ export async function isDeployed(
   );
 }
 
-/** Resolves to the version that has created the containers, if that is known and is not the installed one. */
+/**
+ * Resolves to the version of Compose that created the newest container. Resolves to `undefined` if that version is
+ * unknown, or is the installed one.
+ */
 export async function findOtherVersion(compose: Command, target: Target): Promise<string | undefined> {
   const versionIn = (text = ''): string | undefined => /\d+\.\d+\.\d+/.exec(text)?.[0];
   const creator = versionIn(target.containers[0].Config.Labels?.['com.docker.compose.version']);
@@ -103,22 +125,27 @@ export async function findOtherVersion(compose: Command, target: Target): Promis
   return installed === creator ? undefined : creator;
 }
 
+/** Resolves to the default proxy settings in root's Docker configuration, or to `{}` if they cannot be read. */
 export function readProxies(): Promise<Record<string, string>> {
   return readFile(`${DOCKER_CONFIG}/config.json`, 'utf8')
     .then((text) => (JSON.parse(text) as { proxies?: { default?: Record<string, string> } }).proxies?.default ?? {})
     .catch(() => ({}));
 }
 
-/** Runs the check now. The engine's own verdict changes only after several failures. */
+/**
+ * Runs the health check of the newest container now, and resolves to true if it passes or if there is none. Docker's
+ * own health status is too slow for this, because it changes only after several failures.
+ */
 export async function passesHealthCheck(target: Target): Promise<boolean> {
   const [{ Id, Config }] = target.containers;
   const [kind = 'NONE', ...words] = Config.Healthcheck?.Test ?? [];
   if (kind === 'NONE') return true;
   const command = kind === 'CMD' ? words : [...(Config.Shell ?? ['/bin/sh', '-c']), ...words];
-  // The command may have a secret, so it goes through the socket, and not into the arguments of `docker exec`.
+  // The command may contain a secret, so send it through Docker's socket, and not as arguments of `docker exec`.
   return (await runInContainer(Id, command).catch(() => undefined)) === 0;
 }
 
+/** Runs a command with the service's Compose environment. Resolves to `undefined` if it fails or exceeds `LIMITS`. */
 function run(
   [program = '', ...args]: Command,
   target: Target,

@@ -1,4 +1,9 @@
-/** Finds and observes the services that restart after a connected one. The restart engine tests them as tied units. */
+/**
+ * Finds and observes the dependents of a connected Compose service. A connected service is one that the agent restarts
+ * after changing its secrets, and its dependents are the services of the same project that must restart after it. The
+ * driver in `compose.ts` passes them to the restart engine as "tied" units, which the engine verifies together with the
+ * service.
+ */
 import { stat } from 'node:fs/promises';
 import { composeFilesOf, isRunning } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
@@ -28,14 +33,14 @@ export interface Dependent extends DependentTarget {
 }
 
 interface Project {
-  /** Changes with the Compose files. */
+  /** The change times of the Compose files. */
   readonly stamp: string;
   readonly atMs: number;
   readonly compose: Command | undefined;
   readonly config: ComposeConfig;
 }
 
-/** The stamp misses an included file, so a restart needs a recent answer. */
+/** The maximum age of a cached project before a restart, because `stamp` does not cover included files. */
 const BEFORE_RESTART_MS = 30_000;
 
 /** Returns the units of the dependents that a restart includes. */
@@ -43,35 +48,39 @@ export function groupOf(state: RestartState<unknown>): string[] {
   return Object.keys(baselineOf(state)?.tied ?? {});
 }
 
-/** Finds the dependents of connected services. It asks Compose again only after an edit, and before a restart. */
+/** Finds the dependents of connected services. It runs Compose again only after an edit, and before a restart. */
 export class DependentWatch {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
-  /** By the project's name and files. */
+  /** The cached projects, by project name and Compose files. */
   readonly #projects = new Map<string, Project>();
-  /** By connected unit. */
+  /** The names of the secrets that each connected unit uses. */
   readonly #secrets = new Map<string, readonly string[]>();
 
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
     this.#clock = clock;
   }
 
-  /** Resolves to the dependents that run, or that ran when the present restart began, in the order of their restarts. */
+  /**
+   * Resolves to the service's dependents, in the order in which they restart. These are the running ones or, during a
+   * restart, the ones that were running when it began.
+   */
   async list(target: Target, { config: own, files, memory, mayRestart }: Question): Promise<Dependent[]> {
     const secrets = files.map(({ secret }) => secret);
     this.#secrets.set(own.unit, secrets);
-    const switching = files.flatMap(({ secret, isInCutover }) => (isInCutover ? secret : []));
-    const discovers = requestedOf(memory.state) === undefined;
-    const { compose, config } = await this.#read(target, mayRestart && discovers);
+    const secretsInCutover = files.flatMap(({ secret, isInCutover }) => (isInCutover ? secret : []));
+    const mayAddMembers = requestedOf(memory.state) === undefined;
+    const { compose, config } = await this.#read(target, mayRestart && mayAddMembers);
     const dependents: Dependent[] = [];
     for (const service of listDependents(config, target.service)) {
       const unit = `compose:${target.project}/${service}`;
-      // A cutover restarts this dependent itself. Its present container has a version that no longer works.
-      if (this.#secrets.get(unit)?.some((secret) => switching.includes(secret))) continue;
+      // Skip a dependent that takes part in the same cutover (a switch of all users of a secret at once). The cutover
+      // restarts it anyway, and its current container uses a version that no longer works.
+      if (this.#secrets.get(unit)?.some((secret) => secretsInCutover.includes(secret))) continue;
       const isBeingReplaced = (await readReplacing(unit)) === 'running';
       const containers = await listContainersOf(unit);
       const isMember = groupOf(memory.state).includes(unit)
         ? containers.length > 0
-        : discovers && containers.some(isRunning);
+        : mayAddMembers && containers.some(isRunning);
       if (isMember)
         dependents.push({
           unit,
@@ -84,7 +93,7 @@ export class DependentWatch {
     return dependents;
   }
 
-  /** Resolves to the observation of each dependent, by its unit. `main` and `state` are those of the connected service. */
+  /** Resolves to an observation of each dependent, by unit name. `main` and `state` describe the connected service. */
   async observe(
     dependents: readonly Dependent[],
     main: UnitFacts,
@@ -102,6 +111,7 @@ export class DependentWatch {
     return tied;
   }
 
+  /** Reads the project's configuration from the cache or from Compose, or else derives it from container labels. */
   async #read(target: Target, mayRestart: boolean): Promise<Project> {
     const { composeFiles } = composeFilesOf(target.containers[0]);
     const key = JSON.stringify([target.project, composeFiles]);

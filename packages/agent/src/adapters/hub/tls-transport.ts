@@ -1,7 +1,10 @@
 /**
- * Implements the `Transport` port over HTTPS. OpenSSL's verification is off because its date errors mask key errors.
- * Instead, packages/x509 verifies the peer after the handshake. The HTTP client gets the connection only after that, so
- * an impostor never receives any part of a request.
+ * Sends the agent's requests to the hub over one keep-alive HTTPS connection. It implements the `Transport` port. The
+ * `judge` field of each request says how to authenticate the hub.
+ *
+ * OpenSSL's verification is off because its date errors mask key errors. Instead, packages/x509 verifies the peer after
+ * the handshake. The HTTP client receives the connection only after that, so an impostor never receives any part of a
+ * request.
  */
 import { hash } from 'node:crypto';
 import type { ClientRequest } from 'node:http';
@@ -29,7 +32,10 @@ import { WakeableSocket } from './wakeable-socket.ts';
 
 /** Connections are replaced after this time, because certificates are only checked when a connection opens. */
 const CONNECTION_MAX_AGE_MS = 3_600_000; // 1 h
-/** The same after a 5xx response. Not 0, or each check call during an outage would cost the hub a handshake. */
+/**
+ * The maximum age of a connection after a 5xx response. If it were 0, the hub would have to perform a handshake for
+ * every token check that the agent forwards during an outage.
+ */
 const FAILED_CONNECTION_MAX_AGE_MS = 1_000;
 
 export interface TlsTransport extends Transport {
@@ -45,34 +51,43 @@ export interface TransportTimeouts {
 interface TransportPorts extends Pick<HubDialOptions, 'environment'> {
   readonly clock: Clock;
   readonly log: Log;
+  /** Called when the hub sends a wake-up, which asks for an immediate heartbeat. */
   readonly onWakeup?: (() => void) | undefined;
 }
 
+/**
+ * Creates the transport. Its `request` resolves to the hub's response, whatever the status. It rejects with a
+ * `RollcallError`, such as `hub_untrusted`, `hub_unreachable`, `hub_timeout` or `hub_answer_unusable`. It retries a
+ * request only if the hub asks for the full heartbeat report (see `sendBody`), and only once.
+ */
 export function createTlsTransport(
   { clock, log, onWakeup, environment }: TransportPorts,
   timeouts: TransportTimeouts = limits,
 ): TlsTransport {
-  let kept: { readonly trust: string; readonly sinceMs: number; readonly agent: VerifyingAgent } | undefined;
+  let current: { readonly trust: string; readonly sinceMs: number; readonly agent: VerifyingAgent } | undefined;
   /** After a 5xx response, only a new connection lets a load balancer choose another replica. */
   let hasFailed = false;
 
-  /** A connection is verified only once, so reconnect when trust or client certificate change, and after an hour. */
+  /**
+   * Returns the HTTPS agent for a request. A connection is verified only once, so the agent is replaced when the trust
+   * settings or the client certificate change, and when it reaches its maximum age.
+   */
   const agentFor = ({ judge, certificate }: TransportRequest): VerifyingAgent => {
     const trust = `${trustKey(judge)} ${hash('sha256', certificate?.chain[0] ?? '', 'hex')}`;
     const nowMs = clock.monotonic();
     const maxAgeMs = hasFailed ? FAILED_CONNECTION_MAX_AGE_MS : CONNECTION_MAX_AGE_MS;
-    if (kept === undefined || kept.trust !== trust || nowMs - kept.sinceMs > maxAgeMs) {
-      kept?.agent.retire();
+    if (current === undefined || current.trust !== trust || nowMs - current.sinceMs > maxAgeMs) {
+      current?.agent.retire();
       hasFailed = false;
       const verify = judge.kind === 'anyone' ? 'anyone' : (socket: TLSSocket) => verifyPeer(socket, judge, clock, log);
-      kept = {
+      current = {
         trust,
         sinceMs: nowMs,
         agent: new VerifyingAgent({ verify, environment }, clock, timeouts, certificate),
       };
-      kept.agent.onWakeup = onWakeup;
+      current.agent.onWakeup = onWakeup;
     }
-    return kept.agent;
+    return current.agent;
   };
 
   return {
@@ -83,13 +98,14 @@ export function createTlsTransport(
         return answer;
       };
       const answer = await send();
-      // The second attempt has a body, because an error response ends the confirmation of the digest.
+      // The second attempt sends the full body, because any error response clears the confirmed digest.
       return request.report !== undefined && answer.status === errorTable.report_required.status ? send() : answer;
     },
-    close: () => kept?.agent.destroy(),
+    close: () => current?.agent.destroy(),
   };
 }
 
+/** Sends one request and reads the response. The time for connecting is allowed only on a new connection. */
 async function sendOnce(
   request: TransportRequest,
   agent: Agent,
@@ -118,18 +134,18 @@ async function sendOnce(
       send: () => sendBody(sent, request),
       read: (response) => readAnswer(response, limits.responseMaxBytes),
     });
-    const single = Object.entries(answer.headers).filter(
+    const singleValued = Object.entries(answer.headers).filter(
       (entry): entry is [string, string] => typeof entry[1] === 'string',
     );
-    return { ...answer, headers: Object.fromEntries(single) };
+    return { ...answer, headers: Object.fromEntries(singleValued) };
   } catch (error) {
-    throw translate(error);
+    throw toRollcallError(error);
   } finally {
     cancel();
   }
 }
 
-/** An https.Agent that verifies each connection. It never resumes sessions, because those have no certificate. */
+/** An https.Agent that verifies each connection. It never resumes a TLS session, which would have no certificate. */
 class VerifyingAgent extends Agent {
   onWakeup: (() => void) | undefined;
   readonly #dialing: Pick<HubDialOptions, 'verify' | 'environment'>;
@@ -157,6 +173,7 @@ class VerifyingAgent extends Agent {
     for (const socket of Object.values(this.freeSockets).flat()) socket?.destroy();
   }
 
+  /** Connects to the hub and verifies it, and then passes the socket or the error to `created`. */
   override createConnection(
     options: AgentOptions & { readonly host?: string; readonly port?: number | string },
     created?: (error: Error | null, socket: Duplex) => void,
@@ -179,18 +196,26 @@ class VerifyingAgent extends Agent {
   }
 }
 
-/** Throws `hub_untrusted`. */
-function verifyPeer(socket: TLSSocket, judge: Exclude<PeerTrust, { kind: 'anyone' }>, clock: Clock, log: Log): void {
+/**
+ * Verifies the hub's key and, after the first contact, its certificate chain. Throws `hub_untrusted` if either is
+ * wrong. A certificate that is expired or not yet valid only causes a warning.
+ */
+function verifyPeer(
+  socket: TLSSocket,
+  peerTrust: Exclude<PeerTrust, { kind: 'anyone' }>,
+  clock: Clock,
+  log: Log,
+): void {
   const chain = presentedChain(socket);
-  if (judge.kind === 'spki') {
-    judgeHubSpki({ leaf: chain[0] ?? new Uint8Array(), spki: judge.spki });
+  if (peerTrust.kind === 'spki') {
+    judgeHubSpki({ leaf: chain[0] ?? new Uint8Array(), spki: peerTrust.spki });
     return;
   }
-  const { trustDomain, roots, knownSpki } = judge;
-  const judged = judgeHubCertificate({ chain, bundle: roots, trustDomain, knownSpki, nowMs: clock.now() });
+  const { trustDomain, roots, knownSpki } = peerTrust;
+  const verification = judgeHubCertificate({ chain, bundle: roots, trustDomain, knownSpki, nowMs: clock.now() });
   // The certificate of a replaced key stays valid for a while, so a valid chain is not enough.
   judgeHubSpki({ leaf: chain[0] ?? new Uint8Array(), spki: knownSpki });
-  if (!judged.datesTrusted) {
+  if (!verification.datesTrusted) {
     log.warn(
       'the hub’s certificate is expired or not yet valid; the agent accepts it because ' +
         'it knows the hub’s key; check the clocks of this host and the hub',
@@ -201,18 +226,19 @@ function verifyPeer(socket: TLSSocket, judge: Exclude<PeerTrust, { kind: 'anyone
   }
 }
 
-function trustKey(judge: PeerTrust): string {
+/** Returns a text that changes whenever the trust settings do. */
+function trustKey(peerTrust: PeerTrust): string {
   const digests = (list: readonly Uint8Array[]) => list.map((bytes) => hash('sha256', bytes, 'hex'));
-  if (judge.kind === 'anyone') return judge.kind;
-  if (judge.kind === 'spki') return JSON.stringify(['spki', digests(judge.spki)]);
-  return JSON.stringify([judge.trustDomain, digests(judge.roots), digests(judge.knownSpki)]);
+  if (peerTrust.kind === 'anyone') return peerTrust.kind;
+  if (peerTrust.kind === 'spki') return JSON.stringify(['spki', digests(peerTrust.spki)]);
+  return JSON.stringify([peerTrust.trustDomain, digests(peerTrust.roots), digests(peerTrust.knownSpki)]);
 }
 
 function unbracketed(host: string): string {
   return host.startsWith('[') && host.endsWith(']') ? host.slice(1, -1) : host;
 }
 
-function translate(error: unknown): RollcallError {
+function toRollcallError(error: unknown): RollcallError {
   if (isRollcallError(error)) return error;
   if (error instanceof HopError) return describeHopFailure(error);
   const code = (error as { readonly code?: unknown }).code;
@@ -223,8 +249,8 @@ function translate(error: unknown): RollcallError {
   return new RollcallError('hub_unreachable', { cause }, { cause: error });
 }
 
-/** The digest that the hub confirmed on each connection. A hub without the cache confirms none. */
-const confirmed = new WeakMap<Socket, unknown>();
+/** The digest of the heartbeat report that the hub has cached for each connection, if the hub supports that cache. */
+const confirmedDigests = new WeakMap<Socket, unknown>();
 
 /** Sends the body of a request, or only its digest if the hub has cached that report for the connection. */
 function sendBody(sent: ClientRequest, { body, report }: TransportRequest): void {
@@ -234,10 +260,10 @@ function sendBody(sent: ClientRequest, { body, report }: TransportRequest): void
   }
   const { digest, seq, sentAt } = report;
   sent.once('socket', (socket) => {
-    const isUnchanged = confirmed.get(socket) === digest;
+    const isUnchanged = confirmedDigests.get(socket) === digest;
     sent.once('response', ({ statusCode, headers }) => {
-      if (statusCode !== 200) confirmed.delete(socket);
-      else if (!isUnchanged) confirmed.set(socket, headers[REPORT_HEADER]);
+      if (statusCode !== 200) confirmedDigests.delete(socket);
+      else if (!isUnchanged) confirmedDigests.set(socket, headers[REPORT_HEADER]);
     });
     if (isUnchanged) sent.setHeader(REPORT_HEADER, `${digest} ${seq} ${sentAt}`).setHeader('content-length', 0).end();
     else sent.setHeader(REPORT_HEADER, digest).end(body);

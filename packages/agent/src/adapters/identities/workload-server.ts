@@ -1,4 +1,8 @@
-/** Serves the SPIFFE Workload API on one Unix socket: gRPC on `node:http2`. */
+/**
+ * Serves the SPIFFE Workload API on one Unix socket, from which local programs fetch the certificates and JWTs of a
+ * service identity. This file implements the gRPC transport on `node:http2`, and `../../identities/workload-api.ts`
+ * builds the messages. The socket's file permissions are the only access control.
+ */
 import { rm } from 'node:fs/promises';
 import { createServer, type Http2Session, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
@@ -26,6 +30,10 @@ export interface WorkloadServer {
   readonly close: () => Promise<void>;
 }
 
+/**
+ * Starts the server on the configured socket. `served` returns the current credentials; call `update` when they change.
+ * Rejects if the socket cannot be created, with `socket_directory_unsafe` if another user could replace it.
+ */
 export async function serveWorkloads(
   config: WorkloadSocketConfig,
   served: () => Served,
@@ -39,14 +47,15 @@ export async function serveWorkloads(
     listener: config.socket,
     connections: limits.workloadConnections,
   });
-  // A session hides its socket behind a proxy. Node emits `session` just before the listeners below get that socket.
-  let newest: Http2Session | undefined;
+  // A session exposes only a proxy of its socket. To match the two, rely on Node emitting `session` just before it
+  // calls the `connection` listener below with the real socket.
+  let newestSession: Http2Session | undefined;
   server.on('session', (session) => {
-    newest = session;
+    newestSession = session;
   });
   server.on('error', () => undefined);
   server.on('connection', (socket: Socket) => {
-    newest?.once('stream', () => limit.keep(socket));
+    newestSession?.once('stream', () => limit.keep(socket));
     connections.add(socket);
     socket.once('close', () => connections.delete(socket));
   });
@@ -76,10 +85,12 @@ export async function serveWorkloads(
   };
 }
 
+/** Returns a function that sends the current response of a streaming call if it has changed, or ends the call. */
 function createUpdate(stream: ServerHttp2Stream, call: WorkloadCall, served: () => Served): () => void {
   let sent: Uint8Array = new Uint8Array();
   return () => {
-    // A client that stops reading gets only the latest message when it continues, so it cannot fill the agent's memory.
+    // Queue nothing for a client that has stopped reading, so that it cannot fill the agent's memory. It receives the
+    // latest message when it continues.
     if (stream.closed || !stream.writable || stream.writableNeedDrain) return;
     const answer = answerWorkload(call, served());
     if (!(answer instanceof Uint8Array)) return send(stream, answer);
@@ -88,6 +99,7 @@ function createUpdate(stream: ServerHttp2Stream, call: WorkloadCall, served: () 
   };
 }
 
+/** Answers a unary call once its request is complete, or with `RESOURCE_EXHAUSTED` if the request is too large. */
 function answerOnce(stream: ServerHttp2Stream, method: UnaryMethod, served: () => Served): void {
   const chunks: Buffer[] = [];
   let size = 0;
@@ -107,6 +119,7 @@ function answerOnce(stream: ServerHttp2Stream, method: UnaryMethod, served: () =
   stream.once('end', () => void answer().catch(() => stream.destroy()));
 }
 
+/** Writes a message, or ends the call with a gRPC status. Does nothing if the stream is no longer writable. */
 function send(stream: ServerHttp2Stream, answer: Uint8Array | CallEnd): void {
   if (stream.closed || !stream.writable) return;
   if (!stream.headersSent)

@@ -1,6 +1,10 @@
 /**
- * Runs the host's listener: opens and closes it according to `decideListener`, counts requests, and probes it. This
- * file has only the sockets, the timer, and the state between decisions.
+ * Runs the listener, the agent's optional HTTPS port, on which callers authenticate with the tokens that this host
+ * accepts. It opens and closes the port as `decideListener` says, checking every second and on state changes. It also
+ * counts the requests for each token version, and probes the port: it sends test requests that show which versions are
+ * accepted. Heartbeats report both to the hub, as evidence for rotations.
+ *
+ * This file contains only the sockets, the timer, and the state between decisions.
  */
 import { hash } from 'node:crypto';
 import type { RequestListener } from 'node:http';
@@ -25,7 +29,7 @@ import { type AnsweredCall, createHostHandler, openTlsHostServer, type TlsHostSe
 import { askOwnListener } from './probe-request.ts';
 
 const LISTENER_CHECK_MS = 1_000;
-/** The machine was suspended if boot time gains more than this on process time. */
+/** The machine counts as having been suspended if `suspendedMs` has grown by more than this. */
 const SUSPENSION_MS = 1_500;
 
 /** Network access, which the simulator replaces. */
@@ -48,26 +52,36 @@ export interface HostListenerPorts {
 
 export interface HostListenerOptions {
   readonly listen?: ListenAddress;
+  /** The agent's version. */
   readonly version: string;
   /** Request counts from the previous run, if it shut down cleanly. */
   readonly keptCounters?: JsonValue;
 }
 
 export interface HostListener {
-  /** Call this on every state change. */
+  /** Applies the agent's new state. Call this on every state change. */
   update(state: AgentState): void;
   /** Request handler for the Unix socket, which needs no certificate. */
   readonly handle: RequestListener;
+  /** Adds the listener's state, request counts and probe results to each heartbeat. */
   readonly reports: ReportsPort;
+  /** Returns whether the listener is open, its address, and the reason if it is closed. */
   status(): ListenerStatus;
   /** Resolves once the listener has opened or closed to match the latest state. */
   settled(): Promise<void>;
-  /** Probes the listener now. Throws the reason if the listener is closed. */
+  /** Probes the listener now. If the listener is closed, throws a `RollcallError` whose code is the reason. */
   probe(): Promise<AgentProbeAnswer>;
-  /** Resolves to the request counts, if the host has a shared token. */
+  /**
+   * Closes the listener permanently. Resolves to the request counts to store for the next run, or to `undefined` if the
+   * host has no shared token.
+   */
   close(): Promise<JsonObject | undefined>;
 }
 
+/**
+ * Creates the listener and, if `listen` is set, starts the periodic check that opens it. A failure to open the port is
+ * logged and retried, and not thrown.
+ */
 export function createHostListener(
   ports: HostListenerPorts,
   initial: AgentState,
@@ -75,9 +89,11 @@ export function createHostListener(
 ): HostListener {
   const { clock, random, log, suspendedMs, sockets = systemSockets } = ports;
   const counters = continueTokenCounters(ports, keptCounters);
+  // The listener's own probes send this value, so that they are not counted as callers.
   const nonce = encodeBase64url(random(NONCE_BYTES));
   let state = initial;
   let acceptance: Acceptance = createAcceptance(assignmentsInUse(state));
+  // The value of `suspendedMs` when the hub last confirmed this host's credentials.
   let confirmedAtSuspendedMs = 0;
   let opened: (TlsHostServer & { readonly certificate: HeldCertificate }) | undefined;
   let problem: ListenerStatus['reason'] = null;
@@ -129,16 +145,17 @@ export function createHostListener(
     reason: opened === undefined ? problem : null,
   });
 
-  /** Runs one check at a time, so that a listener is never closed while it is being opened. */
+  /** Queues a run of `applyDecision`. They run one at a time, so that the listener is never closed while it opens. */
   const check = (): Promise<void> => {
-    work = work.then(settle).catch((error: unknown) => {
+    work = work.then(applyDecision).catch((error: unknown) => {
       log.error('the agent could not open or close the listener; see `rollcall agent status`', {
         cause: causeOf(error),
       });
     });
     return work;
   };
-  const settle = async (): Promise<void> => {
+  /** Opens or closes the listener, or replaces its certificate, to match the current state. */
+  const applyDecision = async (): Promise<void> => {
     const decision = decide();
     const certificate = state.durable.certificates.get('listener')?.current;
     if (isClosing || !decision.open || certificate === undefined || listen === undefined) {
@@ -164,7 +181,7 @@ export function createHostListener(
       logClosed('listen_failed', false, (error as { readonly code?: string }).code);
     }
   };
-  /** Logs each reason once. */
+  /** Records why the listener is closed, and logs it unless the listener was already closed for the same reason. */
   const logClosed = (reason: NonNullable<ListenerDecisionReason>, wasOpen: boolean, cause?: string): void => {
     if (reason === problem && !wasOpen) return;
     problem = reason;
@@ -173,7 +190,7 @@ export function createHostListener(
     log.warn(wasOpen ? 'the agent closed the listener' : errorTable[reason].text, fields);
   };
 
-  const news = createWakeup();
+  const wakeup = createWakeup();
   const target: ProbedVerifier = {
     ask: () => {
       if (opened === undefined) return undefined;
@@ -181,7 +198,7 @@ export function createHostListener(
       const at = { address: ownAddress(opened.address), leaf, nonce };
       return (token) => probeResultOf(sockets.ask(at, token));
     },
-    onReport: news.notify,
+    onReport: wakeup.notify,
     failure: 'probe_failed',
   };
   const probes = createProbes({ clock, random, log }, target);
@@ -199,19 +216,19 @@ export function createHostListener(
 
   const reports: ReportsPort = {
     take: (): HeartbeatReports => {
-      news.wake();
+      wakeup.wake();
       // Report a closed listener too, because the hub must count this host as a verifier before callers switch.
       const address = (opened?.address ?? listen)?.text;
       const tokens = counters.reports();
-      const found = probes.reports();
+      const probeReports = probes.reports();
       return {
         ...(address === undefined ? {} : { listener: { address, open: opened !== undefined } }),
         ...(tokens.length === 0 ? {} : { tokens: [...tokens] }),
-        ...(found.length === 0 ? {} : { probes: found.map(({ passed: _passed, ...report }) => report) }),
+        ...(probeReports.length === 0 ? {} : { probes: probeReports.map(({ passed: _passed, ...report }) => report) }),
       };
     },
     taken: ({ tokens = [] }) => counters.reported(tokens),
-    news: news.wait,
+    news: wakeup.wait,
   };
 
   return {

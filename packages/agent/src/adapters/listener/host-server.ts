@@ -1,4 +1,8 @@
-/** The HTTP server for the host's own routes, with limits on size, time and connections. */
+/**
+ * The HTTP layer of the listener, the agent's optional HTTPS port. It provides the request handler, the TLS server, and
+ * the limits on size, time and connections, which the agent's other servers also use. `host-listener.ts` decides when
+ * the server is open, and `answerRequest` authenticates and answers each request.
+ */
 import { constants } from 'node:crypto';
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
@@ -34,19 +38,22 @@ export interface AnsweredCall {
   readonly userAgent: string;
 }
 
-/** Calls `view` for each request and drops the connection if it returns `undefined`. Calls `onAnswer` before responding. */
+/**
+ * Returns a request handler. For each request it calls `view` for the host's current state, and drops the connection if
+ * that returns `undefined`. It calls `onAnswer` before it sends the response.
+ */
 export function createHostHandler(
   view: () => HostView | undefined,
   onAnswer: (call: AnsweredCall) => void,
 ): RequestListener {
   return (request, response) => {
-    const now = view();
-    if (now === undefined) {
+    const currentView = view();
+    if (currentView === undefined) {
       request.socket.destroy();
       return;
     }
     const { method = '', url = '', rawHeaders, socket } = request;
-    const answer = answerRequest(now, { method, target: url, rawHeaders });
+    const answer = answerRequest(currentView, { method, target: url, rawHeaders });
     const userAgent = request.headers['user-agent'] ?? '';
     onAnswer({ socket, answer, address: socket.remoteAddress ?? UNIX, userAgent });
     discardBody(request);
@@ -66,7 +73,7 @@ export interface TlsHostServer extends Pick<ConnectionLimit, 'keep'> {
   close(): Promise<void>;
 }
 
-/** Listens with TLS 1.3. Rejects with the system error. */
+/** Starts an HTTPS server that requires TLS 1.3. Rejects with the system error if it cannot listen on the address. */
 export async function openTlsHostServer(
   { host, port, text }: ListenAddress,
   certificate: HeldCertificate,
@@ -102,8 +109,11 @@ export async function openTlsHostServer(
 }
 
 /**
- * Sets limits that have no server option. By default Node silently drops headers after the first 2,000, which could
- * hide a second credential.
+ * Applies the limits that have no server option, and returns the connection limiter. `listener` is the server's name in
+ * the log, and `perNetwork` limits the connections from one source network.
+ *
+ * It also removes the limit on the number of headers. By default Node silently drops headers after the first 2,000,
+ * which could hide a second credential.
  */
 export function harden(
   server: Server,
@@ -117,7 +127,7 @@ export function harden(
   return limitConnections(server, { listener, connections: limits.listenerConnections, perNetwork, clock, log });
 }
 
-/** Includes sockets that are still in the TLS handshake, which the HTTP server does not track. */
+/** Returns a live set of open sockets. Unlike the HTTP server's own list, it includes those in the TLS handshake. */
 function trackSockets(server: Server): ReadonlySet<Socket> {
   const sockets = new Set<Socket>();
   server.on('connection', (socket: Socket) => {

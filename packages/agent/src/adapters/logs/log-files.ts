@@ -1,4 +1,8 @@
-/** Access logs and their rotated files. */
+/**
+ * Opens log files and finds their rotated predecessors, for the log follower in `../../services/follow-log.ts`. The
+ * agent follows the logs of proxies and databases to learn which credentials callers still use. In this file, "rotated"
+ * refers to log rotation, and not to the rotation of a secret.
+ */
 
 import { constants } from 'node:fs';
 import { type FileHandle, glob, open, readdir, readlink, realpath, stat, stat as statPath } from 'node:fs/promises';
@@ -9,6 +13,10 @@ import type { LogFile, LogFiles } from '../../services/follow-log.ts';
 import { systemCode } from '../../state/files-on-disk.ts';
 import { COMPRESSED, decompressLog } from './compressed-log.ts';
 
+/**
+ * Logs that are written under a fixed name. `open` resolves to `undefined` if the path is missing or is not a regular
+ * file, and decompresses a compressed log. `rotated` lists the rotated files in the same directory, oldest first.
+ */
 export const systemLogFiles: LogFiles = {
   async open(path) {
     try {
@@ -47,11 +55,12 @@ export const systemLogFiles: LogFiles = {
     const names = new Set(await readdir(dirname(path)).catch(() => []));
     const found: RotatedFile[] = [];
     for (const name of names) {
-      const plain = name.replace(COMPRESSED, '');
+      const uncompressedName = name.replace(COMPRESSED, '');
       // A compressed file is complete only after its original is gone.
-      if (!isRotated(plain, basename(path)) || (plain !== name && names.has(plain))) continue;
+      if (!isRotated(uncompressedName, basename(path)) || (uncompressedName !== name && names.has(uncompressedName)))
+        continue;
       const rotated = join(dirname(path), name);
-      // A file that is gone already stays in the list, so that the follower notices the change.
+      // Keep a file that has just disappeared in the list, so that the follower notices the change.
       const stat = await statPath(rotated).catch(() => undefined);
       if (stat?.isFile() === false) continue;
       found.push({ path: rotated, stamp: CADDY_STAMP.exec(name)?.[0], changedMs: stat?.mtimeMs ?? 0 });
@@ -60,7 +69,11 @@ export const systemLogFiles: LogFiles = {
   },
 };
 
-/** The proxy's user often owns the log directory, and must not choose which file or device a privileged agent opens. */
+/**
+ * Opens a log for reading. If the path is a symbolic link, follows it only if no other user can change its directory,
+ * and otherwise throws `ELOOP`. The proxy's user often owns the log directory, and must not be able to choose which
+ * file or device a privileged agent opens.
+ */
 async function openLog(path: string, links = 0): Promise<FileHandle> {
   try {
     // Without O_NONBLOCK, opening a pipe would wait for a writer.
@@ -74,13 +87,17 @@ async function openLog(path: string, links = 0): Promise<FileHandle> {
 
 interface RotatedFile {
   readonly path: string;
+  /** The timestamp in the file's name, if Caddy rotated it. */
   readonly stamp: string | undefined;
   readonly changedMs: number;
 }
 
 const CADDY_STAMP = /\d{4}-\d\d-\d\dT[\d.-]*\d/;
 
-/** logrotate keeps the time of a file that it compresses. Caddy does not, and may compress a newer file first. */
+/**
+ * Sorts oldest first, by the timestamps in the names if both have one, and otherwise by modification time. logrotate
+ * preserves the time of a file that it compresses. Caddy does not, and may compress a newer file first.
+ */
 function byAge(a: RotatedFile, b: RotatedFile): number {
   if (a.stamp === undefined || b.stamp === undefined) return a.changedMs - b.changedMs;
   return a.stamp < b.stamp ? -1 : 1;
@@ -98,10 +115,14 @@ function isRotated(name: string, log: string): boolean {
   return name === `${stem}-${stamp}${extension}` && /^\d{4}-\d\d-\d\dT[\d.-]+[a-z]*$/.test(stamp);
 }
 
-/** The follower opens this many dated logs. If it is further behind, it reports a gap. */
+/** The number of dated logs that the follower considers. If it has fallen further behind, it reports a gap. */
 const NEWEST_FILES = 100;
 
-/** Logs whose writer starts a file with a new name, like PostgreSQL's collector. A path with `*` stands for the newest. */
+/**
+ * Logs whose writer starts each file under a new name, as PostgreSQL's logging collector does. For a path with `*`, the
+ * most recently modified match is the current log, and the older matches are its rotated files. Any other path behaves
+ * as in `systemLogFiles`.
+ */
 export const datedLogFiles: LogFiles = {
   async open(path) {
     const newest = path.includes('*') ? (await oldestFirst(path)).at(-1) : path;
