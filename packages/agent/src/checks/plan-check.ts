@@ -1,12 +1,18 @@
 /**
- * Decides which versions a check sends, and when. Servers lock an account after failed logins, so a check runs only
- * after its host's assignment has changed, and sends a wrong value only where a phase needs that evidence.
+ * Decides which versions a check command tests, and when. A check command is the operator's command that tries one
+ * value against a server. Servers lock an account after failed logins, so a check does not run periodically. It runs
+ * after the host's assignment (the versions that the hub tells it to accept and send) has changed, and sends a wrong
+ * value only where a rotation phase needs that evidence.
+ *
+ * All functions are pure. The caller starts with `beginFindings`, and then repeats `planTest` and `recordTest` for as
+ * long as `retryDelayMs` returns a delay.
  */
 
 /** The versions of one assignment. */
 export interface Versions {
   /** Identifies the assignment. */
   readonly position: string;
+  /** The version that the host's programs send. */
   readonly send: number;
   /** The second accepted version, during a rotation. */
   readonly other: number | undefined;
@@ -15,30 +21,37 @@ export interface Versions {
 }
 
 export interface ServerTraits {
+  /** The server has a setting for a second value, so it must accept both versions during a rotation. */
   readonly hasSecondary: boolean;
+  /** The command only shows that the server is healthy, and says nothing about which values it accepts. */
   readonly isHealthOnly: boolean;
 }
 
-/** What the check has shown so far. It is stored, so that a restart of the agent sends nothing again. */
+/** What the check has shown so far. It is stored, so that the tests are not repeated after a restart of the agent. */
 export interface Findings {
   readonly position: string;
-  /** The results for this assignment. */
+  /** The versions that the server has accepted (`accepts`) and rejected (`refuses`) under this assignment. */
   readonly accepts: readonly number[];
   readonly refuses: readonly number[];
   /** The versions that the server has rejected since they were retired. */
   readonly confirmedRetired: readonly number[];
   /** The versions that were retired before the check existed. No phase needs a result for them. */
   readonly untested: readonly number[];
-  /** The newest version in whose rotation the server has rejected a value. */
+  /**
+   * The newest version during whose rotation the server has rejected some value. This is the negative control: it shows
+   * that the check can fail.
+   */
   readonly controlledVersion: number;
+  /** The check has succeeded with a wrong value, so its successes prove nothing. */
   readonly acceptsAnything: boolean;
-  /** The server accepted both versions when it was last asked about both. */
+  /** The server accepted both versions in the last test that included both. */
   readonly acceptsBoth: boolean;
   /** The number of tests for this assignment, and the result of the last one. */
   readonly attempts: number;
   readonly result: 'pending' | 'passed' | 'wrong' | 'inconclusive';
 }
 
+/** The input for `testValues`, as version numbers. The first of `references` that works shows that the server is up. */
 export interface PlannedTest {
   readonly references: readonly number[];
   readonly versions: readonly number[];
@@ -52,18 +65,22 @@ export interface TestedVersions {
   readonly acceptsWrongValue?: boolean | undefined;
 }
 
-/** The number of tests for one assignment that may send a value which the server rejects. */
+/** The maximum number of tests for one assignment that may cause failed logins with a version that should work. */
 export const MAX_ATTEMPTS = 3;
 const REMEMBERED_VERSIONS = 64;
 const RETRY_MS = [3_000, 15_000, 60_000, 300_000];
 const LONGEST_RETRY_MS = 900_000;
 
-/** Returns the findings with which an assignment begins. `earlier` are those of the last one. */
+/**
+ * Returns the initial findings for an assignment. `earlier` contains the findings for the previous assignment, and is
+ * returned unchanged if the assignment is the same.
+ */
 export function beginFindings(earlier: Findings | undefined, { position, send, other, retired }: Versions): Findings {
   if (earlier?.position === position) return earlier;
   const stillRetired = (versions: readonly number[]): number[] =>
     versions.filter((version) => version !== send && version !== other).slice(-REMEMBERED_VERSIONS);
-  // A check that is added in the disable phase must test the version that this phase is about.
+  // A new check skips all retired versions but the newest. If it is added in the disable phase, that phase needs a
+  // result for the newest one.
   const beforeNewest = retired.filter((version) => version !== Math.max(...retired));
   return {
     position,
@@ -80,22 +97,25 @@ export function beginFindings(earlier: Findings | undefined, { position, send, o
 }
 
 /**
- * Returns what the next test sends. It leaves out each version but `send` that already has the expected result.
- * `isAsked`: an operator has asked for this test, so it also shows that the server still rejects a value.
+ * Returns what the next test sends. It always includes `send`, and omits other versions that already have the expected
+ * result. `isAsked` means that an operator has requested the test, which then also shows that the server still rejects
+ * a wrong value.
  */
 export function planTest(findings: Findings, versions: Versions, traits: ServerTraits, isAsked = false): PlannedTest {
   const { send, other } = versions;
   if (traits.isHealthOnly) return { references: [send], versions: [send], needsWrongValue: false };
-  // After the switch, a server would count a request with the old version as a use. Only a secondary makes that necessary.
-  const asksOther = other !== undefined && (traits.hasSecondary || other > send) && !findings.accepts.includes(other);
+  // After the switch, a request with the old version would count as a use of it. The old version is therefore tested
+  // only if the server must accept both.
+  const testsOther = other !== undefined && (traits.hasSecondary || other > send) && !findings.accepts.includes(other);
   const retired = listUnconfirmed(findings, versions);
-  const isUncontrolled = other !== undefined && findings.controlledVersion !== Math.max(send, other);
-  // If the server rejects `send`, another version tells that from an outage. A passed test needs no such proof.
+  const needsNegativeControl = other !== undefined && findings.controlledVersion !== Math.max(send, other);
+  // If `send` fails, a success with another version distinguishes a rejection from an outage. After a test has passed,
+  // that is not needed.
   const triesOthers = isAsked || (findings.result !== 'passed' && findings.attempts < MAX_ATTEMPTS);
   return {
     references: triesOthers ? [send, other ?? [], retired].flat() : [send],
-    versions: [send, ...(asksOther ? [other] : []), ...retired],
-    needsWrongValue: isAsked || isUncontrolled || findings.acceptsAnything,
+    versions: [send, ...(testsOther ? [other] : []), ...retired],
+    needsWrongValue: isAsked || needsNegativeControl || findings.acceptsAnything,
   };
 }
 
@@ -110,12 +130,13 @@ export function recordTest(
   if (tested === undefined) return { ...findings, attempts, result: 'inconclusive' };
   if (traits.isHealthOnly) return { ...findings, attempts, result: 'passed' };
   const { send, other, retired } = versions;
-  const isUntouched = (version: number): boolean => ![...tested.accepts, ...tested.refuses].includes(version);
-  const accepts = [...findings.accepts.filter(isUntouched), ...tested.accepts];
-  const refuses = [...findings.refuses.filter(isUntouched), ...tested.refuses];
+  const isNotInTest = (version: number): boolean => ![...tested.accepts, ...tested.refuses].includes(version);
+  const accepts = [...findings.accepts.filter(isNotInTest), ...tested.accepts];
+  const refuses = [...findings.refuses.filter(isNotInTest), ...tested.refuses];
   const hasRejected = tested.refuses.length > 0 || tested.acceptsWrongValue === false;
-  // A server with one version accepts one before its switch and the other afterwards, so both results must be from one test.
-  const hasTestedBoth = other !== undefined && !isUntouched(other);
+  // Both results must come from the same test, because a server with a single value accepts the old version before its
+  // switch and the new version afterwards.
+  const hasTestedBoth = other !== undefined && !isNotInTest(other);
   const acceptsBoth = hasTestedBoth ? [send, other].every((one) => tested.accepts.includes(one)) : findings.acceptsBoth;
   const next: Findings = {
     ...findings,
@@ -134,10 +155,13 @@ export function recordTest(
   return { ...next, result: hasPassed ? 'passed' : 'wrong' };
 }
 
-/** The pause after a restart of the unit, before one more test. A unit that keeps crashing therefore gets none. */
+/** The delay between a restart of the server's unit and one more test. A unit that keeps crashing is never tested. */
 export const AFTER_RESTART_MS = 15_000;
 
-/** Returns the pause before the next test, or `undefined` if none follows by itself. */
+/**
+ * Returns the delay before the next test, or `undefined` if there is no automatic retry: the test has passed, or the
+ * server has rejected a required version and `MAX_ATTEMPTS` is reached.
+ */
 export function retryDelayMs(findings: Findings, versions: Versions, traits: ServerTraits): number | undefined {
   const { result, attempts, refuses } = findings;
   if (result === 'pending') return 0;
@@ -147,8 +171,9 @@ export function retryDelayMs(findings: Findings, versions: Versions, traits: Ser
 }
 
 /**
- * Returns the findings with which the test of an operator begins. It needs no further attempt, and includes one more of the
- * versions that were retired before the check existed. It repeats a new version, unless a counter would count that.
+ * Returns the initial findings for a test that an operator has requested. The test counts as the last attempt, and
+ * includes the newest of the `untested` versions. It also tests a new version that is not sent yet again, unless
+ * `isCounted` says that a usage counter would count that request.
  */
 export function beginAskedTest(findings: Findings, { send, other }: Versions, isCounted: boolean): Findings {
   const repeatsOther = other !== undefined && other > send && !isCounted;
@@ -161,8 +186,9 @@ export function beginAskedTest(findings: Findings, { send, other }: Versions, is
 }
 
 /**
- * Returns whether the hub gets the result. A server may still be loading its files, so a failure must occur twice. A server
- * with one version may be switching on another host, so its rejection of the new version must last for all attempts.
+ * Returns whether the result is reliable enough to report to the hub. A success is reported at once. A failure needs
+ * two attempts, because the server may still be loading its files. If a server with a single value rejects the new
+ * version, that needs `MAX_ATTEMPTS` attempts, because another host may still be switching the server.
  */
 export function isSettled(
   { result, attempts, refuses }: Findings,

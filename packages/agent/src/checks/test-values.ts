@@ -1,7 +1,7 @@
 /**
- * Finds out which values a server accepts, with a command that only succeeds or fails. Real clients use arbitrary exit
- * codes, and also fail when the server is down. So a failure counts as a rejection only if the same command has
- * succeeded with another value just before and just after it.
+ * Finds out which values a server accepts, with the operator's check command, which only succeeds or fails. Real
+ * clients use arbitrary exit codes, and also fail when the server is down. A failure therefore counts as a rejection
+ * only if the same command has succeeded with another value (the "reference") just before and just after it.
  */
 import type { RunOutcome } from '../token-files/ports.ts';
 
@@ -9,7 +9,7 @@ import type { RunOutcome } from '../token-files/ports.ts';
 export type RunCheck = (value: string) => Promise<RunOutcome>;
 
 export interface ValueTest {
-  /** Tried in this order, until one succeeds. That value then shows that the server answers. */
+  /** The candidates for the reference, tried in this order until one succeeds. That shows that the server is up. */
   readonly references: readonly string[];
   /** The values whose result is wanted. */
   readonly values: readonly string[];
@@ -22,7 +22,14 @@ export type TestResult =
   /** `cause` describes a run of the command, and never contains a value. */
   | { readonly kind: 'inconclusive'; readonly cause: string };
 
-/** Runs the command once for each value, and once more with the reference value if any run has failed. */
+/**
+ * Tests the values, and returns which of them the server accepts and rejects. The reference counts as accepted. Runs
+ * the command until a reference succeeds, then once for each other value, and once more with the reference if a value
+ * failed.
+ *
+ * The result is `inconclusive` if no reference succeeds, if the reference fails the second time, or if the run for a
+ * value times out, is killed or cannot start.
+ */
 export async function testValues(run: RunCheck, { references, values, wrong }: ValueTest): Promise<TestResult> {
   const reference = await findReference(run, references);
   if ('cause' in reference) return { kind: 'inconclusive', cause: reference.cause };
@@ -39,7 +46,7 @@ export async function testValues(run: RunCheck, { references, values, wrong }: V
   return { kind: 'answered', accepted, rejected };
 }
 
-/** Returns the first value with which the command succeeds, or else how the first run has failed. */
+/** Returns the first value with which the command succeeds or, if there is none, why the first run failed. */
 async function findReference(
   run: RunCheck,
   values: readonly string[],
@@ -53,11 +60,12 @@ async function findReference(
   return { cause: cause ?? 'there is no value to test' };
 }
 
+/** Returns whether the command exited with status 0. */
 export function isSuccess(outcome: RunOutcome): boolean {
   return outcome.kind === 'exited' && outcome.status === 0;
 }
 
-/** Says how a run of the command has ended, such as `the command exited with status 7`. */
+/** Describes how a run of the command finished, such as `the command exited with status 7`. */
 export function describeOutcome(outcome: RunOutcome): string {
   if (outcome.kind === 'exited') return `the command exited with status ${outcome.status}`;
   if (outcome.kind === 'not_started') return `the command could not start: ${outcome.cause}`;

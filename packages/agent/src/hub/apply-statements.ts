@@ -1,4 +1,11 @@
-/** Reads the hub's statements, which are signed but not encrypted: its TLS keys and its accepted master key versions. */
+/**
+ * Verifies and applies the statements in a response from the hub. A statement is a message that the hub signs but does
+ * not encrypt. There are three kinds: the hub's addresses and TLS keys, the trust bundle (the CA roots), and the
+ * versions of the fleet's master key that the hub accepts.
+ *
+ * To detect replays, the agent remembers the position of the last statement of each kind: the serial number of the
+ * hub's signing key, the epoch (which increases when the hub is restored), and the time.
+ */
 import { equalBytes } from '@rollcall/core/bytes';
 import { isRollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
@@ -10,22 +17,27 @@ import type { Confirmation, LogAction } from '../state/agent-state.ts';
 import type { DurableState, StatementTime } from '../state/durable-state.ts';
 import { withAdvertised } from './hub-addresses.ts';
 
-/** How often an agent saves the time of a statement that did not change. */
+/** If nothing else changes, a statement's time is written to disk only once it is this far ahead of the stored time. */
 const STATEMENT_TIME_KEPT_MS = 3_600_000; // 1 h
 
 export interface AppliedStatements {
-  /** The same object as before if no write is needed. */
+  /** The state to store. It is the same object as before if no write is needed. */
   readonly next: DurableState;
   /** The latest statement times, including those not yet written. */
   readonly seen: ReadonlyMap<string, StatementTime>;
-  /** The versions that the hub accepts. Absent if the statements contain no new confirmation. */
+  /** The master key versions that the hub accepts. Absent if the statements contain no new confirmation. */
   readonly inForce?: MasterVersionsInForce;
   readonly logs: readonly LogAction[];
 }
 
 export type MasterVersionsInForce = Omit<Confirmation, 'monotonicMs'>;
 
-/** `isConfirmed`: whether the hub has confirmed its master key versions since the agent started. */
+/**
+ * Applies the valid statements that are newer than those in `seenBefore`, and returns the resulting state without
+ * writing it. Replayed statements and unknown kinds are ignored. An invalid statement produces a warning in `logs`, and
+ * does not affect the others. `isConfirmed` says whether the hub has confirmed its master key versions since the agent
+ * started.
+ */
 export function applyStatements(
   durable: DurableState,
   seenBefore: ReadonlyMap<string, StatementTime>,
@@ -39,17 +51,20 @@ export function applyStatements(
   for (const json of statements) {
     try {
       const statement = verifyStatement(json, { hubRoot: next.hubRoot, highestSerial: next.hubKeySerial });
-      const take = kinds.get(statement.kind);
+      const apply = kinds.get(statement.kind);
       const last = seen.get(statement.kind);
       // The hub signs only once a minute, so after a restart accept the last statement one more time.
-      const isFirst = statement.kind === IN_FORCE && !isConfirmed && isSame(statement, last);
+      const isFirstConfirmation = statement.kind === IN_FORCE && !isConfirmed && isSame(statement, last);
       const sequence = statement.kind === TRUST_BUNDLE ? sequenceOf(statement.body) : undefined;
       // The hub repeats the bundle while the host lacks it, for example after a failed write or a join. A hub that has
       // crashed may sign it with an earlier time.
-      const isLost = next.bundle === undefined && statement.epoch === last?.epoch && sequence === last.sequence;
-      const isRepeated = statement.kind === TRUST_BUNDLE && (isSame(statement, last) || isLost);
-      if (take === undefined || !(isLater(statement, last, sequence) || isFirst || isRepeated)) continue;
-      const taken = take(next, statement.body);
+      const isMissingBundle =
+        next.bundle === undefined && statement.epoch === last?.epoch && sequence === last.sequence;
+      const isRepeated = statement.kind === TRUST_BUNDLE && (isSame(statement, last) || isMissingBundle);
+      if (apply === undefined) continue;
+      const isAcceptable = isLater(statement, last, sequence) || isFirstConfirmation || isRepeated;
+      if (!isAcceptable) continue;
+      const applied = apply(next, statement.body);
       if (statement.kind === IN_FORCE) inForce = readInForce(statement);
       seen = new Map(seen).set(statement.kind, {
         serial: statement.hubKeySerial,
@@ -57,7 +72,7 @@ export function applyStatements(
         timeMs: statement.timeMs,
         ...(sequence === undefined ? {} : { sequence }),
       });
-      next = withSerial(taken, statement.hubKeySerial);
+      next = withSerial(applied, statement.hubKeySerial);
     } catch (error) {
       if (!isRollcallError(error)) throw error;
       logs.push({
@@ -68,7 +83,7 @@ export function applyStatements(
       });
     }
   }
-  const needsWrite = next !== durable || isAhead(seen, durable.statements);
+  const needsWrite = next !== durable || areStoredTimesStale(seen, durable.statements);
   return {
     next: needsWrite ? { ...next, statements: seen } : durable,
     seen,
@@ -77,9 +92,10 @@ export function applyStatements(
   };
 }
 
+/** The kind of statement that confirms which master key versions the hub accepts. */
 export const IN_FORCE = 'master-version-in-force';
 
-/** Unknown kinds are ignored. Each handler returns the same state object if nothing changed. */
+/** The handler for each kind of statement. A handler returns the same state object if nothing has changed. */
 const kinds: ReadonlyMap<string, (durable: DurableState, body: JsonObject) => DurableState> = new Map([
   ['tls-spki', applyTlsSpki],
   [TRUST_BUNDLE, applyTrustBundle],
@@ -107,15 +123,20 @@ function applyTlsSpki(durable: DurableState, body: JsonObject): DurableState {
   return withAdvertised(isSame ? durable : { ...durable, knownSpki }, body);
 }
 
-/** Rejects replayed statements. The epoch takes precedence, because restoring the hub may also set its clock back. */
+/**
+ * Returns whether a statement is newer than `last`, and so is not a replay. A newer signing key always wins. Otherwise,
+ * it compares the epoch, then the trust bundle's sequence number, and then the time. The epoch comes before the time
+ * because restoring the hub may also set its clock back.
+ */
 function isLater(
   { hubKeySerial, epoch, timeMs }: VerifiedStatement,
   last: StatementTime | undefined,
   sequence?: number,
 ): boolean {
-  // An attacker with the old hub key may have signed an epoch that the hub never reaches.
+  // A newer key overrides the epoch, because an attacker with the old key may have signed one that the hub never
+  // reaches.
   if (last === undefined || hubKeySerial > last.serial) return true;
-  // A replica that is behind signs an old bundle with a new time.
+  // A hub replica that lags behind may sign an old bundle with a new time.
   const stepsAhead = sequence === undefined || last.sequence === undefined ? 0 : sequence - last.sequence;
   if (epoch === last.epoch && stepsAhead !== 0) return stepsAhead > 0;
   return epoch > last.epoch || (epoch === last.epoch && timeMs > last.timeMs);
@@ -130,7 +151,10 @@ function withSerial(durable: DurableState, serial: number): DurableState {
 }
 
 /** Whether the stored times are stale enough to need a write. Stale times would allow replays after a restart. */
-function isAhead(seen: ReadonlyMap<string, StatementTime>, written: ReadonlyMap<string, StatementTime>): boolean {
+function areStoredTimesStale(
+  seen: ReadonlyMap<string, StatementTime>,
+  written: ReadonlyMap<string, StatementTime>,
+): boolean {
   return [...seen].some(([kind, { epoch, timeMs }]) => {
     const last = written.get(kind);
     return last === undefined || epoch > last.epoch || timeMs - last.timeMs >= STATEMENT_TIME_KEPT_MS;

@@ -1,4 +1,8 @@
-/** Parses the hub's responses. Checks only their structure; the callers verify signed and encrypted parts. */
+/**
+ * Parses the JSON bodies of the hub's responses to the agent. Each exported parser takes the raw body, ignores unknown
+ * fields, and throws `hub_answer_unusable` if the structure is invalid. The callers verify the signed and encrypted
+ * parts, and validate the fields that are marked `unchecked`.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
@@ -19,7 +23,7 @@ const membership = decode.optional(poolMembership);
 const secretNames = decode.list(parseSecretName, limits.secretsPerHost);
 const serviceIdentities = decode.listOrEmpty(parseServiceIdentity, limits.identitiesPerHost);
 const tokenFileNames = decode.listOrEmpty(decode.text(limits.tokenFileNameBytes), limits.tokenFilesPerHost);
-/** The agent repeats these ids in its heartbeats, and the hub rejects a heartbeat with other characters. */
+/** An id that the agent echoes in its heartbeats. The hub would reject a heartbeat whose id has other characters. */
 const repeatedId = decode.matching(/^[\w.:-]+$/, 64);
 
 const pinStates: { readonly [State in PinState]: State } = {
@@ -31,6 +35,9 @@ const pinStates: { readonly [State in PinState]: State } = {
   unusable: 'unusable',
 };
 
+/**
+ * The state of the pin, which is the hub's record of this host's public key, and the hub's instructions for that key.
+ */
 const pinAnswer = decode.object(
   {
     state: decode.oneOf(Object.values(pinStates)),
@@ -82,13 +89,15 @@ const heartbeatAnswer = decode.object({
   leaked: decode.unchecked,
   lease: decode.optional(decode.object({ fencingNumber: decode.integer(), timeoutMs: decode.integer() }, 'lease.')),
   upgrade: decode.optional(decode.object({ rollout: repeatedId, version: repeatedId }, 'upgrade.')),
-  /** Absent if the hub is not sure, which it says with `null`. */
+  /** The service identities that are assigned to this host. `undefined` if the hub is not sure and sends `null`. */
   identities: (value, what) => (value === null ? undefined : serviceIdentities(value, what)),
   /** Token files whose programs may restart now. */
   restart: tokenFileNames,
-  /** The part of `restart` that a failed drain must not prevent. */
+  /** The subset of `restart` whose programs must restart even if draining them fails. */
   urgentRestart: tokenFileNames,
-  /** The ids of the programs that may restart now. Absent if the hub grants no such turns. */
+  /**
+   * The ids of the programs that have a restart slot, and so may restart now. Absent if the hub grants no such slots.
+   */
   turns: decode.optional(tokenFileNames),
   turnHolders: decode.optional(decode.list(turnHolder, limits.tokenFilesPerHost)),
   trials: decode.optional(decode.list(trialRestart, limits.tokenFilesPerHost)),
@@ -102,6 +111,7 @@ const heartbeatAnswer = decode.object({
   testLogins: decode.optional(decode.object({ secrets: secretNames, withinMs: decode.integer(0) })),
 });
 
+/** Parses the response to a heartbeat. The interval until the next heartbeat is clamped to the allowed range. */
 export const parseHeartbeatAnswer = parserOf(
   decode.map(heartbeatAnswer, ({ pin, time, timeUnconfirmed, readsProofs, issued, ...answer }) => ({
     ...answer,
@@ -116,7 +126,7 @@ export const parseHeartbeatAnswer = parserOf(
   })),
 );
 
-/** An unreadable time must not cost the host the deliveries in the same response. */
+/** Returns the hub's time, or `undefined` if it is unreadable, so that the rest of the response is still applied. */
 function readTime(text: unknown, isConfirmed: boolean): StatedTime | undefined {
   const hubMs = typeof text === 'string' ? Date.parse(text) : Number.NaN;
   return Number.isNaN(hubMs) ? undefined : { hubMs, isConfirmed };
@@ -134,23 +144,27 @@ const joinAnswer = decode.object({
   certificate: decode.optional(certificateChain),
 });
 
+/** Parses the response to a join, which registers this host with the hub. */
 export const parseJoinAnswer = parserOf(decode.map(joinAnswer, ({ bundle, ...rest }) => ({ ...rest, roots: bundle })));
 
+/** Parses the response to a request for the hub's signed time. */
 export const parseTimeAnswer = parserOf(decode.object({ signedTime: decode.unchecked, statements }));
 
-/** Only decrypting the challenge shows whether it is meant for this host. */
+/** Returns the encrypted challenge. Only decrypting it shows whether it is meant for this host. */
 export const parseChallengeAnswer = parserOf(decode.field('challenge', decode.anyObject));
 
+/** Parses the response to a proof that this host possesses its host key. */
 export const parseKeyProofAnswer = parserOf(
   decode.object({ attempt: decode.bytes(16), fingerprint: decode.text(64), deliveries, membership }),
 );
 
-/** DER, leaf first. */
+/** Returns the issued certificate chain in DER, with the leaf first. */
 export const parseCertificateAnswer = parserOf(decode.field('certificate', certificateChain));
 
+/** Returns the CA roots in the hub's trust bundle. */
 export const parseTrustBundle = parserOf(bundleRoots);
 
-/** The parser throws `hub_answer_unusable`. */
+/** Returns a parser that decodes a JSON body, and throws `hub_answer_unusable` if the body is invalid. */
 function parserOf<T>(decoder: decode.Decoder<T>): (body: Uint8Array) => T {
   return (body) => {
     try {

@@ -1,4 +1,11 @@
-/** Builds the agent's requests to the hub. A peer that is verified only by its key hash never receives a bearer. */
+/**
+ * Builds the agent's HTTP requests to the hub from the agent's state. The functions send nothing themselves. The main
+ * request is the heartbeat, in which the agent regularly reports its state and fetches changes.
+ *
+ * The `judge` field of a request says how the transport must verify the server: by its certificate chain (`chain`),
+ * only by the hash of its public key (`spki`), or not at all (`anyone`). A bearer, which is the token that
+ * authenticates this host, is sent only to a server that is verified by its chain.
+ */
 
 import { hash } from 'node:crypto';
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
@@ -39,10 +46,14 @@ import { returnLostTokens } from './return-lost-tokens.ts';
 import { reportLists } from './show-lists.ts';
 import { auditSizeToSend } from './witness-audit.ts';
 
-/** How long after the hub's last response a host proves its versions: three of the longest heartbeat intervals. */
+/**
+ * For how long after the hub's last response heartbeats include proofs of the versions in use. It equals three of the
+ * longest heartbeat intervals.
+ */
 export const TOKENS_KNOWN_FOR_MS = 180_000;
 
 const listProofs = memoize(proveVersions);
+/** Lists the epoch and revision of the assignment that the host has stored for each secret. */
 const listHeld = memoize((assignments: DurableState['assignments']): HeartbeatBody['held'] =>
   Object.fromEntries(
     [...assignments].map(([secret, { epoch, revision, issuedAt }]) => [
@@ -52,6 +63,11 @@ const listHeld = memoize((assignments: DurableState['assignments']): HeartbeatBo
   ),
 );
 
+/**
+ * Builds a heartbeat, with `key` as its bearer. It proves which versions the host uses without sending their values,
+ * unless the hub cannot read proofs (`needsValues`). After the hub has rejected a heartbeat's body (`omitsDetails`),
+ * the optional parts are left out.
+ */
 export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>, now: Moment): TransportRequest {
   const { durable } = state;
   const needsValues = state.lastAnswer?.needsValues === true;
@@ -111,12 +127,13 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
 }
 
 /**
- * Leaves out the parts whose absence the hub reads as unknown, so that an invalid one cannot cost the host its
- * deliveries. The listener, token files and services stay, because a rotation waits only for those that are listed.
+ * Removes the parts whose absence the hub treats as unknown, so that an invalid part cannot keep the host from
+ * receiving new versions. The listener, token files and services stay, because a rotation waits only for those that are
+ * listed.
  */
 function withoutDetails(body: HeartbeatBody): HeartbeatBody {
   const { tokens: _tokens, inventory: _inventory, upgrade: _upgrade, lostTokens: _lost, services, ...rest } = body;
-  // The id alone keeps the hub from dropping the pods that it knows.
+  // Sending only the id of the pod report keeps the hub from dropping the pods that it knows.
   if (typeof rest.pods === 'object') rest.pods = rest.pods.id;
   return { ...rest, ...(services && { services: services.map((service) => ({ ...service, usage: null })) }) };
 }
@@ -130,7 +147,10 @@ function withScan(body: HeartbeatBody, { lastAnswer }: AgentState, { scan }: Mom
   return { ...body, scan: fitReport(scan, (isLarge ? limits.largeHeartbeatBytes : limits.heartbeatBodyBytes) - bytes) };
 }
 
-/** While the disk is unwritable, reports every secret as refused, because the host cannot apply any new version. */
+/**
+ * Lists the secrets whose deliveries the host has refused, with the reasons. While the disk is unwritable, this
+ * includes every secret, because the host cannot apply any new version.
+ */
 function refusals({ refused, diskProblem, durable }: AgentState): HeartbeatBody['refused'] {
   const reasons = new Map<string, ErrorCode>([...refused].map(([secret, { reason }]) => [secret, reason]));
   if (diskProblem !== undefined) {
@@ -140,14 +160,18 @@ function refusals({ refused, diskProblem, durable }: AgentState): HeartbeatBody[
   return [...reasons].slice(0, limits.refusalsPerHeartbeat).map(([secret, reason]) => ({ secret, reason }));
 }
 
-/** A host that was away fetches its deliveries first, so that its return does not count as a use of old versions. */
+/**
+ * Returns whether the hub has responded recently. A host that was out of contact fetches new versions before it reports
+ * any, so that its return does not count as a use of old versions.
+ */
 function isUpToDate({ lastAnswer }: AgentState, now: Moment): boolean {
   return lastAnswer !== undefined && now.monotonicMs - lastAnswer.monotonicMs <= TOKENS_KNOWN_FOR_MS;
 }
 
 /**
- * The values for a hub that reads no proofs. Empty after a failure: such a hub rejects a heartbeat with a disabled token,
- * and the host would never receive the new one.
+ * Returns the token values to send to a hub that cannot read proofs. Returns none if the host is not up to date, has
+ * too many tokens, or its last request failed. Such a hub rejects a heartbeat that contains a disabled token, so a host
+ * that kept sending it would never receive the new one.
  */
 function tokensToSend(state: AgentState, now: Moment): readonly string[] {
   if (!isUpToDate(state, now) || state.failures > 0) return [];
@@ -155,7 +179,7 @@ function tokensToSend(state: AgentState, now: Moment): readonly string[] {
   return tokens.length > limits.presentedTokens ? [] : tokens;
 }
 
-/** Contains only the nonce, so it may go to an unverified server. */
+/** Builds the request for the hub's signed time. It contains only the nonce, so the server need not be verified. */
 export function timeRequest(state: AgentState, nonce: string): TransportRequest {
   const { joining } = state.durable;
   const body: TimeBody = { nonce };
@@ -164,6 +188,7 @@ export function timeRequest(state: AgentState, nonce: string): TransportRequest 
   return { ...post(url, routes.time.path, body), headers: jsonHeaders, judge: { kind: 'anyone' } };
 }
 
+/** Builds the request that registers this host, from the stored pending join. It contains a proof, but no bearer. */
 export function joinRequest(state: AgentState, joining: PendingJoin): TransportRequest {
   const body: JoinBody = {
     host: state.durable.host,
@@ -179,7 +204,10 @@ export function joinRequest(state: AgentState, joining: PendingJoin): TransportR
   };
 }
 
-/** First request of a host that starts from a master key. The hub's TLS key must match the hub-root file. */
+/**
+ * Builds the request for the hub's CA roots, which is the first request of a host that starts from a master key. The
+ * hub's TLS key must match the hub-root file.
+ */
 export function trustBundleRequest(state: AgentState): TransportRequest {
   return {
     url: hubAddress(state),
@@ -190,7 +218,11 @@ export function trustBundleRequest(state: AgentState): TransportRequest {
   };
 }
 
-/** Needs no bearer, because the challenge proves possession of the pinned host key. */
+/**
+ * Builds the request for a challenge, which the hub encrypts to the host key that it has pinned. No bearer is needed,
+ * because answering the challenge proves possession of that key. For a recovery, a member of a pool adds its ticket
+ * (the hub's signed proof of membership) and `report`.
+ */
 export function challengeRequest(
   state: AgentState,
   purpose: ChallengeBody['purpose'] = 'certificate',
@@ -201,10 +233,12 @@ export function challengeRequest(
   return proofRequest(state, routes.challenge.path, { host, purpose, suite: 'x-wing', ...returning });
 }
 
+/** Builds the request that answers a challenge to prove possession of the host key. */
 export function keyProofRequest(state: AgentState, body: KeyProofBody): TransportRequest {
   return answerRequest(state, routes.proveKey.path, body);
 }
 
+/** Builds the request for a certificate, from the answer to a challenge and a certificate signing request. */
 export function certificateRequest(
   state: AgentState,
   proof: { readonly id: Uint8Array; readonly answer: Uint8Array; readonly csr: Uint8Array; readonly use: CsrUse },
@@ -221,8 +255,9 @@ export function certificateRequest(
 }
 
 /**
- * Adds the bearers, by which a hub with `recovery: operator` tells this host from an old copy of its disk. Sends both,
- * because a host whose heartbeats are refused for an expired certificate cannot find out which one is valid.
+ * Builds a request that answers a challenge, and adds the host's bearers if it has any. A hub with `recovery: operator`
+ * uses them to distinguish this host from an old copy of its disk. During a rotation of the master key, both bearers
+ * are sent, because a host whose heartbeats are rejected for an expired certificate cannot find out which one is valid.
  */
 export function answerRequest(
   state: AgentState,
@@ -237,7 +272,10 @@ export function answerRequest(
   return { ...request, headers: { ...request.headers, authorization } };
 }
 
-/** These routes need no client certificate. The agent presents it to stay on the connection of its heartbeats. */
+/**
+ * Builds a POST request without a bearer, for the challenge routes. They need no client certificate, but the agent
+ * presents it so that it can reuse the connection of its heartbeats.
+ */
 function proofRequest(
   state: AgentState,
   path: string,
@@ -252,7 +290,9 @@ function proofRequest(
   };
 }
 
-/** Asks the hub which host a caller's credential belongs to. Does not include this host's own credential. */
+/**
+ * Builds the request that asks the hub which host a caller's credential belongs to. It omits this host's credential.
+ */
 export function whoAmIRequest(state: AgentState, host: string, authorization: string): TransportRequest {
   return {
     url: hubAddress(state),
@@ -263,6 +303,7 @@ export function whoAmIRequest(state: AgentState, host: string, authorization: st
   };
 }
 
+/** Builds the request that downloads a release for an upgrade, authenticated as this host. */
 export function releaseRequest(
   state: AgentState,
   key: SecretBytes<'host-key'>,
@@ -275,7 +316,7 @@ export function releaseRequest(
   };
 }
 
-/** The agent presents an expired certificate too, because only the hub judges the dates. */
+/** Returns the host's client certificate, if any, even if it has expired. Only the hub evaluates the dates. */
 function clientCertificate({ certificates }: DurableState): TransportRequest['certificate'] {
   return certificates.get('client')?.current;
 }
@@ -295,7 +336,10 @@ function post(
   return { url, method: 'POST', path, body: utf8(JSON.stringify(body)) };
 }
 
-/** The hub asked for the key, or could not use it. An unusable key is sent each time, because the hub does not store it. */
+/**
+ * Returns whether the heartbeat must contain the full public host key instead of its fingerprint: the hub does not know
+ * the key, or could not use it. An unusable key is sent every time, because the hub does not store it.
+ */
 function wantsHostKey({ lastAnswer }: AgentState): boolean {
   return lastAnswer?.pin === 'unknown' || lastAnswer?.pin === 'unusable';
 }

@@ -1,4 +1,10 @@
-/** Asks the hub for audit checkpoints, keeps the newest, and raises the alarm if the hub's log does not extend it. */
+/**
+ * Makes the agent a witness of the hub's audit log, so that the hub cannot rewrite the log unnoticed. In its
+ * heartbeats, the agent regularly asks for an audit checkpoint, which is the hub's signature over the current end of
+ * the log. The agent keeps the newest one, and raises an alarm if a later log does not extend it, or if the hub
+ * withholds the proof for too long. An audit reset, which an operator signs with the hub's root key, lets the agent
+ * accept a changed log.
+ */
 import {
   type AuditAlarm,
   applyAuditReset,
@@ -14,21 +20,28 @@ import type { AuditStatus } from '@rollcall/protocol';
 import type { AgentState, AuditMemory, LogAction, Moment } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 
-/** An agent asks for an audit checkpoint in one of this many heartbeats. */
+/** The agent asks for an audit checkpoint once in this many successful heartbeats. */
 export const AUDIT_CHECK_HEARTBEATS = 6;
-/** The shortest time between two writes of an agent that only store a newer audit checkpoint. */
+/** The minimum interval between disk writes whose only purpose is to store a newer audit checkpoint. */
 const AUDIT_WRITE_MS = 300_000;
-/** The time between two responses counts toward `limits.auditProofOverdueMs` only up to this. */
+/** The maximum that the time between two responses adds toward `limits.auditProofOverdueMs`. */
 const AUDIT_PROOF_GAP_MS = 90_000;
 
-/** The size of the kept log, if the next heartbeat asks for an audit checkpoint. */
+/**
+ * Returns the log size of the kept checkpoint (0 without one) if the next heartbeat should ask for an audit checkpoint,
+ * and `undefined` otherwise. While a proof is outstanding, every heartbeat asks.
+ */
 export function auditSizeToSend({ audit, heartbeats }: AgentState): number | undefined {
-  // Counts responses instead of requests, so that the hub cannot skip a question by failing it.
+  // Count successful heartbeats instead of requests, so that the hub cannot avoid a check by failing that request.
   const isDue = audit.waiting !== undefined || (heartbeats.get('ok') ?? 0) % AUDIT_CHECK_HEARTBEATS === 0;
   return isDue ? (audit.witness.kept?.size ?? 0) : undefined;
 }
 
-/** `next` is the same object as `durable` if no write is needed. */
+/**
+ * Evaluates the audit part (`json`) of a heartbeat response, and returns the new in-memory state, the state to store,
+ * and the log lines. Changes nothing if the heartbeat did not ask for a checkpoint. `next` is the same object as
+ * `durable` if no write is needed. A changed alarm or a reset is always written at once.
+ */
 export function witnessAudit(
   state: AgentState,
   durable: DurableState,
@@ -39,49 +52,53 @@ export function witnessAudit(
   if (auditSizeToSend(state) === undefined) return { audit: before, next: durable, logs: [] };
   const answer = readAuditAnswer(json, durable);
   const verdict = judgeAuditAnswer(before.witness, answer);
-  const waiting = waitLonger(before, now);
+  const waiting = extendWait(before, now);
   const isOverdue = waiting !== undefined && waiting.forMs >= limits.auditProofOverdueMs;
-  const judged = applyAuditVerdict(before.witness, verdict, answer, { nowMs: now.wallMs, isOverdue });
-  const witness = applyAuditReset(judged, answer.reset);
+  const afterVerdict = applyAuditVerdict(before.witness, verdict, answer, { nowMs: now.wallMs, isOverdue });
+  const witness = applyAuditReset(afterVerdict, answer.reset);
   const isProved = verdict === 'consistent' && witness.alarm === undefined;
-  const isReset = witness !== judged;
+  const isReset = witness !== afterVerdict;
   const checkedAtMs = isProved ? now.wallMs : before.checkedAtMs;
 
   const stored = durable.audit;
   const isUrgent = witness.alarm !== stored?.alarm || witness.resetAtMs !== stored?.resetAtMs;
   const mayWrite = now.monotonicMs - (before.writtenAtMs ?? Number.NEGATIVE_INFINITY) >= AUDIT_WRITE_MS;
-  const writes = isUrgent || (witness.kept !== stored?.kept && (mayWrite || durable !== state.durable));
+  const shouldWrite = isUrgent || (witness.kept !== stored?.kept && (mayWrite || durable !== state.durable));
   return {
     audit: {
       witness,
-      // A reset starts the wait again. With an alarm that only a reset ends, the agent asks at the normal pace.
+      // A reset restarts the wait. During an alarm that only a reset can clear, the agent asks at the normal interval.
       waiting: isProved || isReset || isFinal(witness) ? undefined : waiting,
       checkedAtMs: isReset ? undefined : checkedAtMs,
-      writtenAtMs: writes ? now.monotonicMs : before.writtenAtMs,
+      writtenAtMs: shouldWrite ? now.monotonicMs : before.writtenAtMs,
     },
-    next: writes ? { ...durable, audit: witness } : durable,
-    logs: [...alarmLines(before.witness, judged), ...resetLines(judged, witness)],
+    next: shouldWrite ? { ...durable, audit: witness } : durable,
+    logs: [...alarmLines(before.witness, afterVerdict), ...resetLines(afterVerdict, witness)],
   };
 }
 
 /**
- * A host that has seen no log waits for nothing: its hub may be of version 0.1.0, and a hostile hub could show it any log
- * anyway. An outage counts only in part, because even a healthy hub has no proof ready in its first response.
+ * Adds the time since the last response to the wait for a proof. Returns `undefined` for a host that has no checkpoint
+ * yet: its hub may be of version 0.1.0, and a hostile hub could show it any log anyway. An outage counts only in part,
+ * because even a healthy hub has no proof ready in its first response.
  */
-function waitLonger({ witness, waiting }: AuditMemory, { monotonicMs }: Moment): AuditMemory['waiting'] {
+function extendWait({ witness, waiting }: AuditMemory, { monotonicMs }: Moment): AuditMemory['waiting'] {
   if (witness.kept === undefined) return undefined;
   const { forMs = 0, atMs = monotonicMs } = waiting ?? {};
   return { forMs: forMs + Math.min(monotonicMs - atMs, AUDIT_PROOF_GAP_MS), atMs: monotonicMs };
 }
 
+/** Returns whether there is an alarm that only a reset can clear. A later proof clears the alarm `withheld`. */
 function isFinal({ alarm }: Witness): boolean {
   return alarm !== undefined && alarm.reason !== 'withheld';
 }
 
+/** Returns the error code for the reason of an alarm. */
 export function alarmCode(reason: AuditAlarm) {
   return `audit_log_${reason}` as const;
 }
 
+/** Returns the kept checkpoint, the time of the last successful check and any alarm, for the agent's status. */
 export function describeAudit({ witness: { kept, alarm }, checkedAtMs }: AuditMemory): AuditStatus {
   return {
     size: kept?.size ?? 0,
@@ -94,7 +111,7 @@ export function describeAudit({ witness: { kept, alarm }, checkedAtMs }: AuditMe
   };
 }
 
-/** The line has both audit checkpoints, so that the evidence outlives a reset. */
+/** Returns a log line if the alarm has changed. A new alarm logs both checkpoints, so the evidence survives a reset. */
 function alarmLines(before: Witness, { kept, alarm }: Witness): LogAction[] {
   if (alarm === before.alarm) return [];
   if (alarm === undefined)

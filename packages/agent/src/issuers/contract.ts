@@ -1,6 +1,10 @@
 /**
- * The contract of an issuer, as a suite that runs against the real system. It ends only credentials that it has created,
- * and none once the current credential turns out to depend on them.
+ * The conformance test for an issuer, which is the component that creates and disables the credentials of a database
+ * login or an API key. `adapters/issuers/test-issuer.ts` runs it against the real system: it creates a test credential,
+ * and then disables, enables and destroys it.
+ *
+ * The test disables and destroys only credentials that it has created. It stops doing so as soon as the current
+ * credential turns out to depend on them.
  */
 import { encodeHex } from '@rollcall/core/bytes';
 import { assertSuccessor, secretOf, withWrongSecret } from '@rollcall/core/issuers';
@@ -10,16 +14,17 @@ import { describeError } from '@rollcall/platforms/internal/error-text';
 import type { Attempt, Changes, Issuer, UsageCursor } from './issuer.ts';
 
 export interface ContractOptions {
-  /** Called again before `create` is repeated, as after a crash. */
+  /** Opens the issuer. It is called a second time before `create` is repeated, to simulate a crash. */
   readonly open: () => Promise<Issuer>;
+  /** The credential that is in use, and that must keep working throughout the test. */
   readonly current: string;
   readonly clock: Clock;
   readonly random: Random;
   /** How long a change may take to have an effect. */
   readonly settleMs: number;
-  /** Skips the remaining cases, but not the cleanup. */
+  /** Aborting skips the remaining cases, but not the cleanup. */
   readonly signal?: AbortSignal;
-  /** Gets the test credentials that exist, after each change. */
+  /** Called with all test credentials that may still exist, each time one is created or destroyed. */
   readonly save?: (values: readonly string[]) => Promise<void>;
   readonly onCase?: (result: CaseResult) => void;
 }
@@ -27,50 +32,55 @@ export interface ContractOptions {
 export interface CaseResult {
   readonly name: string;
   readonly result: 'passed' | 'failed' | 'unsupported';
-  /** Without credentials. */
+  /** Why the case failed or is only partly supported, with credentials redacted. */
   readonly cause?: string;
 }
 
-interface Trial extends ContractOptions {
+/** The state that the cases of one run share. */
+interface TestRun extends ContractOptions {
   issuer: Issuer;
   readonly attempt: Attempt;
   /** Everything that `create` has returned, newest first. */
   readonly created: string[];
+  /** The test credentials that have not been destroyed yet. */
   readonly existing: Set<string>;
-  /** A call of `create` that fails may still have created a credential. */
+  /** A call of `create` is running or has failed. A failed call may still have created a credential. */
   isCreating?: boolean;
+  /** A test of the current credential has failed, so nothing more may be destroyed. */
   isCurrentAffected?: boolean;
 }
 
 type Outcome = Promise<unknown>;
 
 const UNSUPPORTED = Symbol('unsupported');
-/** The issuer keeps the contract, but proves less than it could. */
-class Limited extends Error {}
+/** The issuer meets the contract, but provides less evidence than it could. The case counts as `unsupported`. */
+class LimitedSupport extends Error {}
 const POLL_MS = 1_000;
 
-const cases: Readonly<Record<string, (trial: Trial) => Outcome>> = {
+/** The cases by name. They run in this order, and each one builds on the state that the previous ones leave. */
+const cases: Readonly<Record<string, (testRun: TestRun) => Outcome>> = {
   'test accepts the current credential': async ({ issuer, current }) =>
-    demand(await issuer.test(current), 'the current credential is rejected'),
+    ensure(await issuer.test(current), 'the current credential is rejected'),
   'no obstacle is reported': async ({ issuer, current }) => issuer.check?.(current) ?? UNSUPPORTED,
-  'list has only the current credential': (trial) => expectListed(trial, 0),
-  // Nobody uses a credential whose answer was lost, and an issuer may rely on that. So no test precedes the repetition.
-  'create returns a new credential': changing(create),
-  'a repeated create leaves exactly one that works': changing(async (trial, _changes, first) => {
-    await trial.issuer.close?.();
-    trial.issuer = await trial.open();
-    const value = await create(trial);
-    await expectAccepted(trial, value, true);
-    await trial.issuer.assertUsable?.(value, trial.current);
-    if (value !== first) await expectAccepted(trial, first, false);
+  'list has only the current credential': (testRun) => expectListed(testRun, 0),
+  // The new credential is not tested before `create` is repeated. After a real crash nobody has used it, because the
+  // response was lost, and an issuer may rely on that.
+  'create returns a new credential': ifChangesSupported(create),
+  'a repeated create leaves exactly one that works': ifChangesSupported(async (testRun, _changes, first) => {
+    await testRun.issuer.close?.();
+    testRun.issuer = await testRun.open();
+    const value = await create(testRun);
+    await expectAccepted(testRun, value, true);
+    await testRun.issuer.assertUsable?.(value, testRun.current);
+    if (value !== first) await expectAccepted(testRun, first, false);
   }),
-  // Failed logins can lock a credential, so this uses the current one only if there is no other.
+  // Failed logins can lock an account, so this uses the current credential only if there is no test credential.
   'test refuses a wrong secret': async ({ issuer, current, created: [value = current] }) =>
-    demand(!(await issuer.test(withWrongSecret(value))), 'a wrong secret is accepted'),
-  'list reports the new credential as unknown': (trial) => expectListed(trial, 1),
-  'disable works, also when repeated': changing(async (trial, changes, value) => {
-    for (const isUrgent of [false, true]) await end(trial, changes, 'disable', value, isUrgent);
-    await expectListed(trial, 0);
+    ensure(!(await issuer.test(withWrongSecret(value))), 'a wrong secret is accepted'),
+  'list reports the new credential as unknown': (testRun) => expectListed(testRun, 1),
+  'disable works, also when repeated': ifChangesSupported(async (testRun, changes, value) => {
+    for (const isUrgent of [false, true]) await end(testRun, changes, 'disable', value, isUrgent);
+    await expectListed(testRun, 0);
   }),
   'usage answers for each credential': async ({ issuer, current, created }) => {
     const versions = [current, ...created.slice(0, 1)].map((value, index) => ({ version: index + 1, value }));
@@ -78,41 +88,44 @@ const cases: Readonly<Record<string, (trial: Trial) => Outcome>> = {
     const { gaps } = await issuer.usage(versions, cursor, () => undefined);
     if (gaps.some(({ code }) => code === 'usage_unsupported')) return UNSUPPORTED;
     if (Object.keys(cursor.counters ?? {}).length > 0) {
-      // Counters that always look reset would keep every quiet window from ending.
+      // If the counters appeared to be reset at every reading, no quiet window could ever finish.
       const next = { ...cursor, hasMissed: false };
       await issuer.test(current);
       await issuer.usage(versions, next, () => undefined);
-      demand(!next.hasMissed, 'the epoch changed, a counter fell, or the counter in "countedAs" did not grow');
+      ensure(!next.hasMissed, 'the epoch changed, a counter fell, or the counter in "countedAs" did not grow');
     }
     const other = gaps.find(({ code }) => code !== 'logins_unseen' && code !== 'sessions_unseen');
     const unseen = gaps.find(({ code }) => code === 'logins_unseen');
     if (other === undefined && unseen !== undefined)
-      throw new Limited(`short connections may be missed: ${unseen.place}`);
-    return demand(other === undefined, `the usage data is incomplete: ${other?.code}`);
+      throw new LimitedSupport(`short connections may be missed: ${unseen.place}`);
+    return ensure(other === undefined, `the usage data is incomplete: ${other?.code}`);
   },
-  'enable works, also when repeated': changing(async (trial, changes, value) => {
+  'enable works, also when repeated': ifChangesSupported(async (testRun, changes, value) => {
     await changes.enable(value);
     await changes.enable(value);
-    await expectAccepted(trial, value, true);
+    await expectAccepted(testRun, value, true);
   }),
-  'destroy works': changing((trial, changes, value) => end(trial, changes, 'destroy', value)),
-  'disable and destroy succeed if the credential is gone': changing(async (trial, changes, value) => {
-    for (const action of ['disable', 'destroy'] as const) await end(trial, changes, action, value);
+  'destroy works': ifChangesSupported((testRun, changes, value) => end(testRun, changes, 'destroy', value)),
+  'disable and destroy succeed if the credential is gone': ifChangesSupported(async (testRun, changes, value) => {
+    for (const action of ['disable', 'destroy'] as const) await end(testRun, changes, action, value);
   }),
 };
 
-/** Stops at the first failure, and then cleans up. */
+/**
+ * Runs the cases until one fails, removes the test credentials, and returns the results, with the cleanup last. A
+ * failed case is a result and not an error. Rejects if the issuer cannot be opened at the start or closed at the end.
+ */
 export async function runIssuerContract(options: ContractOptions): Promise<readonly CaseResult[]> {
   const attempt = { seed: encodeHex(options.random(32)), sinceMs: options.clock.now() };
-  const trial: Trial = { ...options, issuer: await options.open(), attempt, created: [], existing: new Set() };
+  const testRun: TestRun = { ...options, issuer: await options.open(), attempt, created: [], existing: new Set() };
   const results: CaseResult[] = [];
   const run = async (name: string, act: () => Outcome): Promise<boolean> => {
     const found = await act().then(
       (outcome): CaseResult => ({ name, result: outcome === UNSUPPORTED ? 'unsupported' : 'passed' }),
       (error: unknown): CaseResult => ({
         name,
-        result: error instanceof Limited ? 'unsupported' : 'failed',
-        cause: redact(trial, describeError(error)),
+        result: error instanceof LimitedSupport ? 'unsupported' : 'failed',
+        cause: redact(testRun, describeError(error)),
       }),
     );
     results.push(found);
@@ -121,104 +134,114 @@ export async function runIssuerContract(options: ContractOptions): Promise<reado
   };
   for (const [name, act] of Object.entries(cases)) {
     const unlessStopped = async () =>
-      options.signal?.aborted ? demand(false, 'the test was interrupted') : act(trial);
+      options.signal?.aborted ? ensure(false, 'the test was interrupted') : act(testRun);
     if (!(await run(name, unlessStopped))) break;
   }
-  await run('no test credential is left', () => cleanUp(trial));
-  await trial.issuer.close?.();
+  await run('no test credential is left', () => cleanUp(testRun));
+  await testRun.issuer.close?.();
   return results;
 }
 
-function changing(act: (trial: Trial, changes: Changes, value: string) => Outcome): (trial: Trial) => Outcome {
-  return async (trial) =>
-    trial.issuer.changes ? act(trial, trial.issuer.changes, trial.created[0] ?? '') : UNSUPPORTED;
+/** Wraps a case that changes the newest test credential. The case is unsupported if the issuer makes no changes. */
+function ifChangesSupported(
+  act: (testRun: TestRun, changes: Changes, value: string) => Outcome,
+): (testRun: TestRun) => Outcome {
+  return async (testRun) =>
+    testRun.issuer.changes ? act(testRun, testRun.issuer.changes, testRun.created[0] ?? '') : UNSUPPORTED;
 }
 
-async function create(trial: Trial): Promise<string> {
-  const { issuer, current } = trial;
-  trial.isCreating = true;
-  const value = (await issuer.changes?.create(current, trial.attempt)) ?? current;
-  trial.isCreating = false;
-  demand(secretOf(value) !== secretOf(current), 'it returned the current credential');
-  trial.created.unshift(value);
-  trial.existing.add(value);
-  await trial.save?.([...trial.existing]);
-  await expectCurrent(trial);
+/** Creates and records a test credential. Throws if the current credential stops working as a result. */
+async function create(testRun: TestRun): Promise<string> {
+  const { issuer, current } = testRun;
+  testRun.isCreating = true;
+  const value = (await issuer.changes?.create(current, testRun.attempt)) ?? current;
+  testRun.isCreating = false;
+  ensure(secretOf(value) !== secretOf(current), 'it returned the current credential');
+  testRun.created.unshift(value);
+  testRun.existing.add(value);
+  await testRun.save?.([...testRun.existing]);
+  await expectCurrent(testRun);
   assertSuccessor(current, value);
   return value;
 }
 
+/**
+ * Disables or destroys a test credential, and waits until it is rejected. Throws if the current credential stops
+ * working, after trying to undo a `disable`.
+ */
 async function end(
-  trial: Trial,
+  testRun: TestRun,
   changes: Changes,
   action: 'disable' | 'destroy',
   value: string,
   isUrgent = false,
 ): Promise<void> {
   try {
-    await changes[action](value, { keep: [trial.current], isUrgent });
-    await expectAccepted(trial, value, false);
+    await changes[action](value, { keep: [testRun.current], isUrgent });
+    await expectAccepted(testRun, value, false);
   } finally {
-    await expectCurrent(trial).catch(async (error: unknown) => {
+    await expectCurrent(testRun).catch(async (error: unknown) => {
       if (action === 'disable') await changes.enable(value).catch(() => undefined);
       throw error;
     });
   }
-  if (action === 'destroy' && trial.existing.delete(value)) await trial.save?.([...trial.existing]);
+  if (action === 'destroy' && testRun.existing.delete(value)) await testRun.save?.([...testRun.existing]);
 }
 
-async function cleanUp(trial: Trial): Promise<void> {
-  const { issuer, current } = trial;
+/** Destroys all test credentials. Throws if one may remain, or if the current credential has been affected. */
+async function cleanUp(testRun: TestRun): Promise<void> {
+  const { issuer, current } = testRun;
   if (issuer.changes === undefined) return;
-  // The repetition returns or removes what the failed call has created.
-  if (trial.isCreating) await create(trial).catch(() => undefined);
-  for (const value of trial.existing) {
-    // Disabling can be undone, so it shows first whether the current credential depends on this one.
-    if (!trial.isCurrentAffected) await end(trial, issuer.changes, 'disable', value).catch(() => undefined);
-    if (trial.isCurrentAffected) {
+  // Repeating a failed `create` returns or removes the credential that it may have created.
+  if (testRun.isCreating) await create(testRun).catch(() => undefined);
+  for (const value of testRun.existing) {
+    // Disable first, because that can be undone and shows whether the current credential depends on this one.
+    if (!testRun.isCurrentAffected) await end(testRun, issuer.changes, 'disable', value).catch(() => undefined);
+    if (testRun.isCurrentAffected) {
       const state = (await issuer.test(current)) ? 'works again' : 'is STILL REFUSED';
       throw new Error(`the current credential ${state}, and the test has destroyed nothing since it failed`);
     }
-    await end(trial, issuer.changes, 'destroy', value);
+    await end(testRun, issuer.changes, 'destroy', value);
   }
-  if (trial.isCreating)
-    demand(
-      (await expectListed(trial, 0)) !== UNSUPPORTED,
+  if (testRun.isCreating)
+    ensure(
+      (await expectListed(testRun, 0)) !== UNSUPPORTED,
       'create may have left a credential behind; look for it in the system that checks the credential',
     );
 }
 
-/** No answer counts as a refusal. */
-async function expectCurrent(trial: Trial): Promise<void> {
+/** Throws and sets `isCurrentAffected` unless the current credential works. A test that fails counts as a rejection. */
+async function expectCurrent(testRun: TestRun): Promise<void> {
   try {
-    demand(await trial.issuer.test(trial.current), 'the current credential stopped working');
+    ensure(await testRun.issuer.test(testRun.current), 'the current credential stopped working');
   } catch (error) {
-    trial.isCurrentAffected = true;
+    testRun.isCurrentAffected = true;
     throw error;
   }
 }
 
-function expectAccepted(trial: Trial, value: string, isAccepted: boolean): Outcome {
+function expectAccepted(testRun: TestRun, value: string, isAccepted: boolean): Outcome {
   const problem = isAccepted ? 'the test credential is refused' : 'the test credential is still accepted';
-  return eventually(trial, async () => demand((await trial.issuer.test(value)) === isAccepted, problem));
+  return eventually(testRun, async () => ensure((await testRun.issuer.test(value)) === isAccepted, problem));
 }
 
-function expectListed(trial: Trial, unknown: number): Outcome {
-  return eventually(trial, async () => {
-    const listed = await trial.issuer.list?.([trial.current]);
+/** Waits until `list` returns the current credential and exactly `unknown` others. Unsupported without `list`. */
+function expectListed(testRun: TestRun, unknown: number): Outcome {
+  return eventually(testRun, async () => {
+    const listed = await testRun.issuer.list?.([testRun.current]);
     if (listed === undefined) return UNSUPPORTED;
     const others = listed.filter(({ isKnown }) => !isKnown);
-    demand(listed.length - others.length === 1, 'list must report exactly the current credential as known');
+    ensure(listed.length - others.length === 1, 'list must report exactly the current credential as known');
     // An id is not shown, because a faulty command may put a secret there that the test cannot redact.
-    return demand(
+    return ensure(
       others.length === unknown,
       `the number of other credentials in the list is ${others.length}, not ${unknown}`,
     );
   });
 }
 
-/** Waits only after a change. */
-async function eventually({ clock, settleMs, created }: Trial, act: () => Outcome): Outcome {
+/** Retries `act` for up to `settleMs`. Before the test has created a credential, the first failure is final. */
+async function eventually({ clock, settleMs, created }: TestRun, act: () => Outcome): Outcome {
   for (const endMs = clock.monotonic() + settleMs; ; await clock.sleep(POLL_MS)) {
     try {
       return await act();
@@ -228,11 +251,11 @@ async function eventually({ clock, settleMs, created }: Trial, act: () => Outcom
   }
 }
 
-function demand(isMet: boolean, problem: string): void {
+function ensure(isMet: boolean, problem: string): void {
   if (!isMet) throw new Error(problem);
 }
 
-/** A wrong secret differs from the right one in only one character. */
-function redact({ current, created }: Trial, text: string): string {
+/** Redacts all credentials, and also their wrong variants, which differ from them in only one character. */
+function redact({ current, created }: TestRun, text: string): string {
   return createRedactor([current, ...created].flatMap((one) => [one, withWrongSecret(one)]).map(secretOf))(text);
 }

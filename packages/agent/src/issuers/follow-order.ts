@@ -1,4 +1,19 @@
-/** Brings the other system into the state that an order describes. A crash at any point only repeats a step. */
+/**
+ * Brings an external system, such as a database or an API provider, into the state that the hub wants. The issuer is
+ * the agent's component that creates and disables credentials in that system. An "order" is the hub's desired state,
+ * which gives each version of the secret a goal: `working`, `retiring`, `enabled`, `disabled` or `destroyed`. A version
+ * has "ended" if its goal is one of the last two. The journal is the issuer's state file.
+ *
+ * `run-issuers.ts` calls `followOrder` repeatedly. Each call (a "pass") does the following:
+ * 1. Destroys the credentials that are no longer wanted.
+ * 2. Creates a new credential, if the hub requests one.
+ * 3. Tests the versions that must work, and then disables those that must not.
+ * 4. Checks for obstacles to the next rotation, lists unknown credentials, reads usage, and returns a report.
+ *
+ * After a crash at any point, the next pass only repeats a step. A "lost" version is in the journal but not in the
+ * desired state, as after a restore of the hub (`lost-versions.ts`). A "leftover" is a credential that the issuer has
+ * failed to destroy (`leftovers.ts`).
+ */
 
 import { encodeHex } from '@rollcall/core/bytes';
 import {
@@ -38,35 +53,43 @@ export interface OrderPorts {
   readonly save: () => Promise<void>;
   readonly clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly random: Random;
+  /** The issuer's `alternates` setting: rotations alternate between the logins, and do not return to the original. */
   readonly alternates?: boolean | undefined;
 }
 
-/** When each version was seen to have reached its goal. Each order starts with an empty map. */
+/** Maps a version to the monotonic time at which a test confirmed its goal. Starts empty for each desired state. */
 export type Reached = Map<number, number>;
 
+/** The report for the hub. Its age is added when it is sent. */
 export type Outcome = Omit<IssuerReport, 'ageMs'>;
 
-/** One pass over an order. */
+/** The context of one call of `followOrder`. */
 interface Pass extends OrderPorts {
   readonly order: IssuerOrder;
   readonly reached: Reached;
-  /** The rotation has a deadline, so no cleanup may hold it. */
+  /** The rotation follows a leak or has a deadline, so a failed cleanup must not delay it. */
   readonly isUrgent: boolean;
-  /** Notes a failure as a problem or a wait, and then returns `undefined`. */
+  /** Runs `act`. If it fails, returns `undefined` and records a problem, or a wait if the error is `NotYet`. */
   readonly step: <T>(what: string, act: () => Promise<T>) => Promise<T | undefined>;
 }
 
 const UNUSED = 'the unused credential';
+/** How long a successful test of a working version remains valid. */
 const RETEST_MS = 300_000;
+/** The maximum number of ids of destroyed versions in the journal. */
 const REMEMBERED_VERSIONS = 1_000;
 
-/** Never rejects. A step that fails does not keep a leaked version from being disabled. */
+/**
+ * Makes one pass toward the desired state `order`, updates `reached` and the journal, and returns the report for the
+ * hub. Never rejects: the report contains the first failure, with credentials redacted. Later steps still run after a
+ * failure, so that it cannot keep a leaked version from being disabled.
+ */
 export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached: Reached): Promise<Outcome> {
   const { issuer, journal } = ports;
   if (order.versions.length === 0) return forgetValues(ports);
   recordVersions(journal, order);
   const known = [...listHeldValues(journal), ...order.versions.flatMap(({ value }) => value ?? [])];
-  // The wrong secret of a test differs from the right one in only one character.
+  // Also redact the wrong secrets that tests send, because they differ from the right ones in only one character.
   const redactor = () =>
     createRedactor([...known, ...known.map(withWrongSecret), ...listHeldValues(journal)].map(secretOf));
   const clean = (text: string | undefined) => text && tidy(redactor()(text), limits.placeCharacters);
@@ -81,14 +104,16 @@ export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached
 
   const { created, refused, postponed } = await makeChanges(pass, problems, waits);
   const unfinished = postponed.length > 0 ? `the issuer has yet to ${postponed.join('; ')}` : undefined;
-  const { obstacle, warnings } = await lookAhead(pass);
-  // A list that fails must not keep hosts on the old version. The phases after the switch report the failure.
+  const { obstacle, warnings } = await checkNextRotation(pass);
+  // Ignore a failed listing during accept and switch, so that it does not keep hosts on the old version. Later phases
+  // report the failure.
   const isSwitching = order.phase === 'accept' || order.phase === 'switch';
   const foreign = await (isSwitching
     ? listForeign(pass).catch(() => undefined)
     : step('list credentials', () => listForeign(pass)));
   const usage = await step('read usage', () => collectUsage(ports, withLostAsRetiring(journal, order), redactor()));
-  // After a crash, serials that were reported but not stored would be used again and hide a use.
+  // Usage is reported only once it is stored. Otherwise, the issuer would reuse serial numbers after a crash, and the
+  // hub would miss a new use.
   const isStored = await step('store the journal', () => ports.save().then(() => true));
 
   const done = order.versions.filter(({ version }) => reached.has(version));
@@ -103,7 +128,8 @@ export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached
     problem: clean(problems[0] && [problems[0], unfinished ?? []].flat().join('; ')),
     usage: isStored ? usage : undefined,
     created,
-    // An obstacle holds no running rotation. The hub shows it in place of a wait, which matters more.
+    // An obstacle does not block a running rotation. The hub would show it instead of a wait, which matters more, so
+    // postponed cleanups are reported here only if nothing waits.
     obstacle: clean(obstacle ?? (waits.length === 0 ? unfinished : undefined)),
     warnings: warnings
       ?.slice(0, limits.issuerWarnings)
@@ -115,60 +141,69 @@ export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached
   return issuer.admits === undefined ? outcome : withAdmission(pass, outcome, clean);
 }
 
-/** `postponed` has the failures of cleanups that must not hold the rotation. */
+/**
+ * Cleans up, creates, tests and disables credentials. Failures are added to `problems` and `waits`. Returns the new
+ * value (`created`), the new version if the system rejects it (`refused`), and the failures of cleanups that must not
+ * block the rotation (`postponed`).
+ */
 async function makeChanges(
   pass: Pass,
   problems: string[],
   waits: readonly string[],
 ): Promise<{ created: string | undefined; refused: number | undefined; postponed: string[] }> {
   const { order, issuer, journal, reached, isUrgent, step } = pass;
-  const isClear = (): boolean => problems.length + waits.length === 0;
+  const hasNoFailures = (): boolean => problems.length + waits.length === 0;
   const postponed: string[] = [];
   const postpone: Pass['step'] = (what, act) =>
     act().catch((error: unknown) => void postponed.push(`${what}: ${describeError(error)}`));
-  const isContaining = isUrgent && order.phase === 'disable';
-  const cleanup = { ...pass, step: isUrgent && !isContaining ? postpone : step };
+  const isUrgentDisablePhase = isUrgent && order.phase === 'disable';
+  const cleanup = { ...pass, step: isUrgent && !isUrgentDisablePhase ? postpone : step };
 
   for (const lost of listDueForTest(journal, order, reached.size === 0))
     await cleanup.step(`test the lost ${nameOfLost(lost)}`, () => testLost(issuer, journal, lost));
-  // A cleanup can hang. Before a deadline it runs only to make room, and again once the old version is disabled.
-  if (!isUrgent || lacksValue(pass)) await cleanUp(cleanup, isClear);
+  // A cleanup can hang. An urgent rotation therefore cleans up here only to make room for the new credential, and again
+  // below, after the old version is disabled.
+  if (!isUrgent || lacksValue(pass)) await cleanUp(cleanup, hasNoFailures);
   if (!isUrgent) problems.unshift(...(journal.leftovers ?? []).map(describeLeftover));
-  const created = isClear() ? await step('create', () => create(pass)) : undefined;
+  const created = hasNoFailures() ? await step('create', () => create(pass)) : undefined;
   await testLive(pass);
   const refused = await step('test the old version', () => findRefusedSuccessor(pass));
   await disableEnded(pass);
-  if (isContaining) await cleanUp(cleanup, isClear);
+  if (isUrgentDisablePhase) await cleanUp(cleanup, hasNoFailures);
   for (const one of isUrgent ? (journal.leftovers ?? []) : []) {
-    // A superseded version may have leaked too, so the rotation is not done while that works.
-    const isExposed = isContaining && one.isUrgent && !one.isRefused;
+    // A superseded version may have leaked too, so it blocks the rotation for as long as it works.
+    const isExposed = isUrgentDisablePhase && one.isUrgent && !one.isRefused;
     (isExposed ? problems : postponed).push(describeLeftover(one));
   }
   return { created, refused, postponed };
 }
 
+/** Returns whether the rotation follows a leak, or a version has yet to be disabled urgently. */
 function hasDeadline({ isLeak, phase, versions }: IssuerOrder): boolean {
   return isLeak === true || versions.some((one) => one.isUrgent && (!hasEnded(one) || phase === 'disable'));
 }
 
+/** Returns whether the rotation still needs a new credential from the issuer. */
 function lacksValue({ order, journal: { pending } }: Pass): boolean {
   if (order.request === null) return order.phase === 'planned';
   return pending?.value === undefined || pending.isUnwanted === true;
 }
 
-async function cleanUp(pass: Pass, isClear: () => boolean): Promise<void> {
+/** Destroys leftovers, versions with the goal `destroyed`, and an unwanted new credential, and then makes room. */
+async function cleanUp(pass: Pass, hasNoFailures: () => boolean): Promise<void> {
   const { order, journal, step } = pass;
-  // A disabled leftover matters to a leak only if `create` has failed, perhaps for lack of room.
+  // In an urgent rotation, retry a leftover that is already disabled only while a `create` is unfinished, because that
+  // may have failed for lack of room.
   const isDue = ({ isRefused }: Leftover): boolean => !pass.isUrgent || !isRefused || journal.pending !== undefined;
   for (const one of journal.leftovers?.filter(isDue) ?? [])
     await retryLeftover(pass, one, endingOf(pass, one, valuesInUse(pass).concat(journal.pending?.value ?? [])));
   for (const one of order.versions.filter(({ goal, id }) => goal === 'destroyed' && !journal.destroyed.includes(id)))
     await step(`destroy version ${one.version}`, () => destroy(pass, one, `version ${one.version}`));
-  if (journal.pending?.isUnwanted && isClear()) await step(`destroy ${UNUSED}`, () => destroyPending(pass));
-  if (order.request !== null && isClear()) await step('make room', () => destroyReplaced(pass));
+  if (journal.pending?.isUnwanted && hasNoFailures()) await step(`destroy ${UNUSED}`, () => destroyPending(pass));
+  if (order.request !== null && hasNoFailures()) await step('make room', () => destroyReplaced(pass));
 }
 
-/** The secret was deleted. That changes nothing in the other system. */
+/** Erases the journal's values after the secret was deleted. The credentials in the external system are unchanged. */
 async function forgetValues({ issuer, journal, save }: OrderPorts): Promise<Outcome> {
   for (const id of Object.keys(journal.values)) delete journal.values[id];
   journal.pending = undefined;
@@ -177,15 +212,16 @@ async function forgetValues({ issuer, journal, save }: OrderPorts): Promise<Outc
   return { kind: issuer.kind, accepts: [], refuses: [], problem };
 }
 
+/** Copies the values of the desired state into the journal, and updates the journal's lists of versions. */
 function recordVersions(journal: Journal, order: IssuerOrder): void {
   const { values, destroyed, inherited = [], unended = [] } = journal;
-  // An issuer that takes over now cannot know how far the last one has come.
-  const isContaining = order.isLeak === true && order.phase === 'disable';
+  // An issuer that takes over in this phase cannot know which versions the previous issuer has already disabled.
+  const isDisablingLeak = order.isLeak === true && order.phase === 'disable';
   journal.unended = order.versions
-    .filter((one) => !hasEnded(one) || unended.includes(one.id) || (isContaining && values[one.id] === undefined))
+    .filter((one) => !hasEnded(one) || unended.includes(one.id) || (isDisablingLeak && values[one.id] === undefined))
     .map(({ id }) => id);
   journal.inherited = order.versions
-    // After a quick rollback, the issuer's own new value arrives as an ended version.
+    // After a quick rollback, the value that this issuer has just created arrives as an ended version.
     .filter(({ value }) => value === undefined || value !== journal.pending?.value)
     .filter((one) => hasEnded(one) && (inherited.includes(one.id) || values[one.id] === undefined))
     .map(({ id }) => id);
@@ -195,12 +231,12 @@ function recordVersions(journal: Journal, order: IssuerOrder): void {
     else if (value !== undefined) values[id] = value;
     if (value !== undefined && value === journal.pending?.value) journal.pending = undefined;
   }
-  // `secret enable` can bring an old password back under a new id.
+  // `secret enable` can restore an old password under a new id. That password is then no longer a leftover.
   journal.leftovers &&= journal.leftovers.filter(({ value }) => !Object.values(values).includes(value));
   reconcileLost(journal, order);
 }
 
-/** The values that the order wants to keep working, the current one first. */
+/** Returns the values of the versions that must keep working, with the current version first. */
 function liveValues({ order, journal }: Pick<Pass, 'order' | 'journal'>): string[] {
   return order.versions
     .filter((one) => !hasEnded(one))
@@ -208,16 +244,20 @@ function liveValues({ order, journal }: Pick<Pass, 'order' | 'journal'>): string
     .flatMap(({ id }) => journal.values[id] ?? []);
 }
 
-/** The values that hosts may use. If the issuer has destroyed the hub's current version, the newest lost one is first. */
+/**
+ * Returns the values that hosts may be using: those that must keep working, and then the lost versions that still work,
+ * newest first. If the issuer has destroyed the hub's current version, the newest lost version is therefore first.
+ */
 export function valuesInUse(pass: Pick<Pass, 'order' | 'journal'>): string[] {
   const lost = workingLost(pass.journal, pass.order).map(({ value }) => value);
   return [...liveValues(pass), ...lost.reverse()];
 }
 
+/** Tests each version with the goal `working` or `enabled`, unless it has passed a test within `RETEST_MS`. */
 async function testLive(pass: Pass): Promise<void> {
   const { order, journal, reached, clock, step } = pass;
   for (const one of order.versions.filter(({ goal }) => goal === 'working' || goal === 'enabled')) {
-    // The requested value is about to replace it.
+    // The requested value is about to replace this destroyed version, so its failure is not a problem.
     if (order.request !== null && journal.destroyed.includes(one.id)) continue;
     if (clock.monotonic() - (reached.get(one.version) ?? Number.NEGATIVE_INFINITY) < RETEST_MS) continue;
     reached.delete(one.version);
@@ -228,7 +268,10 @@ async function testLive(pass: Pass): Promise<void> {
   }
 }
 
-/** The new version, if it is refused while the old one works. The hub then returns its hosts to the old one. */
+/**
+ * Returns the new version if, during switch or observe, the system rejects it but accepts the old one. The hub then
+ * moves the hosts back to the old version. Returns `undefined` otherwise, and if the old version must end urgently.
+ */
 async function findRefusedSuccessor({ order, issuer, reached }: Pass): Promise<number | undefined> {
   if (order.phase !== 'switch' && order.phase !== 'observe') return undefined;
   const failed = order.versions.find(({ goal, version }) => goal === 'working' && !reached.has(version));
@@ -237,6 +280,11 @@ async function findRefusedSuccessor({ order, issuer, reached }: Pass): Promise<n
   return !(await issuer.test(failed.value)) && (await issuer.test(old.value)) ? failed.version : undefined;
 }
 
+/**
+ * Disables each version with the goal `disabled`, and tests that the system rejects it. Unless the version is urgent,
+ * this waits until the current version has passed its test. In the disable phase, also disables the lost versions if
+ * `retiresLost` allows it.
+ */
 async function disableEnded(pass: Pass): Promise<void> {
   const { order, issuer, journal, reached, clock, step } = pass;
   const hasSuccessor = order.versions.some(({ goal, version }) => goal === 'working' && reached.has(version));
@@ -247,7 +295,7 @@ async function disableEnded(pass: Pass): Promise<void> {
     await step(`disable version ${version}`, async () => {
       if (!journal.destroyed.includes(id) && !(await mayHitAnother(pass, one)))
         await issuer.changes?.disable(value, endingOf(pass, one, valuesInUse(pass)));
-      // A leak can still take over a rotation in this phase.
+      // In the disable phase, the version stays in `unended`, because a leak can still take over the rotation.
       if (isUrgent || order.phase !== 'disable') journal.unended = journal.unended?.filter((other) => other !== id);
       if (!(await issuer.test(value))) reached.set(version, clock.monotonic());
       else if (issuer.changes !== undefined) throw new Error('it is still accepted');
@@ -263,6 +311,7 @@ async function disableEnded(pass: Pass): Promise<void> {
   }
 }
 
+/** Returns the options for disabling or destroying a version. `keep` lists the values that must continue to work. */
 function endingOf(
   { order, journal }: Pass,
   { id, isUrgent }: { readonly id?: string; readonly isUrgent: boolean },
@@ -273,7 +322,11 @@ function endingOf(
   return { keep, isUrgent, isFirst, keepsUrgent, isRollback: order.phase === 'withdrawing' };
 }
 
-/** An earlier issuer may have given the login of this version to a newer one, which both hub and journal lack. */
+/**
+ * Returns whether disabling or destroying this version could affect a different credential. A previous issuer may have
+ * reused its login for a newer version that neither the hub nor the journal knows. That is assumed if the version had
+ * ended before this issuer saw it, no longer works, and the system lists an unknown credential.
+ */
 async function mayHitAnother(pass: Pass, { id }: Pick<OrderedVersion, 'id'>): Promise<boolean> {
   const { issuer, journal } = pass;
   if (issuer.list === undefined || journal.inherited?.includes(id) !== true) return false;
@@ -281,6 +334,7 @@ async function mayHitAnother(pass: Pass, { id }: Pick<OrderedVersion, 'id'>): Pr
   return (await issuer.list(valuesInUse(pass)))?.some(({ isKnown }) => !isKnown) === true;
 }
 
+/** Destroys a version and records that in the journal. Does nothing if that could affect a different credential. */
 async function destroy(pass: Pass, one: Pick<OrderedVersion, 'id' | 'isUrgent'>, name: string): Promise<void> {
   const { journal, save } = pass;
   const value = journal.values[one.id];
@@ -294,6 +348,7 @@ async function destroy(pass: Pass, one: Pick<OrderedVersion, 'id' | 'isUrgent'>,
   await save();
 }
 
+/** Destroys a credential. A failure throws, except in an urgent rotation, which records a leftover and continues. */
 async function destroyOrSetAside(pass: Pass, name: string, value: string, ending: Ending): Promise<void> {
   try {
     await pass.issuer.changes?.destroy(value, ending);
@@ -303,10 +358,14 @@ async function destroyOrSetAside(pass: Pass, name: string, value: string, ending
   }
 }
 
-/** The other system may have only two places. Frees those of the versions that lost rotations have disabled. */
+/**
+ * Makes room for a new credential, because the external system may allow only two. Destroys the versions that were
+ * disabled by rotations which a restored hub no longer knows, after a test confirms that they are rejected.
+ */
 async function destroyReplaced(pass: Pass): Promise<void> {
   const { order, issuer, journal } = pass;
-  // The new credential may already have one of those places. After a leak, an attempt may have begun without room.
+  // Once an attempt has begun, the new credential may already have replaced one of those versions. An urgent rotation
+  // continues anyway, because its attempt may have begun without room.
   if (issuer.changes === undefined || (journal.pending !== undefined && !pass.isUrgent)) return;
   const lost = listLost(journal, order);
   const current = lost.some(({ works }) => works) ? order.versions.filter(({ goal }) => goal === 'working') : [];
@@ -317,13 +376,19 @@ async function destroyReplaced(pass: Pass): Promise<void> {
   }
 }
 
-/** Checks only between rotations, because a second working version is an obstacle by itself. */
-async function lookAhead(pass: Pass): ReturnType<typeof foresee> {
+/**
+ * Returns the obstacles and warnings for the next rotation. Checks only between rotations, because a second working
+ * version would itself count as an obstacle.
+ */
+async function checkNextRotation(pass: Pass): ReturnType<typeof foresee> {
   const current = soleValue(pass);
   return current === undefined ? {} : foresee(pass, current);
 }
 
-/** The only working value, between rotations. */
+/**
+ * Returns the only value in use. Returns `undefined` if there is none or more than one, or if a credential is still
+ * being created or disabled.
+ */
 export function soleValue(pass: Pick<Pass, 'order' | 'journal' | 'reached'>): string | undefined {
   const { order, journal, reached } = pass;
   const [current, second] = valuesInUse(pass);
@@ -331,7 +396,10 @@ export function soleValue(pass: Pick<Pass, 'order' | 'journal' | 'reached'>): st
   return second !== undefined || isEnding || journal.pending !== undefined ? undefined : current;
 }
 
-/** The other system's names for working credentials that neither the order nor the journal explains. */
+/**
+ * Returns the external system's ids of working credentials that are in neither the desired state nor the journal.
+ * Returns `undefined` if the issuer cannot list credentials, or knows no value to compare them with.
+ */
 async function listForeign(pass: Pass): Promise<string[] | undefined> {
   const { order, issuer, journal, reached } = pass;
   const { pending } = journal;
@@ -341,7 +409,11 @@ async function listForeign(pass: Pass): Promise<string[] | undefined> {
   return (await issuer.list?.(known))?.flatMap(({ id, isKnown }) => (isKnown ? [] : id));
 }
 
-/** An attempt that the hub no longer wants is completed and then destroyed, because it may have left a credential. */
+/**
+ * Creates the credential that the hub requests and returns its value, or returns `undefined` if there is nothing to
+ * offer. The attempt is stored first, so that a pass after a crash repeats the same attempt. An attempt that the hub no
+ * longer wants is completed and then destroyed, because it may already have created a credential.
+ */
 async function create(pass: Pass): Promise<string | undefined> {
   const { order, issuer, journal, save } = pass;
   const { request } = order;
@@ -350,7 +422,8 @@ async function create(pass: Pass): Promise<string | undefined> {
   const current = keep[0] ?? order.versions.find(({ goal }) => goal === 'working')?.value ?? '';
   if (changes === undefined || (request === null && journal.pending === undefined)) return undefined;
   if (journal.pending?.isUnwanted) return undefined;
-  // Another host was the issuer in between, and a repetition could remove the credential that it has created.
+  // Do not repeat an unfinished attempt if the versions have changed since it began. Another host was then the issuer
+  // in between, and repeating the attempt could remove the credential that this other host has created.
   if (
     journal.pending !== undefined &&
     (journal.pending.after !== current || liveValues(pass).length > 1) &&
@@ -377,6 +450,7 @@ async function create(pass: Pass): Promise<string | undefined> {
   return undefined;
 }
 
+/** Destroys the credential that the issuer has created but the hub no longer wants. */
 async function destroyPending(pass: Pass): Promise<void> {
   const { journal, save } = pass;
   const value = journal.pending?.value;
@@ -386,11 +460,17 @@ async function destroyPending(pass: Pass): Promise<void> {
   journal.pending = undefined;
 }
 
+/**
+ * Throws unless the version is accepted and usable. Enables it first if its goal is `enabled`. In the accept phase,
+ * also throws if the system accepts a wrong secret.
+ */
 async function assertWorks(pass: Pass, { id, goal, value = '' }: OrderedVersion): Promise<void> {
   const { issuer, journal, order } = pass;
   if (journal.destroyed.includes(id))
     throw new Error('it was destroyed, so the hub may have been restored from a backup');
   if (goal === 'enabled') await issuer.changes?.enable(value);
+  // Do not reword "it is refused": core/src/secret-kinds/issued-login/next-version.ts matches this text, together with
+  // the step name "test version N", to recognize a current version that has expired.
   if (!(await issuer.test(value))) throw new Error('it is refused');
   const isNew = order.phase === 'accept';
   if (isNew && (await issuer.test(withWrongSecret(value))))

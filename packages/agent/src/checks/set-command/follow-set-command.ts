@@ -1,4 +1,8 @@
-/** Performs the actions of `plan-set.ts` for one check, and stores its journal. */
+/**
+ * Runs the set command of one check. A set command is the operator's command that changes the value that a server
+ * accepts, and the check command tests one value against that server. `plan-set.ts` makes the decisions. This file
+ * performs them, and stores the journal: the file that lists every value that the server may currently accept.
+ */
 import { encodeHex } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
@@ -39,14 +43,15 @@ interface Ports {
   readonly isPaused: () => boolean;
   /** Called when the result for the hub has changed. */
   readonly onReport: () => void;
-  /** Called when the server turns out to accept another value than before. */
+  /** Called when the server is found to accept a different value than before. */
   readonly onChange: () => void;
 }
 
-/** What the current assignment asks of the server. */
+/** What the hub's current assignment requires: the server must accept `wanted`, the version that this host sends. */
 interface Desired {
   readonly revision: number;
   readonly wanted: KnownValue;
+  /** The values of the assignment's accepted and disabled versions. */
   readonly listed: readonly KnownValue[];
   readonly check: RunCheck;
 }
@@ -55,7 +60,10 @@ const ID_BYTES = 12;
 const SAVE_AGAIN_MS = 10_000;
 const VERIFY_POLL_MS = 250;
 
-/** The caller must run `work` and `retryNow` one at a time, and never beside another run of the check. */
+/**
+ * Keeps one server on the version that this host sends. The caller must run `work` and `retryNow` one at a time, and
+ * never concurrently with another run of the check.
+ */
 export class SetCommandFollower {
   readonly #ports: Ports;
   readonly #config: CheckConfig;
@@ -66,7 +74,7 @@ export class SetCommandFollower {
   #state: SetState | undefined;
   #unreadableCause: string | undefined;
   #saved: SetJournal | undefined;
-  /** When to use the disk again after a failure. */
+  /** The monotonic time at which to retry a failed read or write of the journal. */
   #diskAtMs = 0;
   #isClosed = false;
 
@@ -78,7 +86,10 @@ export class SetCommandFollower {
     this.#file = ports.setCommands.openJournal(setJournalNameOf(config));
   }
 
-  /** Sets the assignment, and the check that goes with it. Without an assignment, the journal stays as it is. */
+  /**
+   * Sets the hub's current assignment, and the function that runs the check for it. With `undefined`, no further action
+   * starts, and the journal stays as it is.
+   */
   hold(current: { readonly assignment: Assignment; readonly run: RunCheck } | undefined): void {
     this.#desired = undefined;
     if (current === undefined) return;
@@ -89,11 +100,13 @@ export class SetCommandFollower {
     this.#desired = wanted && { revision: assignment.revision, wanted, listed, check };
   }
 
+  /** Returns whether the server accepts the wanted value. The result is `failed` while the journal is unreadable. */
   result(): SetResult {
     if (this.#unreadableCause !== undefined) return { state: 'failed', cause: this.#unreadableCause };
     return this.#state && this.#desired ? resultOf(this.#state, this.#desired.wanted) : { state: 'pending' };
   }
 
+  /** Returns the result for the heartbeat, or `undefined` if there is no assignment. */
   report(): ServiceReport['setCommand'] {
     if (this.#desired === undefined) return undefined;
     const result = this.result();
@@ -116,13 +129,16 @@ export class SetCommandFollower {
       this.#update(await this.#perform(planned.state, planned.action, planned.desired));
     }
     if (this.#state === undefined) return;
-    // A pause can stop the loop between the test and the command.
+    // A pause can stop the loop between the test and the command, and the test must then be repeated.
     this.#update(recordPostponed(this.#state));
-    // The result does not wait for this write. Before a command, the journal has already stored both values.
+    // It is safe to report the result before this write, because both values were stored before the command ran.
     await this.#save(this.#state.journal);
   }
 
-  /** Retries a failure without its pause, and resolves when the check has decided. */
+  /**
+   * Retries a failure without waiting for its backoff. Resolves when the check has verified the result, or earlier if
+   * the follower is paused, is closed or loses its assignment.
+   */
   async retryNow(): Promise<void> {
     if (this.#state === undefined) await this.#load();
     this.#state &&= hurry(this.#state);
@@ -138,6 +154,7 @@ export class SetCommandFollower {
     this.#isClosed = true;
   }
 
+  /** Returns the next action with the state that it applies to, or `undefined` if nothing is due. Changes nothing. */
   #plan(): { readonly state: SetState; readonly action: Action; readonly desired: Desired } | undefined {
     const { clock, isPaused, setCommands } = this.#ports;
     const desired = this.#desired;
@@ -166,6 +183,7 @@ export class SetCommandFollower {
     }
   }
 
+  /** Stores the journal, and then runs the set command. The command does not run if the write fails. */
   async #runCommand(state: SetState, present: KnownValue): Promise<SetState> {
     const { clock, random, log, setCommands } = this.#ports;
     const { name, unit, setCommand: command = '' } = this.#config;
@@ -197,7 +215,7 @@ export class SetCommandFollower {
     this.#announce(before);
   }
 
-  /** Resolves to the cause if the write fails. */
+  /** Writes the journal. Resolves to `undefined` on success, or to the cause of the failure. */
   async #save(journal: SetJournal): Promise<string | undefined> {
     this.#saved = undefined;
     try {
@@ -218,6 +236,7 @@ export class SetCommandFollower {
     this.#announce(before);
   }
 
+  /** If the result differs from `before`, calls `onReport`, and logs a warning for a failure. */
   #announce(before: SetResult): void {
     const result = this.result();
     if (JSON.stringify(result) === JSON.stringify(before)) return;
@@ -227,6 +246,7 @@ export class SetCommandFollower {
   }
 }
 
+/** Runs the check with each value in order, and returns the first value that succeeds, or why the first run failed. */
 async function findAccepted(check: RunCheck, values: readonly KnownValue[]): Promise<Tested> {
   const result = await testValues(check, { references: values.map(({ value }) => value), values: [] });
   if (result.kind === 'inconclusive') return { cause: result.cause };

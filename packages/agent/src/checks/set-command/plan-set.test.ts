@@ -29,13 +29,13 @@ function afterNoEffect(outcome: RunOutcome, from: SetState = STARTED): SetState 
   return state;
 }
 
-describe('the decisions about a set command', () => {
-  it('test the wanted value first, and every other one once', () => {
+describe('the state machine of a set command', () => {
+  it('tests the wanted value first, and every other value once', () => {
     expect(nextAction(IDLE, FACTS)).toBeUndefined();
     expect(nextAction(retarget(IDLE, NEW), FACTS)).toEqual({ kind: 'test', values: [NEW, OLD] });
   });
 
-  it('treat another value with the same version number as a change', () => {
+  it('treats a different value with the same version number as a change', () => {
     const reused = { version: 1, value: 'after a restore' };
     expect(resultOf(IDLE, reused)).toEqual({ state: 'pending' });
     expect(nextAction(retarget(IDLE, reused), { ...FACTS, listed: [reused] })).toMatchObject({ values: [reused, OLD] });
@@ -47,11 +47,11 @@ describe('the decisions about a set command', () => {
     [{ kind: 'not_started', cause: 'EACCES' }, false],
     [{ kind: 'timed_out' }, true],
     [{ kind: 'killed' }, true],
-  ])('keep the new value after %j without an effect: %s', (outcome, isKept) => {
+  ])('decides whether to keep the new value after the outcome %j had no visible effect: %s', (outcome, isKept) => {
     expect(listStoredValues(afterNoEffect(outcome).journal)).toEqual(isKept ? [OLD, NEW] : [OLD]);
   });
 
-  it('keep the value of a command that has timed out, although its retry has not started', () => {
+  it('keeps the value of a command that timed out, even if its retry fails to start', () => {
     const retry = recordStart(recordTest(afterNoEffect({ kind: 'timed_out' }), { accepted: OLD }, TIME), 'cd', 0);
     expect(listStoredValues(afterNoEffect({ kind: 'not_started', cause: 'EACCES' }, retry).journal)).toEqual([
       OLD,
@@ -59,7 +59,7 @@ describe('the decisions about a set command', () => {
     ]);
   });
 
-  it('watch for a late effect at growing intervals for a day, and then forget the value', () => {
+  it('watches for a late effect at growing intervals for a day, and then forgets the value', () => {
     let state = recordTest(retarget(afterNoEffect({ kind: 'timed_out' }), OLD), { accepted: OLD }, TIME);
     const times: number[] = [];
     while (state.step.kind === 'live' && Number.isFinite(state.step.dueAtMs) && times.length < 1_000) {
@@ -73,7 +73,7 @@ describe('the decisions about a set command', () => {
     expect(listStoredValues(state.journal)).toEqual([OLD]);
   });
 
-  it('only observe a command of an earlier agent until it has exited, and report one that never does', () => {
+  it('waits for a command from before an agent restart to exit, and reports a failure if it never does', () => {
     const journal = parseSetJournal(JSON.parse(JSON.stringify(STARTED.journal)));
     const resumed = retarget(resume(journal, OLD, 'settings', 0), OLD);
     expect([nextAction(resumed, FACTS), resultOf(resumed, OLD).state]).toEqual([

@@ -1,40 +1,53 @@
 /**
- * Decides how a server comes to accept the version that its host sends. All functions are pure. `nextAction` says what to
- * do, and a `record…` function applies the result. The check alone decides whether a command has worked.
+ * The state machine for a set command: the operator's command that changes the single value that a server accepts. Its
+ * goal is that the server accepts the version that this host sends. Only the check command, which tests one value
+ * against the server, decides whether a set command has worked. The set command's exit status does not.
+ *
+ * All functions are pure. `follow-set-command.ts` asks `nextAction` what to do, does it, and applies the result with a
+ * `record…` function. The journal is the part of the state that is stored on disk.
  *
  *   checking ─► setting ─► running ─► verifying ─► live, or failed
  *
- * `checking` also leads directly to `live` and `failed`. Those two repeat the test of `checking` when it is due.
+ * `checking` leads directly to `live` if the server already accepts the target, and to `failed` if it accepts no known
+ * value. `live` and `failed` repeat the test of `checking` when it is due. A "late effect" is a change that the server
+ * applies after the command has exited. The agent watches for one for a day.
  */
 import type { RunOutcome } from '../../token-files/ports.ts';
 import { describeOutcome } from '../test-values.ts';
 import { SET_COMMAND_TIMEOUT_MS } from './set-command-ports.ts';
 import { type KnownValue, listStoredValues, type SetJournal, withoutRepeats } from './set-journal.ts';
 
-/** How a command has ended. `mayBeLate`: it can still take effect, unless the check shows that it has. */
-interface Ending {
+/** How a set command finished. `mayBeLate` means that it can still take effect, unless the check shows that it has. */
+interface CommandResult {
   readonly description: string;
   readonly mayBeLate: boolean;
 }
 
-/** All times are monotonic. */
+/** The current step of the state machine. All times are monotonic. */
 export type Step =
   | { readonly kind: 'checking' }
-  /** The check has just succeeded with `present`. */
+  /** The check has just shown that the server accepts `present` instead of the target, so the command runs next. */
   | { readonly kind: 'setting'; readonly present: KnownValue }
-  /** A process of the command may remain. */
-  | { readonly kind: 'running'; readonly ending: Ending; readonly sinceMs: number; readonly dueAtMs: number }
-  | { readonly kind: 'verifying'; readonly ending: Ending; readonly sinceMs: number; readonly round: number }
-  /** `dueAtMs` is finite while another value can turn up. `misses` counts the tests in a row in which no value has worked. */
+  /** The command has started, and one of its processes may still be running. */
+  | { readonly kind: 'running'; readonly ending: CommandResult; readonly sinceMs: number; readonly dueAtMs: number }
+  /** The command has exited, and the check tests its effect. `round` is an index into `VERIFY_AFTER_MS`. */
+  | { readonly kind: 'verifying'; readonly ending: CommandResult; readonly sinceMs: number; readonly round: number }
+  /**
+   * The server accepts the target. `dueAtMs` is finite while an earlier command can still have a late effect. `misses`
+   * counts the consecutive tests in which no value has worked.
+   */
   | { readonly kind: 'live'; readonly sinceMs: number; readonly dueAtMs: number; readonly misses: number }
   | { readonly kind: 'failed'; readonly dueAtMs: number };
 
 export interface SetState {
   readonly journal: SetJournal;
-  /** The value that `step` is about. It follows the assignment, except until a started command has been verified. */
+  /**
+   * The value that the server should accept. It follows the hub's assignment, but does not change between the start of
+   * a command and the end of its verification.
+   */
   readonly target: KnownValue;
   readonly step: Step;
-  /** The failed attempts in a row for `target`. */
+  /** The number of consecutive failed attempts for `target`. */
   readonly failures: number;
   /** A digest of the check's settings. */
   readonly settings: string;
@@ -50,6 +63,7 @@ export interface Facts {
   /** The accepted and disabled versions of the assignment. */
   readonly listed: readonly KnownValue[];
   readonly isPaused: boolean;
+  /** Whether the hub has responded since the agent started. */
   readonly hasHeardFromHub: boolean;
 }
 
@@ -61,38 +75,44 @@ export type Action =
   /** Find out whether a process of the command remains. */
   | { readonly kind: 'observe'; readonly id: string };
 
-/** The first value with which the check has succeeded, or else how its first run has failed. */
+/** The first value with which the check succeeded or, if there is none, why its first run failed. */
 export type Tested = { readonly accepted: KnownValue } | { readonly cause: string };
 
+/** The status that is reported to the hub. `live` means that the server accepts the wanted value. */
 export type SetResult = { readonly state: 'pending' | 'live' } | { readonly state: 'failed'; readonly cause: string };
 
+/** For how long a command without a visible effect is assumed to be able to take effect. */
 export const LATE_EFFECT_MS = 86_400_000;
 export const FIRST_RETRY_MS = 60_000;
 const LONGEST_RETRY_MS = 900_000;
-/** When the check runs after the command has exited. */
+/** The times after the command's exit at which the check runs, until it succeeds with the target. */
 const VERIFY_AFTER_MS = [0, 500, 2_000, 5_000];
 const OBSERVE_MS = 500;
-/** systemd has killed a command long before this. */
+/** A command that runs for longer than this is reported as failed. systemd should have killed it long before. */
 const STUCK_MS = 3 * SET_COMMAND_TIMEOUT_MS;
 const SHORTEST_WATCH_MS = 2_000;
 const LONGEST_WATCH_MS = 600_000;
 const NEVER = Number.POSITIVE_INFINITY;
-const UNSEEN: Ending = { description: 'the agent did not see the set command exit', mayBeLate: true };
+const EXIT_NOT_OBSERVED: CommandResult = { description: 'the agent did not see the set command exit', mayBeLate: true };
 
-/** Returns the state with which an agent starts. It sends nothing again if the journal shows that `wanted` is live. */
+/**
+ * Returns the initial state from the stored journal. If the journal shows that the server accepts `wanted`, nothing is
+ * tested again. A command that was started but not verified is observed and verified first. A stored failure is retried
+ * after `FIRST_RETRY_MS`, or at once if the target or the check's settings have changed.
+ */
 export function resume(journal: SetJournal, wanted: KnownValue, settings: string, nowMs: number): SetState {
   const { accepted, command, failure } = journal;
   const stored = listStoredValues(journal);
   const target = command?.target ?? wanted;
   const hasFailed = failure?.version === target.version && failure.settings === settings;
-  // The server may be down from now until the hub has dropped this value.
+  // Record the first value without a test, because the server may be down from now until the hub has dropped it.
   const possible = stored.length === 0 ? [wanted] : journal.possible;
   const state = {
     ...{ target, settings, failures: hasFailed ? 1 : 0 },
     journal: { ...journal, possible, failure: hasFailed ? failure : undefined },
   };
   if (command !== undefined)
-    return { ...state, step: { kind: 'running', ending: UNSEEN, sinceMs: nowMs, dueAtMs: nowMs } };
+    return { ...state, step: { kind: 'running', ending: EXIT_NOT_OBSERVED, sinceMs: nowMs, dueAtMs: nowMs } };
   if (hasFailed) return { ...state, step: { kind: 'failed', dueAtMs: nowMs + FIRST_RETRY_MS } };
   const isLive = failure === undefined && accepted?.value === wanted.value && stored.length === 1;
   return {
@@ -102,8 +122,9 @@ export function resume(journal: SetJournal, wanted: KnownValue, settings: string
 }
 
 /**
- * Makes `wanted` the target. A started command is verified first: otherwise a rollback could find the old value, and forget
- * the new one just before a slow server applies it.
+ * Returns the state with `wanted` as its target, or the same state while a started command has not been verified.
+ * Otherwise a rollback could find that the old value still works, and forget the new value just before a slow server
+ * applies it.
  */
 export function retarget(state: SetState, wanted: KnownValue): SetState {
   if (state.target.value === wanted.value || state.journal.command !== undefined) return state;
@@ -111,7 +132,7 @@ export function retarget(state: SetState, wanted: KnownValue): SetState {
   return { ...state, journal, target: wanted, failures: 0, step: { kind: 'checking' } };
 }
 
-/** Returns what to do now, or `undefined` if nothing is due. */
+/** Returns what to do now, or `undefined` if nothing is due. During a pause, only a running command is observed. */
 export function nextAction({ journal, target, step }: SetState, facts: Facts): Action | undefined {
   const { monotonicMs: nowMs } = facts;
   if (step.kind === 'running')
@@ -122,11 +143,13 @@ export function nextAction({ journal, target, step }: SetState, facts: Facts): A
   if (step.kind === 'verifying') {
     if (nowMs < step.sinceMs + (VERIFY_AFTER_MS[step.round] ?? 0)) return undefined;
     if (isLastRound(step)) return { kind: 'test', values: all };
-    // While the server is still applying the change, a test of the old value costs no failed login.
+    // Later rounds test the old value first: while the server is still applying the change, that causes no failed
+    // login.
     const values = step.round === 0 ? [target] : [journal.accepted ?? [], target].flat();
     return { kind: 'test', values };
   }
-  // The hub may have rolled the rotation back while the agent was down, and only the hub can make the clients follow.
+  // Do not move to a newer version before the hub has responded. It may have rolled the rotation back while the agent
+  // was down, and only the hub can make the clients switch.
   const mayBeOutdated = !facts.hasHeardFromHub && target.version > (journal.accepted?.version ?? target.version);
   const isDue = step.kind === 'checking' || nowMs >= step.dueAtMs;
   return isDue && !mayBeOutdated ? { kind: 'test', values: all } : undefined;
@@ -141,7 +164,7 @@ export function recordTest(state: SetState, tested: Tested, time: Time): SetStat
     return { ...state, step: { ...step, round: step.round + 1 } };
   const finished =
     step.kind === 'verifying' ? finishCommand(state.journal, step.ending.mayBeLate && !isLive, time) : state.journal;
-  const next = { ...state, journal: accepted === undefined ? finished : conclude(finished, accepted, time) };
+  const next = { ...state, journal: accepted === undefined ? finished : recordAccepted(finished, accepted, time) };
   if (isLive) return becomeLive(next, time.monotonicMs);
   const answer =
     'accepted' in tested
@@ -150,15 +173,18 @@ export function recordTest(state: SetState, tested: Tested, time: Time): SetStat
   if (step.kind === 'verifying') return fail(next, `${step.ending.description}, and ${answer}`, time.monotonicMs);
   if (accepted !== undefined) return { ...next, step: { kind: 'setting', present: accepted } };
   if (step.kind !== 'live') return fail(next, `the set command did not run, because ${answer}`, time.monotonicMs);
-  // A server that is down for a moment has not lost its value.
+  // Stay `live`: a server that is briefly down has not lost its value.
   const misses = step.misses + 1;
   return { ...next, step: { ...step, misses, dueAtMs: time.monotonicMs + retryDelayMs(misses) } };
 }
 
-/** Returns the state whose journal must be durable before the command starts. That journal contains both values. */
+/**
+ * Returns the state in which the command `id` is running. The caller must store its journal, which contains the old and
+ * the new value, before it starts the command.
+ */
 export function recordStart(state: SetState, id: string, nowMs: number): SetState {
   const journal = { ...state.journal, command: { id, target: state.target } };
-  return { ...state, journal, step: { kind: 'running', ending: UNSEEN, sinceMs: nowMs, dueAtMs: nowMs } };
+  return { ...state, journal, step: { kind: 'running', ending: EXIT_NOT_OBSERVED, sinceMs: nowMs, dueAtMs: nowMs } };
 }
 
 /** Returns the state after the journal of `recordStart` could not be stored. Pass the state from before `recordStart`. */
@@ -166,12 +192,15 @@ export function recordUnstored(state: SetState, cause: string, nowMs: number): S
   return fail(state, `the set command did not run, because the agent cannot store its values (${cause})`, nowMs);
 }
 
-/** Returns the state after the action `set` was given up before the command started. What the server accepts may change. */
+/**
+ * Returns the state after the action `set` was abandoned before the command started. The server is tested again first,
+ * because the value that it accepts may change in the meantime.
+ */
 export function recordPostponed(state: SetState): SetState {
   return state.step.kind === 'setting' ? { ...state, step: { kind: 'checking' } } : state;
 }
 
-/** Returns the state after the port has returned from the command. */
+/** Returns the state after the call that runs the command has returned. The step remains `running` until `observe`. */
 export function recordOutcome(state: SetState, outcome: RunOutcome): SetState {
   if (state.step.kind !== 'running') return state;
   const description = describeOutcome(outcome).replace('the command', 'the set command');
@@ -185,18 +214,18 @@ export function recordObservation(state: SetState, hasExited: boolean, nowMs: nu
   const { step } = state;
   if (step.kind !== 'running') return state;
   if (hasExited) return { ...state, step: { kind: 'verifying', ending: step.ending, sinceMs: nowMs, round: 0 } };
-  const ending = step.ending.mayBeLate ? step.ending : UNSEEN;
+  const ending = step.ending.mayBeLate ? step.ending : EXIT_NOT_OBSERVED;
   return { ...state, step: { ...step, ending, dueAtMs: nowMs + OBSERVE_MS } };
 }
 
-/** Makes a waiting retry or test due now, as an operator has asked. */
+/** Returns the state in which a scheduled retry or test is due immediately. Used when an operator requests a retry. */
 export function hurry(state: SetState): SetState {
   const { step } = state;
   const isWaiting = (step.kind === 'failed' || step.kind === 'live') && step.dueAtMs !== NEVER;
   return isWaiting ? { ...state, step: { ...step, dueAtMs: 0 } } : state;
 }
 
-/** Returns what the hub learns about `wanted`. A failure remains during its retries. */
+/** Returns the status of `wanted` for the hub. A failure is still reported while it is being retried. */
 export function resultOf({ journal, target, step }: SetState, wanted: KnownValue): SetResult {
   if (step.kind === 'running' && step.dueAtMs - step.sinceMs > STUCK_MS)
     return { state: 'failed', cause: 'a set command is still running long after its time limit' };
@@ -209,7 +238,10 @@ function isLastRound({ round }: { readonly round: number }): boolean {
   return round >= VERIFY_AFTER_MS.length - 1;
 }
 
-/** Moves the value of the command to the possible ones. An earlier command with that value may be late too. */
+/**
+ * Removes the command from the journal, and adds its target to the values that the server possibly accepts. If this
+ * command cannot have a late effect, an earlier command with the same value still can, so its time limit is kept.
+ */
 function finishCommand({ command, ...journal }: SetJournal, mayBeLate: boolean, { wallMs }: Time): SetJournal {
   if (command === undefined) return journal;
   const earlier = journal.possible.find(({ value }) => value === command.target.value);
@@ -218,15 +250,15 @@ function finishCommand({ command, ...journal }: SetJournal, mayBeLate: boolean, 
   return { ...journal, possible: [{ ...command.target, lateUntilMs }, ...others] };
 }
 
-/** The server accepts one value, so this forgets all others, unless a command can still set them. */
-function conclude(journal: SetJournal, accepted: KnownValue, { wallMs }: Time): SetJournal {
+/** Records the one value that the server accepts, and forgets all others unless a late effect can still set them. */
+function recordAccepted(journal: SetJournal, accepted: KnownValue, { wallMs }: Time): SetJournal {
   return { ...journal, accepted, possible: journal.possible.filter(({ lateUntilMs = 0 }) => lateUntilMs > wallMs) };
 }
 
 function becomeLive(state: SetState, nowMs: number): SetState {
   const { journal, step, target } = state;
   const sinceMs = step.kind === 'live' ? step.sinceMs : nowMs;
-  // Clients are locked out until the agent notices a late effect, so the intervals grow slowly.
+  // After a late effect, clients are locked out until the agent notices it, so the test intervals grow slowly.
   const watchMs = Math.min(LONGEST_WATCH_MS, Math.max(SHORTEST_WATCH_MS, (nowMs - sinceMs) / 4));
   const dueAtMs = journal.possible.some(({ value }) => value !== target.value) ? nowMs + watchMs : NEVER;
   const live: Step = { kind: 'live', sinceMs, dueAtMs, misses: 0 };
