@@ -128,11 +128,10 @@ export class Compose implements Supervisor {
       (isDownAfterFailure && target && checked?.reading?.outdated.length ? recreationFailed(target) : undefined);
     // Forget a failed replacement once the service runs and no restart is in progress, or once the service is down and
     // there is no obstacle to report.
-    if (
+    const isFailureObsolete =
       replacing === 'failed' &&
-      ((facts.state === 'running' && !isActive(memory.state)) || (isDownAfterFailure && !obstacle))
-    )
-      await forgetReplacing(config.unit);
+      ((facts.state === 'running' && !isActive(memory.state)) || (isDownAfterFailure && !obstacle));
+    if (isFailureObsolete) await forgetReplacing(config.unit);
     // A failed replacement counts as a crash, even though the old container runs again if Compose could not create a
     // new one. A crash does not count during a replacement, because a rollback can begin only afterward.
     const hasCrashed = (facts.hasCrashed && replacing !== 'running') || replacing === 'failed';
@@ -186,8 +185,8 @@ export class Compose implements Supervisor {
     const cacheKey = JSON.stringify([config, stamps, ids, isRestarting || (await this.changeMarker(config))]);
     const isIdle = isRestarting || (last?.obstacle === undefined && files.every(({ accepted }) => accepted.length < 2));
     const maxAgeMs = mayRestart && !isRestarting ? CHECK_MAX_AGE_MS.beforeRestart : CHECK_MAX_AGE_MS.otherwise;
-    if (last?.cacheKey === cacheKey && ((isIdle && !mayRestart) || isRestarting || atMs - last.atMs < maxAgeMs))
-      return last;
+    const isAgeIrrelevant = (isIdle && !mayRestart) || isRestarting;
+    if (last?.cacheKey === cacheKey && (isAgeIrrelevant || atMs - last.atMs < maxAgeMs)) return last;
     const staleVariables = (await listServerCopies(target.project, files)).filter(({ isStale }) => isStale);
     const checked = {
       ...(await check(target, question, this.#layers)),

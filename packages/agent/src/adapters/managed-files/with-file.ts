@@ -1,6 +1,7 @@
 /**
- * Reads and replaces a file in a folder that another user may own. Every step goes through the opened folder, so a link
- * that appears anywhere in the path cannot lead elsewhere.
+ * Reads and atomically replaces a managed file: one of the operator's own files, in which the agent replaces a secret
+ * and leaves the rest unchanged. Another user may own the file's directory. Every step therefore uses the opened
+ * directory, through /proc/self/fd, so that a symbolic link that appears anywhere in the path cannot redirect it.
  */
 
 import { type BigIntStats, constants } from 'node:fs';
@@ -27,13 +28,20 @@ const CAUSES: Readonly<Record<string, string>> = {
   EROFS: 'its directory is read-only for the agent',
 };
 
-/** A file can have several secrets. */
-const turns = new Map<string, InTurn>();
+/** A queue for each path. A file can contain several secrets, whose updates must not overlap. */
+const queues = new Map<string, InTurn>();
 
+/**
+ * Opens and reads the file, passes it to `use`, and resolves to the result. Calls for one path run one at a time.
+ *
+ * Rejects with `managed_file_unusable` if the file is missing, too large or not a regular file, has a symbolic link in
+ * its path or a second hard link, or cannot be replaced. A `RollcallError` from `use` passes through unchanged. The
+ * file's `replace` resolves to false, and changes nothing, if the file was modified after it was read.
+ */
 export function withFile<Result>(path: string, use: (file: OpenFile) => Promise<Result>): Promise<Result> {
-  const inTurn = turns.get(path) ?? takeTurns(1);
-  turns.set(path, inTurn);
-  return new Promise<Result>((resolve, reject) => void inTurn(() => openFile(path, use).then(resolve, reject))).catch(
+  const enqueue = queues.get(path) ?? takeTurns(1);
+  queues.set(path, enqueue);
+  return new Promise<Result>((resolve, reject) => void enqueue(() => openFile(path, use).then(resolve, reject))).catch(
     (error: unknown) => {
       throw isRollcallError(error) ? error : unusable(causeOf(error));
     },
@@ -42,10 +50,10 @@ export function withFile<Result>(path: string, use: (file: OpenFile) => Promise<
 
 async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<Result>): Promise<Result> {
   await using folder = await open(dirname(path), constants.O_DIRECTORY);
-  const within = `/proc/self/fd/${folder.fd}`;
-  if ((await readlink(within)) !== dirname(path)) throw unusable('ELOOP');
-  const own = `${within}/${basename(path)}`;
-  const { handle, hidesOwnReads } = await openWithoutAccessTime(own);
+  const folderPath = `/proc/self/fd/${folder.fd}`;
+  if ((await readlink(folderPath)) !== dirname(path)) throw unusable('ELOOP');
+  const filePath = `${folderPath}/${basename(path)}`;
+  const { handle, hidesOwnReads } = await openWithoutAccessTime(filePath);
   await using file = handle;
   const stats = await file.stat({ bigint: true });
   if (!stats.isFile()) throw unusable('it is not a regular file');
@@ -55,16 +63,18 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
       `it is larger than ${limits.tokenFileMaxBytes} bytes; move the secret into a smaller file that this one includes`,
     );
   const { buffer, bytesRead } = await file.read(Buffer.alloc(Number(stats.size)));
-  // cron, and patterns such as *.conf, pass over this name.
-  const temporary = `${within}/.${basename(path)}.rollcall`;
+  // cron and patterns such as *.conf ignore this name.
+  const temporary = `${folderPath}/.${basename(path)}.rollcall`;
 
+  // Writes a temporary file, and renames it over the original only if `isWanted` resolves to true.
   const replaceIf = (content: Uint8Array, isWanted: () => Promise<boolean>): Promise<boolean> =>
-    replaceAtomically(systemWrites, own, content, {
+    replaceAtomically(systemWrites, filePath, content, {
       temporary,
       prepare: (created) => copyPermissions(file, stats, created.handle),
       async beforeRename() {
         await using control = await open(temporary, READ);
-        // The rest of that process's output would be lost. The control shows whether this file system can tell.
+        // If another process has the file open for writing, the rest of its output would be lost. The same test on the
+        // temporary file, which has no writer, shows whether this file system supports the test.
         if (!isUnwritten(file.fd) && isUnwritten(control.fd)) throw unusable('another process is writing to it');
         return await isWanted();
       },
@@ -76,12 +86,14 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
     gid: Number(stats.gid),
     mode: Number(stats.mode),
     findReads: async () => evaluateReads({ ...stats, hidesOwnReads, mount: await findMount(file) }),
-    // A real rename would restart programs that watch the file, and detach it from containers that mount it.
+    // Performs every step but the rename, which would restart programs that watch the file, and detach the file from
+    // containers that mount it.
     assertReplaceable: async (bytes) => {
       await replaceIf(Buffer.alloc(bytes, '\n'), async () => {
         if ((await mountOf(file)) !== (await mountOf(folder))) throw unusable('EBUSY');
-        // Linux checks whether the name may go, as for a rename, before it finds that this is no directory.
-        await rmdir(own).catch((error: unknown) => {
+        // Linux first checks whether the name may be removed, as it does for a rename, and only then fails with
+        // ENOTDIR. So this tests the permission without changing the file.
+        await rmdir(filePath).catch((error: unknown) => {
           if (causeOf(error) !== 'ENOTDIR') throw error;
         });
         return false;
@@ -89,26 +101,32 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
     },
     replace: (content, confirm) =>
       replaceIf(content, async () => {
-        const now = await lstat(own, { bigint: true });
+        const now = await lstat(filePath, { bigint: true });
         const isUnchanged = now.ino === stats.ino && now.ctimeNs === stats.ctimeNs && now.size === stats.size;
         return isUnchanged && ((await confirm?.()) ?? true);
       }),
   });
 }
 
-/** Gives a file the owner, mode and attributes of `model`. Creates it empty if it does not exist. Follows no link. */
+/**
+ * Gives the file at `path` the owner, mode and attributes of `model`, and creates it empty if it does not exist.
+ * Rejects if its path contains a symbolic link, if it is not a regular file, or if it has a second hard link.
+ */
 export async function makeFileLike(path: string, model: string): Promise<void> {
   await using source = await open(model, READ);
   await using folder = await open(dirname(path), constants.O_DIRECTORY);
-  const within = `/proc/self/fd/${folder.fd}`;
-  if ((await readlink(within)) !== dirname(path)) throw unusable('ELOOP');
-  await using file = await open(`${within}/${basename(path)}`, READ | constants.O_CREAT, 0o600);
+  const folderPath = `/proc/self/fd/${folder.fd}`;
+  if ((await readlink(folderPath)) !== dirname(path)) throw unusable('ELOOP');
+  await using file = await open(`${folderPath}/${basename(path)}`, READ | constants.O_CREAT, 0o600);
   const stats = await file.stat();
   if (!stats.isFile() || stats.nlink > 1) throw unusable('it is not a regular file, or it has another hard link');
   await copyPermissions(source, await source.stat({ bigint: true }), file);
 }
 
-/** Only root and the owner of a file may read it without a new access time. */
+/**
+ * Opens a file for reading without updating its access time, if possible. Only root and the file's owner may do that,
+ * and `hidesOwnReads` tells whether it worked.
+ */
 async function openWithoutAccessTime(path: string): Promise<{ handle: FileHandle; hidesOwnReads: boolean }> {
   try {
     return { handle: await open(path, READ | constants.O_NOATIME), hidesOwnReads: true };
@@ -118,7 +136,7 @@ async function openWithoutAccessTime(path: string): Promise<{ handle: FileHandle
   }
 }
 
-/** A host with containers has thousands of mounts, and a rotation reads each managed file every second. */
+/** Mounts are cached, because a host with containers has thousands, and a rotation reads each file every second. */
 const MOUNTS_MAX_AGE_MS = 60_000;
 const mountLines = new Map<string | undefined, { readonly line: string | undefined; readonly atMs: number }>();
 
@@ -133,6 +151,7 @@ async function findMount(file: FileHandle): Promise<string | undefined> {
   return line;
 }
 
+/** Resolves to the id of the mount that contains an open file. */
 async function mountOf({ fd }: FileHandle): Promise<string | undefined> {
   return /^mnt_id:\s*(\d+)/m.exec(await readFile(`/proc/self/fdinfo/${fd}`, 'latin1'))?.[1];
 }
@@ -140,7 +159,8 @@ async function mountOf({ fd }: FileHandle): Promise<string | undefined> {
 async function copyPermissions(model: FileHandle, stats: BigIntStats, file: FileHandle): Promise<void> {
   await file.chown(Number(stats.uid), Number(stats.gid));
   if (!copyAttributes(model.fd, file.fd)) throw unusable('its ACL or extended attributes cannot be copied');
-  // The agent's sandbox forbids the setuid and setgid bits. Linux also clears them when an ordinary user writes to a program.
+  // Omit the setuid and setgid bits, which the agent's sandbox forbids. Linux also clears them when an ordinary user
+  // writes to a program.
   await file.chmod(Number(stats.mode) & 0o1777);
 }
 

@@ -1,4 +1,11 @@
-/** Makes programs of containers: a Compose service, a container by itself, or a part of the unit that starts it. */
+/**
+ * Determines which containers use each copy of a secret that a scan has found, for `list-programs.ts`. A copy is one
+ * version of a secret in one file or process, and its `place` says where it is.
+ *
+ * `placeContainers` finds the copies that each container uses. `withContainers` then turns the containers into the
+ * programs that the scan reports: a Compose service, a standalone container, or part of the systemd unit that starts
+ * it.
+ */
 import { APR1, BCRYPT } from '@rollcall/core/internal/managed-files';
 import { parseComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
@@ -16,25 +23,30 @@ interface Host {
   readonly files: NamedFiles;
   readonly copies: readonly TokenCopy[];
   readonly units: readonly ConnectedUnit[];
+  /** Returns whether a text contains the version of the secret that `copy` refers to. */
   readonly contains: (text: string, copy: TokenCopy) => boolean;
 }
 
-/** `guess`: the file is only in a folder that the container mounts. */
+/** How a container receives a copy. `guess` means only that the file is in a directory that the container mounts. */
 type Use = Source | 'guess';
 
+/** A container, with the copies that it uses. */
 export interface Placed {
   readonly container: SeenContainer;
+  /** The files of its Compose project, if it belongs to one. */
   readonly project: ProjectFiles | undefined;
+  /** How it receives each copy, by `keyOf`. */
   readonly uses: ReadonlyMap<string, Use>;
 }
 
-/** A unit, or a process without one. */
+/** A program outside any container: a systemd unit, a cron job, or a process that belongs to neither. */
 export interface Launched extends Starter {
   readonly program: Program;
   readonly directory?: string | undefined;
   readonly isJob?: boolean;
 }
 
+/** Returns each container with its project's files and the copies that it uses. */
 export function placeContainers(containers: readonly SeenContainer[], host: Host): Placed[] {
   const filesOf = createProjectFiles(host.files);
   return containers.map((container) => {
@@ -47,7 +59,10 @@ export function placeContainers(containers: readonly SeenContainer[], host: Host
   });
 }
 
-/** Whether a container has its secret from this file, and not just by a guess. */
+/**
+ * Returns whether the copy's file is known to supply a container, or is one of a Compose project's own files. A guess
+ * does not count.
+ */
 export function isContainerFile(copy: TokenCopy, placed: readonly Placed[]): boolean {
   return placed.some(
     ({ uses, project }) => (uses.get(keyOf(copy)) ?? 'guess') !== 'guess' || project?.own.has(copy.place),
@@ -58,6 +73,7 @@ function keyOf({ secret, version, pid, place }: TokenCopy): string {
   return `${secret} ${version} ${pid} ${place}`;
 }
 
+/** Returns how the container receives the copy, or `undefined` if nothing shows that it does. */
 function findUse(
   container: SeenContainer,
   project: ProjectFiles | undefined,
@@ -71,16 +87,20 @@ function findUse(
   if (copy.pid !== undefined) return undefined;
   const mount = findMount(container, copy.place);
   if (mount === 'file') return 'file';
-  if (project !== undefined && setsContainer(copy, container, project, host)) return 'environment';
+  if (project !== undefined && suppliesContainer(copy, container, project, host)) return 'environment';
   const isDefinition = project?.own.has(copy.place) && /\.ya?ml$/.test(copy.place);
   return mount === 'folder' && copy.fileKind === undefined && !isDefinition ? 'guess' : undefined;
 }
 
-/** The files of a project serve all its services, so one counts only if the container has its secret, or its hash. */
-function setsContainer(copy: TokenCopy, container: SeenContainer, project: ProjectFiles, host: Host): boolean {
+/**
+ * Returns whether a file of the Compose project supplies the secret to this container. All services share these files,
+ * so a file counts only if the container has the secret, or a hash that is in the file.
+ */
+function suppliesContainer(copy: TokenCopy, container: SeenContainer, project: ProjectFiles, host: Host): boolean {
   const { secret, place } = copy;
   if (!project.own.has(place) && !project.mentioned.has(place)) return false;
-  // Connecting has asked Compose itself, and the container's own copy shows if a file is missing.
+  // For a connected service, trust its list of files, which `service connect` obtained from Compose. If a file is
+  // missing from that list, the container's own copy of the secret reveals it.
   const unit = host.units.find((one) => one.unit === container.place);
   if (unit && host.copies.some((one) => one.secret === secret && isConnected(unit, one)))
     return isConnected(unit, copy);
@@ -96,7 +116,10 @@ function setsContainer(copy: TokenCopy, container: SeenContainer, project: Proje
   return project.own.has(place) || text.split('\n').some(setsVariable);
 }
 
-/** Returns the programs of `launched` with their containers, and then those of the other containers. */
+/**
+ * Returns the programs of `launched`, each merged with the containers that it starts, followed by a program for each
+ * remaining Compose service or container. `pids` are the processes that the scan has covered.
+ */
 export function withContainers(
   launched: readonly Launched[],
   placed: readonly Placed[],
@@ -105,9 +128,12 @@ export function withContainers(
 ): Program[] {
   if (placed.length === 0) return launched.map(({ program }) => program);
   const units = launched.filter(({ program }) => program.pid === undefined);
-  const composers = launched.filter(runsOnlyCompose);
-  const feeders = composers.filter((one) => units.includes(one));
-  const owners = Map.groupBy(placed, (one) => findStarter(one.container, units) ?? findFeeder(one, feeders, copies));
+  const composeRunners = launched.filter(runsOnlyCompose);
+  const composeUnits = composeRunners.filter((one) => units.includes(one));
+  const owners = Map.groupBy(
+    placed,
+    (one) => findStarter(one.container, units) ?? findSupplyingUnit(one, composeUnits, copies),
+  );
   const isOfProject = (copy: TokenCopy): boolean =>
     copy.pid === undefined &&
     placed.some(
@@ -115,14 +141,15 @@ export function withContainers(
         project !== undefined &&
         (uses.has(keyOf(copy)) || project.own.has(copy.place) || project.mentioned.has(copy.place)),
     );
-  const ofLaunched = launched.map((one): Program => {
-    const { program, isJob } = one;
-    const own = program.pid === undefined ? owners.get(one.name) : undefined;
-    const passesOn = (copy: TokenCopy): boolean =>
-      composers.includes(one) && (program.clueOf?.(copy) !== undefined || isOfProject(copy));
-    const ownSourceOf: Program['sourceOf'] = (copy) => (passesOn(copy) ? undefined : program.sourceOf(copy));
+  const ofLaunched = launched.map((launcher): Program => {
+    const { program, isJob } = launcher;
+    const own = program.pid === undefined ? owners.get(launcher.name) : undefined;
+    const onlyPassesToCompose = (copy: TokenCopy): boolean =>
+      composeRunners.includes(launcher) && (program.clueOf?.(copy) !== undefined || isOfProject(copy));
+    const ownSourceOf: Program['sourceOf'] = (copy) => (onlyPassesToCompose(copy) ? undefined : program.sourceOf(copy));
     if (own === undefined) return { ...program, sourceOf: ownSourceOf };
-    // A front or a wrapper would get the port of the engine's proxy, which most connections bypass.
+    // Omit the addresses. A front (Rollcall's proxy) or a wrapper would take over the port of the engine's proxy, which
+    // most connections bypass.
     const { addresses: _addresses, ...rest } = program;
     const inside = describePlaced(own);
     return {
@@ -134,19 +161,22 @@ export function withContainers(
     };
   });
   const others = Map.groupBy(owners.get(undefined) ?? [], ({ container }) => container.place);
-  return [...ofLaunched, ...[...others].map(([name, same]) => ofContainers(name, same, pids))];
+  return [...ofLaunched, ...[...others].map(([name, same]) => programOfContainers(name, same, pids))];
 }
 
-/** `service connect` refuses such a service for the same reason. */
+/** Returns whether the container runs under `docker compose up` without -d, which `service connect` refuses. */
 function isAttached({ place, project }: SeenContainer, pids: readonly number[]): boolean {
   const service = parseComposeUnit(place);
   return (service && project && findTeamCommand({ ...service, ...project }, pids)) === 'attaches';
 }
 
-/** The unit that gives Compose a secret in a variable. Only a restart of that unit can change it. */
-function findFeeder(
+/**
+ * Returns the name of the unit that passes the container's secret to Compose in a variable, if there is one. Only a
+ * restart of that unit can change the secret.
+ */
+function findSupplyingUnit(
   { container, uses }: Placed,
-  composers: readonly Launched[],
+  composeRunners: readonly Launched[],
   copies: readonly TokenCopy[],
 ): string | undefined {
   const { project } = container;
@@ -159,15 +189,16 @@ function findFeeder(
     [directory ?? '', ...commands.flat()].some(
       (word) => word === project?.directory || project?.composeFiles.includes(word),
     );
-  const feeds = ({ program: { sourceOf, clueOf } }: Launched): boolean =>
+  const suppliesSecret = ({ program: { sourceOf, clueOf } }: Launched): boolean =>
     inFiles.some(
       (file) =>
         fromOutside.some(({ secret }) => secret === file.secret) && sourceOf(file) && clueOf?.(file) === undefined,
     );
-  return composers.find((one) => runsProject(one) && feeds(one))?.name;
+  return composeRunners.find((one) => runsProject(one) && suppliesSecret(one))?.name;
 }
 
-function ofContainers(name: string, same: readonly Placed[], searched: readonly number[]): Program {
+/** Describes the containers of one Compose service, or one standalone container, as a program. */
+function programOfContainers(name: string, same: readonly Placed[], searched: readonly number[]): Program {
   const [running] = same.filter(({ container, uses }) => container.pid !== undefined && uses.size > 0);
   const pids = running?.container.members.map(({ pid }) => pid) ?? [];
   const addresses = listeningAddresses(pids).slice(0, limits.portsPerProcess);

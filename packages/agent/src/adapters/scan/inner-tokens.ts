@@ -1,6 +1,10 @@
 /**
- * Finds the services whose proxy sends a version of the shared token as its inner token. The host forgets old versions
- * while the daemon still takes them, so the agent keeps their digests.
+ * Finds the services whose inner token is a version of the shared token. An inner token is the fixed token that a proxy
+ * sends to the daemon behind it, in place of the caller's token, and it does not rotate. The result is added to scans,
+ * heartbeats and the agent's status.
+ *
+ * The host forgets old versions while the daemon still accepts them. To keep recognizing such a token in the proxy's
+ * files, the agent stores its digests in `inner-tokens.json` in the state directory.
  */
 import { readdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,19 +32,24 @@ interface Sources {
 
 type Assignments = ReadonlyMap<string, Assignment>;
 
-interface Known extends InnerToken {
+interface KnownInnerToken extends InnerToken {
+  /** The digests by which the token is recognized in a file. */
   readonly words: ReturnType<typeof digestWords>;
 }
 
 const READ_AGAIN_MS = 10_000;
-/** The digests need no secret key: whoever can read them can read the token in the proxy's files. */
+/** The key for the digests. It can be public, because whoever can read them can read the token in the proxy's files. */
 const KEY = utf8('inner token');
 
+/**
+ * Tracks the inner tokens of this host's services. It rereads the proxies' files on demand, at most every 10 seconds
+ * unless the configuration or the assignments have changed.
+ */
 export class InnerTokens {
   readonly #sources: Sources;
   readonly #assignments: () => Assignments;
   readonly #file: string;
-  #known: readonly Known[] | undefined;
+  #known: readonly KnownInnerToken[] | undefined;
   #stored = '[]';
   #last: { readonly configured: unknown; readonly assignments: unknown; readonly atMs: number } | undefined;
 
@@ -50,6 +59,7 @@ export class InnerTokens {
     this.#file = join(sources.directory, 'inner-tokens.json');
   }
 
+  /** Wraps a search so that its result marks the copies that are explained by an inner token. */
   inSearch(search: Search): Search {
     return async (request, signal) => {
       const result = await search(request, signal);
@@ -57,6 +67,7 @@ export class InnerTokens {
     };
   }
 
+  /** Wraps the heartbeat reports so that each service with such an inner token reports its `innerVersion`. */
   inReports(port: ReportsPort): ReportsPort {
     const take: ReportsPort['take'] = () => {
       const reports = port.take();
@@ -69,6 +80,7 @@ export class InnerTokens {
     return { ...port, take };
   }
 
+  /** Returns the statuses, with `retiredInnerVersion` set where the inner token is a version that is not accepted. */
   inStatus(services: readonly ServiceStatus[]): readonly ServiceStatus[] {
     return services.map((service) => {
       const inner = this.#versionOf(service.name);
@@ -82,7 +94,7 @@ export class InnerTokens {
     return this.#list().find(({ name }) => name === service)?.version;
   }
 
-  #list(): readonly Known[] {
+  #list(): readonly KnownInnerToken[] {
     const configured = this.#sources.configured();
     const assignments = this.#assignments();
     if (configured.every((file) => proxyDirectoryOf(file) === undefined)) return [];
@@ -97,10 +109,10 @@ export class InnerTokens {
     return this.#known;
   }
 
-  #load(): readonly Known[] {
+  #load(): readonly KnownInnerToken[] {
     try {
       this.#stored = readFileSync(this.#file, 'utf8');
-      return (JSON.parse(this.#stored) as Known[]).map((one) => ({ ...one, words: [...one.words] }));
+      return (JSON.parse(this.#stored) as KnownInnerToken[]).map((one) => ({ ...one, words: [...one.words] }));
     } catch (error) {
       if (!isMissing(error)) this.#warn(error);
       return [];
@@ -125,31 +137,39 @@ export class InnerTokens {
   }
 }
 
-/** `service add` of 0.3.0 did not record the directory, but always put it beside that of the token files. */
+/**
+ * Returns the directory of a service's generated proxy configuration, or `undefined` if it has none. `service add` of
+ * 0.3.0 did not record the directory, but always created it beside the directory of the token files.
+ */
 function proxyDirectoryOf({ name, path, service }: TokenFileConfig): string | undefined {
   const isGenerated = service?.accessLog !== undefined && path.endsWith(`/tokens/${name}`);
   return service?.proxyDirectory ?? (isGenerated ? join(path, '../../proxy', name) : undefined);
 }
 
+/**
+ * Searches a service's proxy files for the versions that the host has now, and for the tokens in `before`. Returns the
+ * first match, or `undefined` if there is none.
+ */
 function findInnerToken(
   config: TokenFileConfig,
   assignments: Assignments,
-  before: readonly Known[],
-): Known | undefined {
+  before: readonly KnownInnerToken[],
+): KnownInnerToken | undefined {
   const { name, secret, service } = config;
   const directory = proxyDirectoryOf(config);
   if (directory === undefined) return undefined;
   const content = readDirectory(directory);
-  // Unreadable files do not show that the token has changed.
+  // Keep the previous result, because unreadable files are no evidence that the token has changed.
   if (content === 'unreadable') return before.find((one) => one.name === name && one.secret === secret);
-  const held = tokensOf(assignments).map((token) => ({ ...token, words: digestWords(token.text, KEY) }));
-  const found = [...held, ...before].find(
+  const currentTokens = tokensOf(assignments).map((token) => ({ ...token, words: digestWords(token.text, KEY) }));
+  const found = [...currentTokens, ...before].find(
     (one) => one.secret === secret && content.pieces.flatMap(createDigestSearch(one.words, KEY)).length > 0,
   );
   const files = [content.files, service?.innerTokenFile ?? []].flat().map(realPathOf);
   return found && { name, secret, version: found.version, words: found.words, files };
 }
 
+/** Reads all files in a directory. A missing directory counts as empty. */
 function readDirectory(directory: string): { readonly files: string[]; readonly pieces: Buffer[] } | 'unreadable' {
   const pieces: Buffer[] = [];
   const keep = (piece: Buffer): boolean => {

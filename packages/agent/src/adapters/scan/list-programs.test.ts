@@ -27,7 +27,9 @@ const filesIn = (dir: string): Record<string, string> => ({
   'managed.yml': `${TOKEN} ${hash('sha256', TOKEN)}`,
 });
 
-it('names the programs that use each copy, and leaves out what the agent manages', { timeout: 120_000 }, async () => {
+it('lists the programs that use each copy, and omits the copies that the agent manages', {
+  timeout: 120_000,
+}, async () => {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'rc-readers-')));
   for (const [name, content] of Object.entries(filesIn(dir))) {
     mkdirSync(dirname(join(dir, name)), { recursive: true });

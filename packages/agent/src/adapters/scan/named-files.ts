@@ -1,4 +1,8 @@
-/** Finds the files that a program names. A daemon has usually closed its configuration, so open files say too little. */
+/**
+ * Finds the files that a program refers to in its command line, its scripts and its configuration. The scan uses this
+ * to tell which program reads a file that contains a secret. Open files are not enough for that, because a daemon has
+ * usually closed its configuration.
+ */
 
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, matchesGlob, resolve } from 'node:path';
@@ -13,30 +17,41 @@ import { isReadableBy } from '../system/user-files.ts';
 const SCRIPT_BYTES = 262_144;
 const MOST_WORDS = 64;
 const MOST_INCLUDES = 512;
-/** As in `include_dir /etc/a`, `IncludeOptional a/*.conf`, `!include_try a`, and supervisord's `files = a`. */
+/**
+ * Matches include directives, such as `include_dir /etc/a`, `IncludeOptional a/*.conf`, `!include_try a`, and
+ * supervisord's `files = a`.
+ */
 const INCLUDE = /^[ \t]*(?:[!@$.]?include[\w-]*|files(?=[ \t]*=))[ \t=:]+(.+)/gim;
 /** Libraries load these from the working directory. */
 const DOTENV = ['.env', '.env.local', '.env.production'];
 
+/** Functions that look up files. They treat a missing, unreadable or avoided path as absent, and do not throw. */
 export interface NamedFiles {
+  /** Resolves symbolic links. Returns `undefined` if the path is absent. */
   readonly realPath: (path: string) => string | undefined;
-  /** Whether the path is on a mount whose server could block the search. */
+  /** Returns whether the path is on a non-local mount, whose server could make the scan hang. */
   readonly isAvoided: (path: string) => boolean;
-  /** Empty unless it is a small text file. */
+  /** Returns the content of a small text file, or an empty string for anything else. */
   readonly readText: (path: string) => string;
-  /** The real paths in the commands, in the scripts and settings that those name, and in the working directory. */
+  /**
+   * Returns the real paths that a command refers to: its own words, the wanted files that those files mention, and the
+   * dotenv files in its working directory. Returns nothing if no files are wanted.
+   */
   readonly namedBy: (launcher: Launcher) => string[];
-  /** The real paths that these configuration files include, at any depth. */
+  /** Returns the real paths that these configuration files include, at any depth. */
   readonly includedBy: (files: readonly string[]) => string[];
-  /** The real paths of the wanted files whose absolute path stands in this one. */
+  /** Returns the real paths of the absolute paths in this file that end in the name of a wanted or dotenv file. */
   readonly mentionedBy: (file: string) => string[];
-  /** The real paths of the entries of a directory, or of the matches of a glob in the last name of `pattern`. */
+  /** Returns the real paths of `pattern` and its directory entries, or of the matches of a glob in its last part. */
   readonly expand: (pattern: string) => string[];
   /** Returns the same functions for a user unit. They find only what its user may read. */
   readonly asUser: (owner: Account) => NamedFiles;
 }
 
-/** `wanted` has the paths of the copies. */
+/**
+ * Creates the lookup functions. `wanted` lists the files in which the scan found a secret. Non-local mounts are
+ * avoided, except for the root file system and the mounts that contain a wanted file.
+ */
 export function createNamedFiles(wanted: readonly string[]): NamedFiles {
   const avoided = [...readMounts()]
     .filter(([mount, kind]) => classifyMount(kind) !== 'local' && mount !== '/')
@@ -51,21 +66,22 @@ export function createNamedFiles(wanted: readonly string[]): NamedFiles {
       const real = realPath(path);
       return real && isReadableBy(owner, real) ? real : undefined;
     };
-    return withReach(wanted, { realPath: readablePath, isAvoided, asUser });
+    return buildNamedFiles(wanted, { realPath: readablePath, isAvoided, asUser });
   };
-  return withReach(wanted, { realPath, isAvoided, asUser });
+  return buildNamedFiles(wanted, { realPath, isAvoided, asUser });
 }
 
-function withReach(
+/** Builds the remaining functions on `access`, whose `realPath` decides which files are visible. */
+function buildNamedFiles(
   wanted: readonly string[],
-  reach: Pick<NamedFiles, 'realPath' | 'isAvoided' | 'asUser'>,
+  access: Pick<NamedFiles, 'realPath' | 'isAvoided' | 'asUser'>,
 ): NamedFiles {
-  const { realPath } = reach;
+  const { realPath } = access;
   const names = new Set([...wanted.map((path) => basename(path)), ...DOTENV]);
   const readText = (path: string): string => {
     const real = realPath(path);
     let text = '';
-    // Any user can name a device, and opening one may have effects.
+    // Any user can put the path of a device in a command line, and opening a device may have side effects.
     if (real === undefined || !attempt(() => statSync(real).isFile())) return text;
     readPieces(real, { maxBytes: SCRIPT_BYTES }, (piece) => {
       if (!piece.includes(0)) text = piece.subarray(1, -1).toString();
@@ -101,10 +117,13 @@ function withReach(
     roots.flatMap((root) => followIncludes(root, readText, expand));
   const mentionedBy = (file: string): string[] =>
     mentionedIn(file).flatMap((word) => (word.startsWith('/') ? (realPath(word) ?? []) : []));
-  return { ...reach, readText, namedBy, includedBy, mentionedBy, expand };
+  return { ...access, readText, namedBy, includedBy, mentionedBy, expand };
 }
 
-/** Some programs resolve a relative path from the including file, and others from the first one. */
+/**
+ * Lists the files that `root` includes, directly or indirectly. A relative path is tried from both the including file
+ * and `root`, because programs differ in that.
+ */
 function followIncludes(root: string, readText: NamedFiles['readText'], expand: NamedFiles['expand']): string[] {
   const reached = new Set([root]);
   for (const file of reached) {

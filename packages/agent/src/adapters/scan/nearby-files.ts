@@ -1,6 +1,10 @@
 /**
- * Lists the configuration where running units and containers live, and under the web roots. Such directories also hold data, so it
- * takes only small text files near their top.
+ * Lists the configuration files near running units and containers, and under the web roots. `search-host.ts` searches
+ * them for secrets in addition to the default scan paths.
+ *
+ * A root is a file or directory from which the listing starts, such as a unit's working directory or a container's
+ * mount. These directories also contain data, so only small text files in their top levels are listed, and each root
+ * and the whole host have a budget of directory entries.
  */
 
 import { closeSync, constants, type Dirent, lstatSync, opendirSync, readSync } from 'node:fs';
@@ -27,10 +31,11 @@ import type { System } from './system.ts';
 
 export interface NearbyFile {
   readonly path: string;
+  /** The path to open. It leads through /proc/PID/root if the file is read as a unit or container sees it. */
   readonly openAs: string;
-  /** Each start of its unit makes it anew. */
+  /** Whether the file is in a runtime directory, which each start of its unit creates again. */
   readonly isRuntime: boolean;
-  /** Set if `path` is in this container's own layer. */
+  /** Set if `path` is in this container's own file system, and not in a mount. */
   readonly container: SeenContainer | undefined;
 }
 
@@ -41,20 +46,28 @@ export interface Programs {
 
 interface Root {
   readonly path: string;
+  /** The number of directory levels to list. */
   readonly depth: number;
   /** systemd hides the credentials of a unit from all others, so the search looks through one of its processes. */
+  /**
+   * The prefix /proc/PID/root, if the root must be read through a process. This applies to containers, and to the
+   * runtime directories of a unit, whose credentials systemd hides from other processes.
+   */
   readonly through?: string;
   readonly container?: SeenContainer;
-  /** A home directory, or a path in a variable. It often contains only data, so it comes last, with a smaller budget. */
+  /**
+   * True for a home directory or a path in a variable. These often contain only data, so they are listed last and with
+   * a smaller budget.
+   */
   readonly isGuess?: boolean;
 }
 
 const UNIT_DEPTH = 3;
 const WEB_DEPTH = 5;
 const LAYER_DEPTH = 2;
-/** Compose copies a secret there that it has from a variable. */
+/** The directory to which Compose copies a secret whose source is a variable. */
 const COPIED_SECRETS = '/run/secrets';
-/** A file that is read counts once more for each 4 KiB. */
+/** The budgets, in directory entries. A listed file costs one more entry for each 4 KiB of its size. */
 const ENTRIES_PER_ROOT = 10_000;
 const ENTRIES_PER_GUESS = 2_000;
 const ENTRIES_PER_HOST = 50_000;
@@ -62,11 +75,14 @@ const PROCESSES_PER_UNIT = 64;
 /** Libraries, bulk data, and Rollcall's own files. */
 const SKIPPED =
   /^(?:node_modules|vendor|(?:site|dist)-packages|\.git|\.?cache|logs?|te?mp|uploads|sessions|wp-(?:admin|includes)|\.?rollcall.*)$/;
-/** Only the top of a directory with one of these has configuration. */
+/** A directory with one of these entries belongs to a database. Its subdirectories are not listed. */
 const DATABASE_MARK = /^(?:PG_VERSION|ibdata1|aria_log_control|WiredTiger|CURRENT|wal|member|node\.lock)$/;
 const NO_CONFIGURATION = /^\/(?:proc|sys|dev|var\/(?:log|spool|mail|cache))(?:\/|$)/;
 
-/** Starts only from these processes and containers, and leaves out what `paths` cover. */
+/**
+ * Yields the configuration files near the given processes and containers, except those under `paths`, which are
+ * searched anyway, and under `excluded`. Records in `coverage` which directories it listed, and which it had to skip.
+ */
 export function* listNearbyFiles(
   { paths, excluded }: SearchedPlaces,
   { running, containers }: Programs,
@@ -74,7 +90,7 @@ export function* listNearbyFiles(
   system: System,
 ): Generator<NearbyFile, void> {
   const files = createNamedFiles([]);
-  // The arguments of Podman's monitor lead to the engine's own records.
+  // Ignore conmon, Podman's monitor, because its arguments lead to the engine's own records.
   const processes = running.filter(({ name, unit }) => isOrdinaryUnit(unit) && name !== 'conmon');
   const roots: Root[] = [
     ...[...Map.groupBy(processes, ({ unit = '' }) => unit)].flatMap(([unit, members]) =>
@@ -83,11 +99,11 @@ export function* listNearbyFiles(
     ...system.webRoots.flatMap((root) => files.realPath(root) ?? []).map((path) => ({ path, depth: WEB_DEPTH })),
     ...listMountedRoots(containers, files),
   ];
-  const isLeftOut = (path: string): boolean =>
+  const isCoveredOrExcluded = (path: string): boolean =>
     paths.some((root) => isWithin(path, root)) || excluded.some((start) => `${path}/`.startsWith(start));
   const listed = new Set<string>();
-  let left = ENTRIES_PER_HOST;
-  // A runtime directory may also be a working directory, or hold a file in the arguments.
+  let hostBudget = ENTRIES_PER_HOST;
+  // Runtime directories come first, because one may also be a working directory, or contain a file in the arguments.
   const rankOf = ({ through, isGuess }: Root): number => (through ? 0 : isGuess ? 2 : 1);
   const ordered = roots.toSorted((a, b) => rankOf(a) - rankOf(b) || b.depth - a.depth);
   const distinct = [...Map.groupBy(ordered, ({ path }) => path).values()].map(([first]) => first as Root);
@@ -96,10 +112,13 @@ export function* listNearbyFiles(
   for (const root of [...known, ...listLayerRoots(containers), ...guesses]) {
     const { container } = root;
     const isSkipped = (path: string): boolean =>
-      container ? isOutsideLayer(container, path) : isLeftOut(path) || (!root.through && !files.realPath(path));
-    if ((container ? isSkipped(root.path) : isLeftOut(root.path)) || NO_CONFIGURATION.test(root.path)) continue;
-    const budget = { entries: Math.min(left, root.isGuess ? ENTRIES_PER_GUESS : ENTRIES_PER_ROOT) };
-    left -= budget.entries;
+      container
+        ? isOutsideLayer(container, path)
+        : isCoveredOrExcluded(path) || (!root.through && !files.realPath(path));
+    if ((container ? isSkipped(root.path) : isCoveredOrExcluded(root.path)) || NO_CONFIGURATION.test(root.path))
+      continue;
+    const budget = { entries: Math.min(hostBudget, root.isGuess ? ENTRIES_PER_GUESS : ENTRIES_PER_ROOT) };
+    hostBudget -= budget.entries;
     for (const path of walk(root, budget, isSkipped, coverage)) {
       const openAs = `${root.through ?? ''}${path}`;
       const key = container ? openAs : path;
@@ -109,10 +128,14 @@ export function* listNearbyFiles(
       budget.entries -= Math.min(budget.entries, Math.floor(bytes / 4_096));
       yield { path, openAs, isRuntime: root.through !== undefined && !container, container };
     }
-    left += budget.entries;
+    hostBudget += budget.entries;
   }
 }
 
+/**
+ * Lists the roots of one unit: its runtime directories, the paths in its settings and command lines, its working
+ * directories, and, as guesses, its users' home directories and the paths in its variables.
+ */
 function listRoots(name: string, members: readonly RunningProcess[], all: NamedFiles, system: System): Root[] {
   const unit = readUnitFiles(name, [], members, { system, files: all });
   const { files } = unit;
@@ -126,7 +149,7 @@ function listRoots(name: string, members: readonly RunningProcess[], all: NamedF
   );
   const through = `/proc/${members[0]?.pid}/root`;
   return [
-    // The user of a user unit can put links into the mounts of its processes, so the search does not look through them.
+    // Never read through the processes of a user unit, because its user can put links into their mounts.
     ...(isUserUnit(name) ? [] : unit.runtimeDirectories).map((path) => ({ path, depth: UNIT_DEPTH, through })),
     ...[...new Set([...unit.loaded, ...unit.places, ...inUnit, ...inArguments])]
       .flatMap((path) => files.realPath(path) ?? [])
@@ -139,7 +162,10 @@ function listRoots(name: string, members: readonly RunningProcess[], all: NamedF
   ];
 }
 
-/** On the host. A single file is read even after the budget has run out. */
+/**
+ * Lists the host paths that the containers mount, and the files and directories of their Compose projects. A root that
+ * is a single file is read even after the budget has run out.
+ */
 function listMountedRoots(containers: readonly SeenContainer[], files: NamedFiles): Root[] {
   const filesOf = createProjectFiles(files);
   const paths = containers.flatMap((container) => {
@@ -153,7 +179,10 @@ function listMountedRoots(containers: readonly SeenContainer[], files: NamedFile
     .map((path) => ({ path, depth: UNIT_DEPTH }));
 }
 
-/** The small folders first, because the budget may not reach the last. */
+/**
+ * Lists the roots inside containers: the copied secrets, and then the working directories. The small directories come
+ * first, because the budget may run out.
+ */
 function listLayerRoots(containers: readonly SeenContainer[]): Root[] {
   const rootOf = (container: SeenContainer, path: string): Root[] =>
     reachFile(container, path) ? [{ path, depth: LAYER_DEPTH, through: `/proc/${container.pid}/root`, container }] : [];
@@ -165,14 +194,17 @@ function listLayerRoots(containers: readonly SeenContainer[]): Root[] {
   ];
 }
 
-/** The search reads a mounted file on the host. */
+/**
+ * Returns whether to skip a path inside a container, because it is mounted and so is searched on the host, or because
+ * the container uses it only at its first start.
+ */
 function isOutsideLayer(container: SeenContainer, path: string): boolean {
   return (
     container.mounts.some(({ destination }) => isWithin(path, destination)) || isOnlyForFirstStart(container, path)
   );
 }
 
-/** Level by level, so that the budget goes to the top first. It follows no link. */
+/** Yields the files under a root, breadth first so that the top levels get the budget. It follows no symbolic link. */
 function* walk(
   { path: top, depth, through = '', container }: Root,
   budget: { entries: number },
@@ -187,7 +219,7 @@ function* walk(
   const queue = [{ directory: top, level: 1 }];
   for (const { directory, level } of queue) {
     const entries = attempt(() => readEntries(through + directory, budget.entries + 1));
-    // Only an agent that is not root meets this, and it cannot read that unit's processes either.
+    // This happens only to an agent that is not root, which cannot read that unit's processes either.
     if (entries === undefined) coverage.skip(inside + directory, 'protected_process');
     const goesDeeper = level < depth && !entries?.some(({ name }) => DATABASE_MARK.test(name));
     for (const entry of entries ?? []) {
@@ -213,7 +245,7 @@ function readEntries(path: string, most: number): Dirent[] {
   }
 }
 
-/** The size of a file that could be managed; `undefined` for any other. */
+/** Returns the size of a small configuration file, or `undefined` for a large file, a log, a database or the like. */
 function measureConfiguration(path: string, openAs: string): number | undefined {
   const { size } = lstatSync(openAs);
   if (size > limits.tokenFileMaxBytes) return undefined;

@@ -1,4 +1,8 @@
-/** Searches the Secrets, ConfigMaps and pod specifications of some namespaces for copies of tokens, one page at a time. */
+/**
+ * The Kubernetes part of the scan, the agent's search for copies of secrets. It searches the Secrets, ConfigMaps, pods
+ * and workload specifications of the configured namespaces, one page of each list at a time. A copy is reported as
+ * `kubernetes://NAMESPACE/RESOURCE/NAME#PART`.
+ */
 
 import { visitLayers } from '@rollcall/core/search';
 import { connectKubernetes, FIELD_MANAGER, type Kubernetes, pathOf } from '@rollcall/platforms/adapters/kubernetes';
@@ -34,7 +38,10 @@ const resources = [
   'cronjobs',
 ] as const;
 
-/** A list that fails or does not end in time counts as unreadable, which blocks a rotation. */
+/**
+ * Searches the namespaces, and records the copies and the coverage in `findings`. A list request that fails or times
+ * out does not throw. It is recorded as unreadable, which blocks a rotation.
+ */
 export async function searchCluster(
   { namespaces, ownSecrets }: SearchedCluster,
   findings: Findings,
@@ -42,7 +49,7 @@ export async function searchCluster(
   cluster: Kubernetes = connectKubernetes(process.env),
 ): Promise<void> {
   const { coverage } = findings;
-  /** By place. All earlier revisions of a release have the same one. */
+  /** The tokens found at each location. All earlier revisions of a Helm release share one location. */
   const copies = new Map<string, Set<SearchedToken>>();
   const searchPart = (place: string, content: Buffer): void => {
     const found = copies.get(place) ?? new Set();
@@ -87,7 +94,11 @@ export async function searchCluster(
   for (const [place, found] of copies) findings.note(found, { place });
 }
 
-/** `ownKeys` is set for a Secret that this agent writes. Other keys in it can still be copies. */
+/**
+ * Yields the name and content of each part of an object to search: its data keys, its spec and its annotations. Yields
+ * nothing for a finished pod or job. For a Secret that this agent writes, `ownKeys` is set. Those keys, and any others
+ * that Rollcall has written, are skipped, but the remaining keys can still contain copies.
+ */
 function* partsOf(
   object: SearchedObject,
   isSecret: boolean,
@@ -95,12 +106,12 @@ function* partsOf(
 ): Generator<readonly [string, Buffer], void> {
   const { metadata, data = {}, binaryData = {}, spec, status } = object;
   if (hasEnded(object) || status?.completionTime !== undefined) return;
-  const isWritten = (key: string): boolean => managersOf({ metadata }, key).includes(FIELD_MANAGER);
+  const isWrittenByAgent = (key: string): boolean => managersOf({ metadata }, key).includes(FIELD_MANAGER);
   for (const [key, text] of Object.entries({ ...data, ...binaryData })) {
-    if (ownKeys !== undefined && (ownKeys.includes(key) || isWritten(key))) continue;
+    if (ownKeys !== undefined && (ownKeys.includes(key) || isWrittenByAgent(key))) continue;
     yield [key, Buffer.from(text ?? '', isSecret || Object.hasOwn(binaryData, key) ? 'base64' : 'utf8')];
   }
   if (spec !== undefined) yield ['spec', Buffer.from(JSON.stringify(spec))];
-  // `kubectl apply` keeps the manifest here, and applying it again would bring an old token back.
+  // `kubectl apply` stores the manifest in an annotation, and applying it again would restore an old token.
   if (metadata.annotations) yield ['annotations', Buffer.from(Object.values(metadata.annotations).join('\n'))];
 }

@@ -1,6 +1,10 @@
 /**
- * Searches this host for copies of tokens: first processes and the settings of containers, then files. It reads one file
- * at a time and sleeps half of the time. It blocks its thread, so `search-main.ts` runs it in a separate process.
+ * The host part of the scan, the agent's search for copies of secrets. It searches the settings of containers, then the
+ * environment and arguments of processes, and then files. It also records its coverage: what it has searched, and what
+ * it had to skip.
+ *
+ * It reads one file at a time and, after the first second, sleeps for half of the time. It blocks its thread, so
+ * `search-main.ts` runs it in a separate process.
  */
 
 import { closeSync, constants, readlinkSync, readSync } from 'node:fs';
@@ -36,29 +40,35 @@ import { expandPath, listSearchedFiles } from './searched-files.ts';
 import { type System, thisSystem } from './system.ts';
 
 export interface SearchOptions {
+  /** The time after which the search stops. */
   readonly maxMs: number;
   /** Whether the agent that started the search has exited. */
   readonly isAbandoned?: () => boolean;
   readonly system?: System;
   /** The containers of the Docker engine. */
   readonly docker?: readonly Container[];
+  /** Remembers the files in which earlier searches found nothing, so that unchanged ones are not read again. */
   readonly records?: CleanRecords | undefined;
 }
 
-/** Reports each copy as soon as it is found, so that results are not lost if a broken disk hangs. */
+/**
+ * Searches this host for `tokens`, and returns the totals and the coverage. The result is marked as incomplete if the
+ * search stops before it has finished the configured paths. Each copy is passed to `report` as soon as it is found, so
+ * that the results are not lost if a broken disk makes the search hang.
+ */
 export function searchHost(
   { tokens, ...searched }: SearchRequest,
   { maxMs, isAbandoned = () => false, system = thisSystem, docker = [], records }: SearchOptions,
   report: (copy: TokenCopy) => void,
   findings: Findings = createFindings(tokens, report, searched.managed),
 ): Omit<SearchResult, 'copies'> {
-  const isOver = createPace(maxMs, isAbandoned);
+  const shouldStop = createPace(maxMs, isAbandoned);
   const { coverage, visited } = findings;
   const hashes = createHashSearch(tokens);
-  const findIn = createFinder(findings, hashes, records, isOver);
+  const findIn = createFinder(findings, hashes, records, shouldStop);
   const finish = (isComplete: boolean): Omit<SearchResult, 'copies'> => {
     records?.flush();
-    const { found, unchecked } = hashes.finish(isOver);
+    const { found, unchecked } = hashes.finish(shouldStop);
     findings.recordHashes(found);
     coverage.skipHashes(unchecked);
     return findings.totals(isComplete);
@@ -74,7 +84,7 @@ export function searchHost(
   }
   for (const source of listSources(searched, { running, containers }, coverage, system)) {
     const { pid, listedPath = '', linkedDirectory } = source;
-    if (isOver()) {
+    if (shouldStop()) {
       // Linked directories come last, so the search has finished the paths that the operator chose.
       if (linkedDirectory !== undefined) coverage.addGap('link_unfinished', linkedDirectory);
       return finish(linkedDirectory !== undefined);
@@ -88,17 +98,26 @@ export function searchHost(
   return finish(true);
 }
 
+/** One process or file to search. */
 interface Source {
   readonly pid?: number;
   readonly process?: RunningProcess;
   readonly files: readonly (string | Buffer)[];
-  /** The path to report if the file cannot be read. For a link, this is the link, because the operator may have to remove it. */
+  /**
+   * The path to report if the file cannot be read. For a link, this is the link itself, because the operator may have
+   * to remove it.
+   */
   readonly listedPath?: string;
+  /** Set if the file was reached through a symbolic link to a directory. */
   readonly linkedDirectory?: string | undefined;
   /** Called only if a token was found. */
   readonly describe: () => Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>;
 }
 
+/**
+ * Yields what to search, in this order: processes, outdated files that containers still mount, configuration files near
+ * running programs (only with the default paths), and the scan paths.
+ */
 function* listSources(
   places: SearchedPlaces,
   programs: Programs,
@@ -108,18 +127,18 @@ function* listSources(
   const { running, containers } = programs;
   const containerOf = new Map(containers.flatMap((one) => one.members.map(({ pid }) => [pid, one] as const)));
   const byPid = new Map(running.map((one) => [one.pid, one]));
-  for (const one of running) {
-    const { pid } = one;
-    if (isOperators(one, () => readsTerminal(pid)) || isOfCheck(one, byPid)) continue;
+  for (const runningProcess of running) {
+    const { pid } = runningProcess;
+    if (isOperators(runningProcess, () => readsTerminal(pid)) || isOfCheck(runningProcess, byPid)) continue;
     const container = containerOf.get(pid);
-    // They have inherited the password for the first start.
+    // Skip the processes of a database container, which inherit the password that it needs only for its first start.
     if (container !== undefined && isDatabaseServer(container)) continue;
     const describe: Source['describe'] = () => (container ? describeContainer(container) : describeProcess(pid));
-    yield { pid, process: one, files: [`/proc/${pid}/environ`, `/proc/${pid}/cmdline`], describe };
+    yield { pid, process: runningProcess, files: [`/proc/${pid}/environ`, `/proc/${pid}/cmdline`], describe };
   }
   yield* listStaleSources(places, containers);
   const entries = listSearchedFiles(places, coverage, readMounts());
-  // These have a budget of their own, and linked directories may use up the time.
+  // Nearby files come before the scan paths. They have their own budget, and linked directories may use up the time.
   const nearby = places.isDefault ? listNearbyFiles(places, programs, coverage, system) : [];
   for (const { path, openAs, isRuntime, container } of nearby) {
     const describe: Source['describe'] = () => ({ place: path, ...(isRuntime && { fileKind: 'runtime' }) });
@@ -137,7 +156,10 @@ function* listSources(
   }
 }
 
-/** With `scan_paths`, only those that have come from one of these paths. */
+/**
+ * Lists the mounted files that have been replaced on the host, while a container still sees the old file. If
+ * `scan_paths` is set, it lists only those whose host path is under one of these paths.
+ */
 function listStaleSources(
   { paths, isDefault, excluded }: SearchedPlaces,
   containers: readonly SeenContainer[],
@@ -164,6 +186,7 @@ function describeContainer({ place, pid, members }: SeenContainer): Pick<TokenCo
   return { place, ...(pid !== undefined && { pid }), ...(ports.length > 0 && { ports }) };
 }
 
+/** Returns the ids of the processes that `scan_processes` selects, and records any limits or gaps in `coverage`. */
 function selectProcesses({ processes = 'all' }: SearchedPlaces, coverage: Coverage): readonly number[] {
   if (processes !== 'all') coverage.narrowProcesses(processes === 'none' ? 'none' : 'tree');
   if (processes === 'none') return [];
@@ -179,7 +202,7 @@ function describeFile(place: string, rawPath: string | Buffer): Pick<TokenCopy, 
   return { place, ...(fileKind && { fileKind }) };
 }
 
-/** As much as a managed file can have. */
+/** Reads the start of a file, up to the maximum size of a managed file. */
 function readStart(path: string | Buffer): Buffer {
   const fd = openWithoutAccessTime(path, constants.O_NONBLOCK);
   const buffer = Buffer.alloc(limits.tokenFileMaxBytes);
@@ -199,14 +222,14 @@ function describeProcess(pid: number): Pick<TokenCopy, 'place' | 'pid' | 'ports'
   return { place: processName(pid), pid, ...(ports.length === 0 ? {} : { ports }) };
 }
 
-/** Returns the tokens that a file or process contains. */
+/** Returns a function that finds the tokens in a file or process, and records in `coverage` whether it was readable. */
 function createFinder(
   { coverage, match, shortest }: Findings,
   hashes: HashSearch,
   records: CleanRecords | undefined,
   pause: () => unknown,
 ): (source: Source) => ReadonlySet<SearchedToken> {
-  // Reading into the same memory again is faster. It becomes resident only up to the size of the largest file.
+  // Reusing one buffer is faster. Its memory becomes resident only up to the size of the largest file.
   const scratch = Buffer.allocUnsafe(limits.scanFileBytes);
   const searchFile = (file: string | Buffer, found: Set<SearchedToken>): ReturnType<typeof readPieces> => {
     if (records?.isStillClean(file)) return 'read';
@@ -217,7 +240,7 @@ function createFinder(
     };
     let isFirstPiece = true;
     const onPiece = (piece: Buffer): void => {
-      // Hashes count only in the plain text of a stored file, which is its first piece.
+      // Look for hashes only in the first piece, which is the file's undecoded text, and never in /proc.
       if (isFirstPiece && (path.startsWith('/proc/') || hashes.add(path, piece))) recordable = undefined;
       isFirstPiece = false;
       pause();
@@ -246,11 +269,15 @@ function createFinder(
   };
 }
 
+/** The search alternates between working and sleeping for this long. */
 const WORK_MS = 20;
-/** A search does not sleep for this long, because the agent pauses at least as long before the next one. */
+/** The initial time in which a search never sleeps, because the agent waits at least as long before the next search. */
 const UNPACED_MS = 1_000;
 
-/** Call the result often. After `UNPACED_MS`, it sleeps for half of the time. It returns true if the search must stop. */
+/**
+ * Returns a function that throttles the search, and must be called often. After `UNPACED_MS`, that function sleeps for
+ * half of the time. It returns true once `maxMs` has passed or the agent has exited.
+ */
 function createPace(maxMs: number, isAbandoned: () => boolean): () => boolean {
   const sleeper = new Int32Array(new SharedArrayBuffer(4));
   const endMs = performance.now() + maxMs;

@@ -66,7 +66,7 @@ it.each([
 describe('a probe command', () => {
   const shell = (script: string) => ({ probe_command: ['/bin/sh', '-c', script] });
 
-  it('gets the token on standard input, and the mark in its environment', async () => {
+  it('receives the token on standard input, and the probe’s user agent in its environment', async () => {
     const command = shell('read -r token && [ "$token $ROLLCALL_USER_AGENT" = "right mark" ]');
     const sent = 'on standard input to /bin/sh';
     expect(await probeWith(command, 'right')).toEqual({ outcome: 'accepted', sent, got: 'exit status 0' });
@@ -168,7 +168,7 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/usr/bin/setpriv'))('ov
     ['127.0.0.1', 'localhost'],
     ['::ffff:127.0.0.1', '127.0.0.1'],
     ['::1', '[::1]'],
-  ])('sends no token to nobody on %s through %s, unless that is probe_user', async (bound, host) => {
+  ])('sends no token to the user `nobody` on %s through %s, unless that user is probe_user', async (bound, host) => {
     const { port, nextLine } = await listenAs('nobody', bound);
     await expect(send(`${host}:${port}`, 'stolen')).resolves.toMatchObject(untrusted);
     for (const probeUser of ['33', 'no-such-user'])

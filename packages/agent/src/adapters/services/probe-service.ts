@@ -1,4 +1,7 @@
-/** Presents one token to a service, with a request or a command. */
+/**
+ * Sends probes to a service. A probe presents one token, in an HTTP request or to the operator's probe command, to find
+ * out whether the service accepts it. Rotations rely on the results to verify which versions a service accepts.
+ */
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { type RequestOptions, request as tlsRequest } from 'node:https';
 import { decodeUtf8 } from '@rollcall/core/bytes';
@@ -19,17 +22,21 @@ import { systemProcesses } from '../system/system-processes.ts';
 import { connectToService } from './connect-to-service.ts';
 import { hasSidecar } from './has-sidecar.ts';
 
-/** Never rejects. `mark` tells the probe from real callers. */
+/**
+ * Probes a service with `token`, using its probe command, its Kubernetes endpoints or its probe URL, in that order of
+ * preference. Never rejects: the outcome is `unknown` if the probe fails or its answer is inconclusive. `mark` is sent
+ * as the user agent, to distinguish the probe from real callers.
+ */
 export async function probeService(service: ServiceConfig, mark: string, token: string): Promise<ProbeResult> {
   const { probeCommand, probeEndpoints } = service;
   if (probeCommand !== undefined) {
-    const ran = await systemProcesses.run(probeCommand, {
+    const runOutcome = await systemProcesses.run(probeCommand, {
       input: `${token}\n`,
       environment: { PATH: SYSTEM_PATH, ROLLCALL_USER_AGENT: mark },
       timeoutMs: limits.probeTimeoutMs,
       signal: new AbortController().signal,
     });
-    return { ...evaluateRun(service, ran), sent: `on standard input to ${probeCommand[0]}` };
+    return { ...evaluateRun(service, runOutcome), sent: `on standard input to ${probeCommand[0]}` };
   }
   if (probeEndpoints === undefined) return probeAt(service, mark, token);
   const kubernetes = await import('./kubernetes-endpoints.ts');
@@ -42,6 +49,7 @@ export async function probeService(service: ServiceConfig, mark: string, token: 
   );
 }
 
+/** Probes the service's URL with one token, or the pod at `endpoint` if that is given. See `probeService`. */
 export async function probeAt(
   service: ServiceConfig,
   mark: string,
@@ -57,8 +65,11 @@ export async function probeAt(
           isUsable: ({ status }) => evaluateResponse(service, status).outcome !== 'unknown',
           hasSidecar: () => hasSidecar(probeUrl),
         });
-  const judged = response.then(({ status }) => evaluateResponse(service, status));
-  return { ...(await probeResultOf(judged)), sent: `as ${describePlacement(service)} in ${probeMethod} ${probeUrl}` };
+  const evaluated = response.then(({ status }) => evaluateResponse(service, status));
+  return {
+    ...(await probeResultOf(evaluated)),
+    sent: `as ${describePlacement(service)} in ${probeMethod} ${probeUrl}`,
+  };
 }
 
 function evaluateResponse(service: ServiceConfig, status: number): ProbeResult {
@@ -67,17 +78,22 @@ function evaluateResponse(service: ServiceConfig, status: number): ProbeResult {
   return outcome === undefined ? { outcome: 'unknown', problem: 'verifier_answer_unusable', got } : { outcome, got };
 }
 
-function evaluateRun(service: ServiceConfig, ran: RunOutcome): ProbeResult {
+/** Evaluates a run of the probe command. By default, exit status 0 means accepted and 1 means rejected. */
+function evaluateRun(service: ServiceConfig, runOutcome: RunOutcome): ProbeResult {
   const unknown = { outcome: 'unknown', problem: 'probe_command_failed' } as const;
-  if (ran.kind === 'not_started') return { ...unknown, cause: ran.cause };
-  if (ran.kind === 'timed_out') return { ...unknown, got: NO_ANSWER };
-  if (ran.kind !== 'exited') return { ...unknown, got: 'no exit status: a signal ended the command' };
-  const outcome = verdictOf(service, ran.status, (['accepted', 'refused'] as const)[ran.status] ?? null);
-  const got = `exit status ${ran.status}`;
+  if (runOutcome.kind === 'not_started') return { ...unknown, cause: runOutcome.cause };
+  if (runOutcome.kind === 'timed_out') return { ...unknown, got: NO_ANSWER };
+  if (runOutcome.kind !== 'exited') return { ...unknown, got: 'no exit status: a signal ended the command' };
+  const outcome = verdictOf(service, runOutcome.status, (['accepted', 'refused'] as const)[runOutcome.status] ?? null);
+  const got = `exit status ${runOutcome.status}`;
   return outcome === undefined ? { ...unknown, got } : { outcome, got };
 }
 
-/** A configured list replaces the usual statuses of its verdict, and overrides those of the other. */
+/**
+ * Returns the verdict for an HTTP status or exit status, or `undefined` if it is inconclusive. `usual` is the default
+ * meaning of the status. A configured list replaces the default statuses of its own verdict, and takes precedence over
+ * those of the other verdict.
+ */
 function verdictOf(
   { probeAccepted, probeRejected }: ServiceConfig,
   status: number,
@@ -90,7 +106,11 @@ function verdictOf(
 
 const NO_ANSWER = `no answer within ${limits.probeTimeoutMs / 1_000}s`;
 
-/** Follows no redirect, so the token goes only to the configured URL. */
+/**
+ * Sends the probe request, and resolves to the status and headers. Rejects with `service_timeout`,
+ * `service_unreachable`, or an error from `connectToService`. It follows no redirect, so the token goes only to the
+ * configured URL.
+ */
 async function sendProbe(
   service: ServiceConfig,
   userAgent: string,
@@ -99,7 +119,7 @@ async function sendProbe(
 ): Promise<PodResponse> {
   const { probeUrl, probeIdentityPath, probeMethod: method } = service;
   const { url, headers } = placeToken(service, probeUrl, token);
-  // The Host header, and the name that a certificate must have, stay those of the configured URL.
+  // Even for an endpoint, the Host header and the name that the certificate must match come from the configured URL.
   const { host } = url;
   if (endpoint !== undefined) {
     url.hostname = endpoint.address.includes(':') ? `[${endpoint.address}]` : endpoint.address;
@@ -133,7 +153,10 @@ async function sendProbe(
   });
 }
 
-/** Every host has a certificate under the same roots, so the SPIFFE id must match too. */
+/**
+ * Returns TLS options that trust only the service identity whose files are in `identityPath`. Every host has a
+ * certificate under the same roots, so the SPIFFE ID must match too.
+ */
 async function trustOnly(identityPath: string): Promise<RequestOptions> {
   // The owner of these files can replace them with a pipe or a link, which must not make the agent hang.
   const read = async (name: string) =>

@@ -154,7 +154,7 @@ it('refuses a directory in which another user could replace the socket', async (
   expect(existsSync(socket)).toBe(false);
 });
 
-it('names a check port that another program has taken', async () => {
+it('reports a check port that another program is using', async () => {
   const port = await freePort();
   const other = createServer();
   await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve));

@@ -1,4 +1,8 @@
-/** Serves token checks and usage reports on a service's Unix socket, and checks on its optional loopback address. */
+/**
+ * The HTTP server that the agent runs for each registered service. On `/v1/check`, the service or its proxy asks
+ * whether a caller's token is valid (a check call). On `POST /v1/usage`, the service reports which versions its callers
+ * have sent. The service's Unix socket serves both routes, and its optional loopback address serves only check calls.
+ */
 import { once } from 'node:events';
 import { unlink } from 'node:fs/promises';
 import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http';
@@ -15,10 +19,17 @@ import { listenPrivately } from '../sockets/listen-privately.ts';
 import { readBody } from '../sockets/read-body.ts';
 import { reportFailure } from '../system/failure-code.ts';
 
-/** A check call has all headers of the caller. By default, nginx accepts 32 KiB of them and Envoy 60 KiB; many sites allow more. */
+/**
+ * The header limit of a check call, which carries all headers of the caller. By default, nginx accepts 32 KiB of
+ * headers and Envoy 60 KiB, and many sites allow more.
+ */
 export const CHECK_HEADER_BYTES = 131_072;
 
-/** Rejects with `service_socket_failed`, `check_port_not_held`, or a specific error for a bad path or owner. */
+/**
+ * Opens the service's Unix socket and, if configured, its loopback address. If either fails, it closes both and rejects
+ * with `check_port_not_held` for the address, with a specific error for a bad path or owner, and otherwise with
+ * `service_socket_failed`.
+ */
 export async function openServiceSockets(
   ports: ServerPorts & { readonly accounts: Accounts },
   tokenFile: ServiceTokenFile,
@@ -26,7 +37,7 @@ export async function openServiceSockets(
 ): Promise<ServiceSockets> {
   const { socket, listen } = tokenFile.service;
   const servers: Server[] = [];
-  let isLinked = false;
+  let hasSocketFile = false;
   const serve = async (name: string, answered: AnsweredRequests, bind: (server: Server) => Promise<unknown>) => {
     const server = createServer({ ...httpOptions, maxHeaderSize: CHECK_HEADER_BYTES }).on('error', () => undefined);
     server.on('request', createServiceHandler(answered, harden(server, name, ports), ports.log));
@@ -34,13 +45,13 @@ export async function openServiceSockets(
     await bind(server);
   };
   const close = async () => {
-    if (isLinked) await unlink(socket).catch(() => undefined);
-    isLinked = false;
+    if (hasSocketFile) await unlink(socket).catch(() => undefined);
+    hasSocketFile = false;
     await Promise.all(servers.map((server) => closeServer(server)));
   };
   try {
     await serve(socket, requests, (server) => listenPrivately(server, { ...tokenFile, socket }, ports.accounts));
-    isLinked = true;
+    hasSocketFile = true;
     if (listen !== undefined) {
       const { host, port } = parseListenAddress(listen);
       // No usage reports over TCP: any local user could connect and invent callers that block a rotation.
@@ -110,6 +121,7 @@ function usageAnswer(reportUsage: ServiceRequests['reportUsage'], body: Uint8Arr
   }
 }
 
+/** Returns the `application/problem+json` response for an error code. */
 function problem(code: ErrorCode): CheckAnswer {
   const { status, text, hint } = errorTable[code];
   const body = JSON.stringify({ type: 'about:blank', title: text, status, code, hint });

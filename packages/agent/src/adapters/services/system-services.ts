@@ -1,4 +1,8 @@
-/** Connects this host's services to real sockets, files and the network. */
+/**
+ * Connects the logic in `../../services/` to real sockets, files and the network when the agent starts. A service is a
+ * program that is registered with the agent and checks a secret in its requests. The agent answers its token checks,
+ * counts which versions its callers send, and sends it test requests (probes).
+ */
 import type { KeyObject } from 'node:crypto';
 import { isRollcallError } from '@rollcall/core/errors';
 import type { Log } from '@rollcall/core/ports';
@@ -30,10 +34,15 @@ import { probeService } from './probe-service.ts';
 import { openServiceSockets } from './service-server.ts';
 
 export interface SystemServices extends Omit<Services, 'hold'> {
-  /** Call this on every state change. */
+  /** Applies the agent's new state. Call this on every state change. */
   update(state: AgentState): void;
 }
 
+/**
+ * Creates the services for the token files in `configured` and for the check commands in `checks`. They continue from
+ * the usage counts stored in `place`, the state directory, or from zero if those cannot be read. Call `run` to start
+ * them.
+ */
 export async function createSystemServices(
   {
     log,
@@ -57,7 +66,7 @@ export async function createSystemServices(
   const clock = createSystemClock();
   // Use separate transports, so that callers of a service cannot delay heartbeats.
   const transports = { known: createTlsTransport({ clock, log }), unknown: createTlsTransport({ clock, log }) };
-  const kept = await readKeptCounters(place, SERVICES).catch((error: unknown) => {
+  const storedCounters = await readKeptCounters(place, SERVICES).catch((error: unknown) => {
     const code = isRollcallError(error) ? error.code : 'internal';
     log.warn('the agent cannot read the stored service usage, so it restarts the counts at zero; check the disk', {
       code,
@@ -101,7 +110,7 @@ export async function createSystemServices(
       await keepCounters(place, services, SERVICES);
     },
   };
-  const { hold, run, ...services } = createServices(ports, configured, kept, checks);
+  const { hold, run, ...services } = createServices(ports, configured, storedCounters, checks);
   hold(assignmentsInUse(initial));
   return {
     ...services,

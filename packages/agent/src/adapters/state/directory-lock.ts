@@ -28,8 +28,8 @@ const RETRIES = 5;
 const MAX_DELAY_MS = 64;
 
 /**
- * Throws `state_locked` if another agent holds or is acquiring the lock. Otherwise throws `disk_full` or
- * `state_unwritable` if the lock cannot be created.
+ * Locks the state directory until `release` is called or the process exits. Throws `state_locked` if another agent
+ * holds or is acquiring the lock. Otherwise throws `disk_full` or `state_unwritable` if the lock cannot be created.
  */
 export async function lockDirectory(directory: string, random: Random): Promise<DirectoryLock> {
   // Two agents that start together can both see the other's lock. Random delays let one of them win.
@@ -44,11 +44,12 @@ export async function lockDirectory(directory: string, random: Random): Promise<
   return tryLock(directory, random);
 }
 
+/** Makes one attempt: creates this agent's lock, and removes it again if another live lock exists. */
 async function tryLock(directory: string, random: Random): Promise<DirectoryLock> {
   const id = encodeHex(random(4));
   const path = `${directory}/lock-${id}`;
   assertSocketPath(path);
-  const server = await announce(directory, id).catch(async (error: unknown) => {
+  const server = await createLockSocket(directory, id).catch(async (error: unknown) => {
     // Even on an unwritable disk, check for the lock of an agent that started earlier.
     await assertFree(directory);
     throw error;
@@ -70,7 +71,7 @@ async function tryLock(directory: string, random: Random): Promise<DirectoryLock
   }
 }
 
-/** Removes stale locks and returns the directory listing. Throws `state_locked`. */
+/** Removes stale locks and returns the directory listing. Throws `state_locked` if another agent's lock is live. */
 async function assertFree(directory: string, ownPath?: string): Promise<readonly string[]> {
   const names = await readdir(directory).catch((error: unknown) => {
     throw unreadable(directory, error);
@@ -84,8 +85,11 @@ async function assertFree(directory: string, ownPath?: string): Promise<readonly
   return names;
 }
 
-/** Renames the socket only once it listens. Between bind and listen it refuses connections and would look stale. */
-async function announce(directory: string, id: string): Promise<Server> {
+/**
+ * Creates the socket `lock-ID`. It listens under a temporary name first, because between bind and listen a socket
+ * refuses connections, and another agent would remove it as stale.
+ */
+async function createLockSocket(directory: string, id: string): Promise<Server> {
   const temporary = `${directory}/.${id}`;
   const path = `${directory}/lock-${id}`;
   const server = await listen(temporary);
@@ -110,7 +114,7 @@ function listen(path: string): Promise<Server> {
   });
 }
 
-const DEAD = new Set(['ECONNREFUSED', 'ENOENT', 'ENOTSOCK']);
+const STALE_LOCK_CODES = new Set(['ECONNREFUSED', 'ENOENT', 'ENOTSOCK']);
 
 /** Assumes that the lock is live unless the error proves otherwise. A paused process may just have a full backlog. */
 function isListening(path: string): Promise<boolean> {
@@ -120,7 +124,7 @@ function isListening(path: string): Promise<boolean> {
       socket.destroy();
       resolve(true);
     });
-    socket.once('error', (error: NodeJS.ErrnoException) => resolve(!DEAD.has(error.code ?? '')));
+    socket.once('error', (error: NodeJS.ErrnoException) => resolve(!STALE_LOCK_CODES.has(error.code ?? '')));
   });
 }
 

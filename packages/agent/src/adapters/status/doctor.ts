@@ -1,4 +1,9 @@
-/** Inspects an agent for `rollcall doctor`. Takes no lock, writes nothing, and sends no credential. */
+/**
+ * Collects the facts about an agent that `rollcall doctor` evaluates: its state directory, its files, the status of the
+ * running agent, and whether the hub is reachable. It takes no lock, writes nothing, and sends no credential, so it is
+ * safe whether or not the agent is running. The agent stores its state in two files, called slots, and the intact one
+ * with the higher counter applies.
+ */
 
 import { lstatSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -40,13 +45,18 @@ export interface DoctorOptions {
   readonly hubs?: readonly string[];
 }
 
+/**
+ * Inspects the agent whose state is in `directory`. Problems are described in the result, and not thrown. `running` is
+ * `null` if no agent answers, and `identity` is `null` if there is no usable state. The token files of a running agent
+ * take precedence over those in the options.
+ */
 export async function observeAgent(
   directory: string,
   { given = [], tokenFiles = [], hubs }: DoctorOptions,
   { clock, transport }: { readonly clock: Clock; readonly transport: Transport },
 ): Promise<ObservedAgent> {
   const slots = [await readSlot(slotPath(directory, 0)), await readSlot(slotPath(directory, 1))];
-  const state = inForce(slots);
+  const state = newestState(slots);
   const running = await askStatus(directory).catch(() => null);
   const uid = process.getuid?.() ?? 0;
   const directoryInfo = readFileInfo(directory);
@@ -82,6 +92,7 @@ export async function observeAgent(
   };
 }
 
+/** Lists the service sockets that another user could replace. */
 async function findUnsafeSockets(tokenFiles: NonNullable<DoctorOptions['tokenFiles']>, uid: number) {
   const found = tokenFiles
     .flatMap(({ service }) => service?.socket ?? [])
@@ -92,6 +103,7 @@ async function findUnsafeSockets(tokenFiles: NonNullable<DoctorOptions['tokenFil
   return (await Promise.all(found)).flat();
 }
 
+/** Lists the services whose check port any user could bind while the agent is stopped. */
 async function findUnprivilegedPorts(services: readonly { readonly name: string; readonly listen?: string }[]) {
   const found: { name: string; listen: string }[] = [];
   for (const { name, listen } of services) {
@@ -122,7 +134,8 @@ async function readSlot(path: string): Promise<ReadSlot> {
   }
 }
 
-function inForce(slots: readonly ReadSlot[]): DurableState | null {
+/** Returns the state in the newest intact slot, or `null` if there is no such slot or its state is invalid. */
+function newestState(slots: readonly ReadSlot[]): DurableState | null {
   const [newest] = slots.flatMap(({ slot }) => slot ?? []).sort((a, b) => b.counter - a.counter);
   try {
     return newest === undefined ? null : parseDurableState(newest.state);
@@ -132,12 +145,15 @@ function inForce(slots: readonly ReadSlot[]): DurableState | null {
 }
 
 function identityOf({ host, hubRoot, assignments, joining, incarnation }: DurableState): AgentIdentity {
-  // A host migrating from an existing fleet derives its bearer from the master key file at each start.
+  // A host that migrates from an existing fleet derives its token from the master key file at each start.
   const hasCredential = assignments.has('master') || joining !== undefined || incarnation !== undefined;
   return { host, hubRoot: encodeBase64url(hubRoot), hasCredential };
 }
 
-/** Requests a public route without a bearer, and verifies the hub's certificate as a heartbeat would. */
+/**
+ * Tests one hub address by requesting a public route without a token. It verifies the certificate as a heartbeat would,
+ * and returns the hub's time or the failure.
+ */
 async function probe(url: string, state: DurableState, clock: Clock, transport: Transport): Promise<ProbedHub> {
   const judge: PeerTrust =
     state.roots.length === 0
@@ -158,6 +174,7 @@ async function probe(url: string, state: DurableState, clock: Clock, transport: 
   }
 }
 
+/** Returns the hub's root public key in a hub root file, as base64url, or `null` if the file is unusable. */
 function rootOf(path: string): string | null {
   try {
     const stat = statSync(path);
@@ -172,7 +189,7 @@ async function tokenFileOf(
   { name, path, inPlace }: { name: string; path: string; inPlace?: boolean },
   uid: number,
 ): Promise<GivenTokenFile> {
-  // A managed file belongs to the user, and so may its folder.
+  // Skip the checks for a managed file, which is the operator's own file and may be in any user's directory.
   if (inPlace) return { name, path, inPlace, kind: 'unknown', hasParent: true, unsafe: null };
   const parent = dirname(path);
   // An inaccessible path is not a finding, because the agent may run as another user.
@@ -180,7 +197,7 @@ async function tokenFileOf(
   return { name, path, kind: kindAt(path), hasParent: readFileInfo(parent).state !== 'absent', unsafe };
 }
 
-/** Does not follow symlinks. */
+/** Returns what is at a token file's path. The agent puts a symbolic link there, so anything else is `foreign`. */
 function kindAt(path: string): GivenTokenFile['kind'] {
   try {
     return lstatSync(path).isSymbolicLink() ? 'link' : 'foreign';

@@ -1,4 +1,10 @@
-/** The agent's own Unix socket: users who can enter the state directory can ask for the status. */
+/**
+ * The server and the client of the agent's control socket, a Unix socket in its state directory. Commands such as
+ * `rollcall agent status` use the `ask…` functions to query or control the running agent. The control routes need no
+ * credential, because only the agent's user and root can open the socket.
+ *
+ * `serveDaemon` opens an additional socket with only two routes, for other programs on the host.
+ */
 
 import { chmod, rename, unlink } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type RequestListener, request, type Server } from 'node:http';
@@ -40,25 +46,32 @@ export interface StatusSocket {
 
 /** Handlers for the requests on the socket. */
 export interface StatusAgent {
+  /** Returns the agent's status. */
   readonly describe: () => AgentStatusAnswer;
+  /** The host's lease, which is its right to run work for the operator's control plane. */
   readonly lease: LeaseWatch;
-  /** Throws if the configuration is invalid. */
+  /** Reloads the configuration. Throws if it is invalid. */
   readonly reload: () => Promise<AgentReloadAnswer>;
-  /** Throws if the hub does not let the host leave. */
+  /** Removes this host from the hub. Throws if the hub does not let the host leave. */
   readonly leave?: () => Promise<{ host: string }>;
-  /** Throws if the inventory is invalid. */
+  /** Sets the capacity that the host reports. Throws if the inventory is invalid. */
   readonly setInventory: (value: JsonValue) => void;
-  /** Throws if there is nothing to probe. With a name, probes only that service. */
+  /** Sends test requests to the listener and all services, or to one service. Throws if there is nothing to probe. */
   readonly probe?: (service?: string) => Promise<AgentProbeAnswer>;
+  /** Checks the agent's access to its secret stores and issuers. */
   readonly diagnose?: () => Promise<AgentDiagnosis>;
+  /** Scans the host for copies of its secrets now. */
   readonly search?: () => Promise<SearchAnswer>;
-  /** Throws if the request is invalid. */
+  /** Handles a request for a restart slot (a "turn"), the hub's permission to restart. Throws if it is invalid. */
   readonly askTurn?: (request: JsonValue) => TurnAnswer;
   /** Serves the host's own routes, which require the same credentials as over TCP. */
   readonly handle?: RequestListener;
 }
 
-/** The caller must hold the directory lock, because this replaces any existing socket. */
+/**
+ * Starts serving the control socket in the state directory. Throws `state_unwritable` or `disk_full` if the socket
+ * cannot be created. The caller must hold the directory lock, because this replaces any existing socket.
+ */
 export async function serveStatus(directory: string, agent: StatusAgent, ports: ServerPorts): Promise<StatusSocket> {
   const path = `${directory}/${SOCKET_NAME}`;
   const temporary = `${directory}/.status`;
@@ -82,7 +95,10 @@ export async function serveStatus(directory: string, agent: StatusAgent, ports: 
   return { close: () => close(server, path) };
 }
 
-/** Serves only the inventory and the lease, to a program that must not enter the state directory. */
+/**
+ * Starts a socket that serves only the inventory and the lease, for a program that must not have access to the state
+ * directory. Rejects if the socket cannot be created.
+ */
 export async function serveDaemon(config: SocketConfig, agent: StatusAgent, ports: ServerPorts): Promise<StatusSocket> {
   const server = createLocalServer(agent, daemonRoutes, ports.log).on('error', () => undefined);
   harden(server, config.socket, ports);
@@ -96,33 +112,42 @@ async function close(server: Server, path: string): Promise<void> {
   await new Promise<void>((resolve) => server.close(() => resolve()));
 }
 
-/** Queries the running agent. Throws `agent_not_running`, `agent_no_answer`, `file_unreadable` or `malformed_json`. */
+/**
+ * Resolves to the status of the agent whose state is in `directory`. Throws `agent_not_running`, `agent_no_answer` if
+ * the agent is running but does not answer in time, `file_unreadable` if this user may not open the socket, or
+ * `malformed_json`.
+ */
 export async function askStatus(directory: string): Promise<AgentStatusAnswer> {
   const { json } = await ask(directory, routes.agentStatus);
   return decode.anyObject(json, 'status') as JsonValue & AgentStatusAnswer;
 }
 
-/** Throws the same errors as `askStatus`, or the error that the agent returned. */
+/** Makes the agent reload its configuration. Throws like `askStatus`, or throws the error that the agent returned. */
 export async function askReload(directory: string): Promise<AgentReloadAnswer> {
   return (await callRoute(directory, routes.agentReload)) as JsonValue & AgentReloadAnswer;
 }
 
+/** Makes the agent remove its host from the hub, and resolves to the host's name. Throws like `askReload`. */
 export async function askLeave(directory: string): Promise<{ host: string }> {
   return (await callRoute(directory, routes.agentLeave)) as { host: string };
 }
 
+/** Makes the agent check its access to its secret stores and issuers. Throws like `askReload`. */
 export async function askDiagnosis(directory: string): Promise<AgentDiagnosis> {
   return (await callRoute(directory, routes.diagnoseAgent)) as JsonValue & AgentDiagnosis;
 }
 
+/** Makes the agent scan the host for copies of its secrets, and resolves to the result. Throws like `askReload`. */
 export async function askSearch(directory: string): Promise<SearchAnswer> {
   return (await callRoute(directory, routes.agentSearch)) as JsonValue & SearchAnswer;
 }
 
+/** Sends the agent a request for a restart slot, and resolves to its answer. Throws like `askReload`. */
 export async function askTurn(directory: string, turn: TurnRequest): Promise<TurnAnswer> {
   return (await callRoute(directory, routes.agentTurn, JSON.stringify(turn))) as JsonValue & TurnAnswer;
 }
 
+/** Makes the agent probe `service`, or else its listener and all services. Throws like `askReload`. */
 export async function askProbe(directory: string, service?: string): Promise<AgentProbeAnswer> {
   const query = service === undefined ? '' : `?${new URLSearchParams({ service })}`;
   return (await callRoute(directory, {
@@ -131,6 +156,10 @@ export async function askProbe(directory: string, service?: string): Promise<Age
   })) as JsonValue & AgentProbeAnswer;
 }
 
+/**
+ * Resolves to the JSON body of a 200 response. Throws the agent's error code for any other status, or
+ * `hub_answer_unusable` if the response has no known code.
+ */
 async function callRoute(directory: string, route: Route, sent?: string): Promise<JsonValue> {
   const { status, json } = await ask(directory, route, sent);
   const { code, problems } = decode.anyObject(json, 'answer');
@@ -141,25 +170,26 @@ async function callRoute(directory: string, route: Route, sent?: string): Promis
   throw new RollcallError(code as ErrorCode, Array.isArray(problems) ? { problems: problems.map(String) } : {});
 }
 
+/** Creates a server for the routes in `served`. Other paths go to `handleOthers`, or receive a 404 without it. */
 function createLocalServer(
   agent: StatusAgent,
   served: readonly Route[],
   log: Log,
   handleOthers?: RequestListener,
 ): Server {
-  const server = createServer(httpOptions, (asked, answer) => {
-    const path = asked.url?.split('?', 1)[0];
+  const server = createServer(httpOptions, (incoming, response) => {
+    const path = incoming.url?.split('?', 1)[0];
     const route = served.find((each) => each.path === path);
     if (route === undefined && handleOthers !== undefined) {
-      handleOthers(asked, answer);
+      handleOthers(incoming, response);
       return;
     }
-    respond(agent, asked, route, log).then(
+    respond(agent, incoming, route, log).then(
       ({ status, json }) => {
         const headers = { 'content-type': 'application/json', 'cache-control': 'no-store', connection: 'close' };
-        answer.writeHead(status, headers).end(JSON.stringify(json));
+        response.writeHead(status, headers).end(JSON.stringify(json));
       },
-      () => answer.destroy(),
+      () => response.destroy(),
     );
   });
   return server;
@@ -185,13 +215,13 @@ interface Answered {
 }
 
 async function respond(
-  { describe, reload, probe, setInventory, lease, leave, diagnose, search, askTurn: holdTurn }: StatusAgent,
-  asked: IncomingMessage,
+  { describe, reload, probe, setInventory, lease, leave, diagnose, search, askTurn: requestRestartSlot }: StatusAgent,
+  incoming: IncomingMessage,
   route: Route | undefined,
   log: Log,
 ): Promise<Answered> {
   if (route === undefined) return { status: 404, json: { status: 404 } };
-  if (asked.method !== route.method) return { status: 405, json: { status: 405 } };
+  if (incoming.method !== route.method) return { status: 405, json: { status: 405 } };
   if (route === routes.agentStatus) return { status: 200, json: describe() };
   if (route === agentRoutes.lease) return { status: 200, json: lease.read() };
   try {
@@ -199,18 +229,19 @@ async function respond(
     if (route === routes.agentLeave && leave !== undefined) return { status: 200, json: await leave() };
     if (route === routes.diagnoseAgent && diagnose !== undefined) return { status: 200, json: await diagnose() };
     if (route === routes.agentSearch && search !== undefined) return { status: 200, json: await search() };
-    if (route === routes.agentTurn && holdTurn !== undefined)
-      return { status: 200, json: holdTurn(parseJson(await readBody(asked, limits.inventoryBytes))) };
+    if (route === routes.agentTurn && requestRestartSlot !== undefined)
+      return { status: 200, json: requestRestartSlot(parseJson(await readBody(incoming, limits.inventoryBytes))) };
     if (route === agentRoutes.setInventory) {
-      setInventory(parseJson(await readBody(asked, limits.inventoryBytes)));
+      setInventory(parseJson(await readBody(incoming, limits.inventoryBytes)));
       return { status: 200, json: {} };
     }
+    // Only the probe route remains, unless the optional handler of another route is missing.
     if (probe === undefined) throw new RollcallError('listener_not_configured');
-    const service = new URLSearchParams(asked.url?.split('?')[1]).get('service') ?? undefined;
+    const service = new URLSearchParams(incoming.url?.split('?')[1]).get('service') ?? undefined;
     return { status: 200, json: await probe(service) };
   } catch (error) {
     // A client that hangs up in mid-request is no fault of the agent.
-    const code = error === asked.errored ? 'malformed_request' : reportFailure(log, route.path, error);
+    const code = error === incoming.errored ? 'malformed_request' : reportFailure(log, route.path, error);
     const problems = isRollcallError(error) ? (error.details['problems'] ?? []) : [];
     const { status, text: title, hint } = errorTable[code];
     return { status, json: { status, code, title, hint, problems } };
@@ -242,7 +273,7 @@ function timeoutMs(route: Route): number {
   return limits.operatorCallMs;
 }
 
-/** The command of a check can time out with each version, and a test of the agent may still be running. */
+/** Allows for a check command that times out for each version, after a test that the agent is already running. */
 const PROBE_MS = 300_000;
 
 const ANSWER_MAX_BYTES = 67_108_864; // 64 MiB
@@ -262,16 +293,16 @@ async function send(socketPath: string, route: Route, body?: string): Promise<An
   }
 }
 
-/** The agent has the socket open in these cases. `EAGAIN` means that its queue of connections is full. */
+/** Failures that do not show that the agent has stopped. `EAGAIN` means that its queue of connections is full. */
 const UNANSWERED: readonly string[] = ['ETIMEDOUT', 'EAGAIN', 'unknown'];
 
 /** Returns the error for a failed request. Callers treat only `agent_not_running` as a stopped agent. */
 function explainFailure(file: string, cause: string, error: unknown): RollcallError {
   if (UNANSWERED.includes(cause)) return new RollcallError('agent_no_answer', { file, cause }, { cause: error });
-  const isForeign = cause === 'EACCES' || cause === 'EPERM';
-  const hint = isForeign
+  const isDenied = cause === 'EACCES' || cause === 'EPERM';
+  const hint = isDenied
     ? 'Run the command as the agent’s user: `sudo -u USER rollcall …`.'
     : errorTable.agent_not_running.hint.replace('DIR', () => shellWord(dirname(file)));
-  const code = isForeign ? 'file_unreadable' : 'agent_not_running';
+  const code = isDenied ? 'file_unreadable' : 'agent_not_running';
   return new RollcallError(code, { file, cause, hint }, { cause: error });
 }

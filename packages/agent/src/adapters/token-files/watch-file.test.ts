@@ -44,7 +44,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     'a rename of a folder further up': (_path, root) => fs.renameSync(`${root}/app`, `${root}/old`),
   };
 
-  it.each(Object.keys(changes))('reports %s, and then a change of the file that has the path', async (change) => {
+  it.each(Object.keys(changes))('reports %s, and then a change of the new file at the same path', async (change) => {
     const { root, add } = prepare();
     const file = add('app/conf/.env');
     expect([await file.start(), file.isWatching()]).toEqual([true, true]);
@@ -58,7 +58,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     await file.changed(2);
   });
 
-  it('reports that a link in its path leads elsewhere', async () => {
+  it('reports that a link in its path has a new target', async () => {
     const { root, add } = prepare();
     for (const release of ['1', '2']) add(`${release}/.env`);
     fs.symlinkSync('1', `${root}/current`);
@@ -69,7 +69,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     await file.changed();
   });
 
-  it('reports neither a read nor a change of its neighbor', async () => {
+  it('reports neither a read nor a change of another file in its folder', async () => {
     const { add } = prepare();
     const file = add('app/.env');
     const neighbor = add('app/other');
@@ -82,7 +82,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     await file.changed();
   });
 
-  it('reports a change that a full queue has lost', async () => {
+  it('reports a change whose event was lost in a queue overflow', async () => {
     const { root, add } = prepare();
     const file = add('app/.env');
     const noisy = add('logs/.env');
@@ -112,7 +112,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     await file.changed(2);
   });
 
-  it('reports the rename of a folder in a busy one', async () => {
+  it('reports the rename of a folder whose parent is too busy to watch', async () => {
     const { root, add } = prepare();
     const file = add('app/conf/.env');
     await makeBusy(root, file);
@@ -121,7 +121,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     await file.changed(2);
   });
 
-  it('has no watch for a minute if busy folders could hide a change', async () => {
+  it('is not watched for a minute if busy folders could hide a change', async () => {
     const { root, clock, add } = prepare();
     const file = add('app/conf/.env');
     fs.symlinkSync('conf', `${root}/app/link`);
@@ -135,7 +135,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     expect([await file.start(), await linked.start()]).toEqual([true, true]);
   });
 
-  it('finds at its next start that the path has another file, although no event said so', async () => {
+  it('detects at its next start that the file was replaced without an event', async () => {
     let isSilent = true;
     const { add } = prepare({
       watch: (path, onEvent) => systemWatchCalls.watch(path, (name) => isSilent || onEvent(name)),
@@ -150,7 +150,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     await file.changed(2);
   });
 
-  it.each(['the kernel has no watches left', 'it is on NFS'])('has no watch while %s', async (obstacle) => {
+  it.each(['the kernel has no watches left', 'it is on NFS'])('is not watched while %s', async (obstacle) => {
     let isPresent = true;
     const { clock, add } = prepare({
       watch(path, onEvent) {
@@ -167,7 +167,7 @@ describe.skipIf(process.platform !== 'linux')('a watched file', { timeout: 30_00
     expect(await file.start()).toBe(true);
   });
 
-  it('has no watch while it is missing', async () => {
+  it('is not watched while it is missing', async () => {
     const file = prepare().add('app/.env');
     fs.rmSync(file.path);
     expect(await file.start()).toBe(false);

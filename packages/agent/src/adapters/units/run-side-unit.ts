@@ -1,6 +1,9 @@
 /**
- * Lets systemd run a command in a unit of its own, which exists only for that run. `systemd-run` would need D-Bus to wait
- * for it, and takes only some of a service's settings.
+ * Runs a command in a "side unit": a temporary systemd service that exists only for that run. This lets a command run
+ * outside the agent's sandbox, either as root or with the user and settings of another service.
+ *
+ * It writes the unit file itself, because `systemd-run` would need D-Bus to wait for the command, and accepts only some
+ * of a service's settings.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, globSync, readdirSync, realpathSync } from 'node:fs';
@@ -19,25 +22,33 @@ const UNITS = '/run/systemd/system';
 /** The longest time that a timer of Node can wait. */
 const NO_LIMIT_MS = 2 ** 31 - 1;
 
-/** Runs the command directly where the agent is no service of systemd. */
+/** Runs a command with `runAsRoot` if the agent is a systemd service that runs as root, and otherwise directly. */
 export async function runAsUnit(command: readonly string[], options: RunOptions): Promise<RunOutcome> {
   const isService = process.env['INVOCATION_ID'] !== undefined && process.getuid?.() === 0 && existsSync(UNITS);
   return isService ? runAsRoot(command, options) : runSafeCommand(command, options);
 }
 
-/** Runs the command with all of root's rights, and with only the given variables beside those of systemd. */
+/**
+ * Runs a command in a temporary unit with all of root's privileges. Its environment contains only the given variables
+ * and those that systemd sets. Resolves to `not_started` if another user could replace the program.
+ */
 export async function runAsRoot(command: readonly string[], options: RunOptions): Promise<RunOutcome> {
   const cause = await findUnsafeProgram(command[0] ?? '');
   if (cause !== undefined) return { kind: 'not_started', cause };
   const words = Object.entries(options.environment).map((pair) => toWord(pair.join('='), ':'));
-  // A daemon that the command starts must outlive it.
+  // With `KillMode=process`, a daemon that the command starts keeps running after the command exits.
   const settings = [`Environment=${formatCommand({ prefix: '', words })}`, 'KillMode=process'];
   return runSideUnit(newSideUnitName(), { command, settings }, options);
 }
 
+/**
+ * Runs a shell script in a temporary unit with the settings of the service `given.unit`, in which the files in
+ * `given.contents` appear with that content. Only `signal` limits its time. Resolves to the exit status, or to
+ * `undefined` if the script was killed or could not start, or if the service is a user unit or is not loaded.
+ */
 export async function runBeside(given: KeyCommand, signal: AbortSignal): Promise<number | undefined> {
   const { unit, script, contents, variables, isLogged } = given;
-  // The temporary unit copies the settings of the service, and those of a user must never apply to a unit of the system.
+  // The temporary unit copies the service's settings, and a user's settings must never apply to a system unit.
   if (isUserUnit(unit)) return undefined;
   const properties = await showUnit(unit);
   if (properties?.['LoadState'] !== 'loaded') return undefined;
@@ -61,12 +72,13 @@ export async function runBeside(given: KeyCommand, signal: AbortSignal): Promise
   }
 }
 
+/** Returns the real paths that match a glob, or the pattern itself if none does. */
 function resolve(pattern: string): string[] {
   const found = globSync(pattern).sort();
   return found.length === 0 ? [pattern] : found.map((path) => attempt(() => realpathSync(path)) ?? path);
 }
 
-/** Like systemd, it ignores the links in a folder. */
+/** Lists the file at `path`, or all files below it. Like systemd, it ignores the symbolic links in a directory. */
 function listFiles(path: string): string[] {
   const entries = attempt(() => readdirSync(path, { recursive: true, withFileTypes: true }));
   if (entries === undefined) return existsSync(path) ? [path] : [];
@@ -78,6 +90,7 @@ export function newSideUnitName(): string {
   return `rollcall-command-${randomBytes(6).toString('hex')}`;
 }
 
+/** Writes `content` to `path` with the owner and mode of the file `model`, and resolves to `path`. */
 async function writeLike(model: string, path: string, content: Uint8Array): Promise<string> {
   const { uid, gid, mode } = await stat(model);
   await writeFile(path, content, { mode: 0o600 });
@@ -86,7 +99,10 @@ async function writeLike(model: string, path: string, content: Uint8Array): Prom
   return path;
 }
 
-/** Runs the command in the temporary unit `NAME.service`, and removes that unit afterwards. */
+/**
+ * Runs the command in the temporary unit `NAME.service`, resolves to how it ended, and removes the unit afterward.
+ * Stops the unit on a timeout or an abort. Rejects if the unit file cannot be written.
+ */
 export async function runSideUnit(
   name: string,
   side: SideCommand,
@@ -115,7 +131,10 @@ export async function removeSideUnit(name: string): Promise<void> {
   await systemctl(['reset-failed'], `${name}.service`);
 }
 
-/** systemd exits with 200 to 245 if it cannot set up the command's user, directory or sandbox. */
+/**
+ * Derives the outcome from the properties of a failed unit. `ExecMainCode` is 1 for an exit, and 2 or 3 for a signal.
+ * systemd itself exits with 200 to 245 if it cannot set up the command's user, directory or sandbox.
+ */
 function outcomeOf({ ExecMainCode, ExecMainStatus, Result = 'unknown' }: Readonly<Record<string, string>>): RunOutcome {
   const status = Number(ExecMainStatus);
   if (ExecMainCode === '2' || ExecMainCode === '3') return { kind: 'killed' };

@@ -1,4 +1,8 @@
-/** Implements the `Systemd` port with systemctl, the journal and the kernel's tables. */
+/**
+ * Lets the agent observe and restart the systemd services whose secrets it changes. It implements the `Systemd` port
+ * with systemctl, the journal, cgroups and /proc. `../../units/unit-ports.ts` documents the methods. A tied unit is one
+ * that restarts together with another, and a front is Rollcall's proxy in front of a service's port.
+ */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { isUserUnit, MANAGER_STOPPED, type Properties } from '@rollcall/core/internal/units';
@@ -17,14 +21,15 @@ import { systemctl } from './systemctl.ts';
 import { managerFor } from './unit-managers.ts';
 
 const JOURNALCTL = '/usr/bin/journalctl';
-/** cgroup v2, and the two mounts of systemd's hierarchy beside v1. */
+/** The mount point of cgroup v2, and the two mount points of systemd's hierarchy on a host with cgroup v1. */
 const CGROUP_ROOTS = ['/sys/fs/cgroup', '/sys/fs/cgroup/unified', '/sys/fs/cgroup/systemd'];
-/** By default, Linux picks a port from here on for a program that asks for any. */
+/** By default, Linux assigns a port from this number upward to a program that does not ask for a specific one. */
 const DEFAULT_FIRST_EPHEMERAL_PORT = 32_768;
 const PORT_RANGE = '/proc/sys/net/ipv4/ip_local_port_range';
-/** The results with which a job of systemd has really run. */
+/** Journal matches for the systemd jobs that actually ran, as opposed to those that were canceled or skipped. */
 const JOB_RESULTS = ['done', 'failed', 'timeout', 'dependency'].map((result) => `JOB_RESULT=${result}`);
 
+/** The real implementation of the port, for both system units and user units. */
 export const systemd: Systemd = {
   uptimeMs: () => Number(process.hrtime.bigint() / 1_000_000n),
   bootId: readBootId,
@@ -45,12 +50,12 @@ export const systemd: Systemd = {
   },
   async request(verb, unit, tied = []) {
     const affected = verb === 'reload' ? [unit] : [unit, ...tied];
-    // Failed starts count against a unit's limit, and its count of crashes must begin at zero.
+    // Reset first, because failed starts count against the unit's start limit, and its crash count must begin at zero.
     for (const one of affected) await managerFor(one).systemctl(['reset-failed'], one);
-    // A timer of the system cannot depend on a user's unit.
+    // Have systemd start the unit if the agent never does. A system timer cannot do that for a user unit.
     if (verb === 'stop' && !isUserUnit(unit)) await scheduleFallbackStart(unit, tied);
     await managerFor(unit).systemctl([verb, '--no-block'], unit);
-    // systemd restarts only the tied units that are running, and starts none.
+    // systemd restarts only the tied units that are running, so start the others explicitly.
     if (verb === 'restart' || verb === 'start')
       for (const one of tied) await managerFor(one).systemctl(['start', '--no-block'], one);
   },
@@ -65,19 +70,19 @@ export const systemd: Systemd = {
   runBeside,
 };
 
-/** Also those at ports that the kernel may have chosen. */
+/** Resolves to the TCP addresses on which a cgroup's processes listen, including those with ephemeral ports. */
 export async function listAddresses(controlGroup: string): Promise<readonly string[]> {
   return listeningAddresses(await listProcessesOf(controlGroup));
 }
 
-/** Resolves to the names of the processes, besides the main one, that systemd kills when it stops the unit. */
+/** Resolves to the names of the processes, other than the main one, that systemd kills when it stops the unit. */
 export async function listKilledChildren({ ControlGroup, KillMode, MainPID }: Properties): Promise<string[]> {
   if (!ControlGroup || KillMode === 'process' || KillMode === 'none') return [];
   const pids = await Promise.all(CGROUP_ROOTS.map((root) => listAllMembers(root + ControlGroup)));
   return [...new Set(pids.flat())].filter((pid) => pid !== Number(MainPID)).map(processName);
 }
 
-/** Also lists the processes of the groups below, such as the virtual machines of a unit with `Delegate=`. */
+/** Lists the processes of a cgroup and of all groups below it, such as the VMs of a unit with `Delegate=`. */
 async function listAllMembers(group: string): Promise<number[]> {
   const entries = await readdir(group, { recursive: true }).catch(() => []);
   const lists = entries.filter((name) => basename(name) === 'cgroup.procs');
@@ -90,9 +95,13 @@ async function listProcessesOf(controlGroup: string | undefined): Promise<number
   return [...new Set(found.flat())];
 }
 
+/**
+ * Resolves to whether a unit has processes, and the addresses on which it listens, without the default ephemeral ports.
+ * If the host's ephemeral range starts lower, it also reports that start and the number of ports in the range.
+ */
 async function readActivity({ ControlGroup, KillMode, MainPID = '0' }: Properties): Promise<Activity> {
   const pids = await listProcessesOf(ControlGroup);
-  // Children that outlive a restart, such as virtual machines, open and close their ports as they like.
+  // Ignore children that outlive a restart, such as virtual machines, because their ports open and close independently.
   const own = KillMode === 'process' && MainPID !== '0' ? [Number(MainPID)] : pids;
   const all = listeningAddresses(own);
   const addresses = all.filter((address) => portOf(address) < DEFAULT_FIRST_EPHEMERAL_PORT);
@@ -102,7 +111,10 @@ async function readActivity({ ControlGroup, KillMode, MainPID = '0' }: Propertie
   return { addresses, hasProcesses: pids.length > 0, ...(isRangeWidened && { ephemeral: { first, count } }) };
 }
 
-/** A unit with `Delegate=` has groups below its own. Those may be containers, which are not its program. */
+/**
+ * Lists the processes of a cgroup, or, only if it has none, those of the groups below it. A unit with `Delegate=` has
+ * such groups, and they may be containers that are not part of its program.
+ */
 async function listMembers(group: string): Promise<number[]> {
   const own = (await readFile(`${group}/cgroup.procs`, 'latin1').catch(() => '')).match(/\d+/g)?.map(Number) ?? [];
   if (own.length > 0) return own;

@@ -1,4 +1,7 @@
-/** Sends each request about a unit to its own systemd: that of the system, or that of a user. */
+/**
+ * Routes each operation on a unit to the systemd instance that runs it: the system manager, or a user's manager
+ * (`systemd --user`). Callers use `managerFor`, and so need not distinguish system units from user units.
+ */
 import { readlink } from 'node:fs/promises';
 import {
   isUserUnit,
@@ -13,19 +16,22 @@ import { showUnit, systemctl } from './systemctl.ts';
 import { readUserUnitChangeMarker, showUserUnit, userSystemctl } from './user-manager.ts';
 
 export interface UnitManager {
-  /** Resolves to the output, or to `undefined` if the command has failed. */
+  /** Runs systemctl with `action` on the unit. Resolves to the output, or to `undefined` if the command fails. */
   readonly systemctl: (action: readonly string[], unit: string) => Promise<string | undefined>;
-  /** Resolves to `undefined` if systemd does not answer. */
+  /** Resolves to the unit's properties, or to `undefined` if systemd does not answer. */
   readonly show: (unit: string) => Promise<Properties | undefined>;
-  /** Starts no process. The result changes when the unit starts or ends. */
+  /** Resolves to a text that changes when the unit starts or stops. It is cheap, because it starts no process. */
   readonly changeMarker: (unit: string) => Promise<string>;
-  /** Returns the matches for the journal that select what this systemd has logged about the unit. */
+  /** Returns the journalctl matches that select what this systemd instance has logged about the unit. */
   readonly journalMatches: (unit: string) => string[];
-  /** Returns the path at which an operator overrides the unit file. Its drop-ins are in that path with `.d`. */
+  /**
+   * Returns the path at which an operator overrides the unit file, or `undefined` if the unit's user is unknown. The
+   * unit's drop-ins are in the same path with `.d` appended.
+   */
   readonly overridePath: (unit: string) => string | undefined;
 }
 
-const ofSystem: UnitManager = {
+const systemManager: UnitManager = {
   systemctl,
   show: showUnit,
   changeMarker: (unit) => readlink(invocationPathOf(unit)).catch(() => ''),
@@ -33,7 +39,7 @@ const ofSystem: UnitManager = {
   overridePath: (unit) => `/etc/systemd/system/${unit}`,
 };
 
-const ofUser: UnitManager = {
+const userManager: UnitManager = {
   systemctl: userSystemctl,
   show: showUserUnit,
   changeMarker: readUserUnitChangeMarker,
@@ -49,5 +55,5 @@ const ofUser: UnitManager = {
 
 /** Returns the systemd that runs the unit. */
 export function managerFor(unit: string): UnitManager {
-  return isUserUnit(unit) ? ofUser : ofSystem;
+  return isUserUnit(unit) ? userManager : systemManager;
 }

@@ -1,4 +1,8 @@
-/** `upgrade/` in the state directory: downloaded executables, and a state file that says which one to run. */
+/**
+ * Manages `upgrade/` in the agent's state directory, which the agent uses to upgrade itself. It contains the downloaded
+ * executables, named `rollcall-VERSION`, and `state.json`, which says which one to run. A manifest states a release's
+ * version, size and digests. A trial is the first run of a new release, which must succeed before it becomes current.
+ */
 
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -18,6 +22,7 @@ import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 import { DIRECTORY_MODE, FILE_MODE, systemCode, unreadable, unwritable } from '../../state/files-on-disk.ts';
 import { systemFiles } from '../system/system-files.ts';
 
+/** The content of `state.json`. */
 export interface UpgradeState {
   /** The last release that passed its trial. */
   readonly current?: ReleaseManifest | undefined;
@@ -32,6 +37,7 @@ const upgradeState = decode.object({
 
 const MIN_RESERVE_BYTES = 4_194_304; // 4 MiB
 
+/** The files in `upgrade/`. Writes are atomic, and reject with `disk_full` or `state_unwritable` if they fail. */
 export class UpgradeDirectory {
   readonly #parent: string;
   readonly #path: string;
@@ -43,6 +49,7 @@ export class UpgradeDirectory {
     this.#stateFile = join(this.#path, 'state.json');
   }
 
+  /** Resolves to the stored state, or to `{}` if there is none. Rejects if the file is unreadable or invalid. */
   async read(): Promise<UpgradeState> {
     try {
       return upgradeState(parseJson(await systemFiles.read(this.#stateFile, limits.stateFileMaxBytes)), 'state');
@@ -52,19 +59,27 @@ export class UpgradeDirectory {
     }
   }
 
+  /** Replaces the stored state. */
   write(state: UpgradeState): Promise<void> {
     return this.#replace(this.#stateFile, JSON.stringify(state), FILE_MODE);
   }
 
-  /** Keeps a reserve, because the agent must still be able to store new credentials. */
+  /**
+   * Throws `disk_full` unless the disk has room for the executable and a reserve, which the agent needs to store new
+   * credentials.
+   */
   async assertRoom({ bytes }: ReleaseManifest): Promise<void> {
     const { bavail, bsize } = await statfs(this.#parent);
     const { size } = await stat(join(this.#parent, 'state-a')).catch(() => ({ size: 0 }));
-    // A rotation can double the state.
+    // A rotation can double the size of the state file.
     const reserve = Math.max(MIN_RESERVE_BYTES, 2 * size);
     if (bavail * bsize < bytes + reserve) throw new RollcallError('disk_full', { bytes });
   }
 
+  /**
+   * Decompresses a download, and stores it as the release's executable. Throws `release_invalid` if the digest of the
+   * download does not match the manifest. Call `verify` before running the executable.
+   */
   async unpack(manifest: ReleaseManifest, packed: readonly Uint8Array[]): Promise<void> {
     await assertDigest(packed, manifest.packedSha256);
     await pipeline(packed, createZstdDecompress(), (chunks: AsyncIterable<Uint8Array>) =>
@@ -72,7 +87,10 @@ export class UpgradeDirectory {
     );
   }
 
-  /** Returns the path of the executable if it matches the manifest, and no other user can replace it. */
+  /**
+   * Resolves to the path of the release's executable. Throws `directory_unsafe` if another user could replace it, and
+   * `release_invalid` if its digest does not match the manifest.
+   */
   async verify(manifest: ReleaseManifest): Promise<string> {
     const file = this.#executable(manifest);
     const unsafe = await findUnsafePath(file);
@@ -81,7 +99,10 @@ export class UpgradeDirectory {
     return file;
   }
 
-  /** Deletes all other executables and temporary files. A failure only wastes space, so it is ignored. */
+  /**
+   * Deletes everything except the state file and the executable of `manifest`, if one is given. A failure only wastes
+   * space, so it is ignored.
+   */
   async keepOnly(manifest: ReleaseManifest | undefined): Promise<void> {
     const kept = [this.#stateFile, manifest && this.#executable(manifest)];
     const files = (await readdir(this.#path).catch(() => [])).map((name) => join(this.#path, name));

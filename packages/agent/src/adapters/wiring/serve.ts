@@ -1,4 +1,13 @@
-/** Runs the loop with its three parts and the agent's local sockets, until the agent is stopped. */
+/**
+ * Assembles and runs the agent once its state is loaded. The heartbeat loop exchanges reports and secrets with the hub,
+ * and passes each new state to three parts:
+ *
+ * - `host-part.ts`: the host's HTTPS listener, its lease and its inventory.
+ * - `token-part.ts`: token files, services, restarts, scans and issuers.
+ * - `identity-part.ts`: the certificates and JWTs of service identities.
+ *
+ * This file also opens the agent's local sockets, reloads the configuration on SIGHUP, and orders the shutdown.
+ */
 
 import { addAbortListener } from 'node:events';
 import { defaultAudience } from '@rollcall/core/jwt';
@@ -37,8 +46,11 @@ import { type IdentityPart, startIdentityPart } from './identity-part.ts';
 import { type Dependents, openDependents, startTokenPart, type TokenPart } from './token-part.ts';
 
 interface Start extends Pick<Context, 'options' | 'place' | 'lock' | 'log'> {
+  /** The agent's state at startup. */
   readonly initial: AgentState;
+  /** Writes the state to disk. */
   readonly persist: Persist;
+  /** The address of the HTTPS listener, if one is configured. */
   readonly listen: ListenAddress | undefined;
 }
 
@@ -48,6 +60,11 @@ interface Parts {
   readonly identities: IdentityPart;
 }
 
+/**
+ * Runs the agent, and resolves once it has shut down. It stops when `control.signal` aborts or, without that, on a
+ * termination signal. It first lets restarts in progress finish and, with `leaveOnStop`, tries to remove the host from
+ * the hub. Rejects if a part cannot start or the loop fails.
+ */
 export async function serve({ initial, persist, listen, ...given }: Start, control: AgentControl): Promise<void> {
   const { options, place, lock, log } = given;
   const { directory } = place;
@@ -63,7 +80,7 @@ export async function serve({ initial, persist, listen, ...given }: Start, contr
   const wakeups = control.wakeups === false ? undefined : createHubWakeups(clock);
   const transport = withJwtIfJoining(createTlsTransport({ clock, log, onWakeup: wakeups?.notify }), context);
   const departure = new Departure(place, context.state, services, log);
-  const leaveIfSet = async (): Promise<void> => {
+  const leaveIfConfigured = async (): Promise<void> => {
     if (options.leaveOnStop !== true || control.isHandingOver?.() === true) return;
     const running = await listRunning(clock, await findWhatStops(), tokenFiles.states(), services);
     await departure.leaveAtStop(options.pool !== undefined, running);
@@ -80,24 +97,29 @@ export async function serve({ initial, persist, listen, ...given }: Start, contr
 
   const host = await startHostPart(context, listen);
   const identities = startIdentityPart(context, dependents);
-  // Heartbeats and check calls go on while a drain or restart ends, which can take minutes.
+  // On a stop, heartbeats and token checks continue until any drain or restart has finished, which can take minutes.
   addAbortListener(
     stop.signal,
     () =>
       void Promise.all([tokenFiles.finishReloads(), shutdown.announce()])
-        .then(leaveIfSet)
+        .then(leaveIfConfigured)
         .then(() => ended.abort()),
   );
   const tokens = await startTokenPart(context, dependents);
-  const local = answerLocally(context, dependents, { host, tokens, identities }, departure, () => daemons.problems());
+  const localHandlers = createLocalHandlers(context, dependents, { host, tokens, identities }, departure, () =>
+    daemons.problems(),
+  );
   const daemons = keepSockets(
     options.daemonApi ?? [],
-    (config) => serveDaemon(config, local, context),
+    (config) => serveDaemon(config, localHandlers, context),
     'service_socket_failed',
     log,
   );
   try {
-    const socket = await serveWhenWritable(() => lock.take().then(() => serveStatus(directory, local, context)), log);
+    const socket = await serveWhenWritable(
+      () => lock.take().then(() => serveStatus(directory, localHandlers, context)),
+      log,
+    );
     state = { ...state, checksDisk: true, ...(socket.problem === undefined ? {} : { diskProblem: socket.problem }) };
     log.info('agent started', { host: state.durable.host, startup: state.startup, directory });
     notifyReady(log);
@@ -144,8 +166,8 @@ export async function serve({ initial, persist, listen, ...given }: Start, contr
   }
 }
 
-/** For the command line and for daemons on this host. */
-function answerLocally(
+/** Returns the handlers for the local sockets, which the command line and the daemons on this host use. */
+function createLocalHandlers(
   { clock, state }: Context,
   { tokenFiles, services, reload, live }: Dependents,
   { host: { listener, lease, inventory }, tokens, identities }: Parts,
@@ -157,11 +179,11 @@ function answerLocally(
       const around = { tokenFiles: tokenFiles.states(), problems: [...identities.problems(), ...socketProblems()] };
       const now = new Date(clock.now()).toISOString();
       const status = { ...describeAgent(state(), listener.status(), around), lease: lease.read(), now, canPause: true };
-      const whole = withServices(
+      const fullStatus = withServices(
         withTokenFiles(status, around.tokenFiles, state()),
         markFronts(tokens.serviceStatus(), live().units),
       );
-      return withOldFields.agentStatus(withNamedHints(withAttributedProblems(whole)));
+      return withOldFields.agentStatus(withNamedHints(withAttributedProblems(fullStatus)));
     },
     probe: async (service) => {
       // The operator has probably just repaired a program, and should not wait for the backoff.
@@ -180,6 +202,10 @@ function answerLocally(
   };
 }
 
+/**
+ * If the agent is configured to join a pool (a named group of hosts), wraps the transport so that its requests carry
+ * the platform's JWT while the host is joining. Otherwise returns the transport unchanged.
+ */
 function withJwtIfJoining(transport: TlsTransport, { options, state }: Context): TlsTransport {
   if (options.pool === undefined) return transport;
   const joining = withJwt(transport, options.pool, async (signal) => {

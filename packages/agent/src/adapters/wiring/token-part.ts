@@ -1,4 +1,14 @@
-/** Everything that an agent does with the secrets of its host: token files, stores, services, scans, logins and issuers. */
+/**
+ * Assembles the part of the agent that applies the host's secrets:
+ *
+ * - Token files, managed files and secret stores, to which the agent writes the secrets.
+ * - Units and wrapped programs, which it restarts so that they load a new version.
+ * - Services, whose token checks it answers and which it probes.
+ * - Scans, which search the host for copies of secrets.
+ * - Issuers, which create and disable database logins and API keys, and the tests of those logins.
+ *
+ * `serve.ts` calls `openDependents` to create the components, and then `startTokenPart` to run them.
+ */
 
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
@@ -48,20 +58,25 @@ import { userUnits } from '../units/user-manager.ts';
 import type { Context, Part } from './context.ts';
 import { createSupervisors } from './supervisors.ts';
 
-/** The token files and services, which follow the configuration through a reload. Nothing runs yet. */
+/** The components that depend on secrets. They follow the configuration through reloads. */
 export interface Dependents {
+  /** Returns the current token files: those in the configuration, and one for each adopted Kubernetes Secret. */
   readonly configured: () => readonly TokenFileConfig[];
+  /** Returns the current values of the options that a reload can change. */
   readonly live: () => LiveOptions;
   readonly reload: Reload;
   readonly tokenFiles: TokenFilesWithRuns;
   readonly units: Units;
   readonly services: SystemServices;
+  /** The Kubernetes Secrets that the hub takes over. `undefined` unless `adopt_namespaces` is set. */
   readonly adoptions: SystemAdoptions | undefined;
+  /** The requests that secret stores send to the hub in heartbeats. */
   readonly storeQuestions: ReturnType<typeof createStoreQuestions>;
   readonly openStore: ReturnType<typeof openOnce>;
   readonly issuers: LazyIssuers;
 }
 
+/** Creates the components from the agent's configuration and state, without starting them. */
 export async function openDependents({ options, place, lock, log, state, ending }: Context): Promise<Dependents> {
   const initial = state();
   const { host, hubRoot, assignments } = initial.durable;
@@ -137,7 +152,8 @@ export async function openDependents({ options, place, lock, log, state, ending 
     live = next;
     log.setLevel(next.logLevel ?? 'info');
     configured = listTokenFiles();
-    // First, or a new file could change before its unit holds it back.
+    // Configure the units first. Otherwise a new file could be changed before its unit is known and can delay the
+    // write.
     units.configure(next.units ?? []);
     tokenFiles.configure(configured);
     services.configure(configured, next.checks);
@@ -164,19 +180,25 @@ export async function openDependents({ options, place, lock, log, state, ending 
   };
 }
 
+/** The running components, with the handlers that the agent's control socket needs from them. */
 export interface TokenPart extends Part, Required<Pick<StatusAgent, 'diagnose' | 'search' | 'askTurn'>> {
+  /** Returns the scan result to report to the hub. */
   readonly scan: ReturnType<typeof createScans>['report'];
   readonly serviceStatus: SystemServices['status'];
 }
 
+/**
+ * Starts the components, which run until `context.ending` aborts. Pass each new state of the agent to the result's
+ * `update`. Its `close` only waits for the components to stop.
+ */
 export async function startTokenPart(context: Context, dependents: Dependents): Promise<TokenPart> {
   const { options, place, lock, clock, log, state, ending } = context;
   const { configured, tokenFiles, units, services, adoptions, storeQuestions, openStore, issuers } = dependents;
   const { directory } = place;
   const running = Promise.all([tokenFiles.run(ending), services.run(ending), adoptions?.run(ending)]);
-  const inner = new InnerTokens({ clock, log, directory, configured }, () => state().durable.assignments);
+  const innerTokens = new InnerTokens({ clock, log, directory, configured }, () => state().durable.assignments);
   const places = () => searchedPlaces(directory, { ...dependents.live(), tokenFiles: configured() });
-  const search = inner.inSearch(createRepeatedSearch(directory, ending));
+  const search = innerTokens.inSearch(createRepeatedSearch(directory, ending));
   const scans = createScans({ clock, log, search, places }, ending);
   const hasSystemd = thisSystem.hasSystemd();
   const assignments = () =>
@@ -188,17 +210,17 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
     { clock, log, random: systemRandom, tryLogin: tryLoginInProcess, locate, assignments },
     ending,
   );
-  const turns = createAskedTurns({ clock, systemd, state }, ending);
+  const restartSlots = createAskedTurns({ clock, systemd, state }, ending);
   await issuers.start({ clock, log, place, takeLock: lock.take }, ending);
   return {
     scan: scans.report,
     search: () => scans.now(state().durable.assignments),
-    askTurn: turns.ask,
-    serviceStatus: () => inner.inStatus(services.status()),
+    askTurn: restartSlots.ask,
+    serviceStatus: () => innerTokens.inStatus(services.status()),
     reports: joinReports(
-      inner.inReports(services.reports),
+      innerTokens.inReports(services.reports),
       tokenFiles.reports,
-      turns.reports,
+      restartSlots.reports,
       storeQuestions.reports,
       adoptions?.reports ?? plainReport(),
       issuers.reports,
@@ -224,7 +246,8 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       issuers.running()?.update(next);
       logins.update(next.lastAnswer?.testLogins);
       scans.hold(next.lastAnswer?.scan, next.durable.assignments, next.lastAnswer?.leaked);
-      // A delivery in the same response must reach the token file first, or the program would restart twice.
+      // Allow no restart while the hub's response is still being stored. A new version in that response must reach the
+      // token file first, or the program would restart twice.
       if (next.doing.kind === 'persisting') return;
       units.followCutovers(next.lastAnswer);
       tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
