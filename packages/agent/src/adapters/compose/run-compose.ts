@@ -60,7 +60,7 @@ export async function readConfig(compose: Command, target: Target): Promise<Comp
   return extra === undefined ? config : readJson(compose, target, words, [extra]);
 }
 
-/** Resolves to the settings of all services in all profiles, or `undefined` if Compose cannot read the project's files. */
+/** Resolves to the settings of all services in all profiles, or `undefined` if Compose cannot read the project. */
 export function readProjectConfig(compose: Command, target: Target): Promise<ComposeConfig | undefined> {
   return readJson(compose, target, ['--profile', '*', 'config', '--format', 'json']);
 }

@@ -6,7 +6,7 @@
  * - `token-part.ts`: token files, services, restarts, scans and issuers.
  * - `identity-part.ts`: the certificates and JWTs of service identities.
  *
- * This file also opens the agent's local sockets, reloads the configuration on SIGHUP, and orders the shutdown.
+ * This file also opens the agent's local sockets, reloads the configuration on SIGHUP, and sequences the shutdown.
  */
 
 import { addAbortListener } from 'node:events';
