@@ -1,4 +1,8 @@
-/** Performs the effects that `tick` decides, and passes each result back to `tick`. */
+/**
+ * The agent's main loop, which runs for as long as the agent does. The pure function `tick` decides on one effect at a
+ * time: wait, write the state to disk, or send a request to the hub. This file performs the effect, and passes its
+ * result back to `tick` as the next event.
+ */
 import { isRollcallError } from '@rollcall/core/errors';
 import type { Clock, Log, Random, Transport } from '@rollcall/core/ports';
 import type { ScanReport } from '@rollcall/protocol';
@@ -33,7 +37,9 @@ export interface LoopPorts {
   readonly reports?: ReportsPort;
   /** Resolves when `reports` and `tokenFiles` are ready to be read. */
   readonly prepareReports?: () => Promise<void>;
-  /** Without it, the agent asks for no wake-ups. */
+  /**
+   * Wake-ups are messages in which the hub asks for an immediate heartbeat. Without this port, the agent requests none.
+   */
   readonly wakeups?: HubWakeups | undefined;
   /** The current state of the token files for other programs. */
   readonly tokenFiles?: () => readonly TokenFileState[];
@@ -41,10 +47,14 @@ export interface LoopPorts {
   readonly scan?: () => ScanReport | undefined;
 }
 
-/** A timer can fire slightly before its time. */
+/** A timer can fire slightly early. A wait counts as interrupted only if it finishes more than this before its time. */
 const TIMER_SLACK_MS = 100;
 
-/** Runs until `signal` aborts. Finishes a write in progress, but does not wait for the hub. */
+/**
+ * Runs the agent from `initial` until `signal` aborts, and calls `onState` with each new state. On abort, it finishes a
+ * write in progress, but does not wait for the hub. Failed requests and writes are passed to `tick` and not thrown,
+ * except for `state_locked`, which means that another agent has locked the state directory.
+ */
 export async function runLoop(
   ports: LoopPorts,
   initial: AgentState,
@@ -60,7 +70,7 @@ export async function runLoop(
       state = { ...state, checksDisk: true };
     }
     if (ports.prepareReports !== undefined) await ports.prepareReports();
-    const now = moment(ports);
+    const now = captureMoment(ports);
     const ticked = tick(state, now, event);
     state = ticked.state;
     onState?.(state);
@@ -77,14 +87,15 @@ export async function runLoop(
   }
 }
 
-function moment({ clock, random, reports, tokenFiles, scan, makeCertificateRequest }: LoopPorts): Moment {
+/** Collects the inputs of one call of `tick`: the time, randomness, and what the next heartbeat reports. */
+function captureMoment({ clock, random, reports, tokenFiles, scan, makeCertificateRequest }: LoopPorts): Moment {
   let states: readonly TokenFileState[] | undefined;
   return {
     wallMs: clock.now(),
     monotonicMs: clock.monotonic(),
     random,
     ...(reports === undefined ? {} : { reports: reports.take() }),
-    // Most responses are handled without them.
+    // Read the token files lazily, because most responses are handled without them.
     get tokenFiles() {
       states ??= tokenFiles?.() ?? [];
       return states;
@@ -94,6 +105,7 @@ function moment({ clock, random, reports, tokenFiles, scan, makeCertificateReque
   };
 }
 
+/** Performs one effect, and returns the event that describes its result. */
 async function perform(ports: LoopPorts, state: AgentState, effect: Effect, signal: AbortSignal): Promise<AgentEvent> {
   switch (effect.type) {
     case 'wake_at':
@@ -113,13 +125,18 @@ async function perform(ports: LoopPorts, state: AgentState, effect: Effect, sign
   }
 }
 
+/**
+ * Waits until the monotonic time `untilMs`. Returns early on `stop`, on a wake-up, or when there is something new to
+ * report.
+ */
 function wait(
   { clock, reports, wakeups }: LoopPorts,
   state: AgentState,
   untilMs: number,
   stop: AbortSignal,
 ): Promise<void> {
-  // Every token file has news at a start, which must not undo the spread of the first heartbeats.
+  // At startup, every token file has something new to report. That must not cut short the random delay that spreads out
+  // the first heartbeats of the fleet.
   const isStarting = state.lastRoute === undefined;
   const signal = reports === undefined || isStarting ? stop : AbortSignal.any([stop, reports.news()]);
   return wakeups?.wait(state, untilMs, signal) ?? clock.sleep(Math.max(0, untilMs - clock.monotonic()), signal);
@@ -165,7 +182,9 @@ async function request(
 
 /** How the code that starts an agent stops it, observes it, and adds to its heartbeats. */
 export interface AgentControl {
-  /** Whether `signal` only makes way for another release, so that the host must not leave its pool. */
+  /**
+   * Whether the agent is stopping only so that another release can take over. The host must then not leave its pool.
+   */
   readonly isHandingOver?: () => boolean;
   readonly signal?: AbortSignal;
   readonly onState?: (state: AgentState) => void;

@@ -1,4 +1,12 @@
-/** Handles the hub's responses and failed requests. */
+/**
+ * Handles the hub's responses and failed requests for `tick`. Each handler is pure, and returns the next state with one
+ * effect: wait, write the state to disk, or send another request. Heartbeats, joins and the trust bundle are handled
+ * here, and the other routes in the neighboring `on-*.ts` files.
+ *
+ * A delivery is the hub's encrypted message with the versions of a secret for this host. A statement is a signed
+ * message from the hub. The bearer is the token with which this host authenticates, and arrives as the secret `master`.
+ * `state.durable` is the part of the state that is stored on disk.
+ */
 
 import { type ErrorCode, errorTable, isRollcallError } from '@rollcall/core/errors';
 import type { CsrUse } from '@rollcall/core/keys';
@@ -37,6 +45,10 @@ import { onTime, onTimeFailure } from './on-time.ts';
 import { asReturned } from './return-to-pool.ts';
 import { assertActivity, nothingDelivered, wait, write } from './step.ts';
 
+/**
+ * Handles the response to the pending request. A status other than 200, or a body for which the route's handler throws
+ * a `RollcallError`, is passed to `onFailure`.
+ */
 export function onAnswer(state: AgentState, now: Moment, answer: TransportAnswer): TickResult {
   const asking = assertActivity(state, 'asking');
   if (answer.status !== 200) {
@@ -64,7 +76,11 @@ export interface Failure {
   readonly answer?: TransportAnswer;
 }
 
-/** All failures use the same backoff, and none makes the agent discard a credential. */
+/**
+ * Handles a failed request: logs a warning, and waits with a backoff. The next attempt goes to the next hub address,
+ * unless every replica would return the same error. Time checks, certificate requests and key proofs have their own
+ * handlers. All other failures share one backoff, and none makes the agent discard a credential.
+ */
 export function onFailure(
   before: AgentState,
   now: Moment,
@@ -92,7 +108,7 @@ export function onFailure(
     ...(route === 'heartbeat' && isBodyRejected(answer) ? { omitsDetails: true } : {}),
     bearer: code === 'unauthenticated' ? recordRefused(master, before.bearer, bearerVersion) : before.bearer,
     heartbeats:
-      route === 'heartbeat' ? counted(before, unreachable.has(code) ? 'unreachable' : code) : before.heartbeats,
+      route === 'heartbeat' ? countHeartbeat(before, unreachable.has(code) ? 'unreachable' : code) : before.heartbeats,
   };
   const hub = hubAddress(before, route === 'join' ? before.durable.joining?.hubs : undefined);
   const fields = { route, hub, code, hint: errorTable[code].hint, cause, failures, delayMs };
@@ -107,16 +123,21 @@ type Handler = (before: AgentState, now: Moment, body: Uint8Array, asking: Askin
 
 const handlers: Readonly<Record<AgentRoute, Handler>> = {
   time: onTime,
-  heartbeat,
-  join,
-  trustBundle,
+  heartbeat: onHeartbeat,
+  join: onJoin,
+  trustBundle: onTrustBundle,
   challenge: onChallenge,
   keyChallenge: onKeyChallenge,
   keyProof: onKeyProof,
   certificate: onCertificate,
 };
 
-function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: Asking): TickResult {
+/**
+ * Applies a heartbeat response: its deliveries, statements, revocations, audit checkpoint, time, lease and
+ * instructions. Writes the durable state if it has changed, or if `checksDisk` requests a write. The next heartbeat
+ * follows at the hub's interval, or early if the hub needs more information or a change must be confirmed.
+ */
+function onHeartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: Asking): TickResult {
   const parsed = parseHeartbeatAnswer(body);
   const { durable } = before;
   const deliveries = applyDeliveries(durable, parsed.deliveries, before.refused);
@@ -133,7 +154,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
   const marked = withIssued(asReturned(membership ? { ...witnessed.next, membership } : witnessed.next), parsed.issued);
   const measured = measureClock(before, now, parsed.time);
   const master = durable.assignments.get('master');
-  const { isRefused: _isRefused, omitsDetails: _omitsDetails, ...accepted } = succeeded(before);
+  const { isRefused: _isRefused, omitsDetails: _omitsDetails, ...accepted } = withoutFailures(before);
   const state = settleKeyProof({
     ...accepted,
     clock: measured.clock,
@@ -177,7 +198,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
       ...(parsed.upgrade === undefined ? {} : { upgrade: parsed.upgrade }),
     },
     bearer: recordAccepted(master, before.bearer, asking.bearerVersion, now.monotonicMs),
-    heartbeats: counted(before, 'ok'),
+    heartbeats: countHeartbeat(before, 'ok'),
   });
   const logs = [
     ...recoveryLine(before),
@@ -190,24 +211,29 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
   const wakeAtMs = now.monotonicMs + parsed.nextHeartbeatMs;
   const keyed = parsed.eraseFormerKeys === true ? withoutFormerKeys(marked, parsed.pinned) : marked;
   const next = withProvenAddress(withoutUnassigned(keyed, parsed.identities), hubAddress(before));
-  const isAsked = parsed.pin === 'unknown' || parsed.showLists !== undefined || parsed.showCertificates === true;
+  const hubAsksForMore = parsed.pin === 'unknown' || parsed.showLists !== undefined || parsed.showCertificates === true;
   const hasNewNames =
     state.names !== before.names &&
     [...next.certificates.keys()].some((use) => isOutdated(state, use, now.monotonicMs));
   if (next === durable && state.checksDisk !== true) {
-    // Send early only once. A hub that keeps asking gets its answer at the normal interval.
-    if ((isAsked || hasNewNames) && !before.sentEarly) return nextAction({ ...state, sentEarly: true }, now, logs);
+    // Send only one early heartbeat in a row. A hub that keeps asking gets its answer at the normal interval.
+    if ((hubAsksForMore || hasNewNames) && !before.sentEarly)
+      return nextAction({ ...state, sentEarly: true }, now, logs);
     return wait({ ...state, sentEarly: false }, wakeAtMs, logs);
   }
   const secrets = deliveries.applied.map(({ secret }) => secret);
   const delivered = { ...nothingDelivered, secrets, refusedBefore: before.refused };
   const hasNewIssuer = next.bundle !== durable.bundle && isReissuing({ ...state, durable: next }, now);
   const continueImmediately =
-    secrets.length > 0 || isAsked || hasNewIssuer || hasNewNames || revoked.next !== statements.next;
+    secrets.length > 0 || hubAsksForMore || hasNewIssuer || hasNewNames || revoked.next !== statements.next;
   return write(state, { ...delivered, next, continueImmediately, wakeAtMs }, logs);
 }
 
-function join(before: AgentState, now: Moment, body: Uint8Array): TickResult {
+/**
+ * Completes a join: writes the delivered secrets, the CA roots and the certificate, and records the join token as used.
+ * The join fails if the response is for another trust domain, or contains no usable bearer.
+ */
+function onJoin(before: AgentState, now: Moment, body: Uint8Array): TickResult {
   const parsed = parseJoinAnswer(body);
   const {
     joining,
@@ -217,10 +243,10 @@ function join(before: AgentState, now: Moment, body: Uint8Array): TickResult {
     ...durable
   } = withCurrentKey(before.durable, before.durable.joining?.hostKey);
   if (joining === undefined) throw new TypeError('agent: join response without a pending join');
-  if (parsed.trustDomain !== durable.trustDomain) return unusable(before, now, 'trustDomain');
+  if (parsed.trustDomain !== durable.trustDomain) return failAsUnusable(before, now, 'trustDomain');
   const host = (isJoiningByJwt(before.durable) ? parsed.host : undefined) ?? durable.host;
   const {
-    next: taken,
+    next: withDeliveries,
     refused,
     applied,
     logs,
@@ -230,18 +256,18 @@ function join(before: AgentState, now: Moment, body: Uint8Array): TickResult {
   if (refusal !== undefined) {
     return onFailure({ ...before, refused }, now, { code: refusal.reason, cause: 'delivery', hasAnswered: true }, logs);
   }
-  if (!taken.assignments.has('master')) return unusable(before, now, 'deliveries');
-  const certified = certificatesAfter({ ...taken, roots: parsed.roots }, joining, parsed.certificate, now);
+  if (!withDeliveries.assignments.has('master')) return failAsUnusable(before, now, 'deliveries');
+  const certified = certificatesAfter({ ...withDeliveries, roots: parsed.roots }, joining, parsed.certificate, now);
   const next: DurableState = {
-    ...taken,
+    ...withDeliveries,
     certificates: certified.certificates,
     roots: parsed.roots,
     hubs: joining.hubs,
     ...(parsed.membership && { membership: parsed.membership }),
     redeemed: [...durable.redeemed, joining.token].slice(-limits.redeemedTokensKept),
   };
-  // The last heartbeat's response was about the former key.
-  const { lastAnswer: _lastAnswer, ...joined } = succeeded(before);
+  // Forget the last heartbeat's response, because it describes the host key from before the join.
+  const { lastAnswer: _lastAnswer, ...joined } = withoutFailures(before);
   const state: AgentState = {
     ...joined,
     refused,
@@ -262,8 +288,9 @@ function join(before: AgentState, now: Moment, body: Uint8Array): TickResult {
 }
 
 /**
- * Drops the certificates of the previous incarnation, which the hub now rejects. A missing or invalid certificate in the
- * response does not fail the join; the agent requests one later with the same key.
+ * Returns the host's certificates after a join. It drops those from before the join, which the hub now rejects, and
+ * adds the listener certificate from the response. A missing or invalid certificate does not fail the join: the agent
+ * requests one later with the same key.
  */
 function certificatesAfter(
   durable: DurableState,
@@ -286,11 +313,11 @@ function certificatesAfter(
   }
 }
 
-function trustBundle(before: AgentState, now: Moment, body: Uint8Array): TickResult {
+function onTrustBundle(before: AgentState, now: Moment, body: Uint8Array): TickResult {
   const next = { ...before.durable, roots: parseTrustBundle(body) };
   const wakeAtMs = now.monotonicMs + waitMs(before.failures + 1, undefined, now);
   return write(
-    succeeded(before),
+    withoutFailures(before),
     { ...nothingDelivered, next, continueImmediately: true, wakeAtMs },
     recoveryLine(before),
   );
@@ -309,18 +336,19 @@ const refusals: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['unauthenticated', 
 
 const unreachable: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['hub_unreachable', 'hub_timeout']);
 
-function unusable(before: AgentState, now: Moment, cause: string): TickResult {
+function failAsUnusable(before: AgentState, now: Moment, cause: string): TickResult {
   return onFailure(before, now, { code: 'hub_answer_unusable', cause, hasAnswered: true });
 }
 
-function succeeded({ problem: _problem, ...state }: AgentState): AgentState {
+function withoutFailures({ problem: _problem, ...state }: AgentState): AgentState {
   return { ...state, failures: 0, hubReachable: true };
 }
 
-function counted({ heartbeats }: AgentState, result: string): ReadonlyMap<string, number> {
+function countHeartbeat({ heartbeats }: AgentState, result: string): ReadonlyMap<string, number> {
   return new Map(heartbeats).set(result, (heartbeats.get(result) ?? 0) + 1);
 }
 
+/** Returns a log line if this success follows failures. */
 function recoveryLine({ failures }: AgentState): readonly LogAction[] {
   return failures === 0
     ? []

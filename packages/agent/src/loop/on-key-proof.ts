@@ -1,6 +1,13 @@
 /**
- * Recovery and host key rotation: writes the request to the disk, asks for a challenge, sends the answer, and writes the
- * result. After a crash or a lost response, the agent repeats the stored request, and the hub counts it once.
+ * Proves to the hub that this host has its host key, the key pair whose public half the hub has on record (pinned). A
+ * proof has one of two purposes: `recovery` obtains new credentials when the hub refuses the host's bearer tokens, and
+ * `continuity` replaces the host key. The steps run as part of `tick`:
+ * 1. Write the request to disk, with a random attempt id and, for `continuity`, the next key.
+ * 2. Ask the hub for a challenge.
+ * 3. Send the answer, with the attempt id and a counter of completed proofs, from which the hub detects a copied disk.
+ * 4. Write the result to disk.
+ *
+ * After a crash or a lost response, the agent repeats the stored request, and the hub counts it only once.
  */
 
 import { encodeBase64url, equalBytes } from '@rollcall/core/bytes';
@@ -28,7 +35,11 @@ import { nothingDelivered, send, wait, write } from './step.ts';
 
 type Purpose = KeyProofMemory['purpose'];
 
-/** Returns `undefined` if nothing is due. Attempts alternate with heartbeats, so that failures cannot stop those. */
+/**
+ * Returns the next step of a proof: writing the request, or asking for the challenge. Returns `undefined` if no proof
+ * is needed, or if the next attempt must wait. Attempts alternate with heartbeats, so that a failing proof cannot stop
+ * the heartbeats.
+ */
 export function proveKeyIfDue(before: AgentState, now: Moment, logs: readonly LogAction[]): TickResult | undefined {
   const purpose = neededProof(before);
   if (purpose === undefined) return undefined;
@@ -42,13 +53,16 @@ export function proveKeyIfDue(before: AgentState, now: Moment, logs: readonly Lo
   if (next !== before.durable) {
     // If the write fails and the proof is no longer needed, only another write shows that the disk works again.
     const state: AgentState = { ...before, checksDisk: true, keyProof: { ...memory, written: next } };
-    return write(state, { ...writing(now), next }, logs);
+    return write(state, { ...immediateWrite(now), next }, logs);
   }
   const request = challengeRequest(before, purpose);
   return send({ ...before, keyProof: memory }, { route: 'keyChallenge' }, { type: 'post_challenge', request }, logs);
 }
 
-/** Throws `hub_answer_unusable`, or `challenge_unopenable` if this host does not have the pinned key. */
+/**
+ * Answers the hub's challenge, and sends the proof. Throws `hub_answer_unusable` for a malformed response, or
+ * `challenge_unopenable` if this host does not have the pinned key.
+ */
 export function onKeyChallenge(state: AgentState, _now: Moment, body: Uint8Array): TickResult {
   const { host, hostKeys, counter = 0 } = state.durable;
   const { attempt, nextKey } = requestOf(state);
@@ -65,7 +79,10 @@ export function onKeyChallenge(state: AgentState, _now: Moment, body: Uint8Array
   return send(state, { route: 'keyProof' }, { type: 'post_key_proof', request }, []);
 }
 
-/** Stores the counter together with the new key or the deliveries. Throws `hub_answer_unusable`. */
+/**
+ * Handles an accepted proof: writes the incremented counter together with the new host key or the delivered secrets.
+ * Throws `hub_answer_unusable` if the response is malformed, or is for another attempt or key.
+ */
 export function onKeyProof(before: AgentState, now: Moment, body: Uint8Array): TickResult {
   const { attempt, nextKey, memory } = requestOf(before);
   const { fingerprint, deliveries, attempt: answered, membership } = parseKeyProofAnswer(body);
@@ -78,13 +95,14 @@ export function onKeyProof(before: AgentState, now: Moment, body: Uint8Array): T
     deliveries,
     before.refused,
   );
-  // Each success is an audit record. Slow down if it does not help, for example because an auth method is denied.
+  // Each successful proof adds an audit record. Back off after successes too, in case they do not help, for example
+  // because an auth method is denied.
   const successes = memory.successes + 1;
   const nextAtMs = now.monotonicMs + certificateRetryMs(successes, now);
   const { lastAnswer, confirmation } = before;
   const state: AgentState = {
     ...before,
-    // The hub refused certificates until the host had recovered.
+    // The hub refused certificates until the host had recovered, so request them again without a backoff.
     ...(nextKey === undefined ? { refused, renewals: withoutBackoff(before) } : {}),
     ...(lastAnswer === undefined ? {} : { lastAnswer: { ...lastAnswer, pinned: fingerprint } }),
     ...(confirmation && { confirmation: confirmRecovered(confirmation, durable.assignments, next.assignments) }),
@@ -95,21 +113,25 @@ export function onKeyProof(before: AgentState, now: Moment, body: Uint8Array): T
       ? 'the agent recovered its credentials by proving that it has the host key'
       : 'the host key was rotated';
   const secrets = applied.map(({ secret }) => secret);
-  return write(state, { ...writing(now), next, secrets, refusedBefore: before.refused }, [
+  return write(state, { ...immediateWrite(now), next, secrets, refusedBefore: before.refused }, [
     { type: 'log', level: 'info', message, fields: { fingerprint } },
     ...logs,
   ]);
 }
 
-/** Keeps the request and all keys, because the hub may have acted on it. The next heartbeat waits only briefly. */
+/**
+ * Logs a failed proof, and schedules a retry with a backoff. The next heartbeat waits only for the first backoff
+ * interval. The stored request and all keys are kept, because the hub may have acted on the request. If the hub has
+ * forgotten a pool host (`host_forgotten`), the agent records that on disk and tries to join again.
+ */
 export function onKeyProofFailure(before: AgentState, now: Moment, failure: ErrorCode, cause: string): TickResult {
   const { memory } = requestOf(before);
   const { membership } = before.durable;
-  const isKeptOut =
+  const isReturnToPoolRefused =
     membership !== undefined &&
     memory.purpose === 'recovery' &&
     (failure === 'challenge_unopenable' || failure === 'unauthenticated');
-  const code = isKeptOut ? 'return_refused' : failure;
+  const code = isReturnToPoolRefused ? 'return_refused' : failure;
   const failures = memory.failures + 1;
   const nextAtMs = now.monotonicMs + waitMs(failures, undefined, now);
   const message =
@@ -122,17 +144,21 @@ export function onKeyProofFailure(before: AgentState, now: Moment, failure: Erro
   const logs: LogAction[] = [{ type: 'log', level: 'warn', message, fields }];
   if (code !== 'host_forgotten' || membership === undefined) return wait(state, wakeAtMs, logs);
   if (membership.away === 'forgotten') return wait(joinAgain(state, now), wakeAtMs, logs);
-  // `agent join` reads from the disk that a pool token is needed.
+  // Store the mark, so that `rollcall agent join` can see that a pool token is needed.
   const next: DurableState = { ...before.durable, membership: { ...membership, away: 'forgotten' } };
-  return write(joinAgain(state, now), { ...writing(now), next, wakeAtMs }, logs);
+  return write(joinAgain(state, now), { ...immediateWrite(now), next, wakeAtMs }, logs);
 }
 
-/** Call after an accepted heartbeat. Forgets the backoff and the problem of a proof that is no longer needed. */
+/**
+ * Returns the state without the backoff and the problem of a proof that is no longer needed. Call it after each
+ * accepted heartbeat.
+ */
 export function settleKeyProof(state: AgentState): AgentState {
   const { keyProof, ...settled } = state;
   return keyProof?.purpose === neededProof(state) ? state : settled;
 }
 
+/** Returns the purpose of the proof that the host needs, or `undefined` if it needs none. */
 function neededProof(state: AgentState): Purpose | undefined {
   const { durable, bearer, lastAnswer, failures } = state;
   // Recover only after the hub has refused every bearer. The first refusal may be due to a shared token.
@@ -140,15 +166,21 @@ function neededProof(state: AgentState): Purpose | undefined {
   if (bearer.refusals >= limits.refusedBearersBeforeOther + otherBearers) return 'recovery';
   if (durable.membership?.away !== undefined) return 'recovery';
   if (failures > 0) return undefined;
-  // The hub has pinned another key of this host if a response was lost, or if the hub was restored.
-  // Publish that key first, because only a response with the state `pinned` names the suite of the next key.
+  // The hub may have pinned another of this host's keys, if a response was lost or the hub was restored. The agent
+  // publishes that key first, because only a response with the state `pinned` specifies the algorithm (suite) of the
+  // next key.
   const isOtherPinned = lastAnswer?.pin === 'pinned' && keyToPublish(state) !== currentHostKey(durable);
-  // An agent on trial stops at its first response, so it never stores a key that the previous release cannot read.
+  // During an upgrade, the trial run of a new release exits at its first response. So it never stores a key that the
+  // previous release cannot read.
   const isOutdated = lastAnswer?.nextSuite !== undefined && currentHostKey(durable).suite !== lastAnswer.nextSuite;
   return lastAnswer?.rotateKey === true || isOutdated || isOtherPinned ? 'continuity' : undefined;
 }
 
-/** Both purposes share the attempt: if the hub has counted it for one, the other must not look like a copied disk. */
+/**
+ * Returns the durable state with a stored request for `purpose`, or the same object if it already has one. Both
+ * purposes share the attempt id: if the hub has counted it for one purpose, a request for the other must not look like
+ * it came from a copied disk.
+ */
 function withRequest(state: AgentState, purpose: Purpose, { random }: Moment): DurableState {
   const { durable } = state;
   const { proving } = durable;
@@ -168,6 +200,6 @@ function requestOf({ durable, keyProof: memory }: AgentState) {
   return { attempt: proving.attempt, nextKey, memory };
 }
 
-function writing(now: Moment) {
+function immediateWrite(now: Moment) {
   return { ...nothingDelivered, continueImmediately: true, wakeAtMs: now.monotonicMs };
 }

@@ -1,4 +1,8 @@
-/** Handles successful and failed writes of the state. */
+/**
+ * Handles the result of writing the agent's durable state to disk, for `tick`. The agent starts to use a delivery (the
+ * hub's message with new versions of a secret) only once it is on disk. After a failed write, the agent keeps its
+ * previous state, except for a few parts that it can obtain again.
+ */
 import { limits } from '@rollcall/core/limits';
 import { isDrop, NOTHING } from '@rollcall/core/seal';
 import { refuseUnwritten } from '../deliveries/apply-deliveries.ts';
@@ -11,22 +15,27 @@ import type { DurableState } from '../state/durable-state.ts';
 import { ask, bearerToSend, nextAction } from './next-action.ts';
 import { assertActivity, wait } from './step.ts';
 
+/**
+ * Makes the written state the current one, and logs what changed. Then continues immediately or waits, as the write
+ * requested.
+ */
 export function onPersisted(before: AgentState, now: Moment): TickResult {
   const writing = assertActivity(before, 'persisting');
   const { diskProblem, checksDisk: _checksDisk, toRedeem, keyToJoin, ...rest } = before;
-  const isBegun = toRedeem === undefined || writing.next.joining?.token === toRedeem.token;
+  const hasNoUnstoredJoin = toRedeem === undefined || writing.next.joining?.token === toRedeem.token;
   const erasedKeys = before.durable.hostKeys.length - writing.next.hostKeys.length;
   const hasDropped = writing.secrets.some((secret) => writing.next.assignments.get(secret)?.send === NOTHING);
   const state: AgentState = {
     ...rest,
-    // The other slot still has the erased keys or the removed secret, so the next response must cause a write too.
+    // The state is stored in two alternating files. The other file still contains the erased keys or the removed
+    // secret, so the next response must cause a write too.
     ...(erasedKeys > 0 || hasDropped ? { checksDisk: true as const } : {}),
     durable: writing.next,
     narrowed: narrowAfterWrite(before, writing, writing.next.assignments),
     onDisk: true,
     hubIndex: hubIndexFor(before, writing.next),
-    ...(isBegun ? {} : { toRedeem }),
-    ...(isBegun || keyToJoin === undefined ? {} : { keyToJoin }),
+    ...(hasNoUnstoredJoin ? {} : { toRedeem }),
+    ...(hasNoUnstoredJoin || keyToJoin === undefined ? {} : { keyToJoin }),
     renewals: rememberWrite(before, writing.next, now),
     bearer: writing.secrets.includes('master') ? freshBearerMemory : before.bearer,
   };
@@ -38,13 +47,17 @@ export function onPersisted(before: AgentState, now: Moment): TickResult {
   ];
   if (!writing.continueImmediately) return wait({ ...state, sentEarly: false }, writing.wakeAtMs, logs);
   if (writing.isRenewal === true) return nextAction(state, now, logs);
-  // Send one heartbeat early to prove the delivery. Slow down if the hub delivers something new in every response.
+  // Send one heartbeat early to confirm the delivery to the hub. Slow down if the hub delivers something new in every
+  // response.
   if (!before.sentEarly) return nextAction({ ...state, sentEarly: writing.secrets.length > 0 }, now, logs);
   const pacedMs = now.monotonicMs + limits.backoffFirstMs;
   return wait({ ...state, sentEarly: false }, Math.min(writing.wakeAtMs, pacedMs), logs);
 }
 
-/** Keeps the previous state and reports the error to the hub, which then repeats the deliveries. */
+/**
+ * Handles a failed write. Keeps the previous state, except for the parts in `keepInMemory`, and records the error for
+ * the next heartbeat. The hub then repeats the deliveries.
+ */
 export function onPersistFailed(
   before: AgentState,
   now: Moment,
@@ -73,8 +86,9 @@ export function onPersistFailed(
 }
 
 /**
- * A host with a full disk must still recognize the hub and renew its certificates. The agent may use these parts of a
- * failed write, because it can obtain them again after a restart.
+ * Returns `before` plus the parts of a failed write that the agent uses anyway: certificate renewals, revocations, the
+ * trust bundle, and the hub's keys and addresses. A host with a full disk must still recognize the hub and renew its
+ * certificates, and it can obtain these parts again after a restart.
  */
 function keepInMemory(before: DurableState, { next, isRenewal }: Write): DurableState {
   if (isRenewal === true) return next;

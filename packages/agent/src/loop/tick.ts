@@ -1,6 +1,9 @@
 /**
- * The agent as a pure function: maps the state, the time and one event to the next state and actions. The agent does
- * one thing at a time: it waits, sends a request, or writes its state. Each of these ends with one event.
+ * The agent's dealings with the hub as a state machine without I/O. `loop.ts` and the simulator call `tick`, and
+ * perform the effect that it returns. The agent does one thing at a time, and each activity finishes with one event:
+ * - waiting: `woken` (or `started`, the first time);
+ * - sending a request: `answered` or `failed`;
+ * - writing its state to disk: `persisted` or `persist_failed`.
  */
 
 import { limits } from '@rollcall/core/limits';
@@ -12,6 +15,10 @@ import { onAnswer, onFailure } from './on-answer.ts';
 import { onPersisted, onPersistFailed } from './on-write.ts';
 import { assertActivity, wait } from './step.ts';
 
+/**
+ * Handles one event, and returns the next state and the actions to perform: any log lines, followed by exactly one
+ * effect. Throws a `TypeError` if the event does not belong to the current activity.
+ */
 export function tick(state: AgentState, now: Moment, event: AgentEvent): TickResult {
   const result = handle(state, now, event);
   return { ...result, state: recordRequest(result.state, now, event) };
@@ -35,12 +42,18 @@ function handle(state: AgentState, now: Moment, event: AgentEvent): TickResult {
   }
 }
 
-/** News ends a backoff early. If each such attempt counted, a hub's short restart could silence a busy host for a minute. */
+/**
+ * Subtracts one failure, so that an early retry does not lengthen the backoff. Something new to report interrupts a
+ * backoff. If each such attempt counted, a short restart of the hub could silence a busy host for a minute.
+ */
 function keepBackoff(state: AgentState): AgentState {
   return state.failures > 1 ? { ...state, failures: state.failures - 1 } : state;
 }
 
-/** Spreads out the first heartbeats of hosts that restart together. A new host starts immediately. */
+/**
+ * Waits for a random time, to spread out the first heartbeats of hosts that restart together. A new host starts
+ * immediately.
+ */
 function start(state: AgentState, now: Moment): TickResult {
   assertActivity(state, 'waiting');
   if (state.startup === 'fresh') return nextAction(state, now);

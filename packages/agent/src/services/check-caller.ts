@@ -1,4 +1,11 @@
-/** Handles `GET /v1/check`, which identifies a service's caller from the headers of the original request. */
+/**
+ * Handles the check call, `GET /v1/check`: a service or its proxy forwards the headers of a request that it received,
+ * and the agent answers whether the caller is authenticated.
+ *
+ * A caller can present a shared token (a secret that many hosts send), a host token (which identifies one host, and
+ * which the hub verifies), or a JWT-SVID (which proves a SPIFFE ID). Each use of a shared token is counted by version,
+ * so that the hub knows who still sends an old one.
+ */
 
 import { hash } from 'node:crypto';
 import { errorTable } from '@rollcall/core/errors';
@@ -17,29 +24,35 @@ import { type AcceptedToken, byDigest, readTokens } from '../listener/acceptance
 import type { SeenCaller } from '../listener/token-counters.ts';
 import { parseConnection, type RequestConnection } from './open-connections.ts';
 
+/** An HTTP response. `headers` alternates names and values. */
 export interface CheckAnswer {
   readonly status: number;
   readonly headers: readonly string[];
   readonly body: string;
 }
 
+/** The settings and callbacks of one service that `checkCaller` needs. */
 export interface CheckView extends TokenPlacement {
   /** Lowercase name of the header that carries the token. */
   readonly header: string;
   readonly tokens: ServiceTokens;
   readonly callerAddress: CallerAddress;
-  /** Hosts that need no shared token. `*` is every host. */
+  /** The hosts that may authenticate with their host token alone, without the shared token. `*` means every host. */
   readonly allowedHosts: ReadonlySet<string>;
   /** Counts one use of an accepted or disabled version. */
   readonly note: (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>) => void;
-  /** Notes which token a connection of the proxy has sent, if any. */
+  /** Records which token, if any, was sent on one of the proxy's client connections. */
   readonly recordConnection?: (connection: RequestConnection, token: ServiceToken | undefined) => void;
   /** Asks the hub whether the credential belongs to the host. Rejects if the hub is unavailable. */
   readonly verifyHost: (host: string, authorization: string) => Promise<boolean>;
-  /** Returns the caller if its JWT-SVID is valid for this service, and its identity is allowed. */
+  /** Returns the verified JWT-SVID if it is valid for this service and its identity is allowed, or else `undefined`. */
   readonly verifyJwt?: ((token: string) => VerifiedJwt | undefined) | undefined;
 }
 
+/**
+ * Returns the function that verifies a JWT-SVID against the service's audience and allowed identities, in which
+ * `/host/*` matches any host. Returns `undefined` if the service has no audience or no verifier is available.
+ */
 export function createJwtCheck(
   { audience, allowedIdentities }: Pick<TokenFileConfig, 'audience' | 'allowedIdentities'>,
   verifyJwt: VerifyJwt | undefined,
@@ -53,7 +66,16 @@ export function createJwtCheck(
   };
 }
 
-/** `connection` is the peer address, used if no header gives the caller's address. */
+/**
+ * Authenticates one request, counts its use of an accepted or disabled version, and returns the HTTP response:
+ * - 200 for an accepted shared token, an allowed JWT-SVID, or the host token of an allowed host;
+ * - 503 if a host token is the only credential and the hub is unavailable;
+ * - 401 otherwise. A disabled shared token, an unknown one outside the `Authorization` header, or a host token that the
+ *   hub rejects causes 401 even if another credential is valid.
+ *
+ * Returns a promise only when it has to ask the hub. `connection` is the peer address, which is used if no header gives
+ * the caller's address.
+ */
 export function checkCaller(
   view: CheckView,
   rawHeaders: readonly string[],
@@ -76,14 +98,19 @@ export function checkCaller(
     const declaredHost = isHostId(host) ? host : null;
     view.note(token, { address, userAgent: claim.userAgent, route: '', declaredHost });
   }
-  const isShared = view.header === 'authorization';
-  if (token?.isAccepted === false || (token === undefined && presented !== undefined && !isShared)) return refused;
+  const usesAuthorizationHeader = view.header === 'authorization';
+  // An unknown value in `Authorization` may still be a JWT-SVID or a host token. Anywhere else it is a wrong
+  // token.
+  if (token?.isAccepted === false || (token === undefined && presented !== undefined && !usesAuthorizationHeader))
+    return refused;
   const accepted = token === undefined ? refused : answerFor(token, null);
   const jwt = view.verifyJwt?.(/^Bearer +(.*)/i.exec(authorization ?? '')?.[1] ?? '');
   if (jwt !== undefined) return answerFor(token, jwt.claims.rollcall_host, jwt.identity);
-  // If the header holds the shared token, it cannot also hold a credential of the host.
-  if (!isHostId(host) || !isHostToken(authorization) || (isShared && token !== undefined)) return accepted;
-  // The hub verifies every host of the fleet, including those that were never given this token.
+  // If `Authorization` contains the shared token, it cannot also contain a host token.
+  if (!isHostId(host) || !isHostToken(authorization) || (usesAuthorizationHeader && token !== undefined))
+    return accepted;
+  // The hub would verify any host of the fleet, including one that was never given this token, so the service must list
+  // the host.
   if (token === undefined && !view.allowedHosts.has(host) && !view.allowedHosts.has('*')) return refused;
   return view.verifyHost(host, authorization).then(
     (isProven) => (isProven ? answerFor(token, host) : refused),
@@ -92,12 +119,16 @@ export function checkCaller(
   );
 }
 
-/** Any other value belongs to the service, such as a user's password, and must not be sent to the hub. */
+/**
+ * Returns whether the header has the form of a Rollcall host token. Any other value belongs to the service, such as a
+ * user's password, and must not be sent to the hub.
+ */
 function isHostToken(authorization: string | undefined): authorization is string {
   return authorization !== undefined && /^Bearer +rc[bh]_/i.test(authorization);
 }
 
-interface Claim {
+interface RequestHeaders {
+  /** The value that the caller sent where the shared token belongs. */
   presented?: string;
   host?: string;
   authorization?: string;
@@ -107,15 +138,19 @@ interface Claim {
   forwardedFor: string;
 }
 
-/** Returns `undefined` if a credential header is repeated, because the service might read the other value. */
-function readClaim(rawHeaders: readonly string[], header?: string, basicUser?: string): Claim | undefined {
-  const claim: Claim = { userAgent: '', forwardedFor: '' };
+/**
+ * Extracts the credentials and the caller's details from the headers. Returns `undefined` if a credential header is
+ * repeated, because the service might read the other value.
+ */
+function readClaim(rawHeaders: readonly string[], header?: string, basicUser?: string): RequestHeaders | undefined {
+  const claim: RequestHeaders = { userAgent: '', forwardedFor: '' };
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     const name = (rawHeaders[at] as string).toLowerCase();
     const value = rawHeaders[at + 1] as string;
     if (name === header) {
       if (claim.presented !== undefined) return undefined;
-      // Unlike libraries and maps, the check call accepts a token without `Bearer`, because callers may depend on that.
+      // Unlike the libraries and the proxies' map files, the check call accepts a token without `Bearer`, because
+      // callers may depend on that.
       claim.presented = name === 'authorization' ? value.replace(/^Bearer +/i, '') : value;
       if (basicUser !== undefined) claim.presented = basicPassword(value, basicUser);
     }
@@ -145,8 +180,12 @@ function readClaim(rawHeaders: readonly string[], header?: string, basicUser?: s
   return claim;
 }
 
-/** Each proxy passes the original query in its own way, and a caller can add the other ways. So all must agree. */
-function readQueryClaim(rawHeaders: readonly string[], url: string, parameter: string): Claim | undefined {
+/**
+ * Like `readClaim`, for a token in a query parameter. Returns `undefined` if the parameter is repeated, or if the URL,
+ * `X-Original-URI` and `X-Forwarded-URI` contain different values. Each proxy passes the original query in one of
+ * these, and a caller could forge the others.
+ */
+function readQueryClaim(rawHeaders: readonly string[], url: string, parameter: string): RequestHeaders | undefined {
   const forwarded = rawHeaders.filter(
     (_, at) => at % 2 === 1 && /^x-(?:original|forwarded)-uri$/i.test(rawHeaders[at - 1] ?? ''),
   );
@@ -157,6 +196,7 @@ function readQueryClaim(rawHeaders: readonly string[], url: string, parameter: s
   return presented === undefined ? claim : { ...claim, presented };
 }
 
+/** Caches the 200 response for each shared token, for callers without a verified host. */
 const answers = new WeakMap<ServiceToken, CheckAnswer>();
 
 function answerFor(token: ServiceToken | undefined, host: string | null, identity?: string): CheckAnswer {
@@ -174,7 +214,10 @@ function answerFor(token: ServiceToken | undefined, host: string | null, identit
   return answer;
 }
 
-/** Always sets all headers, so that a proxy that copies them overwrites values forged by the client. */
+/**
+ * Builds a response. It always sets all headers, so that a proxy that copies them overwrites values forged by the
+ * client.
+ */
 function toAnswer(status: number, body: string, version = '', host = '', identity = ''): CheckAnswer {
   const headers = [
     ...['Content-Type', 'application/json'],
@@ -192,7 +235,7 @@ const refusal = toAnswer(errorTable.unauthenticated.status, unauthenticatedBody)
 const basicRefusal = { ...refusal, headers: [...refusal.headers, 'WWW-Authenticate', 'Basic realm="service"'] };
 const unavailable = toAnswer(errorTable.unavailable.status, JSON.stringify({ code: 'unavailable' }));
 
-/** The token versions that a service recognizes: accepted ones, and disabled ones, whose callers the agent reports. */
+/** A version that a service recognizes: an accepted one, or a disabled one, whose callers the agent still reports. */
 export interface ServiceToken extends AcceptedToken {
   readonly isAccepted: boolean;
 }
@@ -203,6 +246,10 @@ export interface ServiceTokens {
   readonly byVersion: ReadonlyMap<number, ServiceToken>;
 }
 
+/**
+ * Indexes the accepted and disabled versions in the host's assignment of a secret. The result is empty if there is no
+ * assignment, or if the hub has removed the secret from this host.
+ */
 export function createServiceTokens(assignment: Assignment | undefined): ServiceTokens {
   const found = assignment === undefined || isDrop(assignment) ? [] : tokensOf(assignment);
   const tokens = byDigest(found);

@@ -1,6 +1,14 @@
 /**
- * Runs the check of one server, and reports it to the hub as a service. `checks/plan-check.ts` decides what to send, and
- * `checks/test-values.ts` what the results mean.
+ * Runs the check command of one server, and reports the results to the hub as those of a service. A check command is
+ * the operator's command (`--check`) that tries one value of a secret against the server. An assignment lists the
+ * versions that the hub tells this host to accept and send. A set command is an optional command that changes the
+ * server's value.
+ *
+ * `services.ts` calls `hold` with each new assignment, and `step` periodically. For each assignment, this service:
+ * 1. runs the set command if there is one, and waits until the server has loaded its token files;
+ * 2. tests which versions the server accepts, and retries as `checks/plan-check.ts` decides (`checks/test-values.ts`
+ *    interprets the results);
+ * 3. once a test has passed, counts the uses of the second accepted version, if a usage metric is configured.
  */
 import { hash } from 'node:crypto';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -45,30 +53,39 @@ type Ports = Pick<ServicePorts, 'clock' | 'random' | 'log' | 'tokenFiles' | 'set
   readonly checks: CheckPorts;
 };
 
-/** The state for one assignment. */
-interface Current {
+/** The progress of the check for one assignment. */
+interface AssignmentState {
   readonly assignment: Assignment;
   readonly versions: Versions;
+  /** The value of each version that the check can test, by version number. */
   readonly values: ReadonlyMap<number, string>;
+  /** Runs the check command with one value. Resolves to `aborted`, without running it, while the check is paused. */
   readonly run: RunCheck;
   readonly metric: MetricWatch | undefined;
   findings: Findings;
   /** Why the last test was inconclusive. */
   cause: string | undefined;
-  /** When the last test ended, or when the program was last seen without this assignment. */
+  /**
+   * The monotonic time from which the delay before the next test counts: when the last test finished, or when the
+   * server was last seen not to have loaded this assignment.
+   */
   idleSinceMs: number;
-  /** The run of the unit when the agent last looked. */
+  /** Identifies the run of the server's systemd unit that the agent last observed. A new value means a restart. */
   unitRun: string | undefined;
   /** When the unit restarted after a failed test. */
   restartedAtMs?: number | undefined;
 }
 
-/** A reload signal returns before the program has read its files. */
+/** The minimum delay before a test, because a reload signal returns before the program has read its files. */
 const RELOAD_MS = 1_000;
-/** Stands for the command in the agent's status. The command itself may contain another secret. */
+/** Shown in the agent's status in place of the command, because the command may contain another secret. */
 export const CHECK_URL = 'check';
 
-/** `kept` is an earlier result of `encode`. `onReport` is called after each test. */
+/**
+ * Creates the service that checks the server in `config`. `kept` is the result of `encode` from an earlier run. Its
+ * findings are reused only if `config` is unchanged. `onReport` is called when there is a new result for the hub, such
+ * as after each test.
+ */
 export function createCheckService(
   ports: Ports,
   config: CheckedServer,
@@ -80,13 +97,19 @@ export function createCheckService(
   const settings = hash('sha256', JSON.stringify(config));
   const stored = [readStoredCheck(kept)].find((one) => one?.settings === settings);
   const nonce = encodeBase64url(random(NONCE_BYTES));
+  /** Identifies the current run of the server's systemd unit. Resolves to an empty string if no unit is configured. */
   const currentRun = async (): Promise<string> => (unit === undefined ? '' : checks.currentRunOf(unit));
   const deadlineRestart = config.reloadedUnit ? new DeadlineRestart(ports, config.reloadedUnit) : undefined;
+  /** Whether the hub lists this check or one of its files in `urgentRestart`, because a deadline has passed. */
   let isUrgent = false;
   let hasStarted = false;
-  let current: Current | undefined;
-  let working: Promise<void> | undefined;
-  /** The command failed with every value in the last test, so its failure after a restart would say nothing new. */
+  let current: AssignmentState | undefined;
+  /** The last task that `exclusively` queued, or `undefined` if all tasks have finished. */
+  let runningTask: Promise<void> | undefined;
+  /**
+   * Whether the last test was inconclusive. The command is then not used as a health check after a restart, because
+   * another failure would say nothing about the restart.
+   */
   let wasInconclusive = stored?.cause !== undefined;
   const setCommand =
     config.setCommand === undefined || setCommands === undefined
@@ -97,26 +120,34 @@ export function createCheckService(
           settings,
         );
 
-  /** Earlier results say nothing about a server whose value has changed. */
+  /** Called when the set command changes the server's value, which makes the earlier results meaningless. */
   function onChange(): void {
     if (current !== undefined) requireNewTest(current);
   }
 
-  /** Until the set command has made the server accept the version to send, a regular test could only fail. */
+  /**
+   * Returns whether the set command has yet to make the server accept the version to send. Until then, a regular test
+   * could only fail.
+   */
   function awaitsSetCommand(): boolean {
     return setCommand !== undefined && setCommand.result().state !== 'live';
   }
 
-  /** Queues the work of the set command if it is due. It waits for no token file, because the clients follow the server. */
+  /**
+   * Queues the work of the set command if it is due. It does not wait for token files, because the server must change
+   * before its clients do.
+   */
   function followSetCommand(): void {
     if (setCommand?.isDue()) void exclusively(() => setCommand.work());
   }
 
-  function begin(assignment: Assignment): Current {
+  /** Builds the state for a new assignment, carrying over the earlier findings that still apply. */
+  function beginAssignment(assignment: Assignment): AssignmentState {
     const { epoch, revision, send, accept } = assignment;
     const { expectAccepted, expectRefused } = planProbe(current?.assignment, assignment);
     const tokens = readTokens(assignment, [...expectAccepted, ...expectRefused]);
-    // After a leak, the hub does not list the old version. It stays known here until the server has rejected it.
+    // After a leak, the hub no longer lists the old version. Keep its value in memory until a test shows that the
+    // server rejects it.
     const unconfirmed = current === undefined ? [] : listUnconfirmed(current.findings, current.versions);
     const values = new Map([
       ...[...(current?.values ?? [])].filter(([version]) => unconfirmed.includes(version)),
@@ -131,7 +162,7 @@ export function createCheckService(
     const earlier = current ?? stored;
     const isResumed = earlier?.findings.position === versions.position;
     const count = isResumed ? (current?.metric?.count ?? stored?.count) : undefined;
-    const state: Current = {
+    const state: AssignmentState = {
       ...{ assignment, versions, values, run },
       metric: other === undefined ? undefined : watchMetric(() => useVersion(state, other), count),
       findings: beginFindings(earlier?.findings, versions),
@@ -143,17 +174,17 @@ export function createCheckService(
   }
 
   /**
-   * Sends one request with an accepted version, and resolves to whether it succeeded. After a failure, the regular test
-   * takes over, because only that tells a rejection from an outage, and limits the failed logins.
+   * Sends one request with an accepted version, and resolves to whether it succeeded. A failure schedules a regular
+   * test, because only that test distinguishes a rejection from an outage and limits the failed logins.
    */
-  async function useVersion(state: Current, version: number): Promise<boolean> {
+  async function useVersion(state: AssignmentState, version: number): Promise<boolean> {
     const value = state.values.get(version);
     if (value !== undefined && isSuccess(await state.run(value))) return true;
     requireNewTest(state);
     return false;
   }
 
-  function requireNewTest(state: Current): void {
+  function requireNewTest(state: AssignmentState): void {
     state.findings = { ...state.findings, accepts: [], attempts: 0, result: 'pending' };
   }
 
@@ -161,15 +192,22 @@ export function createCheckService(
     return config.fileNames.flatMap((file) => ports.tokenFiles?.(file).filter((one) => one.name === file) ?? []);
   }
 
+  /**
+   * Returns the name under which an operator has paused this check or one of its files, or `undefined` if none is
+   * paused.
+   */
   function pausedAs(): string | undefined {
     const ofCheck = pauseKeysOf(config).map((key) => ports.pausedAs?.(key));
     return [...listFiles().map((file) => file.pausedAs), ...ofCheck].find((program) => program !== undefined);
   }
 
-  /** Like a token file, a check reports its pause only once its command has exited. */
+  /**
+   * Returns the problem to report, including a pause, or `undefined` if there is none. Like a token file, a check
+   * reports its pause only after its running command has exited.
+   */
   function currentProblem(): { code: ErrorCode; detail: string } | undefined {
     const program = pausedAs();
-    if (program !== undefined && working === undefined) return { code: 'service_paused', detail: program };
+    if (program !== undefined && runningTask === undefined) return { code: 'service_paused', detail: program };
     return current && problemOf(current);
   }
 
@@ -179,12 +217,16 @@ export function createCheckService(
     return new MetricWatch({ clock, random, currentRun, read, useSecondary }, count);
   }
 
-  /** Returns whether the program has loaded the assignment. Before that, its answers would be about the last one. */
-  function isLoaded({ assignment }: Current): boolean {
+  /** Returns whether the server has loaded the assignment. Until then, a test would reflect the previous assignment. */
+  function isLoaded({ assignment }: AssignmentState): boolean {
     return listFiles().every(({ state, revision }) => state === 'reloaded' && revision === assignment.revision);
   }
 
-  async function test(state: Current, isAsked = false): Promise<void> {
+  /**
+   * Runs one test, records its result in `state`, logs a new problem and calls `onReport`. `isAsked` means that an
+   * operator requested the test.
+   */
+  async function test(state: AssignmentState, isAsked = false): Promise<void> {
     const { versions, values } = state;
     const planned = planTest(state.findings, versions, traits, isAsked);
     const valuesOf = (some: readonly number[]): string[] => some.flatMap((version) => values.get(version) ?? []);
@@ -193,10 +235,10 @@ export function createCheckService(
     const wrong = planned.needsWrongValue ? createWrongValue(values.get(versions.send) ?? '', random) : undefined;
     state.unitRun = await currentRun();
     state.restartedAtMs = undefined;
-    // The agent keeps a leaked version only in memory.
-    const lost = state.findings.accepts.find((version) => !values.has(version));
+    // The agent keeps a leaked version only in memory, so it cannot test that version after its own restart.
+    const untestableVersion = state.findings.accepts.find((version) => !values.has(version));
     const result: TestResult =
-      lost === undefined
+      untestableVersion === undefined
         ? await testValues(state.run, {
             references: valuesOf(planned.references),
             values: valuesOf(planned.versions),
@@ -204,7 +246,7 @@ export function createCheckService(
           })
         : {
             kind: 'inconclusive',
-            cause: `the server still accepted version ${lost}, which the agent can no longer test`,
+            cause: `the server still accepted version ${untestableVersion}, which the agent can no longer test`,
           };
     const tested = result.kind === 'answered' && {
       accepts: versionsOf(result.accepted),
@@ -222,11 +264,13 @@ export function createCheckService(
     onReport();
   }
 
-  async function work(state: Current): Promise<void> {
+  /** Runs the next test if it is due. Once a test has passed, advances the usage metric instead. */
+  async function advanceCheck(state: AssignmentState): Promise<void> {
     if (state.findings.result === 'passed') return state.metric?.step();
     // An operator who restarts the program has probably repaired it.
     const run = await currentRun();
-    // A restart of the agent keeps the findings, but not the run that they are about.
+    // The findings survive a restart of the agent, but `unitRun` does not. So the first observation of the unit never
+    // counts as a restart.
     const hasRestarted = run !== '' && run !== (state.unitRun ?? run);
     state.unitRun = run;
     if (hasRestarted && hasResult(state)) state.restartedAtMs = clock.monotonic();
@@ -239,7 +283,7 @@ export function createCheckService(
   }
 
   /** Returns the retired values for which the unit must restart if the server still accepts them. */
-  function findOverdueValues({ assignment, findings, versions, values }: Current): ReadonlyMap<number, string> {
+  function findOverdueValues({ assignment, findings, versions, values }: AssignmentState): ReadonlyMap<number, string> {
     const isWritten = ({ state, revision }: TokenFileState): boolean =>
       (state === 'reloaded' || state === 'unreloaded') && revision === assignment.revision;
     const isOverdue = isUrgent && pausedAs() === undefined && listFiles().every(isWritten);
@@ -247,25 +291,30 @@ export function createCheckService(
     return new Map([...values].filter(([version]) => due.includes(version)));
   }
 
-  async function restartAfterDeadline(state: Current, values: ReadonlyMap<number, string>): Promise<void> {
+  /** Restarts the unit if the server still accepts one of the retired `values`, and then schedules a new test. */
+  async function restartAfterDeadline(state: AssignmentState, values: ReadonlyMap<number, string>): Promise<void> {
     const sent = state.values.get(state.versions.send) ?? '';
     if (await deadlineRestart?.run(values, sent, state.run)) requireNewTest(state);
   }
 
   /** Runs one task at a time, so that the server never sees two tests at once. */
   function exclusively(task: () => Promise<void>): Promise<void> {
-    const started = (working?.then(task) ?? task())
+    const started = (runningTask?.then(task) ?? task())
       .catch((error: unknown) => {
         log.error('the agent failed unexpectedly to run a check; report this bug', { cause: causeOf(error) });
       })
       .finally(() => {
-        if (working === started) working = undefined;
+        if (runningTask === started) runningTask = undefined;
       });
-    working = started;
+    runningTask = started;
     return started;
   }
 
-  /** Any accepted version shows that the server works. The regular test then decides which versions it accepts. */
+  /**
+   * Tests whether the server works, which a success with any accepted version shows. Tries `version` first. Resolves to
+   * the cause of the failure, or to `undefined` if the server works or there is no assignment. The regular test decides
+   * later which versions the server accepts.
+   */
   async function testHealth(version: number | undefined): Promise<string | undefined> {
     let cause: string | undefined;
     await exclusively(async () => {
@@ -281,11 +330,13 @@ export function createCheckService(
     return cause;
   }
 
-  function hasResult({ findings, versions }: Current): boolean {
+  /** Returns whether the findings are settled enough to report, and the set command is not outstanding. */
+  function hasResult({ findings, versions }: AssignmentState): boolean {
     return !awaitsSetCommand() && isSettled(findings, versions, traits);
   }
 
-  function probeOf(state: Current): ProbeReport | null {
+  /** Converts the findings to a probe report for the hub. Returns `null` while there is no conclusive result. */
+  function probeOf(state: AssignmentState): ProbeReport | null {
     const { assignment, findings } = state;
     if (!hasResult(state) || findings.result === 'inconclusive') return null;
     return {
@@ -298,7 +349,11 @@ export function createCheckService(
     };
   }
 
-  function problemOf(state: Current): { code: ErrorCode; detail: string } | undefined {
+  /**
+   * Returns the problem of the set command, the usage metric or the test, in that order, or `undefined` if there is
+   * none.
+   */
+  function problemOf(state: AssignmentState): { code: ErrorCode; detail: string } | undefined {
     const { findings, cause, metric } = state;
     const set = setCommand?.result();
     if (set?.state === 'failed') return { code: 'set_command_failed', detail: set.cause };
@@ -308,6 +363,10 @@ export function createCheckService(
     return { code: 'check_failed', detail: describeAnswers(findings) };
   }
 
+  /**
+   * Returns what the check can show: only that the server is healthy (`health`), that a server behind a front works
+   * (`front`), or which versions a server accepts that takes `one_version` or `two_versions` at a time.
+   */
   function coverageOf({ acceptsBoth }: Pick<Findings, 'acceptsBoth'>): NonNullable<ServiceReport['check']> {
     if (traits.isHealthOnly) return 'health';
     if (config.isBehindFront) return 'front';
@@ -319,7 +378,7 @@ export function createCheckService(
     hold(assignments) {
       const assignment = assignments.get(secret);
       if (assignment === current?.assignment) return;
-      current = assignment === undefined || isDrop(assignment) ? undefined : begin(assignment);
+      current = assignment === undefined || isDrop(assignment) ? undefined : beginAssignment(assignment);
       setCommand?.hold(current);
       if (hasStarted) followSetCommand();
     },
@@ -329,8 +388,8 @@ export function createCheckService(
     async step() {
       const state = current;
       hasStarted = true;
-      if (working === undefined) followSetCommand();
-      if (state === undefined || working !== undefined) return;
+      if (runningTask === undefined) followSetCommand();
+      if (state === undefined || runningTask !== undefined) return;
       // An operator may change a paused server, so earlier results say nothing about it.
       if (pausedAs() !== undefined) requireNewTest(state);
       const overdue = findOverdueValues(state);
@@ -338,7 +397,7 @@ export function createCheckService(
       else if (overdue.size > 0) void exclusively(() => restartAfterDeadline(state, overdue));
       else if (state.findings.result !== 'passed' && !isLoaded(state)) state.idleSinceMs = clock.monotonic();
       // A slow command must not delay the other services.
-      else void exclusively(() => work(state));
+      else void exclusively(() => advanceCheck(state));
     },
     report() {
       // Without a token file, nothing else tells the hub about a pause.
@@ -350,7 +409,8 @@ export function createCheckService(
         probe: current === undefined ? null : probeOf(current),
         check: coverageOf(current?.findings ?? { acceptsBoth: false }),
         ...(set && { setCommand: set }),
-        // The probe shows a wrong answer in detail, and the hub acts on it.
+        // `check_failed` is omitted because `probe` already lists the versions that the server accepts, and the hub
+        // acts on that list.
         ...(code !== undefined && code !== 'check_failed' && { problem: code }),
       };
     },
@@ -412,13 +472,13 @@ export function createCheckService(
     },
     async close() {
       setCommand?.close();
-      // The check that replaces this one uses the same journal.
-      if (setCommand !== undefined) await working;
+      // Wait for the running task, because the check that replaces this one uses the same journal of the set command.
+      if (setCommand !== undefined) await runningTask;
     },
   };
 }
 
-/** Lists the answers of the server, such as `it accepts version 1, and rejects version 2`. */
+/** Describes the findings, such as `the server accepts version 1, and rejects version 2`. */
 function describeAnswers({ accepts, refuses, acceptsAnything }: Findings): string {
   if (acceptsAnything) return 'the command also succeeds with a random value';
   const list = (versions: readonly number[]): string => `version ${versions.join(' and ')}`;

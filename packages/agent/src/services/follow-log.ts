@@ -1,7 +1,10 @@
 /**
- * Follows a log from a stored position and reads each line once. A position is an offset plus a mark, which is a digest
- * of the bytes before the offset. After log rotation, by rename, compression, or copy and truncate, the agent finds
- * the file with that mark. It reads the rest of that file, then the newer files.
+ * Follows a log file from a stored position, and passes on each line once. The agent uses it for the access logs of
+ * proxies, and for the logs that issuers read.
+ *
+ * A position consists of a file id, an offset and a mark, which is a digest of up to 256 bytes before the offset. After
+ * a log rotation (by rename, compression, or copy and truncate), the follower finds the file with that mark. It reads
+ * the rest of that file, and then the newer files.
  */
 
 import { hash } from 'node:crypto';
@@ -13,7 +16,7 @@ import { WaitingLines } from './waiting-lines.ts';
 /** How long a rotated access log has to be unchanged before the agent reads the next one. */
 export const ROTATED_LOG_QUIET_MS = 5_000;
 
-/** Errors carry the system's `code`. */
+/** Access to log files. Errors carry the operating system's `code`. */
 export interface LogFiles {
   /** Resolves to `undefined` if the file does not exist. */
   open(path: string): Promise<LogFile | undefined>;
@@ -24,7 +27,7 @@ export interface LogFiles {
 export interface LogFile {
   /** Stays the same when the file is renamed. */
   readonly id: string;
-  /** Then `read` returns the content, and `size` is not its length. */
+  /** If true, `read` returns the decompressed content, and `size` is not the length of that content. */
   readonly isCompressed?: boolean;
   /** Whether a read ended early, because the rest cannot be decompressed. */
   isDamaged?(): boolean;
@@ -37,10 +40,16 @@ export interface LogFile {
 export type { LogFollower, LogPosition };
 
 interface FollowOptions extends LogOptions {
-  /** The clock for the time that `onLine` gets, in place of `now`. */
+  /** The clock for the `seenAtMs` argument of `onLine`. Defaults to `now`. */
   readonly monotonic?: () => number;
 }
 
+/**
+ * Creates a follower of the log at `options.path`. Without `options.from`, it starts at the end of an existing log. Its
+ * `read` calls `onLine` for each new non-blank line, and `onGap` if lines may be missing. `read` resolves to whether it
+ * has caught up with the live log. It rejects with the system error: `ENOENT` if there is no log, or `EAGAIN` if a
+ * rotated file moved while it was being opened.
+ */
 export function createLogFollower(files: LogFiles, options: FollowOptions): LogFollower {
   const { path, from, now, onLine, onGap, onTruncated } = options;
   let position = from;
@@ -56,8 +65,11 @@ export function createLogFollower(files: LogFiles, options: FollowOptions): LogF
     head = next.isCompressed === true ? new Uint8Array() : await next.read(0, Math.min(offset, MARK_BYTES));
   };
 
-  /** Closes every file that `act` opens except the current one. Node exits if it garbage-collects an open file handle. */
-  const search = async <T>(act: (open: LogFiles['open']) => Promise<T>): Promise<T> => {
+  /**
+   * Runs `act`, and then closes every file that it opened except the current one. Node exits if it garbage-collects an
+   * open file handle.
+   */
+  const withOpenFiles = async <T>(act: (open: LogFiles['open']) => Promise<T>): Promise<T> => {
     const opened: LogFile[] = [];
     try {
       return await act(async (wanted) => {
@@ -70,21 +82,24 @@ export function createLogFollower(files: LogFiles, options: FollowOptions): LogF
     }
   };
 
-  /** Returns whether one of the files contains the position. */
+  /** Moves to the file that contains the position `at`. Returns `false` if no file does. */
   const resume = async (at: LogPosition, live: LogFile | undefined, rotated: readonly LogFile[]): Promise<boolean> => {
     const found = await findPosition(live === undefined ? rotated : [...rotated, live], at);
     // A new file can get the id of one that was compressed and deleted, and an empty log has no mark to tell them apart.
     if (at.offset === 0 && found !== undefined && rotated.length > 0) onGap('perhaps lost');
     const isIdReliable = file !== undefined || (found !== undefined && found.isCompressed !== true);
     if (isIdReliable && live?.id === at.file && found !== live) onTruncated?.();
-    const place = found === undefined ? await findShorterCopy(rotated, at, head) : { copy: found, size: at.offset };
-    if (place !== undefined) await moveTo(place.copy, place.size);
-    return place !== undefined;
+    const start = found === undefined ? await findShorterCopy(rotated, at, head) : { copy: found, size: at.offset };
+    if (start !== undefined) await moveTo(start.copy, start.size);
+    return start !== undefined;
   };
 
-  /** Finds the file that contains the last position, or else starts at the beginning of the log. */
+  /**
+   * Opens the file that contains the last position. If none does, reports a gap and starts at the beginning of the live
+   * log. Without a position, starts after the last complete line.
+   */
   const find = () =>
-    search(async (open) => {
+    withOpenFiles(async (open) => {
       const live = await open(path);
       const rotated = await openAll(open, await files.rotated(path));
       if (position !== undefined && (await resume(position, live, rotated))) return;
@@ -98,32 +113,45 @@ export function createLogFollower(files: LogFiles, options: FollowOptions): LogF
       return moveTo(live, 0);
     });
 
-  const putOff = async (live: LogFile | undefined): Promise<Progress> => {
+  /**
+   * Leaves the live log unread while the rotated file may still grow. Records its current size, so that its lines can
+   * be dated later. Returns `end` if it is missing or empty, and otherwise `behind`.
+   */
+  const postponeLiveLog = async (live: LogFile | undefined): Promise<Progress> => {
     if (live === undefined || (await firstWithContent([live])) === undefined) return 'end';
     waiting.note(live.id, { size: (await live.inspect()).size, atMs: (options.monotonic ?? now)() });
     return 'behind';
   };
 
-  /** Switches to the next newer file that has content, once nothing writes to the current one. */
+  /**
+   * Switches to the next newer file that has content, once nothing writes to the current one. Calls `finish` just
+   * before it switches.
+   */
   const openNextFile = (current: LogFile, at: LogPosition, changedMs: number, finish: () => void): Promise<Progress> =>
-    search(async (open) => {
+    withOpenFiles(async (open) => {
       const live = await open(path);
       if (live?.id === current.id) return 'end';
       // A proxy writes to a renamed log until it reopens the path, and after a reload its old workers do.
-      if (current.isCompressed !== true && now() - changedMs < ROTATED_LOG_QUIET_MS) return putOff(live);
+      if (current.isCompressed !== true && now() - changedMs < ROTATED_LOG_QUIET_MS) return postponeLiveLog(live);
       const rotated = await openAll(open, await files.rotated(path));
-      const own = rotated.find(({ id }) => id === current.id) ?? (await findPosition(rotated, at));
+      const currentAsRotated = rotated.find(({ id }) => id === current.id) ?? (await findPosition(rotated, at));
       const newer =
-        own === undefined ? await changedAfter(rotated, changedMs) : rotated.slice(rotated.indexOf(own) + 1);
+        currentAsRotated === undefined
+          ? await changedAfter(rotated, changedMs)
+          : rotated.slice(rotated.indexOf(currentAsRotated) + 1);
       const next = await firstWithContent([...newer, live]);
       if (next === undefined) return 'end';
       // If the current file was deleted, the one after it may be gone too.
-      if (current.isDamaged?.() === true || (own === undefined && next !== live)) onGap('lost');
+      if (current.isDamaged?.() === true || (currentAsRotated === undefined && next !== live)) onGap('lost');
       finish();
       await moveTo(next, 0);
       return 'more';
     });
 
+  /**
+   * Passes on the complete lines in the next `length` bytes, or moves to the next file at the end of this one. If the
+   * mark no longer matches, the file was truncated or overwritten, and the position is searched for again.
+   */
   const readPart = async (current: LogFile, at: LogPosition, length = PART_BYTES): Promise<Progress> => {
     const { changedMs } = await current.inspect();
     const start = Math.max(0, at.offset - MARK_BYTES);
@@ -137,20 +165,23 @@ export function createLogFollower(files: LogFiles, options: FollowOptions): LogF
     const bytes = read.subarray(before.length);
     const end = bytes.lastIndexOf(NEWLINE) + 1;
     const isLong = end === 0 && bytes.length === length;
-    if (isLong && length < LINE_BYTES) return readPart(current, at, LINE_BYTES);
+    if (isLong && length < MAX_LINE_BYTES) return readPart(current, at, MAX_LINE_BYTES);
     // An even longer line is passed on in pieces, which are malformed, so that it does not block later lines.
     if (end > 0 || isLong) {
-      take(at, before, isLong ? bytes : bytes.subarray(0, end));
+      emitLines(at, before, isLong ? bytes : bytes.subarray(0, end));
       return 'more';
     }
     return openNextFile(current, at, changedMs, () => {
       // Nothing writes to this file anymore, so its unterminated last line is final.
-      if (bytes.length > 0) take(at, before, bytes);
+      if (bytes.length > 0) emitLines(at, before, bytes);
     });
   };
 
-  /** Synchronous, so that the counts and the position are always stored together. */
-  const take = (at: LogPosition, before: Uint8Array, bytes: Uint8Array): void => {
+  /**
+   * Calls `onLine` for each line in `bytes`, and advances the position. `before` contains the bytes that precede them,
+   * for the new mark. It is synchronous, so that the counts and the position are always stored together.
+   */
+  const emitLines = (at: LogPosition, before: Uint8Array, bytes: Uint8Array): void => {
     for (let start = 0; start < bytes.length; ) {
       const seen = waiting.beyond(at.file, at.offset + start);
       const end = (seen && bytes.indexOf(NEWLINE, seen.size - at.offset - 1) + 1) || bytes.length;
@@ -166,16 +197,17 @@ export function createLogFollower(files: LogFiles, options: FollowOptions): LogF
   return {
     async read() {
       if (file === undefined) await find();
-      for (let parts = 0; parts < PARTS_AT_ONCE; parts += 1) {
+      for (let parts = 0; parts < MAX_PARTS_PER_READ; parts += 1) {
         if (file === undefined || position === undefined) break;
         const progress = await readPart(file, position);
         if (progress !== 'more') return progress === 'end';
       }
-      // A busy log grows between any two reads.
+      // A busy log grows between any two reads, so being within one part of the end of the live log counts as caught
+      // up.
       if (file === undefined || position === undefined) return false;
       const { id } = file;
       const isNearEnd = (await file.inspect()).size - position.offset < PART_BYTES;
-      return isNearEnd && search(async (open) => (await open(path))?.id === id);
+      return isNearEnd && withOpenFiles(async (open) => (await open(path))?.id === id);
     },
     position: () => position,
     close: async () => {
@@ -185,14 +217,15 @@ export function createLogFollower(files: LogFiles, options: FollowOptions): LogF
   };
 }
 
+/** `more`: keep reading. `end`: all lines are read. `behind`: unread lines exist, but must wait for a later read. */
 type Progress = 'more' | 'end' | 'behind';
 
 const NEWLINE = 10;
 const MARK_BYTES = 256;
 const PART_BYTES = 262_144;
-/** Caddy logs up to 1 MiB of headers, and JSON needs up to six bytes for each. */
-const LINE_BYTES = 8_388_608;
-const PARTS_AT_ONCE = 64;
+/** Caddy logs up to 1 MiB of headers, and JSON needs up to six bytes to escape each byte. */
+const MAX_LINE_BYTES = 8_388_608;
+const MAX_PARTS_PER_READ = 64;
 
 /** The position in a log that does not exist yet. */
 const NO_LOG_YET: LogPosition = { file: '', offset: 0, mark: '' };
@@ -206,7 +239,10 @@ function readBefore(file: LogFile, offset: number): Promise<Uint8Array> {
   return file.read(start, offset - start);
 }
 
-/** Prefers the original file if it still has the mark, because a copy has the same mark. Then the newest. */
+/**
+ * Returns the file that has the mark at the offset, or `undefined` if none does. A copy has the same mark as its
+ * original, so the original file is preferred, and then the newest copy.
+ */
 async function findPosition(
   files: readonly LogFile[],
   { file, offset, mark }: LogPosition,
@@ -230,8 +266,9 @@ async function changedAfter(files: readonly LogFile[], ms: number): Promise<read
 }
 
 /**
- * With `copytruncate`, the agent can read lines that were written after the copy and before the truncation. The copy
- * then starts like the log but ends before the position, so all of its lines have been read.
+ * Returns a rotated copy that starts like the log (`head`) but ends before the position, or `undefined` if there is
+ * none. With `copytruncate`, the agent can read lines that were written after the copy and before the truncation. All
+ * lines of such a copy have then been read already.
  */
 async function findShorterCopy(files: readonly LogFile[], { offset }: LogPosition, head: Uint8Array) {
   for (const copy of files) {

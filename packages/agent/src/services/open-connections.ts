@@ -1,6 +1,11 @@
 /**
- * Finds the connections of a proxy that may rest on a version. A proxy checks the token once for a WebSocket or an event
- * stream. So a connection may rest on every version that was accepted while it was open, unless its requests show otherwise.
+ * Tracks which versions of a shared token the open connections of a proxy may have authenticated with. A proxy checks
+ * the token only once for a WebSocket or an event stream, so a client can still depend on an old version without
+ * sending it. A connection therefore counts for every version that was accepted while it was open, unless its requests
+ * show otherwise.
+ *
+ * During a rotation, `watch-proxy.ts` passes in the proxy's requests and the kernel's lists of connections, and reports
+ * the result to the hub as coverage gaps: uses of a version that the request counts do not show.
  */
 import type { CoverageGap } from '@rollcall/protocol';
 
@@ -21,58 +26,76 @@ export type ListConnections = (port: number, remotePorts: ReadonlySet<number>) =
 export interface RequestConnection extends Endpoint {
   /** The major version of HTTP. From 2 on, a connection carries several requests at once. */
   readonly http: number;
-  /** The proxy reports requests when they end, so it does not report one that is still open. */
+  /** Whether the proxy reports requests only when they finish, so that a request that is still open is not reported. */
   readonly isLate: boolean;
 }
 
 export interface OpenConnections {
-  /** `version` is `undefined` if the proxy refused the request. */
+  /**
+   * Records the version that a request on this connection sent. `version` is `undefined` if the proxy refused the
+   * request.
+   */
   note(connection: RequestConnection, version: number | undefined): void;
-  /** Notes a request that says nothing about the other requests on its connection. */
+  /**
+   * Records a request that says nothing about the other requests on its connection, which may have used any accepted
+   * version.
+   */
   doubt(connection: Endpoint): void;
   /**
-   * Applies a new list. The proxy may have accepted `versions` since the previous one. Returns the versions that are known
-   * to have been in use on a lasting connection that is now closed.
+   * Applies a new list of open connections. `versions` are those that the proxy may have accepted since the previous
+   * list. Returns the versions known to have been in use on a long-lived connection that has now closed.
    */
   update(list: ConnectionList, versions: readonly number[]): readonly number[];
   remotePorts(): ReadonlySet<number>;
   /** The versions that may have authenticated any open connection. */
   versions(): readonly number[];
-  /** Names at most `room` addresses, and adds up the rest. */
+  /**
+   * Returns the long-lived connections that may have used `version`, counted by client address. At most `room`
+   * addresses get their own entry, and one more entry sums up the rest.
+   */
   gaps(version: number, room: number): readonly CoverageGap[];
 }
 
-interface Tracked extends Endpoint {
+interface TrackedConnection extends Endpoint {
   /** The versions of requests that may still be open. */
   known: Set<number>;
   /** The versions of requests that the agent may have missed. */
   possible: Set<number>;
-  /** Whether new requests on this connection tell their version. */
+  /** Whether the agent learns the version of each new request on this connection. */
   isReported: boolean;
-  /** Whether the connection may have carried requests before the agent watched. */
+  /** Whether the connection may have carried requests before the tracking began. */
   isOlder: boolean;
   timesListed: number;
   timesMissing: number;
 }
 
-/** A connection in only one list is an ordinary request. The kernel can also omit a socket from one list while others change. */
-const LISTS = 2;
-/** Requests beyond this are not remembered, so their connections may have used any version. */
+/**
+ * A connection counts as long-lived once it is in this many lists, and as closed once it is missing from this many in a
+ * row. A connection in only one list is an ordinary request, and the kernel can omit a socket from one list while other
+ * sockets change.
+ */
+const CONFIRMING_LISTS = 2;
+/**
+ * With this many connections tracked, requests on further ones are not recorded, so those may have used any version.
+ */
 const MAX_TRACKED = 100_000;
 
-/** Connections that are open already may have used `before`. With `isCertain`, they cannot have begun with another version. */
+/**
+ * Creates a tracker for the proxy that listens on `port`. `before` lists the versions that connections which are
+ * already open may have used. `isCertain` means that they cannot have begun with any other version.
+ */
 export function createOpenConnections(port: number, before: readonly number[], isCertain: boolean): OpenConnections {
-  const tracked = new Map<string, Tracked>();
-  let isFirst = true;
+  const tracked = new Map<string, TrackedConnection>();
+  let isBeforeFirstList = true;
 
-  const track = (endpoint: Endpoint): Tracked => {
+  const track = (endpoint: Endpoint): TrackedConnection => {
     const found = tracked.get(keyOf(endpoint)) ?? {
       address: endpoint.address,
       port: endpoint.port,
-      known: new Set(isFirst && isCertain ? before : []),
-      possible: new Set(isFirst ? before : []),
+      known: new Set(isBeforeFirstList && isCertain ? before : []),
+      possible: new Set(isBeforeFirstList ? before : []),
       isReported: false,
-      isOlder: isFirst,
+      isOlder: isBeforeFirstList,
       timesListed: 0,
       timesMissing: 0,
     };
@@ -94,27 +117,28 @@ export function createOpenConnections(port: number, before: readonly number[], i
       if (tracked.size < MAX_TRACKED || tracked.has(keyOf(connection))) track(connection).isReported = false;
     },
     update({ connections }, versions) {
-      // The proxy may have more ports than the probed one. There, only connections with a reported request are its own.
+      // The proxy may listen on more ports than `port`. On other ports, only a connection with a reported request is
+      // known to be the proxy's.
       const own = connections.filter((one) => one.port === port || tracked.has(keyOf(one.remote)));
       const listed = new Set(own.map(({ remote }) => track(remote)));
-      isFirst = false;
+      isBeforeFirstList = false;
       const ended = new Set<number>();
       for (const [key, one] of tracked) {
         if (!one.isReported) for (const version of versions) one.possible.add(version);
         one.timesMissing = listed.has(one) ? 0 : one.timesMissing + 1;
         if (listed.has(one)) one.timesListed += 1;
-        if (one.timesMissing < LISTS) continue;
+        if (one.timesMissing < CONFIRMING_LISTS) continue;
         tracked.delete(key);
-        if (one.timesListed >= LISTS) for (const version of one.known) ended.add(version);
+        if (one.timesListed >= CONFIRMING_LISTS) for (const version of one.known) ended.add(version);
       }
       return [...ended];
     },
     remotePorts: () => new Set(Array.from(tracked.values(), (one) => one.port)),
-    versions: () => (isFirst ? before : [...new Set([...tracked.values()].flatMap(versionsOf))]),
+    versions: () => (isBeforeFirstList ? before : [...new Set([...tracked.values()].flatMap(versionsOf))]),
     gaps(version, room) {
       const counts = new Map<string, number>();
       for (const { address, timesListed, known, possible } of tracked.values()) {
-        if (timesListed < LISTS || !(known.has(version) || possible.has(version))) continue;
+        if (timesListed < CONFIRMING_LISTS || !(known.has(version) || possible.has(version))) continue;
         counts.set(address, (counts.get(address) ?? 0) + 1);
       }
       const all = [...counts].map(([place, count]) => ({ code: 'connections_open', version, place, count }));
@@ -124,7 +148,9 @@ export function createOpenConnections(port: number, before: readonly number[], i
   };
 }
 
-/** Parses `PORT PROTOCOL`, such as `40112 HTTP/1.1`. */
+/**
+ * Parses `PORT PROTOCOL`, such as `40112 HTTP/1.1`, for a client at `address`. Returns `undefined` for any other text.
+ */
 export function parseConnection(address: string, text: unknown, isLate = false): RequestConnection | undefined {
   const [, port, http] = (typeof text === 'string' && /^([1-9]\d{0,4}) HTTP\/([123])/.exec(text)) || [];
   return port === undefined ? undefined : { address, port: Number(port), http: Number(http), isLate };
@@ -134,6 +160,6 @@ function keyOf({ address, port }: Endpoint): string {
   return `${address} ${port}`;
 }
 
-function versionsOf({ known, possible }: Tracked): readonly number[] {
+function versionsOf({ known, possible }: TrackedConnection): readonly number[] {
   return [...known, ...possible];
 }

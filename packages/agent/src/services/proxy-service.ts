@@ -1,6 +1,10 @@
 /**
- * A service behind `rollcall run --listen`. Each wrapper reports the versions that it accepts along with its callers, so
- * the agent needs no probe URL. The claims show whether every wrapper has reported.
+ * Reports to the hub on a service behind `rollcall run --listen`. That command, the wrapper, acts as a front: a proxy
+ * that checks the token of each request for the server.
+ *
+ * Each wrapper reports its callers and the versions that it accepts over the service's socket, so the agent sends no
+ * probe requests. Each wrapper also leaves a claim, a record that it is running, from which the agent learns which
+ * wrappers must report. `services.ts` creates this service and calls `step` periodically.
  */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -22,15 +26,24 @@ import type { ServicePorts, ServiceSockets, ServiceTokenFile } from './service-p
 import { createServiceUsage, parseUsageReport, readKeptService } from './service-usage.ts';
 
 interface Wrapper {
+  /** The monotonic time of its last report, or of its discovery if it has not reported yet. */
   readonly atMs: number;
-  /** Absent until its first report. */
+  /** The versions that the wrapper accepts. Absent until its first report. */
   readonly accepts?: readonly number[];
   readonly isStopped?: boolean;
 }
 
-/** A wrapper reports every second. */
+/**
+ * How long a wrapper may be silent, or take to load a new token file, before that is a problem. It reports every
+ * second.
+ */
 const SILENCE_MS = 10_000;
 
+/**
+ * Creates the service for the token file in `config`. `kept` is the result of `encode` from an earlier run, and
+ * `isWhole` means that no use was counted after it. `onReport` is called when the revision, the result or the problem
+ * changes.
+ */
 export function createProxyService(
   ports: ServicePorts,
   config: ServiceTokenFile,
@@ -59,7 +72,10 @@ export function createProxyService(
   const wrappers = new Map<number, Wrapper>(
     [keptIds ?? []].flat().map((id) => [Number(id), { atMs: clock.monotonic() }]),
   );
-  /** The last wrapper has ended in order. Nothing accepts a token now, and the next wrapper reads the current ones. */
+  /**
+   * Whether the last wrapper has shut down cleanly. Nothing accepts a token then, and the next wrapper reads the
+   * current versions.
+   */
   let isStopped = wasStopped === true;
   let hasPolled = false;
   let assignment: Assignment | undefined;
@@ -71,12 +87,13 @@ export function createProxyService(
   let socketError: ErrorCode | undefined;
   let isClosed = false;
   let notes: WrapperNotes = {};
-  let announced = '';
-  let reports = 0;
-  /** The last report was only a part, so the next one has calls from the same time. */
+  let lastNotified = '';
+  let reportCount = 0;
+  /** Whether the last report was partial, so that the next one contains calls from the same period. */
   let wasPart = false;
 
-  function poll(): void {
+  /** Updates `wrappers` from the claims. Restarts the counts if a wrapper disappeared without a final report. */
+  function pollClaims(): void {
     let present: ReadonlySet<number>;
     try {
       const claims = ports.readClaims?.(config.path) ?? [];
@@ -92,7 +109,8 @@ export function createProxyService(
       if (present.has(id)) continue;
       wrappers.delete(id);
       isStopped = wrapper.isStopped === true;
-      // The wrapper's last callers are lost, so the quiet window must start again.
+      // The wrapper's last callers are lost, so the quiet window (the time for which the old version must be unused)
+      // must start again.
       if (!isStopped) counters.restart();
     }
     for (const id of present) if (!wrappers.has(id)) wrappers.set(id, { atMs: clock.monotonic() });
@@ -107,7 +125,10 @@ export function createProxyService(
       : undefined;
   }
 
-  /** A front keeps reporting while its server is down, so that rotations continue. */
+  /**
+   * Returns whether the wrapper has stopped, or the server behind it is down. A front keeps reporting while its server
+   * is down, so that rotations continue.
+   */
   const isDown = (): boolean =>
     isStopped ||
     (problem() === undefined &&
@@ -116,7 +137,13 @@ export function createProxyService(
   const isReporting = (): boolean =>
     hasPolled && problem() === undefined && [...wrappers.values()].every(({ accepts }) => accepts !== undefined);
 
-  function judge(): { readonly probe: ProbeReport; readonly passed: boolean } | undefined {
+  /**
+   * Combines the wrappers' reports into one probe result. A version that should work counts as accepted only if all
+   * wrappers accept it, and a version that should be rejected counts as accepted if any wrapper does. Returns
+   * `undefined` without an assignment, while a report is missing, or for a failure within `SILENCE_MS` of a new
+   * assignment.
+   */
+  function evaluateReports(): { readonly probe: ProbeReport; readonly passed: boolean } | undefined {
     if (plan === undefined || !isReporting()) return undefined;
     const lists = [...wrappers.values()].map(({ accepts = [] }) => accepts);
     const accepts = [
@@ -139,33 +166,38 @@ export function createProxyService(
     return passed || clock.monotonic() - plannedAtMs > SILENCE_MS ? { probe, passed } : undefined;
   }
 
-  function announce(): void {
-    const finding = `${plan?.revision} ${judge()?.passed} ${problem()}`;
-    if (finding !== announced) onReport();
-    announced = finding;
+  function notifyIfChanged(): void {
+    const finding = `${plan?.revision} ${evaluateReports()?.passed} ${problem()}`;
+    if (finding !== lastNotified) onReport();
+    lastNotified = finding;
   }
 
   const refuseUsage = (): void => usage.lose({ code: 'usage_refused' });
 
+  /**
+   * Counts the uses in a wrapper's report, and records which versions the wrapper accepts. For an invalid report,
+   * records a coverage gap and rethrows the error.
+   */
   function reportUsage(body: Uint8Array): void {
     try {
       const report = parseUsageReport(body);
       const wrapper = parseWrapper(body);
-      // A wrapper up to 0.5.0 states no times. But each of its whole reports has only calls since the one before.
+      // Wrappers up to 0.5.0 send no times. Their calls can still be ordered, because each complete report contains
+      // only calls since the previous one.
       const isWhole = wrapper !== undefined && !wasPart;
-      const inOrder = isWhole && { order: { source: `${nonce}.${wrapper.id}`, position: ++reports } };
+      const inOrder = isWhole && { order: { source: `${nonce}.${wrapper.id}`, position: ++reportCount } };
       wasPart = wrapper === undefined;
       for (const { version, source: address, userAgent, count, ...times } of report.uses) {
         const token = tokens.byVersion.get(version);
-        // Behind a load balancer, the probes of other agents arrive too.
+        // Probes do not count as uses. Behind a load balancer, the probes of other agents arrive here too.
         if (token === undefined || marks.proberOf(version, userAgent) !== undefined) continue;
         const caller = { address, userAgent: withoutMark(userAgent), route: '', declaredHost: null };
         usage.note(token, caller, { ...inOrder, ...dates.date(times, report.clock) }, count);
       }
       if (wrapper === undefined) return;
-      if (!wrappers.has(wrapper.id)) poll();
+      if (!wrappers.has(wrapper.id)) pollClaims();
       if (wrappers.has(wrapper.id)) wrappers.set(wrapper.id, { ...wrapper, atMs: clock.monotonic() });
-      announce();
+      notifyIfChanged();
     } catch (error) {
       refuseUsage();
       throw error;
@@ -202,13 +234,13 @@ export function createProxyService(
     async step() {
       await open();
       if (sockets !== undefined) dates.recordListening();
-      poll();
-      announce();
+      pollClaims();
+      notifyIfChanged();
     },
     report() {
-      poll();
+      pollClaims();
       const code = problem();
-      return { name, secret, probe: judge()?.probe ?? null, wrapper: notes, ...(code && { problem: code }) };
+      return { name, secret, probe: evaluateReports()?.probe ?? null, wrapper: notes, ...(code && { problem: code }) };
     },
     usage: (room) => usage.report(room),
     gaps: () => usage.gaps(),
@@ -216,7 +248,7 @@ export function createProxyService(
     isReporting,
     status() {
       if (isDown()) return { name, secret, url, passed: null, reports: null, problem: 'run_stopped' };
-      const passed = judge()?.passed ?? null;
+      const passed = evaluateReports()?.passed ?? null;
       return {
         name,
         secret,
@@ -228,10 +260,10 @@ export function createProxyService(
       };
     },
     async probe() {
-      poll();
-      const judged = isDown() ? undefined : judge();
-      if (judged !== undefined)
-        return { name, url, probes: [{ ...judged.probe, passed: judged.passed }], problem: null };
+      pollClaims();
+      const evaluation = isDown() ? undefined : evaluateReports();
+      if (evaluation !== undefined)
+        return { name, url, probes: [{ ...evaluation.probe, passed: evaluation.passed }], problem: null };
       return { name, url, probes: [], problem: isDown() ? 'run_stopped' : (problem() ?? 'run_not_running') };
     },
     encode() {
@@ -257,7 +289,10 @@ const wrapperState = decode.object({
   isStopped: decode.flag,
 });
 
-/** A wrapper describes itself only in a report that leaves none of its callers waiting. */
+/**
+ * Returns the wrapper's own state from a report, or `undefined` for a partial report. A wrapper includes its state only
+ * when it has no more callers to report.
+ */
 function parseWrapper(body: Uint8Array): ReturnType<typeof wrapperState> | undefined {
   return decode.field('wrapper', decode.optional(wrapperState))(parseJson(body), 'usage');
 }
