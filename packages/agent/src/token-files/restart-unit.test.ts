@@ -70,7 +70,7 @@ it.each([
   expect((await watched)?.cause).toBe(cause && `restart_unit: web ${cause}`);
 });
 
-it('does not take a daemon that has exited at once for one whose condition is unmet', async () => {
+it('does not mistake a daemon that exits immediately for a unit with an unmet condition', async () => {
   expect((await watchUnit(systemd(unloaded), 'web'))?.cause).toContain('did not stay up');
   expect(await watchUnit(systemd(unloaded), 'web', true)).toBeUndefined();
 });
@@ -78,7 +78,7 @@ it('does not take a daemon that has exited at once for one whose condition is un
 it.each([
   [up, true],
   [finished, false],
-])('tells a daemon that has just started from a job (%#)', async (later, isDaemon) => {
+])('distinguishes a daemon that has just started from a job (%#)', async (later, isDaemon) => {
   const ActiveEnterTimestamp = new Date(new FakeClock().now()).toISOString().replace(/(.*)T(.{8}).*/, 'Mon $1 $2 UTC');
   const ports = systemd({ ...up, ActiveEnterTimestamp }, { ...later, ActiveEnterTimestamp });
   const found = runsDaemon(ports, 'web');
@@ -90,11 +90,11 @@ it.each([
 it.each([
   ['web.timer', false],
   ['web.socket', true],
-])('takes a long run that %s has started for a daemon: %s', async (TriggeredBy, isDaemon) => {
+])('decides whether a long run that %s has triggered is a daemon: %s', async (TriggeredBy, isDaemon) => {
   expect(await runsDaemon(systemd({ ...up, TriggeredBy }), 'web')).toBe(isDaemon);
 });
 
-it('takes no answer from systemd for no proof', async () => {
+it('does not treat a missing answer from systemd as proof of health', async () => {
   const ports = systemd(up);
   ports.processes.outcome = () => ({ kind: 'exited', status: 1 });
   expect((await watchUnit(ports, 'web'))?.cause).toContain('cannot show the state');

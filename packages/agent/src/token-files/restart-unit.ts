@@ -1,4 +1,12 @@
-/** The engine's driver for the `restart_unit` of a token file. Such a unit may be a daemon, a job or a target. */
+/**
+ * Restarts the systemd unit in a token file's `restart_unit` setting, and verifies that the unit stays up. A token file
+ * is a directory or store to which the agent writes a secret for a program. `run-reload.ts` calls this module, which
+ * adapts `systemctl` to the shared restart engine.
+ *
+ * The unit may be a daemon, which must still be running five seconds after the restart, a job, which may exit with
+ * status 0, or a unit without a lasting program, such as a target. Tied units are the units that systemd restarts
+ * together with it.
+ */
 
 import { isUserUnit } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
@@ -15,17 +23,23 @@ import { readFields } from './read-fields.ts';
 import { type Failure, SYSTEMCTL } from './reload-program.ts';
 import { startGroup, watchGroup } from './restart-group.ts';
 
-/** For `Type=simple`, `systemctl restart` succeeds as soon as the process exists, even if it exits a second later. */
+/**
+ * How long a unit must keep running to count as healthy. For `Type=simple`, `systemctl restart` succeeds as soon as the
+ * process exists, even if the process exits a second later.
+ */
 export const UNIT_STAYS_UP_MS = 5_000;
 
-/** By default, systemd allows a unit 90 seconds to stop. */
+/** How long a job may remain `deactivating`. By default, systemd allows a unit 90 seconds to stop. */
 const CLEANUP_MS = 90_000;
-/** `systemctl restart` returns only when the start has finished, and the agent knows no port of such a unit. */
+/**
+ * The engine does not wait for the unit to start or become ready, because `systemctl restart` returns only when the
+ * start has finished, and the agent does not know the unit's ports.
+ */
 const TIMINGS: Timings = {
   ...{ stayUpMs: UNIT_STAYS_UP_MS, stayUpUnseenMs: UNIT_STAYS_UP_MS },
   ...{ readyWithinMs: 0, startedWithinMs: 0, reloadedWithinMs: 0, stayUpReloadedMs: 0 },
 };
-/** Stands for the unit before its restart, on which no decision depends. */
+/** A placeholder for the unit's status before its restart. No decision depends on that status. */
 const UNOBSERVED: Status = {
   ...{ state: 'running', invocation: '', runningForMs: 0, hangsForMs: 0 },
   ...{ isOnDemand: false, isQueued: false, hasCrashed: false },
@@ -46,8 +60,11 @@ const RUNNING: ReadonlySet<string | undefined> = new Set(['active', 'reloading',
 const EXIT_CODES: Fields = { 1: 'exited', 2: 'killed', 3: 'dumped' };
 
 /**
- * Whether the unit has a program that has stayed up, or `undefined` if systemd does not say. Call this before a restart.
- * A job may be running too, after a boot, so a program that has just started gets the time to finish.
+ * Returns whether the unit is running a daemon, meaning a program that has stayed up for `UNIT_STAYS_UP_MS`, or
+ * `undefined` if systemd does not answer. Oneshot services and units that a timer triggers are never daemons.
+ *
+ * Call this before a restart. If the program has just started, this waits for up to `UNIT_STAYS_UP_MS`, because the
+ * program may be a job that is still running after a boot.
  */
 export async function runsDaemon(ports: UnitPorts, unit: string): Promise<boolean | undefined> {
   const first = await show(ports, unit);
@@ -60,8 +77,9 @@ export async function runsDaemon(ports: UnitPorts, unit: string): Promise<boolea
 }
 
 /**
- * Whether the unit is a service without a process, and whether its settings show a daemon. A job in a plain unit that is
- * not installed looks like a stopped daemon.
+ * Classifies an inactive service. Returns `daemon` if its settings suggest a daemon, and `unclear` if it could also be
+ * a job: a `simple` or `exec` service without `Restart=` that is not enabled, disabled or masked. Returns `undefined`
+ * if the unit is not inactive, has no lasting program or is triggered by a timer, or if systemd does not answer.
  */
 export async function findStopped(ports: UnitPorts, unit: string): Promise<'daemon' | 'unclear' | undefined> {
   const shown = await show(ports, unit);
@@ -72,17 +90,19 @@ export async function findStopped(ports: UnitPorts, unit: string): Promise<'daem
 }
 
 export interface UnitRestart {
-  /** The agent knows that the unit ran no daemon before, so it may exit with status 0. */
+  /** The agent knows that the unit was not running a daemon before, so an exit with status 0 counts as success. */
   readonly mayBeJob: boolean;
-  /** Runs `systemctl restart` to its end. */
+  /** Runs `systemctl restart`, and waits for it to finish. */
   readonly perform: () => Promise<void>;
-  /** The units that systemd restarts together with it. Each must stay up too. */
+  /** The units that systemd restarts together with this unit. Each of them must stay up too. */
   readonly tied?: readonly string[];
 }
 
 /**
- * Restarts the unit through the engine, and resolves to the failure of its health test, if any. Rejects if `perform` does.
- * A stopping agent waits too, or it would repeat the restart.
+ * Restarts the unit through the restart engine, and checks that it stays up. Resolves to `undefined` on success, and to
+ * a `token_file_reload_failed` failure otherwise. Rejects if `perform` rejects.
+ *
+ * The wait cannot be aborted, because an agent that exited without the result would repeat the restart.
  */
 export async function restartUnit(ports: UnitPorts, unit: string, restart: UnitRestart): Promise<Failure | undefined> {
   const run = {
@@ -97,6 +117,7 @@ export async function restartUnit(ports: UnitPorts, unit: string, restart: UnitR
   return outcome.is === 'failed' ? failure(`${unit} ${outcome.phrase}`) : undefined;
 }
 
+/** Returns the driver through which the engine performs this one restart and observes the units afterward. */
 function createDriver(ports: UnitPorts, unit: string, { mayBeJob, perform, tied: group = [] }: UnitRestart): Driver {
   const observeGroup = watchGroup(ports, group);
   let first: { readonly shown: Fields; readonly atMs: number } | undefined;
@@ -121,7 +142,10 @@ function createDriver(ports: UnitPorts, unit: string, { mayBeJob, perform, tied:
   };
 }
 
-/** `first` is what systemd showed directly after the restart, `sinceMs` ago. */
+/**
+ * Converts the unit's current properties, `shown`, to the engine's status. `first` contains the properties from
+ * directly after the restart, `sinceMs` ago. A different invocation ID means that the program has exited since then.
+ */
 function statusOf(shown: Fields, first: Fields, mayBeJob: boolean, sinceMs: number): Status {
   const status = { ...UNOBSERVED, invocation: first['InvocationID'] ?? 'unknown', runningForMs: sinceMs };
   const isDone = !hasProgram(first) || wasSkipped(first) || (mayBeJob && hasFinished(shown));
@@ -133,16 +157,22 @@ function statusOf(shown: Fields, first: Fields, mayBeJob: boolean, sinceMs: numb
   return { ...status, state: isCleaningUp ? 'stopping' : 'failed' };
 }
 
-/** Explains why `systemctl restart` has failed, whose own exit status says nothing about the program. */
+/**
+ * Returns a failure that says why the unit did not start, or `undefined` if systemd reports no failure of the unit or
+ * does not answer. Call this after `systemctl restart` has failed, whose exit status says nothing about the program.
+ */
 export async function explainFailedStart(ports: UnitPorts, unit: string): Promise<Failure | undefined> {
   const shown = await show(ports, unit);
-  // Without a failure of the unit, systemd has refused the request, and any exit status is from an earlier run.
+  // If the unit has not failed, systemd refused the request, and any exit status belongs to an earlier run.
   if (shown?.['Result'] === undefined || shown['Result'] === 'success') return undefined;
   const exit = await findExit(ports, shown, shown);
   return failure(`${unit} did not start (${shown['Result']})${exit === undefined ? '' : `, and ${exit}`}`);
 }
 
-/** Targets and sockets have no `Type`, and a oneshot service has finished when `systemctl restart` returns. */
+/**
+ * Returns whether the unit can have a program that keeps running. Targets and sockets have no `Type`, and a oneshot
+ * service has finished when `systemctl restart` returns.
+ */
 function hasProgram({ Type }: Fields): boolean {
   return Type !== undefined && Type !== 'oneshot';
 }
@@ -151,17 +181,27 @@ function hasTimer({ TriggeredBy = '' }: Fields): boolean {
   return TriggeredBy.split(' ').some((unit) => unit.endsWith('.timer'));
 }
 
-/** systemd may unload a unit that has exited with 0. That unit shows an unmet condition too, but no time of a check. */
+/**
+ * Returns whether systemd skipped the start because a condition was not met. A unit that systemd has unloaded after an
+ * exit with status 0 also shows an unmet condition, but without a `ConditionTimestamp`.
+ */
 function wasSkipped({ ActiveState, ConditionResult, ConditionTimestamp }: Fields): boolean {
   return ActiveState === 'inactive' && ConditionResult === 'no' && (ConditionTimestamp ?? 'n/a') !== 'n/a';
 }
 
-/** A unit that has failed is never `inactive`, but one that SIGTERM has ended is. */
+/**
+ * Returns whether the program has exited successfully. A failed unit is never `inactive`, but a unit whose program was
+ * killed by SIGTERM is.
+ */
 function hasFinished({ ActiveState, ExecMainCode = '' }: Fields): boolean {
   return ActiveState === 'inactive' && EXIT_CODES[ExecMainCode] !== 'killed';
 }
 
-/** With `Restart=`, systemd forgets the exit status at the next start. The journal still has that of the `started` run. */
+/**
+ * Returns a phrase such as "exited with status 1" for the unit's main process, or `undefined` if the exit is unknown.
+ * `now` contains the unit's current properties, and `started` identifies the run in question. With `Restart=`, systemd
+ * forgets the exit status at the next start, so this falls back to the journal's entry for that run.
+ */
 export async function findExit(
   ports: Pick<UnitPorts, 'processes'>,
   now: Fields,
@@ -190,6 +230,7 @@ async function showAfter(ports: UnitPorts, unit: string, ms: number): Promise<Fi
   return show(ports, unit);
 }
 
+/** Returns the unit's properties, or `undefined` if systemd does not answer. */
 function show(ports: UnitPorts, unit: string): Promise<Fields | undefined> {
   if (isUserUnit(unit) && ports.processes.userUnits) return ports.processes.userUnits.show(unit);
   return readFields(ports, [...SYSTEMCTL, 'show', `--property=${PROPERTIES}`, '--', unit]);

@@ -1,4 +1,13 @@
-/** One reload or restart from start to end: the drains, the command, and the proof that a unit has stayed up. */
+/**
+ * Performs one reload or restart of the program that reads a token file, which is a directory or store to which the
+ * agent writes a secret. `schedule-reloads.ts` calls this when the reload is due and allowed. The steps are:
+ * 1. For a unit that is restarted, record whether it runs a daemon, and which units systemd restarts with it.
+ * 2. Run each `drain_command`, which takes the program out of service.
+ * 3. Perform the writes that were deferred until now, and reload or restart the program.
+ * 4. For a unit that is restarted, check that it and its tied units stay up.
+ *
+ * A managed file (`inPlace`) is one of the operator's own files, in which the agent replaces only the secret.
+ */
 import { hash } from 'node:crypto';
 import type { Clock, Log } from '@rollcall/core/ports';
 import { isIdentity, type TokenFileReload } from '@rollcall/protocol';
@@ -9,7 +18,10 @@ import { explainFailedStart, findStopped, restartUnit, runsDaemon } from './rest
 import type { DaemonRecord } from './stopped-daemons.ts';
 import type { Memory } from './token-file-memory.ts';
 
-/** A reload signal returns before the program has read its files. Peers must not rely on the new files until then. */
+/**
+ * How long the agent waits after a reload for a certificate. A reload signal returns before the program has read its
+ * files, and peers must not rely on the new files until it has.
+ */
 export const IDENTITY_RELOAD_SETTLE_MS = 2_000;
 
 const URGENCY_CHECK_MS = 1_000;
@@ -20,19 +32,26 @@ export interface RunReloadPorts extends ReloadPorts {
 }
 
 interface Circumstances {
-  /** The agent is stopping. */
+  /** Aborts when the agent is stopping. */
   readonly signal: AbortSignal;
-  /** A function, because a deadline can pass while the drain runs. */
+  /**
+   * Returns whether the program uses a revoked token, so that a failed drain must not prevent the restart. This is a
+   * function, because a rotation's deadline can pass while the drain runs.
+   */
   readonly isUrgent: () => boolean;
 }
 
 export interface Reloaded {
   readonly failure: Failure | undefined;
-  /** Without the time for which the agent has watched the unit. */
+  /** The duration of the drain and the reload, excluding the time for which the agent watched the unit afterward. */
   readonly tookMs?: number;
 }
 
-/** Reloads or restarts the one program of `files`. Never throws. */
+/**
+ * Reloads or restarts the program that reads all of `files`, which must not be empty. Uses the reload settings of the
+ * file with the longest timeout. Never throws: the result's `failure` is `undefined` on success. If all files are
+ * managed files of a unit that should stay stopped, this only writes them.
+ */
 export async function runReload(
   ports: RunReloadPorts & { readonly daemonOf: (unit: string) => DaemonRecord },
   files: readonly Memory[],
@@ -48,7 +67,7 @@ export async function runReload(
   if (reload.by === 'unit' && isManaged && (await staysStopped(ports, reload)))
     return { failure: await writeFiles(files).then(() => undefined, failureOf) };
   const unit = reload.by === 'unit' && (reload.restart !== undefined || isManaged) ? reload.unit : undefined;
-  // Before the drain, which may stop the program.
+  // This must come before the drain, which may stop the program.
   const verify = unit === undefined ? undefined : await prepareRestart(ports, unit, files, when);
   if (typeof verify === 'object') return { failure: verify };
   const startedMs = clock.monotonic();
@@ -70,7 +89,10 @@ export async function runReload(
   }
 }
 
-/** Writes what waits for the reload, and runs the reload or restart of `file`. Rejects with a `RollcallError`. */
+/**
+ * Performs the deferred writes of `files`, and then runs the reload or restart that is configured for `file`. Rejects
+ * with a `RollcallError`.
+ */
 async function writeAndReload(
   ports: RunReloadPorts,
   files: readonly Memory[],
@@ -78,17 +100,21 @@ async function writeAndReload(
   { reload, signal, isUrgent }: Circumstances & { readonly reload: TokenFileReload },
 ): Promise<void> {
   const { config, loop } = file;
-  // An unknown owner must not keep the program from losing a revoked token.
+  // A failed lookup of the owner must not prevent the reload, or the program could keep a revoked token.
   const ownerId = await loop.destination.ownerOf(config).catch(() => undefined);
   for (const one of files)
     await one.loop.destination.beforeReload?.(one.config).catch((error: unknown) => {
-      // A restart with the unchanged file would repeat forever. But a drained program must be started again.
+      // A failed write cancels the restart, because a restart with the unchanged file would repeat forever. The
+      // exceptions are an urgent restart, and a drained program, which must be started again.
       if (!isUrgent() && files.every((other) => other.config.reload?.restart?.drain === undefined)) throw error;
     });
   await reloadProgram(ports, { ...config, reload }, { ownerId, signal, timeouts: file.reload.timeouts });
 }
 
-/** A stopped unit reads its managed files at its next start. One that the agent has stopped itself must come back. */
+/**
+ * Returns whether the unit is stopped and should not be started, because it reads its managed files at its next start
+ * anyway. Returns `false` for a daemon that the agent itself has stopped, and for a `restart_unit` that may be a job.
+ */
 async function staysStopped(
   ports: RunReloadPorts & { readonly daemonOf: (unit: string) => DaemonRecord },
   { unit, restart }: Extract<TokenFileReload, { by: 'unit' }>,
@@ -105,9 +131,12 @@ async function writeFiles(files: readonly Memory[]): Promise<void> {
 }
 
 /**
- * Resolves to a function that restarts the unit and tests its health. A unit may be a job only if the agent knows that it
- * has stopped no daemon. Resolves to a failure if the unit already runs with these versions, and only a tied unit is down.
- * Also resolves to a failure if systemd does not list the tied units. Neither case delays a deadline.
+ * Records the unit's state before a restart. Resolves to a function that restarts the unit and checks its health. The
+ * unit may exit like a job only if the agent knows that it has not stopped a daemon.
+ *
+ * Resolves to a failure instead if systemd does not list the tied units, or if the unit already runs with these
+ * versions and only a tied unit has failed. In the second case, it asks systemd to start the tied units again. An
+ * urgent restart proceeds in both cases.
  */
 async function prepareRestart(
   ports: RunReloadPorts & { readonly daemonOf: (unit: string) => DaemonRecord },
@@ -145,7 +174,10 @@ function timeoutOf({ config: { reload } }: Memory): number {
   return reload === undefined || reload.by === 'signal' ? 0 : reload.timeoutMs;
 }
 
-/** Runs the drain of each token file. Returns the failure that prevents the restart. */
+/**
+ * Runs the drain command of each token file, one after another. Returns the failure that prevents the restart, or
+ * `undefined` if the restart may proceed. If the restart is urgent or the agent is stopping, a failure is only logged.
+ */
 async function drain(
   ports: RunReloadPorts,
   files: readonly Memory[],
@@ -161,7 +193,8 @@ async function drain(
       const failure = await drainProgram(ports, config, options).then(() => undefined, failureOf);
       if (failure === undefined) continue;
       const isRevoked = isUrgent() || draining.signal.aborted;
-      // A failed drain may have taken the program out of service, and an agent that stops cannot retry.
+      // A stopping agent proceeds, because the failed drain may have taken the program out of service, and the agent
+      // cannot retry.
       if (!isRevoked && !signal.aborted) return failure;
       const reason = isRevoked ? 'it has a revoked token' : 'the agent is stopping';
       const fields = { tokenFile: config.name, code: failure.problem, cause: failure.cause };
@@ -173,6 +206,7 @@ async function drain(
   }
 }
 
+/** Aborts the drain `URGENT_DRAIN_MS` after the restart has become urgent. Returns early once the drain is over. */
 async function abortWhenUrgent(clock: Clock, isUrgent: () => boolean, draining: AbortController): Promise<void> {
   const { signal } = draining;
   while (!signal.aborted && !isUrgent()) await clock.sleep(URGENCY_CHECK_MS, signal);

@@ -319,7 +319,7 @@ describe('a token file changed outside the agent', () => {
     expect(ours().length).toBeLessThanOrEqual(2);
   });
 
-  it('to a newer version is kept until a confirmed assignment shows that the hub has got that far', async () => {
+  it('to a newer version is kept until a confirmed assignment shows that the hub has reached that version', async () => {
     const first = run([web()], [tokenAssignment({ versions: [2], send: 2, revision: 2 })]);
     await first.until('web', { state: 'reloaded', version: 2 });
     await first.stop();
@@ -426,7 +426,7 @@ describe('a foreign entry', () => {
 });
 
 describe('the directory of a token file', () => {
-  it('may vanish and come back', async () => {
+  it('may be deleted and recreated', async () => {
     const running = run([web()], [one]);
     await running.until('web', { state: 'reloaded' });
     const away = `${place.directory}.away`;

@@ -1,6 +1,11 @@
 /**
- * Keeps the token files current without delaying the heartbeats. It runs at start, when an assignment or the configuration changes,
- * and once a minute to find changes by others. The destination decides what to do.
+ * The background loop that keeps token files current, so that writes and reloads never delay a heartbeat. A token file
+ * is a directory or store to which the agent writes a secret or certificate for a program. An assignment lists the
+ * versions of a secret that this host should accept and send.
+ *
+ * The loop runs a pass at startup, when an assignment or the configuration changes, when a retry is due, and at least
+ * once a minute to detect outside changes. For each token file, a pass handles the outcome of the last reload, calls
+ * the `Destination`, which decides what to write, and starts a reload if one is due.
  */
 import { limits } from '@rollcall/core/limits';
 import { backoffMs } from '@rollcall/core/liveness';
@@ -35,42 +40,52 @@ import {
 
 export type TokenFilePorts = DirectoryPorts & { readonly processes: Processes; readonly pausedAs?: PausedAs };
 
+/** The host's current assignments, by the name of the secret. */
 export type HeldAssignments = ReadonlyMap<string, Assignment>;
 
 export interface TokenFiles {
   /** Sets the host's assignments. Every accepted version must already be on disk. */
   readonly hold: (held: HeldAssignments) => void;
-  /** Notes that the hub has confirmed the assignments. Until then, a file with a newer version is not overwritten. */
+  /** Records that the hub has confirmed the assignments. Until then, a file with a newer version is not overwritten. */
   readonly confirm: () => void;
-  /** Like `hold`, for certificates. */
+  /** Sets the lookup for the host's certificates, and updates the token files whose certificate has changed. */
   readonly holdIdentities: (find: FindIdentity) => void;
+  /** Sets the restart slots that the hub has granted, which permit programs to restart. See `Reloads.grant`. */
   readonly mayRestart: Reloads['grant'];
+  /** Replaces the configured token files, and checks all of them. Does not delete the files of a removed entry. */
   readonly configure: (tokenFiles: readonly TokenFileConfig[]) => void;
-  /** Waits for a write to a directory that is no longer configured. Nothing recreates it afterwards, so it can be deleted. */
+  /**
+   * Waits for any write in progress to a directory that is no longer configured. Nothing recreates the directory
+   * afterward, so the caller can delete it.
+   */
   readonly finishRemoved: () => Promise<void>;
-  /** The state of every token file in configuration order, or of the named one. The hub waits only for the files listed here. */
+  /**
+   * Returns the state of every token file in configuration order, or of those with the given name. The hub waits only
+   * for the files that are listed here.
+   */
   readonly states: (name?: string) => readonly TokenFileState[];
-  /** Hurries a heartbeat when the state of a token file has changed, because a rotation may wait for that. */
+  /** Triggers an early heartbeat when the state of a token file changes, because a rotation may be waiting for it. */
   readonly reports: ReportsPort;
   /** Repeats failed reloads now, because an operator is testing a fix. Restarts keep their backoff. */
   readonly retryReloads: () => void;
-  /** Starts no more reloads, and waits for restarts in progress, so that no program stays stopped or drained. */
+  /** Prevents further reloads, and waits for restarts in progress, so that no program stays stopped or drained. */
   readonly finishReloads: () => Promise<void>;
-  /** Runs until `signal` aborts. Finishes a write in progress; an interrupted reload stays due. */
+  /** Runs the loop until `signal` aborts. A write in progress is finished, and an interrupted reload remains due. */
   readonly run: (signal: AbortSignal) => Promise<void>;
 }
 
 interface LoopOptions {
-  /** By default, directories. */
+  /** Where the loop writes. The default is directories on this host. */
   readonly destination?: Destination;
-  /** Delays an attempt while too many other loops are busy. */
+  /** Runs an attempt, and delays it while too many other loops are busy. */
   readonly inTurn?: (attempt: () => Promise<void>) => Promise<void>;
-  /** Several loops can share one. */
+  /** Is notified of changes that the hub should learn about. Several loops can share it. */
   readonly changed?: ReturnType<typeof createWakeup>;
-  /** The loops of a host share one, because a program can read token files of several loops. */
+  /** The reload scheduler. All loops of a host share it, because a program can read token files of several loops. */
   readonly reloads?: Reloads;
 }
 
+/** Creates the loop for the `configured` token files and the `initial` assignments. Nothing is written before `run`. */
 export function createTokenFiles(
   ports: TokenFilePorts,
   configured: readonly TokenFileConfig[],
@@ -84,35 +99,39 @@ export function createTokenFiles(
   let paths: ReadonlySet<string> = new Set(configured.map(({ path }) => path));
   let lastAttempt: { readonly path: string; readonly ended: Promise<void> } | undefined;
   let wake: () => void = () => undefined;
+  /** Another pass must start without a sleep. */
   let isDue = true;
   let isConfirmed = false;
   /** Someone has changed the destination, and a repair must not wait for a backoff. */
   let isChanged = false;
+  /** The last attempt wrote to the destination, but did not read the same content back. */
   let wasWriteLost = false;
   const accounts = cacheAccounts(ports.accounts);
 
+  /** The monotonic time of the next full check. Until then, passes skip token files that are up to date. */
   let checkAllAtMs = Number.NEGATIVE_INFINITY;
 
-  const hurry = (): void => {
+  const requestPass = (): void => {
     isDue = true;
     wake();
   };
-  const due = () => {
+  const checkAllNow = () => {
     checkAllAtMs = Number.NEGATIVE_INFINITY;
-    hurry();
+    requestPass();
   };
 
   const destination =
     given ?? createDirectoryDestination({ ...ports, accounts, uid: ports.processes.self.uid }, () => memories);
   destination.onChange?.(() => {
     isChanged = true;
-    due();
+    checkAllNow();
   });
-  const loop: Loop = { destination, wake: due };
+  const loop: Loop = { destination, wake: checkAllNow };
   memories = configured.map((config) => freshMemory(config, loop));
   reloads.track(loop, memories);
 
-  async function pass(signal: AbortSignal): Promise<void> {
+  /** Updates the token files that need it, or all of them if a full check is due, and starts their reloads. */
+  async function runPass(signal: AbortSignal): Promise<void> {
     const checksAll = clock.monotonic() >= checkAllAtMs;
     if (checksAll) checkAllAtMs = Number.POSITIVE_INFINITY;
     await destination.refresh();
@@ -124,7 +143,7 @@ export function createTokenFiles(
       memory.isUpdating = true;
       try {
         await reloads.settle(memory);
-        await (inTurn?.(async () => (signal.aborted ? undefined : begin(memory))) ?? begin(memory));
+        await (inTurn?.(async () => (signal.aborted ? undefined : beginAttempt(memory))) ?? beginAttempt(memory));
       } finally {
         memory.isUpdating = false;
       }
@@ -137,28 +156,30 @@ export function createTokenFiles(
     await destination.revokeFormer?.(assignments);
   }
 
-  /** The configuration can change during a pass. */
-  function begin(memory: Memory): Promise<void> | undefined {
+  /** Starts an attempt, unless the token file is paused, or was removed from the configuration during this pass. */
+  function beginAttempt(memory: Memory): Promise<void> | undefined {
     if (!paths.has(memory.config.path)) return undefined;
     const pausedAs = ports.pausedAs?.(memory.config.path);
-    if (pausedAs !== undefined) return leaveAlone(memory, pausedAs);
+    if (pausedAs !== undefined) return reportPaused(memory, pausedAs);
     lastAttempt = { path: memory.config.path, ended: attempt(memory) };
     return lastAttempt.ended;
   }
 
-  /** Takes the place of an attempt while the token file is paused. The end of a running reload wakes the loop again. */
-  async function leaveAlone(memory: Memory, pausedAs: string): Promise<void> {
+  /** Reports a paused token file without writing to it. A reload in progress wakes the loop again when it finishes. */
+  async function reportPaused(memory: Memory, pausedAs: string): Promise<void> {
     await destination.recordPause?.();
     const { config } = memory;
     const revision = held.get(config.secret)?.revision ?? null;
     Object.assign(memory, { failures: 0, retryAtMs: 0, checkInMs: limits.tokenFileCheckMs });
-    note(memory, pausedState(config, pausedAs, revision, isReloading(memory) ? 'finishing' : 'none'));
+    recordStatus(memory, pausedState(config, pausedAs, revision, isReloading(memory) ? 'finishing' : 'none'));
   }
 
+  /** Asks the destination to bring one token file up to date, and records the resulting status and backoff. */
   async function attempt(memory: Memory): Promise<void> {
     const { config } = memory;
     const assignments = held;
-    // A store that alters each write also announces it, so that failure keeps its backoff.
+    // An outside change skips the backoff, except after a lost write: a store that alters each write also announces
+    // that as a change, which would cause an endless series of writes.
     const mayWrite = (isChanged && !wasWriteLost) || clock.monotonic() >= memory.retryAtMs;
     isChanged = false;
     const identity = identityFor(config, findIdentity);
@@ -177,22 +198,25 @@ export function createTokenFiles(
       memory.reload.retryAtMs = 0;
     }
     const shown = withReloadProblem(status, memory);
-    note(memory, shown.problem === undefined && stored.warning ? { ...shown, ...stored.warning } : shown);
+    recordStatus(memory, shown.problem === undefined && stored.warning ? { ...shown, ...stored.warning } : shown);
   }
 
+  /** Adds the last reload failure, or the wait for a restart slot, to the status of a file that needs a reload. */
   function withReloadProblem(status: TokenFileState, memory: Memory): TokenFileState {
     const problem = reloads.hasTurn(memory) ? memory.reload.problem : WAITING;
     if (status.state === 'unreloaded') return { ...status, ...problem };
     return destination.isEmptied(memory.config) ? { ...problem, ...status } : status;
   }
 
-  /** Logs a problem when it appears, changes or ends. */
-  function note(memory: Memory, status: TokenFileState): void {
+  /** Stores the status, triggers a heartbeat if needed, and logs a problem when it appears, changes or is resolved. */
+  function recordStatus(memory: Memory, status: TokenFileState): void {
     const before = memory.status;
     memory.status = status;
-    const isNews = (['state', 'revision', 'stamp', 'problem'] as const).some((key) => before?.[key] !== status[key]);
-    // A write or reload that is still in progress tells the hub nothing.
-    if (isNews && (status.state === 'reloaded' || status.problem !== undefined)) changed.notify();
+    const hasStatusChanged = (['state', 'revision', 'stamp', 'problem'] as const).some(
+      (key) => before?.[key] !== status[key],
+    );
+    // A write or reload that is still in progress is not worth an early heartbeat.
+    if (hasStatusChanged && (status.state === 'reloaded' || status.problem !== undefined)) changed.notify();
     if (before?.problem === status.problem) return;
     const fields = { tokenFile: status.name, state: status.state };
     if (status.problem === undefined) log.info('a token file has recovered', fields);
@@ -208,12 +232,12 @@ export function createTokenFiles(
         memory.retryAtMs = 0;
         memory.hasNews ||= next.get(memory.config.secret) !== before.get(memory.config.secret);
       }
-      hurry();
+      requestPass();
     },
     confirm: () => {
       if (isConfirmed) return;
       isConfirmed = true;
-      due();
+      checkAllNow();
     },
     holdIdentities: (find) => {
       findIdentity = find;
@@ -223,7 +247,7 @@ export function createTokenFiles(
         memory.stamp = stamp;
         memory.retryAtMs = 0;
         memory.hasNews = true;
-        hurry();
+        requestPass();
       }
     },
     mayRestart: reloads.grant,
@@ -246,16 +270,16 @@ export function createTokenFiles(
       const unchanged = new Map(memories.map((memory) => [JSON.stringify(memory.config), memory]));
       memories = next.map((config) => unchanged.get(JSON.stringify(config)) ?? changedMemory(config, loop, memories));
       reloads.track(loop, memories);
-      due();
+      checkAllNow();
     },
     finishRemoved: async () => {
-      // `run` reports a failure.
+      // `run` logs the error of a failed attempt.
       if (lastAttempt && !paths.has(lastAttempt.path)) await lastAttempt.ended.catch(() => undefined);
     },
     states: (name) =>
       (name === undefined ? memories : (groupByName(memories).get(name) ?? [])).map((memory) => {
         const { config, status } = memory;
-        // A check must not run before the first attempt has noticed the pause.
+        // Report the pause even before the first attempt has noticed it, so that no check command runs meanwhile.
         const pausedAs = status === undefined ? ports.pausedAs?.(config.path) : undefined;
         return stateOf(
           config,
@@ -268,23 +292,23 @@ export function createTokenFiles(
     reports: wakingReport(changed),
     retryReloads: () => {
       for (const { config, reload } of memories) if (config.reload?.restart === undefined) reload.retryAtMs = 0;
-      due();
+      checkAllNow();
     },
     finishReloads: reloads.finish,
     run: async (signal) => {
-      signal.addEventListener('abort', due, { once: true });
+      signal.addEventListener('abort', checkAllNow, { once: true });
       while (!signal.aborted) {
         isDue = false;
         // A bug here must not stop the heartbeats.
-        await pass(signal).catch((error: unknown) => {
+        await runPass(signal).catch((error: unknown) => {
           for (const memory of memories) memory.hasNews = true;
           log.error('the agent failed unexpectedly to update token files; report this bug', { cause: causeOf(error) });
         });
         const nowMs = clock.monotonic();
         checkAllAtMs = Math.min(checkAllAtMs, nowMs + nextWakeMs(memories, nowMs, reloads.isHeldBack));
         if (!isDue && !signal.aborted) await sleep(Math.max(0, checkAllAtMs - nowMs));
-        // A timer can end slightly early.
-        if (!isDue) due();
+        // The sleep was not interrupted, so a full check is due even if the timer fired slightly early.
+        if (!isDue) checkAllNow();
       }
       await reloads.finish();
       for (const memory of memories) await reloads.settle(memory);
@@ -305,6 +329,7 @@ const listIdentities = memoize((memories: readonly Memory[]) =>
   memories.filter(({ config }) => isIdentity(config.secret)),
 );
 
+/** Returns the reported state of a token file: its last status, and how its program uses the secret. */
 const stateOf = memoize(
   (
     config: TokenFileConfig,
@@ -322,13 +347,17 @@ const stateOf = memoize(
   }),
 );
 
-/** Whether the programs of this token file get every accepted version of a key. The agent does not see the readers of a store. */
+/**
+ * Returns whether the programs of this token file receive every accepted version of a signing or encryption key. The
+ * agent cannot see the readers of a store, so it assumes that they do not.
+ */
 function givesList(config: TokenFileConfig, { list }: Assignment, checksTokens: boolean): boolean {
   if (config.service !== undefined && config.run === undefined) return true;
   if (config.sendOnly || config.store !== undefined) return false;
   return config.template === undefined ? list !== undefined : checksTokens;
 }
 
+/** Returns the state before the first attempt. It is `unwritten`, so that the hub waits for the token file. */
 function uncheckedState({ name, path, secret }: TokenFileConfig): TokenFileState {
   return { name, path, secret, version: null, revision: null, state: 'unwritten', live: null };
 }

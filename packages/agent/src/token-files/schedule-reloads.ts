@@ -1,4 +1,11 @@
-/** Starts reloads and restarts in the background, so that they do not delay other token files, and records their outcomes. */
+/**
+ * Decides when to reload or restart the programs that read token files, which are the directories and stores to which
+ * the agent writes secrets. The loops in `run-token-files.ts` call it on each pass. Reloads run in the background, so
+ * that they do not delay other token files, and a failed reload is retried with backoff.
+ *
+ * A restart also needs a restart slot, which is the hub's permission for a program to restart, and which the code calls
+ * a "turn". A reload needs no slot.
+ */
 import { backoffMs } from '@rollcall/core/liveness';
 import type { Random } from '@rollcall/core/ports';
 import type { ProgramReport } from '@rollcall/protocol';
@@ -9,24 +16,28 @@ import { isChanging, isReloadDue, type Loop, type Memory } from './token-file-me
 import type { RecordPorts } from './token-file-record.ts';
 
 export interface Reloads {
-  /** Sets the token files of a loop. */
+  /** Sets the token files that belong to a loop, replacing its earlier list. */
   readonly track: (loop: Loop, memories: readonly Memory[]) => void;
-  /** Sets what this host may restart now. Other programs wait for their turn. */
+  /**
+   * Sets the restart slots from the hub's latest response. `names` lists the token files whose programs may restart,
+   * `urgent` those that restart even if their drain fails, and `programs` the slots by program ID.
+   */
   readonly grant: (names: Turns['names'], urgent?: Turns['urgent'], programs?: Turns['programs']) => void;
-  /** A reload needs no turn, so it always has one. */
+  /** Returns whether the token file's program has a restart slot or needs none. Always `true` for a reload. */
   readonly hasTurn: (memory: Memory) => boolean;
-  /** Whether its reload waits for something other than a backoff. */
+  /** Returns whether the token file's reload must wait for something other than a backoff, such as a restart slot. */
   readonly isHeldBack: (memory: Memory) => boolean;
-  /** Reloads or restarts the program of this token file, if that is due and allowed. */
+  /** Starts the reload or restart of this token file's program in the background, if it is due and allowed. */
   readonly start: (memory: Memory) => void;
-  /** Handles the outcome of a reload that has ended. */
+  /** Handles the outcome of a finished reload, if there is one: schedules a retry, or marks the file as loaded. */
   readonly settle: (memory: Memory) => Promise<void>;
-  /** `undefined` unless the agent restarts the program of this token file. */
+  /** Returns the program's state for a heartbeat, or `undefined` if the agent does not restart this file's program. */
   readonly report: (memory: Memory) => ProgramReport | undefined;
-  /** Interrupts reloads, and waits for drains and restarts. */
+  /** Prevents further reloads, interrupts the running ones, and waits for drains and restarts to finish. */
   readonly finish: () => Promise<void>;
 }
 
+/** Creates the reload scheduler that all token file loops of an agent share. */
 export function createReloads(ports: RunReloadPorts & RecordPorts & { readonly random: Random }): Reloads {
   const { clock, log } = ports;
   const loops = new Map<Loop, readonly Memory[]>();
@@ -34,6 +45,7 @@ export function createReloads(ports: RunReloadPorts & RecordPorts & { readonly r
   const daemonOf = keepStoppedDaemons(ports);
   const finishing = new AbortController();
   let turns: Turns = { names: [], urgent: [], programs: undefined };
+  /** The restarted program of each token file, cached until the configuration changes. */
   let programs: ReadonlyMap<Memory, Program> | undefined;
 
   const allFiles = () => [...loops.values()].flat();
@@ -43,21 +55,26 @@ export function createReloads(ports: RunReloadPorts & RecordPorts & { readonly r
   }
   function mayStart(memory: Memory): boolean {
     const program = programOf(memory);
-    // A pass may still be at an entry that the configuration has replaced. That entry has no program, and must restart none.
+    // A pass may still be processing an entry that a new configuration has replaced. Such an entry has no program, and
+    // must not restart anything.
     return program === undefined ? memory.config.reload?.restart === undefined : hasTurn(memory, program, turns);
   }
   const isUrgent = ({ config, loop }: Memory) =>
     turns.urgent.includes(config.name) || loop.destination.isEmptied(config);
-  /** The token files that now have the program with this key. The configuration can change during a restart. */
+  /** Returns the token files of the program with this key, as configured now, which can change during a restart. */
   const filesOf = (key: string | undefined) =>
     key === undefined ? [] : allFiles().filter((file) => programOf(file)?.key === key);
 
+  /**
+   * Returns whether the program is already restarting, one of its files is about to change, or the agent is stopping.
+   */
   function isBlocked(memory: Memory): boolean {
     const program = programOf(memory);
     const isRestarting = program !== undefined && [...running.values()].some(({ key }) => key === program.key);
     if (isRestarting || finishing.signal.aborted) return true;
     const served = servedWith(memory, program);
-    // News must reach every file first, or the program would restart twice. But a slow store must not delay a revocation.
+    // A change must reach all of the program's files first, or the program would restart twice. An urgent restart waits
+    // only for the files of this loop, so that a slow store cannot delay a revocation.
     const awaited = served.some(isUrgent) ? served.filter(({ loop }) => loop === memory.loop) : served;
     return awaited.some(isChanging);
   }

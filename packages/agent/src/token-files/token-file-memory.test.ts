@@ -2,7 +2,7 @@ import type { TokenFileConfig } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { freshMemory, type Loop, type Memory, withNewsFirst } from './token-file-memory.ts';
 
-it('takes up a new assignment during a long check, and still checks every token file', () => {
+it('handles a new assignment during a long check, and still checks every token file', () => {
   const memories = Array.from({ length: 100 }, (_, at) =>
     freshMemory({ name: `key-${at}` } as TokenFileConfig, {} as Loop),
   );

@@ -1,4 +1,10 @@
-/** In-memory state of token files, and when to check them next. */
+/**
+ * The agent's in-memory state for each token file, which is a directory or store to which it writes a secret, and the
+ * rules for when to check a token file next. `run-token-files.ts` and `schedule-reloads.ts` update this state.
+ *
+ * A token file "has news" if its certificate or its assignment, the versions that the hub wants this host to use, has
+ * changed since the last attempt to write it. All times are monotonic.
+ */
 import type { ErrorCode } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { TokenFileConfig } from '@rollcall/protocol';
@@ -7,28 +13,34 @@ import type { Destination } from './destination.ts';
 import type { Accounts } from './ports.ts';
 import type { Failure } from './reload-program.ts';
 
-/** The same while a token file waits for an operator, whose fix may leave programs without a file. */
+/**
+ * The check interval while a token file waits for an operator. It is short, because the operator's fix, such as
+ * deleting the path, may leave programs without a file.
+ */
 const TOKEN_FILE_BLOCKED_CHECK_MS = 2_000;
 
-/** What keeps a token file current. The directories share one loop, and each store has its own. */
+/** The background loop that keeps a token file current. All directories share one loop, and each store has its own. */
 export interface Loop {
   readonly destination: Destination;
   /** Makes the loop check its token files now. */
   readonly wake: () => void;
 }
 
+/** The state of one configured token file. */
 export interface Memory {
   readonly config: TokenFileConfig;
   readonly loop: Loop;
+  /** The result of the last attempt. Absent before the first attempt. */
   status?: TokenFileState;
-  /** For an identity: the stamp of the latest SVID, which may not be written yet. */
+  /** For a service identity: a value that identifies the latest SVID, which may not be written yet. */
   stamp?: string | undefined;
   /** Whether its assignment or identity has changed since the last attempt. */
   hasNews?: boolean;
   /** The agent is updating this token file, so `status` may be outdated. */
   isUpdating?: boolean;
-  /** The state of its program that the hub was last told of. */
+  /** The program's state at the last pass. A change triggers a heartbeat. */
   programState?: string | undefined;
+  /** The delay that the destination has requested until the next check, in place of the usual interval. */
   checkInMs?: number | undefined;
   failures: number;
   retryAtMs: number;
@@ -38,8 +50,9 @@ export interface Memory {
 interface ReloadMemory {
   /** The stored version for which a reload is in progress. */
   runningFor?: string;
+  /** The result of a finished reload, until the loop has handled it. */
   outcome?: { readonly version: string; readonly failure: Failure | undefined };
-  /** Stays until a reload succeeds. */
+  /** The failure of the last reload. It remains until a reload succeeds. */
   problem?: Failure;
   /** How long the last successful drain and restart took. */
   restartMs?: number;
@@ -49,7 +62,7 @@ interface ReloadMemory {
   retryAtMs: number;
 }
 
-/** Problems that no retry can fix. */
+/** Problems that no retry can fix, and that therefore cause no backoff. */
 export const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'token_file_drifted',
   'store_modified',
@@ -60,13 +73,18 @@ export const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'identity_not_assigned',
 ]);
 
+/** The problem that is reported while a program waits for the hub's permission to restart. */
 export const WAITING: Failure = { problem: 'token_file_restart_waiting', cause: 'another host' };
 
+/** Returns the state of a token file that has not been checked yet. */
 export function freshMemory(config: TokenFileConfig, loop: Loop): Memory {
   return { config, loop, failures: 0, retryAtMs: 0, reload: { timeouts: 0, failures: 0, retryAtMs: 0 } };
 }
 
-/** A changed entry ends the backoff. A running reload and a failed restart carry over, because the program is the same. */
+/**
+ * Returns the state for a new or changed entry of the configuration, with all backoffs reset. If `memories` has an
+ * entry with the same path, its running reload or failed restart carries over, because the program is the same.
+ */
 export function changedMemory(config: TokenFileConfig, loop: Loop, memories: readonly Memory[]): Memory {
   const fresh = freshMemory(config, loop);
   const reload = memories.find((memory) => memory.config.path === config.path)?.reload;
@@ -74,7 +92,7 @@ export function changedMemory(config: TokenFileConfig, loop: Loop, memories: rea
   return reload !== undefined && carriesOver ? { ...fresh, reload: Object.assign(reload, fresh.reload) } : fresh;
 }
 
-/** Remembers the ids of users and groups that exist. */
+/** Wraps the lookups of user and group IDs in a cache, which `clear` empties. Unknown names are not cached. */
 export function cacheAccounts({ userId, groupId }: Accounts): Accounts & { readonly clear: () => void } {
   const ids = new Map<string, number>();
   const cached = (kind: string, find: Accounts['userId']) => async (name: string) => {
@@ -85,30 +103,36 @@ export function cacheAccounts({ userId, groupId }: Accounts): Accounts & { reado
   return { userId: cached('user', userId), groupId: cached('group', groupId), clear: () => ids.clear() };
 }
 
-/** Whether its program has yet to load what the token file has now. */
+/** Returns whether the program has yet to load the token file's content. `false` if paused or without a reload. */
 export function isReloadDue({ config, loop, status }: Memory): boolean {
   if (status?.pausedAs !== undefined) return false;
   return config.reload !== undefined && (status?.state === 'unreloaded' || loop.destination.isEmptied(config));
 }
 
-/** Whether a reload runs, or has ended and its outcome is not handled yet. */
+/** Returns whether a reload is running, or has finished with an outcome that the loop has not handled yet. */
 export function isReloading({ reload }: Memory): boolean {
   return reload.runningFor !== undefined || reload.outcome !== undefined;
 }
 
-/** Whether its content or status is about to change. A reload that starts now might have to be repeated. */
+/**
+ * Returns whether the token file's content or status is about to change, so that a reload that started now might have
+ * to be repeated.
+ */
 export function isChanging(memory: Memory): boolean {
   return memory.status === undefined || memory.hasNews === true || memory.isUpdating === true || isReloading(memory);
 }
 
-/** Whether a token file can wait for its regular check while others are written. */
+/** Returns whether the token file is up to date and has no problem, so that it can wait for the next full check. */
 export function isSettled({ hasNews, status }: Memory): boolean {
   return hasNews !== true && status?.state === 'reloaded' && status.problem === undefined && status.gaps === undefined;
 }
 
 const CHECKS_BETWEEN_NEWS = 16;
 
-/** Yields every token file. Checking hundreds takes seconds, so those with news go in between: one may have a revoked token. */
+/**
+ * Yields every token file in order. After every 16 files, it also yields those that have news at that moment, so a file
+ * can appear more than once. Checking hundreds of files takes seconds, and a revocation must not wait that long.
+ */
 export function* withNewsFirst(memories: readonly Memory[]): Generator<Memory> {
   for (const [index, memory] of memories.entries()) {
     if (index > 0 && index % CHECKS_BETWEEN_NEWS === 0) yield* memories.filter(({ hasNews }) => hasNews === true);
@@ -116,7 +140,10 @@ export function* withNewsFirst(memories: readonly Memory[]): Generator<Memory> {
   }
 }
 
-/** The time until the next check or retry. `isHeldBack`: the reload waits for something other than its backoff. */
+/**
+ * Returns the milliseconds until the next check or retry of any token file, at most one minute. The retry of a reload
+ * is ignored if `isHeldBack` says that the reload waits for something other than its backoff.
+ */
 export function nextWakeMs(memories: readonly Memory[], now: number, isHeldBack: (memory: Memory) => boolean): number {
   const retries = memories.flatMap((memory) => [
     ...(memory.failures > 0 ? [memory.retryAtMs] : []),

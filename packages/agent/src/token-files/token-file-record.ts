@@ -1,4 +1,10 @@
-/** Stores the records of all token files in one file in the state directory, which is replaced atomically. */
+/**
+ * Persists what the agent last wrote to each token file, which here is a directory that contains a secret for a
+ * program. With these records, the agent detects outside changes, resumes a pending reload after its own restart, and
+ * removes revoked tokens from paths that are no longer configured.
+ *
+ * All records are in `tokenFiles.json` in the state directory, which is replaced atomically.
+ */
 
 import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -17,13 +23,17 @@ import type { TokenFileStorage } from './ports.ts';
 const FORMAT = 1;
 const FILE = 'tokenFiles.json';
 const TEMPORARY = 'tokenFiles.tmp';
-/** Agents up to 0.3.0 read this many records from `tokenFiles`, and this many in all. */
+/** Agents up to 0.3.0 read at most this many records from the field `tokenFiles`. */
 const PORTABLE_FILES = 16;
+/** Agents up to 0.3.0 read at most this many records in total. */
 const PORTABLE_RECORDS = 256;
-/** Has room for the former paths when every token file moves. */
+/** Leaves room for the former paths even if every token file moves to a new path. */
 const MAX_RECORDS = 2 * limits.tokenFilesPerHost + PORTABLE_RECORDS;
 
-/** Returns the records by path, oldest first. Throws `token_file_record_unusable` if the file exists but is unreadable. */
+/**
+ * Returns the records by path, oldest first, or an empty map if the file does not exist. Throws
+ * `token_file_record_unusable` if the file is unreadable, damaged or in an unknown format.
+ */
 export async function loadRecords(
   files: Pick<Files, 'read'>,
   directory: string,
@@ -39,7 +49,10 @@ export async function loadRecords(
   }
 }
 
-/** The paths that a damaged file still names. That is enough to take revoked tokens from their verifiers. */
+/**
+ * Extracts the names and paths that are still legible in a damaged file. They are enough to remove revoked tokens from
+ * those paths.
+ */
 async function salvageRecords(files: Pick<Files, 'read'>, directory: string): Promise<TokenFileRecord[]> {
   const bytes = await files.read(recordsPath(directory), limits.stateFileMaxBytes).catch(() => new Uint8Array());
   const found = Buffer.from(bytes)
@@ -48,11 +61,15 @@ async function salvageRecords(files: Pick<Files, 'read'>, directory: string): Pr
   return [...found].map(([, name = '', path = '']) => ({ name, path, templates: [], isReloadDue: false }));
 }
 
+/** Returns the path of the records file in the given state directory. */
 export function recordsPath(directory: string): string {
   return `${directory}/${FILE}`;
 }
 
-/** Also keeps records of paths that are no longer configured, as many as fit, so that revoked tokens can be removed. */
+/**
+ * Returns `records` with `record` added or replaced. Records of paths that are no longer configured are kept, so that
+ * revoked tokens can be removed there, but are the first to be dropped when the limit is reached.
+ */
 function withRecord(
   records: ReadonlyMap<string, TokenFileRecord> | undefined,
   record: TokenFileRecord,
@@ -66,6 +83,7 @@ function withRecord(
   return new Map(all.slice(isPortable ? -PORTABLE_RECORDS : -MAX_RECORDS));
 }
 
+/** Atomically replaces the records file. Throws `token_file_record_unusable` if `takeLock` or the write fails. */
 export async function saveRecords(
   files: Pick<Files, 'create' | 'remove' | 'rename' | 'syncDirectory'>,
   directory: string,
@@ -89,7 +107,7 @@ function unusable(error: unknown): RollcallError {
   return new RollcallError('token_file_record_unusable', { cause: systemCode(error) ?? 'damaged' }, { cause: error });
 }
 
-/** Each change of one record writes them all. */
+/** Caches the JSON of each record, because a change to one record rewrites all of them. */
 const serialized = new WeakMap<TokenFileRecord, string>();
 
 function serialize(record: TokenFileRecord): string {
@@ -146,15 +164,20 @@ export interface RecordPorts {
 }
 
 export interface Records extends Pick<AttemptPorts, 'remember'> {
-  /** Reads the file until that has succeeded once, and writes it again if it was deleted or a write has failed. */
+  /** Reads the file, unless an earlier read has succeeded. Rewrites it if it was deleted or a write has failed. */
   readonly refresh: () => Promise<void>;
-  /** The error that keeps the agent from reading the file. */
+  /** Returns the error that prevents the agent from reading the file, or `undefined` if there is none. */
   readonly unreadable: () => unknown;
   readonly get: (path: string) => TokenFileRecord | undefined;
+  /** Returns all records, including those that were salvaged from a damaged file. */
   readonly all: () => readonly TokenFileRecord[];
 }
 
-/** Holds the records of token files in memory. Revocation goes on while their file is unreadable or unwritable. */
+/**
+ * Returns an in-memory copy of the records, which `remember` writes through to the file. If the file is unreadable or
+ * unwritable, `remember` rejects with `token_file_record_unusable`. With `isOptional`, it updates the copy anyway and
+ * `refresh` retries the write, so that a revocation can proceed.
+ */
 export function keepRecords(
   { files, directory, takeLock }: RecordPorts,
   configured: () => readonly { readonly config: TokenFileConfig }[],
@@ -166,7 +189,7 @@ export function keepRecords(
   let unreadable: unknown;
 
   const save = async (next: typeof records) => {
-    // The unreadable file may know former paths, so the agent must not replace it.
+    // The unreadable file may list former paths, so the agent must not replace it.
     if (!isLoaded) throw unreadable;
     await saveRecords(files, directory, next, takeLock);
     isSaved = true;

@@ -1,4 +1,10 @@
-/** Copies the files at the path of a token file into each earlier directory that a container has mounted. */
+/**
+ * Keeps token files current inside containers. A token file's path is a symbolic link to a directory that contains a
+ * secret, and each write points the link to a new directory. A container that has bind-mounted the path, or a file
+ * below it, still sees the earlier directory.
+ *
+ * `watch-readers.ts` therefore calls this module to copy the current files into each earlier directory that is mounted.
+ */
 
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { replaceAtomically } from '@rollcall/core/internal/replace-atomically';
@@ -19,8 +25,9 @@ export interface MountedPorts extends PublishPorts {
 
 export interface MountedPath {
   readonly path: string;
+  /** The file names of the rendered templates in the directory. */
   readonly templates: readonly string[];
-  /** The host has lost the token, so a missing path means that containers must lose it too. */
+  /** The hub has withdrawn the secret from this host, so a missing path means that containers must lose it too. */
   readonly isDropped: boolean;
 }
 
@@ -28,7 +35,10 @@ type Content = Permissions & { readonly bytes: Uint8Array };
 
 const WITHDRAWN = 'withdrawn-';
 
-/** Returns the mounts that do not show what is at the path. */
+/**
+ * Copies the current files of the token file into each mounted directory, and removes obsolete files there. Returns the
+ * mounts that still do not show the current content, because their source was deleted or the update failed.
+ */
 export async function updateMounted(
   ports: MountedPorts,
   at: MountedPath,
@@ -43,6 +53,7 @@ export async function updateMounted(
   return stale;
 }
 
+/** Updates one mounted directory. Returns whether all of its `mounts` now show the current content. */
 async function updateDirectory(
   ports: MountedPorts,
   { path, templates, isDropped }: MountedPath,
@@ -69,7 +80,7 @@ async function updateDirectory(
       else if (!(await replace(files, file, wanted, `${parentOf(path)}/${prefixOf(path)}file`))) isCurrent = false;
       if (wanted === undefined && file.isMounted && !isDropped) isCurrent = false;
     } catch {
-      // The remaining files must still lose a revoked token.
+      // Continue, because a revoked token must still be removed from the remaining files.
       isCurrent = false;
     }
   }
@@ -82,7 +93,10 @@ interface MountedFile {
   readonly isMounted: boolean;
 }
 
-/** Returns whether every mount shows the new content. */
+/**
+ * Writes `wanted` to the file, and returns whether every mount shows the new content. The file is replaced atomically,
+ * unless its permissions are unchanged and it is mounted or the disk is full. Then it is overwritten in place.
+ */
 async function replace(
   files: TokenFileStorage,
   { path, isMounted }: MountedFile,
@@ -109,7 +123,10 @@ async function replace(
   return true;
 }
 
-/** A mounted file gets a random line, because a careless program could match an empty file with a missing header. */
+/**
+ * Removes the file if it exists. A file that is itself mounted is overwritten with a random value instead. It is not
+ * emptied, because a careless program could accept a request without a token as a match for an empty file.
+ */
 async function withdraw({ files, random }: MountedPorts, { path, isMounted }: MountedFile, uid: number): Promise<void> {
   const present = await readIfPresent(files, path);
   if (present === undefined) return;
