@@ -1,28 +1,36 @@
-/** Decides whether a daemon's next restart would load an edit: content, apart from secrets, that it has not started with. */
+/**
+ * Decides whether a daemon has a pending edit: a change to one of its files, apart from the secrets in it, that the
+ * running daemon has not loaded. A restart for a rotation would put such an edit into effect, so the agent reports it.
+ * `watch-edits.ts` reads the files, and calls these pure functions with each snapshot.
+ *
+ * The files are the unit file with its drop-ins, and the managed files, in which the agent replaces a secret. A "run"
+ * is one invocation of the daemon, from its start to its exit.
+ */
 import type { ByFile, Run } from '@rollcall/restarts/internal/units';
 
-/** A managed file, or the unit file with its drop-ins, at one look. */
+/** A snapshot of a managed file, or of the unit file together with its drop-ins. */
 export interface Sighting {
-  /** Of the content without the places of secrets. */
+  /** A digest of the content, excluding the locations of secrets. */
   readonly digest: string;
-  /** Changes with each write. */
+  /** A value that changes with each write to the file. */
   readonly stamp: string;
   readonly modifiedAtMs: number;
-  /** By entry of `token_files`: changes when the daemon loads the file again without a restart. */
+  /** For each entry of `token_files`: a value that changes when the daemon reloads the file without a restart. */
   readonly loads: ByFile<string>;
-  /** systemd has yet to read these files, so a restart has not proved them. */
+  /** systemd needs a `daemon-reload` to read these files, so a restart does not load their current content. */
   readonly isUnread?: boolean | undefined;
 }
 
+/** What the agent remembers about one file from one snapshot to the next. */
 export interface Noted extends Pick<Sighting, 'digest' | 'stamp' | 'loads'> {
   readonly invocation: string;
-  /** The digest that the daemon has loaded. Absent if the agent has not seen that content. */
+  /** The digest of the content that the daemon has loaded. Absent if the agent has not seen that content. */
   readonly loaded?: string | undefined;
-  /** Since when the content has differed from that. */
+  /** When the agent first saw that the content differs from `loaded`. */
   readonly editedAtMs?: number | undefined;
-  /** The content has changed just after the start of this run, and of the one before. */
+  /** Whether the content changed within `EARLY_MS` after the start of the current run, and of the previous run. */
   readonly early: readonly [now: boolean, before: boolean];
-  /** The hours of the last day in which the content has changed. */
+  /** The hours of the last day in which the content changed, counted from the Unix epoch. */
   readonly hours: readonly number[];
 }
 
@@ -32,9 +40,10 @@ export interface Daemon extends Pick<Run, 'invocation'> {
 
 const HOUR_MS = 3_600_000;
 const EARLY_MS = 15_000;
-/** More than a person's working day. */
+/** A file that changes in this many different hours of a day, more than a working day, is not edited by hand. */
 const BUSY_HOURS = 12;
 
+/** Returns the file's record, updated with a new snapshot. `last` is `undefined` for the first snapshot. */
 export function noteSighting(last: Noted | undefined, seen: Sighting, daemon: Daemon, nowMs: number): Noted {
   const { digest, stamp, loads, modifiedAtMs } = seen;
   const isSameRun = last?.invocation === daemon.invocation;
@@ -53,20 +62,29 @@ export function noteSighting(last: Noted | undefined, seen: Sighting, daemon: Da
   };
 }
 
-function findLoaded(last: Noted | undefined, seen: Sighting, { invocation, startedAtMs }: Daemon): string | undefined {
-  const { digest, stamp, loads, modifiedAtMs, isUnread } = seen;
+/** Returns the digest of the content that the running daemon has loaded, or `undefined` if that is unknown. */
+function findLoaded(
+  last: Noted | undefined,
+  snapshot: Sighting,
+  { invocation, startedAtMs }: Daemon,
+): string | undefined {
+  const { digest, stamp, loads, modifiedAtMs, isUnread } = snapshot;
   if (last?.invocation !== invocation) {
     if (isUnread) return last?.loaded;
     return modifiedAtMs < startedAtMs || digest === last?.digest ? digest : undefined;
   }
   if (Object.entries(loads).some(([name, load]) => (last.loads[name] ?? load) !== load)) return digest;
-  // Without a write, only the places have changed, as when a further secret of the file is connected.
+  // If the digest changes without a write, only the locations of secrets have changed, for example because another
+  // secret in the file was connected. That is not an edit.
   return last.stamp === stamp && last.loaded === last.digest ? digest : last.loaded;
 }
 
 /**
- * Since when an edit waits for a restart. The agent cannot see who writes a file. So it takes one for the program's own
- * if it changes after two starts in a row, or around the clock. No restart would settle such a file.
+ * Returns the time since which an edit has been waiting for a restart, or `undefined` if there is no pending edit.
+ *
+ * The agent cannot see who writes a file. It assumes that the program writes the file itself, and reports no edit, if
+ * the file changed right after two consecutive starts, or in at least 12 of the last 24 hours. No restart would ever
+ * leave such a file without a pending edit.
  */
 export function pendingSince({ editedAtMs, early, hours }: Noted): number | undefined {
   return early.every(Boolean) || hours.length >= BUSY_HOURS ? undefined : editedAtMs;

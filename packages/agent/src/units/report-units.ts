@@ -1,4 +1,12 @@
-/** Adds the connected units of a managed file to its state. The file is loaded once none of them is behind it. */
+/**
+ * Adds the state of connected units to the state of a managed file, for the heartbeat. A managed file is one of the
+ * operator's files, in which the agent replaces a secret. A connected unit is a systemd unit or Compose container that
+ * the agent restarts after such a change. `run-units.ts` calls these pure functions.
+ *
+ * The file is reported as `unreloaded`, which makes a rotation wait, until all of its units have loaded it. A front is
+ * a proxy that can hold a unit's requests during a restart. Tied units are those that systemd restarts together with a
+ * unit.
+ */
 import type { ErrorCode } from '@rollcall/core/errors';
 import {
   DEFAULT_BUDGET,
@@ -31,37 +39,44 @@ import type { TokenFileState } from '../state/token-file-state.ts';
 import { WAITING } from '../token-files/token-file-memory.ts';
 import type { FrontProblem } from './watch-front.ts';
 
+/** A connected unit that reads the managed file. */
 export interface Reader {
   readonly config: UnitConfig;
   readonly memory: UnitMemory;
-  /** Absent until the first look, and while systemd does not answer. */
+  /** The last observation of the unit. Absent before the first one, and while systemd does not answer. */
   readonly facts: UnitFacts | undefined;
+  /** Why the unit could not be observed. */
   readonly problem?: string | undefined;
+  /** The unit should have a front, but the front is not running or not working. */
   readonly lacksFront?: boolean;
   readonly frontProblem?: FrontProblem | undefined;
-  /** systemd is restarting it, because the agent is restarting a unit to which it is tied. */
+  /** systemd is restarting this unit, because the agent is restarting a unit to which it is tied. */
   readonly isRestartedByTie?: boolean;
   readonly tiedUnits?: ProgramReport['tiedUnits'] | undefined;
   readonly reencryption?: Reencryption | undefined;
   readonly pendingEdit?: ProgramReport['pendingEdit'] | undefined;
 }
 
-/** systemd's default is 90 seconds. */
+/** A stop timeout of at least this length is reported to the hub. systemd's default is 90 seconds. */
 const LONG_STOP_MS = 120_000;
 const UNHEALTHY: Obstacle = { problem: 'compose_unusable', cause: 'it fails its health check' };
 const EMPTY: Obstacle = { problem: 'run_daemon_gone', cause: 'it has no running process' };
 
+/** Returns the ID by which the hub knows the unit's program, and grants it restart slots. */
 export function programIdOf({ unit }: UnitConfig): string {
   return programIdOfUnit(unit);
 }
 
-/** Returns the tied units as a heartbeat lists them. The connected ones come first, because they share the restart slot. */
+/**
+ * Returns the tied units as a heartbeat lists them, at most `MAX_TIED_UNITS`. Connected units come first, because they
+ * share the restart slot.
+ */
 export function describeTiedUnits(
   names: readonly string[],
   connected: readonly UnitConfig[],
 ): ProgramReport['tiedUnits'] {
   const described = names
-    // The hub refuses a whole heartbeat with another name.
+    // The hub rejects the whole heartbeat if a unit name does not match this pattern.
     .filter((unit) => /^\w[\w:.@/\\-]{0,254}$/.test(unit))
     .map((unit) => {
       const config = connected.find((one) => one.unit === unit);
@@ -70,24 +85,33 @@ export function describeTiedUnits(
   return described.sort((a, b) => Number('program' in b) - Number('program' in a)).slice(0, MAX_TIED_UNITS);
 }
 
-/** `file` is absent while the agent does not know what the managed file has. */
+/**
+ * Returns the managed file's state, extended with the reports of `all` its units. `file` is `undefined` while the agent
+ * does not know which version the file contains, and then only the names of the units are added.
+ *
+ * The state becomes `unreloaded` for the first of these reasons that applies: a unit has not been observed, an obstacle
+ * prevents a restart, a restart has failed, a front is broken or stopped, a daemon has yet to load the file, or a job
+ * that started before the change is still running. A problem of the file itself takes precedence over these. The state
+ * becomes `drifted` if the file was reverted so often that a unit has reached its limit of restarts for repairs.
+ */
 export function withUnits(state: TokenFileState, file: UnitFile | undefined, all: readonly Reader[]): TokenFileState {
   const hasList = state.inFile?.hasList === true;
-  // The hub takes a unit that is missing among the programs for disconnected, so they are named together or not at all.
+  // The hub treats a unit that is missing from `programs` as disconnected, so either all programs are listed or none.
   const { programs: others = [], ...rest } = state;
   const known = {
     ...rest,
     units: all.map(({ config }) => config.unit),
-    // A wrapper that reads the same file gives the list only to its own program.
+    // `hasList` means that programs receive every accepted version of a key. Only the file's own content counts here,
+    // because a wrapper that reads the same file passes the list only to its own program.
     ...(state.hasList !== undefined && state.inFile && { hasList }),
   };
   if (file === undefined) return known;
-  const unseen = all.find(({ facts }) => facts === undefined);
-  if (unseen !== undefined) {
-    const cause = unseen.problem && `${unseen.config.unit}: ${unseen.problem}`;
+  const unobserved = all.find(({ facts }) => facts === undefined);
+  if (unobserved !== undefined) {
+    const cause = unobserved.problem && `${unobserved.config.unit}: ${unobserved.problem}`;
     // Until the unit is observed, its host must not count as switched.
     const mayRestart = { ...known, ...(!hasList && { restartsAtSwitch: true }) };
-    return unloaded(mayRestart, cause ? { problem: 'unit_state_unknown', cause } : {});
+    return markUnreloaded(mayRestart, cause ? { problem: 'unit_state_unknown', cause } : {});
   }
   const daemons = all.filter(({ facts }) => facts?.isJob === false);
   const programs = daemons.map((one) => reportProgram(one, file));
@@ -99,39 +123,46 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   const isPending = (reader: Reader): boolean => lacksFile(reader, file);
   const restartsAgain =
     file.accepted.some((one) => one > versionIn(file.holding)) || (hasList && file.accepted.length > 1);
-  // What only keeps a unit from restarting does not hold a rotation that needs no further restart.
+  // An obstacle that only prevents a restart does not block a rotation that needs no further restart.
   const [obstacle] = daemons
     .filter((one) => restartsAgain || isPending(one) || one.facts?.obstacle?.problem === 'compose_unusable')
     .flatMap((one) => obstacleOf(one) ?? []);
-  if (obstacle !== undefined) return unloaded(reported, obstacle);
+  if (obstacle !== undefined) return markUnreloaded(reported, obstacle);
   const [failure] = daemons.flatMap(({ memory }) => describeFailure(memory) ?? []);
-  if (failure !== undefined) return unloaded(reported, failure);
+  if (failure !== undefined) return markUnreloaded(reported, failure);
   const [frontProblem] = daemons.flatMap((one) => one.frontProblem ?? []);
-  if (frontProblem !== undefined) return unloaded(reported, frontProblem);
-  const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
-  if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
+  if (frontProblem !== undefined) return markUnreloaded(reported, frontProblem);
+  const stoppedFront = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
+  if (stoppedFront !== undefined) return markUnreloaded(reported, { problem: 'front_stopped', cause: stoppedFront });
   if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
-  // The hub gives no restart slot for a drifted file, and a switch or a rollback needs one.
+  // The hub grants no restart slot for a drifted file, so do not report drift while a switch or a rollback needs a
+  // slot.
   const isChanging = programs.some((one) => one.isBehind || one.state === 'restarting');
   if (daemons.some(({ memory }) => isRateLimited(memory, file)) && !isChanging)
     return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
-  return unloaded(reported, isWaiting ? WAITING : {});
+  return markUnreloaded(reported, isWaiting ? WAITING : {});
 }
 
-/** Adds what the agent knows about a front and its server to the state of that front's own token file. */
+/**
+ * Returns the state of a front's own token file, extended with the front's problem, or with `isServerBehindFrontDown`
+ * if the server has no process and is not being restarted.
+ */
 export function withFront(
   state: TokenFileState,
   { memory, facts, frontProblem }: Pick<Reader, 'memory' | 'facts' | 'frontProblem'>,
 ): TokenFileState {
-  // The front has loaded its tokens, and its claims still count.
+  // Only the problem is added. The front has loaded its tokens, so the rest of its state remains valid.
   if (frontProblem !== undefined) return state.problem === undefined ? { ...state, ...frontProblem } : state;
   return facts !== undefined && !hasProcess(facts) && !isActive(memory.state)
     ? { ...state, isServerBehindFrontDown: true }
     : state;
 }
 
-/** Returns the error for a failed restart. A failed drain and a tied unit that is down each need another remedy. */
+/**
+ * Returns the error for the unit's failed restart, or `undefined` if there is none. A failed drain and a tied unit that
+ * is down have their own codes, because each needs a different remedy.
+ */
 export function describeFailure(
   memory: UnitMemory,
 ): { readonly problem: ErrorCode; readonly cause: string } | undefined {
@@ -146,7 +177,10 @@ export function describeFailure(
   };
 }
 
-/** Adds its units to the state of a paused file. The state has no problem until the agent has stopped following all of them. */
+/**
+ * Returns the state of a paused file, extended with its units. The problem that confirms the pause is omitted until the
+ * agent has stopped managing all of the units.
+ */
 export function withPausedUnits(
   state: TokenFileState,
   all: readonly { readonly config: UnitConfig; readonly isPaused: boolean }[],
@@ -165,45 +199,59 @@ export function withPausedUnits(
   };
 }
 
+/** Returns whether the unit may not have loaded the file's wanted content yet, or must still restart or start. */
 function lacksFile({ memory, facts }: Reader, file: UnitFile): boolean {
   return (
     isActive(memory.state) ||
     isTrialDue(memory) ||
     (file.isInCutover !== false && hasExitedInRotation(memory, file)) ||
     awaitsSettings(facts, file) ||
-    // A stopped unit may have started between the last look and a write.
+    // A stopped unit may have started between the last observation and a write.
     memory.seen[file.name]?.writes !== file.writes ||
     (memory.run !== undefined && (file.holding !== file.wanted || !hasLoaded(memory, file)))
   );
 }
 
-/** An unhealthy unit still restarts in its turn, which may cure it. But it keeps the other instances from restarting. */
+/**
+ * Returns what is wrong with the unit apart from a failed restart, or `undefined`. An unhealthy unit still restarts
+ * when it receives a restart slot, which may fix it, but it prevents the other instances from restarting.
+ */
 function obstacleOf({ config, facts, memory }: Reader): Obstacle | undefined {
-  const sickness = memory.run?.isEmpty ? EMPTY : facts?.isHealthy === false ? UNHEALTHY : undefined;
-  const obstacle = facts?.obstacle ?? (memory.state.name === 'idle' ? sickness : undefined);
+  const healthProblem = memory.run?.isEmpty ? EMPTY : facts?.isHealthy === false ? UNHEALTHY : undefined;
+  const obstacle = facts?.obstacle ?? (memory.state.name === 'idle' ? healthProblem : undefined);
   return obstacle && { ...obstacle, cause: `${config.unit}: ${obstacle.cause}`.slice(0, limits.placeCharacters) };
 }
 
-/** A rotation must not pass a phase before the containers were checked in it. */
+/**
+ * Returns whether the settings of the unit's containers are outdated, or were last checked for different accepted
+ * versions. A rotation must not finish a phase before the containers have been checked in that phase.
+ */
 function awaitsSettings(facts: UnitFacts | undefined, { name, accepted }: UnitFile): boolean {
   if (facts?.hasContainers !== true) return false;
   return facts.settings?.accepted[name] !== accepted.join() || facts.settings.outdated.includes(name);
 }
 
-/** A job is never interrupted. One that began before the change may still use the old version, or encrypt with it. */
+/**
+ * Marks the file as `unreloaded` while jobs are `pending`. The agent never interrupts a job, and a job that started
+ * before the change may still use the old version, or encrypt with it.
+ */
 function withJobs(state: TokenFileState, file: UnitFile, pending: readonly Reader[]): TokenFileState {
   const running = pending.find(({ memory }) => memory.run !== undefined && !hasLoaded(memory, file));
   if (running !== undefined)
-    return unloaded(state, { problem: 'run_process_running', cause: `${running.config.unit} is still running` });
-  return pending.length > 0 ? unloaded(state, {}) : state;
+    return markUnreloaded(state, { problem: 'run_process_running', cause: `${running.config.unit} is still running` });
+  return pending.length > 0 ? markUnreloaded(state, {}) : state;
 }
 
-/** The file's own problem comes first, because no restart can help before that is fixed. */
-function unloaded(state: TokenFileState, reason: Pick<TokenFileState, 'problem' | 'cause'>): TokenFileState {
+/**
+ * Marks the state as `unreloaded` for this reason. A problem of the file itself takes precedence, because no restart
+ * can help before that problem is fixed.
+ */
+function markUnreloaded(state: TokenFileState, reason: Pick<TokenFileState, 'problem' | 'cause'>): TokenFileState {
   if (state.problem === undefined) return { ...state, state: 'unreloaded', ...reason };
   return state.state === 'reloaded' ? { ...state, state: 'unreloaded' } : state;
 }
 
+/** Returns the heartbeat's report for one daemon, from which the hub decides when to grant it a restart slot. */
 function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   const { config, memory, facts, reencryption } = reader;
   const { restartMs } = memory;
@@ -211,7 +259,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
   const obstacle = obstacleOf(reader);
   const needsRestart = failure !== undefined || isBehind(memory, file) || isTrialDue(memory);
   const staleVariables = (facts?.staleVariables ?? [])
-    // The hub refuses a whole heartbeat with another name.
+    // The hub rejects the whole heartbeat if a variable name does not match this pattern.
     .filter(({ secret, variable }) => secret === file.secret && /^\w{1,64}$/.test(variable))
     .map(({ unit, variable }) => ({ unit, variable }))
     .slice(0, MAX_STALE_VARIABLES);
@@ -221,7 +269,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     service: config.name ?? file.name,
     state: stateOf(reader),
     isBehind: needsRestart || (facts?.hasContainers === true && facts.isQueued),
-    // For `holds`, a hub promises that no request is lost, and may restart the last healthy instance.
+    // For `holds`, the hub assumes that no request is lost, and may restart the last healthy instance.
     handover: holds && !config.onDemand ? 'holds' : 'closes',
     ...(holds && config.onDemand && { holdsOnDemand: true }),
     budget: config.maxUnavailable ?? DEFAULT_BUDGET,

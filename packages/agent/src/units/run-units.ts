@@ -1,4 +1,12 @@
-/** Joins the connected units with their managed files: a file changes in the turn of a unit, and is loaded after its restart. */
+/**
+ * The agent's loop for connected units, which are the systemd units and Compose containers that it restarts after it
+ * has changed a secret in their managed files. The loop runs beside the token file loop, polls each `WatchedUnit` about
+ * twice a second, and adds the units' state to the state of their files.
+ *
+ * While a unit is running, its file changes when the unit has a restart slot, the hub's permission to restart, which
+ * the code calls a "turn". The file counts as loaded after the restart. A front is a proxy that can hold the unit's
+ * requests meanwhile.
+ */
 import { parseComposeUnit, parseUserUnit } from '@rollcall/core/internal/units';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type UnitConfig, unitReads } from '@rollcall/protocol/internal/units';
@@ -19,21 +27,33 @@ import type { EditWatch } from './watch-edits.ts';
 import { type UnitPorts, WatchedUnit } from './watch-unit.ts';
 
 export interface Units {
-  /** The token files with their units. */
+  /**
+   * Wraps the given token files: `states` includes the state of their units, and `run` also runs the loop for units.
+   */
   readonly files: TokenFiles;
+  /** Replaces the connected units. The stored state of a unit that is no longer listed is reset. */
   readonly configure: (units: readonly UnitConfig[]) => void;
+  /** Sets the hub's instructions that say which programs should re-encrypt their data. */
   readonly mayReencrypt: (orders: AgentState['reencrypt']) => void;
-  /** Sets what the hub's last response says about cutovers. It is `undefined` before the first response. */
+  /**
+   * Sets the cutovers and trial restarts from the hub's last response, or `undefined` before the first response. In a
+   * cutover, all hosts switch to the new version at the same moment.
+   */
   readonly followCutovers: (orders: CutoverOrders | undefined) => void;
+  /** Returns what the units need from a managed file, such as the version that it must contain before they restart. */
   readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path' | 'secret'>) => UnitNeeds;
 }
 
 type CutoverOrders = Pick<NonNullable<AgentState['lastAnswer']>, 'trials' | 'cutovers'>;
 
-/** While a file changes before a restart, its program may already disagree with its peers. */
+/**
+ * The loop polls faster while a file changes before a restart, because the program may already be using a different
+ * version than its peers.
+ */
 const POLL_MS = { usually: 500, beforeRestart: 100 } as const;
 const IDLE_MS = 3_600_000;
 
+/** Creates the loop for connected units on top of `files`. It starts when the returned `files.run` is called. */
 export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssignments, edits: EditWatch): Units {
   const { clock, log } = ports;
   const changed = createWakeup();
@@ -41,8 +61,9 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
   let units: readonly WatchedUnit[] = [];
   let held = initial;
   let grants: { readonly turns: AgentState['turns']; readonly urgent: readonly string[] } = { turns: [], urgent: [] };
-  let orders: AgentState['reencrypt'];
+  let reencryptInstructions: AgentState['reencrypt'];
   let cutoverOrders: CutoverOrders | undefined;
+  /** A summary of the states in the last round. A change triggers a heartbeat. */
   let announced: string | undefined;
 
   const readersOf = (file: Pick<TokenFileConfig, 'path' | 'secret'>): WatchedUnit[] =>
@@ -51,10 +72,11 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     files.states().filter((state) => state.inPlace && readersOf(state).length > 0);
   const acceptedOf = (secret: string): number[] => held.get(secret)?.accept.map(({ version }) => version) ?? [];
 
+  /** Returns the managed file as the restart logic sees it, or `undefined` while its content is unknown. */
   function toUnitFile({ name, path, secret, inFile, problem, state }: TokenFileState): UnitFile | undefined {
     if (inFile === undefined) return undefined;
     const { holding, wanted } = inFile;
-    // systemd or a command has yet to take the file in, as with `daemon-reload` for a unit file.
+    // A write does not count until systemd or a command has loaded the file, as with `daemon-reload` for a unit file.
     const writes = state === 'unreloaded' ? undefined : inFile.writes;
     const isStuck = problem !== undefined && problem !== 'store_record_unusable';
     const accepted = acceptedOf(secret);
@@ -64,6 +86,10 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     return { name, path, secret, holding, writes, wanted, accepted, isStuck, isLost, isUrgent, isInCutover };
   }
 
+  /**
+   * Adds the secret's values and the expected content. Returns `undefined` if the host has no assignment for the
+   * secret, or if the file has changed since `file` was read.
+   */
   function know(file: UnitFile): KnownFile | undefined {
     const { inFile, secret = '' } = files.states(file.name).find(({ name }) => name === file.name) ?? {};
     const assignment = held.get(secret);
@@ -74,17 +100,24 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     return { ...file, secret, values: valuesOf(assignment), earlier: inFile.earlier, hasHash, content };
   }
 
-  /** A front on demand does not run, unless its own unit is restarting. */
+  /**
+   * Returns the front that holds the requests of the named unit, if there is one. An on-demand front is never returned,
+   * because it runs only while its own unit restarts.
+   */
   function frontOf(name: string): string | undefined {
     const unit = units.find(({ config }) => config.unit === name);
     return unit !== undefined && !unit.config.onDemand && isHeld(unit.memory) ? unit.config.front : undefined;
   }
 
+  /** Returns whether the agent is restarting a unit whose restart systemd propagates to this unit. */
   function isRestartedByTie({ config }: WatchedUnit): boolean {
     return units.some(({ memory, tiedUnits }) => isActive(memory.state) && tiedUnits.includes(config.unit));
   }
 
-  /** Returns whether the unit's files are being written for its restart, or have yet to follow a new assignment in its slot. */
+  /**
+   * Returns whether the unit's files are being written for its restart, or the unit has a restart slot and its files
+   * have yet to be updated to a new assignment.
+   */
   function isAboutToRestart({ config, memory }: WatchedUnit): boolean {
     const hasSlot = grants.turns !== 'ungranted' && grants.turns?.includes(programIdOf(config)) === true;
     const hasOutdatedFile = (): boolean => listManaged().some((state) => unitReads(config, state) && isOutdated(state));
@@ -95,20 +128,24 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     return revision !== (held.get(secret)?.revision ?? null);
   }
 
+  /**
+   * Advances one unit: updates its front, its restart, its pending edits, and its commands that verify or re-encrypt.
+   */
   async function poll(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
     const { config } = unit;
-    // Also for a paused unit, because its front keeps admitting callers.
+    // This also runs for a paused unit, because its front keeps admitting callers.
     await unit.front?.poll(config);
     const own = listManaged().filter((state) => unitReads(config, state));
     if (own.some(({ pausedAs }) => pausedAs !== undefined)) return unit.pause();
-    // News must reach every file first, or the unit would restart twice.
+    // A new assignment must reach all of the unit's files first, or the unit would restart twice.
     if (own.length === 0 || own.some(isOutdated)) return;
     const peers = [...new Set(own.flatMap(readersOf))].filter((other) => other !== unit);
     await edits.resume(unit);
     const hasTurn = grants.turns === 'ungranted' || grants.turns?.includes(programIdOf(config)) === true;
     const given = {
       files: own.flatMap((state) => toUnitFile(state) ?? []),
-      hasTurn: hasTurn && !isRestartedByTie(unit) && !units.some((other) => other !== unit && isInTheWay(other, unit)),
+      hasTurn:
+        hasTurn && !isRestartedByTie(unit) && !units.some((other) => other !== unit && blocksRestartOf(other, unit)),
       trials: cutoverOrders?.trials?.filter(({ program }) => program === programIdOf(config)).map(({ id }) => id),
       peers: peers.flatMap((peer) => describeFailedPeer(peer) ?? []),
       restarting: units.flatMap((other) => (other !== unit && isActive(other.memory.state) ? other.config.unit : [])),
@@ -118,12 +155,15 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     if (config.verify === undefined) return;
     for (const [secret, same] of Map.groupBy(own, (state) => state.secret)) {
       const other = held.get(secret)?.list && acceptedOf(secret).find((one) => one !== held.get(secret)?.send);
-      const order = orders?.find((one) => one.secret === secret && one.program === programIdOf(config))?.order;
+      const order = reencryptInstructions?.find(
+        (one) => one.secret === secret && one.program === programIdOf(config),
+      )?.order;
       unit.keys.follow(secret, { config, files: same, other, order }, signal);
     }
   }
 
-  function decorate(state: TokenFileState): TokenFileState {
+  /** Adds the state of the units that read this file, or of the server behind the front that reads it. */
+  function withUnitState(state: TokenFileState): TokenFileState {
     const readers = state.inPlace ? readersOf(state) : [];
     // A front with --listen has a token file with the name of its service.
     const fronted = state.inPlace ? undefined : units.find(({ config }) => config.front && config.name === state.name);
@@ -156,12 +196,14 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     );
   }
 
+  /** Polls all units until `signal` aborts, and then starts any unit that a restart in progress has stopped. */
   async function watch(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', reconfigured.notify, { once: true });
     const busy = new Set<string>();
     const follow = async (some: readonly WatchedUnit[]): Promise<void> => {
       for (const unit of some) {
-        // A front opens its port again if its orders pause.
+        // While a front in this Compose project holds requests, skip the other containers. Polling them could delay the
+        // instructions to that front, which would then open its port again.
         if (projectOf(unit) !== undefined && !isHolding(unit) && some.some(isHolding)) continue;
         await poll(unit, signal).catch((error: unknown) => {
           log.error('the agent failed unexpectedly while managing a unit; report this bug', { cause: causeOf(error) });
@@ -171,16 +213,17 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     while (!signal.aborted) {
       for (const [queue, same] of Map.groupBy(units, queueOf)) {
         if (queue === undefined) await follow(same);
-        // A container or a user's systemd can take a minute to answer, and the front of another unit may be holding requests.
+        // Poll these in the background. A container or a user's systemd can take a minute to answer, and the front of
+        // another unit may be holding requests meanwhile.
         else if (!busy.has(queue)) {
           busy.add(queue);
           void follow(same).finally(() => busy.delete(queue));
         }
       }
-      const shown = listManaged().map(decorate);
-      const news = JSON.stringify(shown.map(({ state, problem, programs }) => [state, problem, programs]));
-      if (news !== (announced ?? '[]')) changed.notify();
-      announced = news;
+      const shown = listManaged().map(withUnitState);
+      const summary = JSON.stringify(shown.map(({ state, problem, programs }) => [state, problem, programs]));
+      if (summary !== (announced ?? '[]')) changed.notify();
+      announced = summary;
       const pauseMs = units.some(isAboutToRestart) ? POLL_MS.beforeRestart : POLL_MS.usually;
       await clock.sleep(units.length === 0 ? IDLE_MS : pauseMs, reconfigured.wait());
       reconfigured.wake();
@@ -199,7 +242,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       reconfigured.notify();
     },
     mayReencrypt(next) {
-      orders = next;
+      reencryptInstructions = next;
     },
     followCutovers(next) {
       cutoverOrders = next;
@@ -216,7 +259,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
         grants = { turns, urgent };
         files.mayRestart(names, urgent, turns);
       },
-      states: (name) => (units.length === 0 ? files.states(name) : files.states(name).map(decorate)),
+      states: (name) => (units.length === 0 ? files.states(name) : files.states(name).map(withUnitState)),
       reports: joinReports(files.reports, wakingReport(changed)),
       async run(signal) {
         await Promise.all([files.run(signal), watch(signal)]);
@@ -225,18 +268,25 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
   };
 }
 
+/** Returns the unit's Compose project, or `undefined` for a systemd unit. */
 function projectOf({ config }: WatchedUnit): string | undefined {
   return parseComposeUnit(config.unit)?.project;
 }
 
-/** The units of one Compose project, or of one user, wait only for each other. */
+/**
+ * Returns the queue in which the unit is polled, or `undefined` for a system unit. The units of one Compose project, or
+ * of one user, share a queue and wait only for each other.
+ */
 function queueOf(unit: WatchedUnit): string | undefined {
   const user = parseUserUnit(unit.config.unit)?.user;
   return user === undefined ? projectOf(unit) : `user:${user}`;
 }
 
-/** Two containers of a project that are down together can swap their addresses. */
-function isInTheWay(other: WatchedUnit, unit: WatchedUnit): boolean {
+/**
+ * Returns whether `unit` must wait because `other`, in the same Compose project, is being replaced or is about to be.
+ * Two containers of a project that are down at the same time can swap their IP addresses.
+ */
+function blocksRestartOf(other: WatchedUnit, unit: WatchedUnit): boolean {
   const { facts, memory } = other;
   if (facts === undefined || projectOf(unit) === undefined || projectOf(other) !== projectOf(unit)) return false;
   const step = requestedOf(memory.state);
@@ -249,6 +299,9 @@ function isHolding({ memory }: WatchedUnit): boolean {
   return frontStepOf(memory.state) === 'drain';
 }
 
+/**
+ * Returns `undefined` unless the unit's restart has failed. The result says whether a rollback is restoring its files.
+ */
 function describeFailedPeer({ memory: { state } }: WatchedUnit): FailedPeer | undefined {
   if (failureOf(state) === undefined) return undefined;
   const step = state.name === 'rollingBack' ? state.step.name : undefined;

@@ -16,7 +16,7 @@ const model = {
   ],
 };
 
-it('has the user, variables and sandbox of its model, and nothing that runs or judges the program', () => {
+it('has the user, variables and sandbox of its model, and no setting that runs or supervises the program', () => {
   const substitutes = [{ path: '/etc/a.env', copy: '/run/copy' }];
   const text = formatSideUnit({ command: ['/bin/sh', '-c', 'echo "$KEY" 100%\nUser=root'], model, substitutes });
   expect(text.split('[Service]\n')[1]?.trim().split('\n')).toEqual([

@@ -1,4 +1,9 @@
-/** Writes a unit that runs one command, either with the user, variables and sandbox of a service, or as plain root. */
+/**
+ * Generates the text of a "side unit": a oneshot systemd unit in which the agent runs a single command. The command
+ * runs either as plain root, or with the user, environment variables, credentials and sandbox of an existing service,
+ * which is called the "model". A "substitute" shows the command a copy of a file in place of the real one, so that it
+ * can run with a different version of a secret.
+ */
 import {
   type Credential,
   credentialSourcesOf,
@@ -12,11 +17,12 @@ import {
   toWord,
 } from '@rollcall/core/internal/units';
 
+/** The service whose settings the side unit copies. */
 export interface Model {
   readonly properties: Properties;
-  /** Of its unit file, and then its drop-ins. */
+  /** The contents of the service's unit file, followed by those of its drop-ins. */
   readonly texts: readonly string[];
-  /** The real paths of the files that a path or pattern names now. */
+  /** Returns the real paths of the files that currently match a path or pattern. */
   readonly resolve: (pattern: string) => readonly string[];
   /** Returns the path itself for a file, and all files below it for a folder. */
   readonly listFiles: (path: string) => readonly string[];
@@ -30,22 +36,27 @@ export interface Substitute {
 
 export interface SideCommand {
   readonly command: readonly string[];
+  /** If absent, the command runs as root without a service's settings. */
   readonly model?: Model | undefined;
   readonly substitutes?: readonly Substitute[] | undefined;
   /** Further lines for the section `[Service]`. */
   readonly settings?: readonly string[] | undefined;
-  /** The journal gets its output. */
+  /** Sends the command's output to the journal. By default, the output is discarded. */
   readonly isLogged?: boolean | undefined;
-  /** This file gets its output. systemd opens it as root. */
+  /** Sends the output to this file, regardless of `isLogged`. systemd opens the file as root. */
   readonly outputPath?: string | undefined;
-  /** Any user may read its unit file. systemd logs a warning for each other one. */
+  /** Any user may read the unit file. systemd logs a warning for each unit file that is not world-readable. */
   readonly isPublic?: boolean | undefined;
 }
 
-/** What starts, stops and watches the service's own program, or would decide the result of the command. */
-const OF_ITS_PROGRAM =
+/**
+ * Settings that are not copied from the model, because they start, stop or supervise the service's own program, or
+ * would affect the result of the command.
+ */
+const PROGRAM_LIFECYCLE_SETTINGS =
   /^(?:Exec(?!Paths|SearchPath)|Restart|Timeout|Watchdog|Kill|FinalKill|SendSIG|Standard|TTY|FileDescriptorStore|RuntimeMaxSec|RuntimeRandomized|StartLimit|Success|Failure|Reboot|ReloadSignal|USBFunction|OpenFile|(?:Type|ExitType|PIDFile|GuessMainPID|BusName|RemainAfterExit|NotifyAccess|Sockets|PermissionsStartOnly|RootDirectoryStartOnly)$)/;
 
+/** Returns the text of the unit file that runs the command once. */
 export function formatSideUnit(side: SideCommand): string {
   const { command, model, substitutes = [], settings = [], isLogged, outputPath } = side;
   const words = command.map((text) => toWord(text, ':'));
@@ -53,7 +64,7 @@ export function formatSideUnit(side: SideCommand): string {
   return [
     '[Unit]',
     'Description=Command of the Rollcall agent',
-    // Otherwise it would wait for the boot, and be refused during a shutdown.
+    // Otherwise the unit would wait for the boot to finish, and systemd would refuse to start it during a shutdown.
     'DefaultDependencies=no',
     ...(model ? [`JoinsNamespaceOf=${model.properties['Id']}`] : []),
     '[Service]',
@@ -74,13 +85,14 @@ export function formatEnvironmentFile(variables: Readonly<Record<string, string>
     .join('');
 }
 
+/** Returns the model's `[Service]` lines, with environment files and credentials redirected to their substitutes. */
 function copySettings({ properties, texts, resolve, listFiles }: Model, substitutes: readonly Substitute[]): string[] {
   const { Id = '', User, Group } = properties;
   const copyOf = (path: string): string =>
     substitutes.find((one) => one.path === (resolve(path)[0] ?? path))?.copy ?? path;
   const own = texts
     .flatMap(serviceSettingsOf)
-    .filter(([key]) => !OF_ITS_PROGRAM.test(key) && key !== 'EnvironmentFile')
+    .filter(([key]) => !PROGRAM_LIFECYCLE_SETTINGS.test(key) && key !== 'EnvironmentFile')
     .map(([key, value]) => [key, expandNames(value, Id)] as const);
   const environment = environmentFilesOf(properties).flatMap(({ pattern, isOptional }) =>
     resolve(pattern).map((path) => `EnvironmentFile=${isOptional ? '-' : ''}${toWord(copyOf(path), ':')}`),
@@ -88,10 +100,10 @@ function copySettings({ properties, texts, resolve, listFiles }: Model, substitu
   return [
     ...withCredentialCopies(own, copyOf, listFiles),
     ...environment,
-    // A dynamic user is named after its unit, and units with the same name share it.
+    // A dynamic user is named after its unit by default. Specifying that name makes the side unit share the user.
     ...(User ? [`User=${User}`] : []),
     ...(Group ? [`Group=${Group}`] : []),
-    // The service still uses that directory.
+    // systemd must not delete the runtime directory after the command, because the service still uses it.
     'RuntimeDirectoryPreserve=yes',
   ];
 }
@@ -120,7 +132,10 @@ function withCredentialCopies(
   return [...lines, ...imported.filter((line) => !lines.includes(line))];
 }
 
-/** Expands the specifiers that depend on the name of the unit, and those of the usual directories. */
+/**
+ * Expands the specifiers that depend on the unit's name, such as `%i`, and those for the standard directories. The side
+ * unit has a different name, so systemd would expand the former incorrectly.
+ */
 function expandNames(value: string, unit: string): string {
   const N = unit.replace(/\.service$/, '');
   const [p = '', i = ''] = N.split('@');

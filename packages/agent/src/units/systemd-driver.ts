@@ -1,4 +1,11 @@
-/** The engine's driver for a unit of systemd, together with the units that systemd restarts when that unit restarts. */
+/**
+ * Connects the restart engine, the state machine that decides each step of a restart, to systemd. The driver observes a
+ * unit and carries out the engine's requests. It also covers the tied units, which systemd restarts together with that
+ * unit.
+ *
+ * A front is a proxy that can hold a unit's requests during a restart. An `Order` is the instruction that tells a front
+ * which step the restart has reached. A "run" is one invocation of a unit.
+ */
 import type { Properties } from '@rollcall/core/internal/units';
 import type { Clock } from '@rollcall/core/ports';
 import {
@@ -22,21 +29,27 @@ export interface SystemdDriverPorts {
 
 export interface SystemdTarget extends Interest {
   readonly unit: string;
-  /** A deadline has passed, so fronts do not wait long for running requests. */
+  /** A rotation's deadline has passed, so fronts wait only briefly for requests in progress. */
   readonly isUrgent?: boolean;
-  /** Returns the front to which the driver sends orders for this unit or a tied one, if it should send any. */
+  /** Returns the front of this unit or of a tied unit, or `undefined` if the driver should not instruct one. */
   readonly frontOf: (unit: string) => string | undefined;
 }
 
 const NO_ANSWER = 'systemctl does not answer';
 
-/** Returns the driver of one unit. Its orders to fronts take precedence over the agent's, as those of a command do. */
+/**
+ * Returns the driver for one unit. Its `observe` resolves to an error text if systemd does not answer. Its instructions
+ * to fronts are marked as coming from a command, so they take precedence over the agent's regular ones.
+ */
 export function systemdDriver({ systemd, clock }: SystemdDriverPorts, target: SystemdTarget): UnitDriver {
   const { unit: main, frontOf } = target;
   const factsFrom = (properties: Properties): UnitFacts => factsOf(properties, clock.now(), systemd.uptimeMs());
-  /** The run of each unit at the last observation, and whether an attempt was in progress then. */
+  /** The invocation ID of each unit at the last observation, and whether a restart was in progress then. */
   let observed: { readonly runs: ReadonlyMap<string, string>; readonly wasActive: boolean } | undefined;
 
+  /**
+   * Sends the current step to the unit's front. Resolves to its answer, or `undefined` without a front or an answer.
+   */
   async function orderFront(unit: string, state: RestartState<unknown>, currentRun: string) {
     const front = frontOf(unit);
     if (front === undefined) return undefined;
@@ -75,6 +88,7 @@ export function systemdDriver({ systemd, clock }: SystemdDriverPorts, target: Sy
       if (properties === undefined) return NO_ANSWER;
       const facts = factsFrom(properties);
       const known = Object.keys(baselineOf(state)?.tied ?? {});
+      // Search for further tied units only until the restart has been requested. A job's tied units are ignored.
       const discovers = !facts.isJob && requestedOf(state) === undefined;
       const members = await findTiedUnits(systemd, main, discovers ? properties : {}, known);
       if (members === undefined) return NO_ANSWER;
@@ -89,14 +103,17 @@ export function systemdDriver({ systemd, clock }: SystemdDriverPorts, target: Sy
     async apply(state, request) {
       if (isActive(state) || observed?.wasActive)
         for (const [unit, run] of observed?.runs ?? []) await orderFront(unit, state, run);
-      // A unit keeps no settings from one start to the next.
+      // `renew` is only for containers, because a systemd unit reads its settings again at each start.
       if (request === undefined || request === 'renew') return;
       await systemd.request(request, main, Object.keys(baselineOf(state)?.tied ?? {}));
     },
   };
 }
 
-/** Returns systemd as the supervisor of connected units. The agent sends the orders for a unit's own front itself. */
+/**
+ * Returns the supervisor for the systemd units that the agent restarts. Its drivers instruct only the fronts of tied
+ * units, because `WatchedUnit` instructs the unit's own front.
+ */
 export function superviseBySystemd(systemd: Systemd, clock: SystemdDriverPorts['clock']): Supervisor {
   return {
     changeMarker: ({ unit }) => systemd.changeMarker(unit),

@@ -1,4 +1,11 @@
-/** Runs the drain command and the checks of a connected unit in the background, as the state of its restart requires. */
+/**
+ * Runs the operator's commands around the restart of a connected unit, which is a unit that the agent restarts after
+ * changing a secret in its files. The drain command takes the unit out of service before the restart. The check
+ * commands test the new run, meaning the unit's new invocation, once it is ready.
+ *
+ * `WatchedUnit` calls `follow` at each observation, and passes the results to the restart engine. The commands run in
+ * the background, so that a slow command does not block the loop.
+ */
 import { versionIn } from '@rollcall/core/internal/run';
 import type { Clock } from '@rollcall/core/ports';
 import { DEFAULT_DRAIN_COMMAND_TIMEOUT_MS, type UnitConfig } from '@rollcall/protocol/internal/units';
@@ -22,10 +29,14 @@ export interface CommandPorts {
   readonly checksOf?: (unit: string) => readonly HealthCheck[];
 }
 
-/** A server may need a while after it has opened its port. Each failed attempt may count as a failed login, so there are few. */
+/**
+ * The pauses before the retries of a failed check. A server may need some time after it has opened its port. There are
+ * only three retries, because each failed attempt may count as a failed login.
+ */
 const PAUSES_BETWEEN_CHECKS_MS = [5_000, 25_000, 60_000];
 const RUNNING: CommandResult = { is: 'running' };
 
+/** The drain command and the checks of one unit. At most one drain and one series of checks are active at a time. */
 export class UnitCommands {
   readonly #ports: CommandPorts;
   readonly #drain = new BackgroundTask();
@@ -36,8 +47,11 @@ export class UnitCommands {
   }
 
   /**
-   * Starts what this state needs, aborts what it no longer needs, and returns the results so far. `steadyRun` is the
-   * current run if it has stayed up. After a failure, it must pass the check before it counts as a repair.
+   * Starts the commands that this restart state needs, aborts those that it no longer needs, and returns their results
+   * so far. A result is `undefined` if the command does not apply.
+   *
+   * `steadyRun` is the invocation ID of the current run, if that run has stayed up. After a failed restart, such a run
+   * must pass the checks before the unit counts as repaired.
    */
   follow(
     state: RestartState<unknown>,
@@ -53,7 +67,7 @@ export class UnitCommands {
     return { drain: this.#followDrain(state, config), check };
   }
 
-  /** Aborts both commands. */
+  /** Aborts the drain command and the checks. */
   abort(): void {
     this.#drain.abort();
     this.#check.abort();
@@ -73,7 +87,10 @@ export class UnitCommands {
     );
   }
 
-  /** A deadline does not wait for the check of a run that must be replaced anyway. */
+  /**
+   * Runs the checks once the restarted or reloaded unit is ready, and reports `running` until then. After a rotation's
+   * deadline, the checks are skipped for a run that must be replaced anyway, because its file lacks the wanted version.
+   */
   #followCheck(state: RestartState<unknown>, unit: string, files: readonly UnitFile[]): CommandResult | undefined {
     const step = requestedOf(state);
     const isOverdue = files.some(({ isUrgent, holding, wanted }) => isUrgent && holding !== wanted);
@@ -85,12 +102,14 @@ export class UnitCommands {
     return this.#check.run(key, (signal) => this.#runChecks(checks, files, signal));
   }
 
+  /** Runs the checks once for a run that has stayed up after a failed restart. */
   #checkRepair(run: string, unit: string, files: readonly UnitFile[]): CommandResult | undefined {
     const checks = this.#ports.checksOf?.(unit) ?? [];
     if (checks.length === 0) return this.#check.abort();
     return this.#check.run(`repair ${run}`, (signal) => this.#runChecks(checks, files, signal));
   }
 
+  /** Runs each check with the version in its file, with retries. Resolves to the first lasting failure, if any. */
   async #runChecks(
     checks: readonly HealthCheck[],
     files: readonly UnitFile[],
@@ -112,7 +131,10 @@ export class UnitCommands {
   }
 }
 
-/** Returns whether the failed attempt has no result of the check for this run. A tied unit can fail while the check is still running. */
+/**
+ * Returns whether the failed restart has no check result for this run. That includes the failure of a tied unit, one
+ * that systemd restarts along with this unit, because it can occur while the check is still running.
+ */
 function isUnchecked(run: string, failure: Failure): boolean {
   return run !== failure.run || failure.tiedUnit !== undefined;
 }
@@ -125,7 +147,9 @@ class BackgroundTask {
     return this.#current?.key === key;
   }
 
-  /** Returns the result of the task with this key. Starts the task, in place of any other, unless it has been started. */
+  /**
+   * Returns the current result of the task with this key. If the key is new, aborts any other task and starts this one.
+   */
   run(key: string, task: (signal: AbortSignal) => Promise<string | undefined>): CommandResult {
     if (this.#current?.key === key) return this.#current.result;
     this.abort();
@@ -146,6 +170,7 @@ class BackgroundTask {
   }
 }
 
+/** Returns why the command failed, or `undefined` if it exited with status 0. */
 function describeFailure(outcome: RunOutcome): string | undefined {
   if (outcome.kind === 'exited') return outcome.status === 0 ? undefined : `exited with status ${outcome.status}`;
   if (outcome.kind === 'not_started') return `could not start: ${outcome.cause}`;

@@ -94,13 +94,13 @@ it.each<[string, (host: Host) => unknown]>([
   expect(await host.write(textOf(82)).poll()).toBeDefined();
 });
 
-it('takes neither new secrets nor equal content for an edit', async () => {
+it('treats neither a new secret nor identical content as an edit', async () => {
   const host = await settled();
   expect(await host.write(textOf(80)).write('[Service]\n', host.unitFile).poll()).toBeUndefined();
   expect(await host.write(textOf(80, 2)).poll()).toBeUndefined();
 });
 
-it.each([80, 81])('keeps its verdict when a further secret of the file is connected: port %s', async (port) => {
+it.each([80, 81])('keeps its result when another secret of the file is connected: port %s', async (port) => {
   const host = await settled({ secrets: ['api'] });
   const before = await host.write(textOf(port)).poll();
   host.secrets = ['api', 'db'];
@@ -108,13 +108,13 @@ it.each([80, 81])('keeps its verdict when a further secret of the file is connec
   expect(await host.write(textOf(port, 2)).poll()).toEqual(before);
 });
 
-it('notices an edit from while the agent was down', async () => {
+it('detects an edit that was made while the agent was down', async () => {
   const host = await settled();
   host.watch = host.write(textOf(81)).startAgent();
   expect(await host.poll()).toBeDefined();
 });
 
-it('asks nothing about a file that it has not seen as the daemon loaded it', async () => {
+it('reports no edit if it has not seen the content that the daemon loaded', async () => {
   const host = new Host();
   expect(await host.write(textOf(81)).poll()).toBeUndefined();
   expect(await host.write(textOf(80)).poll()).toBeUndefined();
@@ -134,7 +134,7 @@ it('only warns for a unit of --restart-unit', async () => {
   expect(await host.write(textOf(81)).poll()).toMatchObject({ onlyWarns: true });
 });
 
-it('leaves a file to a program that rewrites it after each start', async () => {
+it('ignores a file that the program rewrites after each start', async () => {
   const host = await settled();
   expect(await host.write(textOf(81), host.file, 3_000).poll()).toBeDefined();
   await host.restart().poll();
@@ -146,7 +146,7 @@ it('leaves a file to a program that rewrites it after each start', async () => {
 it.each([
   [60_000, true],
   [3_600_000, false],
-])('judges 12 changes that are %s ms apart', async (pauseMs, isEdit) => {
+])('classifies 12 changes that are %s ms apart', async (pauseMs, isEdit) => {
   const host = await settled();
   for (let port = 1; port <= 12; port += 1) await host.write(textOf(port), host.file, pauseMs).poll();
   expect((await host.poll()) !== undefined).toBe(isEdit);
@@ -155,7 +155,7 @@ it.each([
 it.each([
   ['rollcall-front.conf', false],
   ['override.conf', true],
-])('takes a new drop-in %s for an edit: %s', async (name, isEdit) => {
+])('decides whether a new drop-in %s is an edit: %s', async (name, isEdit) => {
   const host = new Host();
   Object.assign(host, { dropIn: `${host.directory}/${name}` });
   await host.poll();

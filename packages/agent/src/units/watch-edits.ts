@@ -1,4 +1,11 @@
-/** Watches the managed files and the unit file of each connected daemon for edits that its restart would load. */
+/**
+ * Watches the files of each connected daemon for pending edits: changes, apart from secrets, that the running daemon
+ * has not loaded, and that a restart for a rotation would put into effect. A connected daemon is a unit that the agent
+ * restarts after replacing a secret in its managed files.
+ *
+ * `run-units.ts` polls this for each unit. It takes digests of the managed files and of the unit file with its
+ * drop-ins, and `pending-edits.ts` evaluates them. The result appears as `pendingEdit` in the heartbeat.
+ */
 import { hash } from 'node:crypto';
 import { type Properties, sourceFilesOf } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
@@ -13,11 +20,17 @@ import type { Reader } from './report-units.ts';
 import type { Systemd } from './unit-ports.ts';
 
 export interface EditPorts {
-  /** The result has the real path. `undefined` if the agent cannot read it as a regular file, or the user of a user unit may not. */
+  /**
+   * Reads a file, and returns it with its real path. Resolves to `undefined` if the agent cannot read it as a regular
+   * file, or if `unit` is a user unit whose user may not read it.
+   */
   readonly read: (path: string, unit: string) => Promise<ReadFile | undefined>;
-  /** Where an operator overrides the unit. systemd names a new file there only after `daemon-reload`. */
+  /** Lists the files with which an operator overrides the unit. systemd lists a new one only after `daemon-reload`. */
   readonly listOverrides: (unit: string) => Promise<readonly string[]>;
-  /** A digest would confirm a guess of any other password in the file. So this directory must be in memory. */
+  /**
+   * Where the digests are stored. This directory must be in memory, because a digest would let an attacker confirm a
+   * guess of any other password in the file.
+   */
   readonly volatileDirectory: string;
 }
 
@@ -30,17 +43,23 @@ interface Ports extends Pick<RecordPorts, 'files' | 'directory'> {
 type Unit = Pick<Reader, 'config' | 'memory' | 'facts'>;
 
 interface Watch {
-  /** By the path of a managed file, or `UNIT_FILE`. */
+  /** The record of each file, by the path of a managed file or by `UNIT_FILE`. */
   readonly record: KeptRecord<{ readonly noted: Readonly<Record<string, Noted>> }>;
+  /** The unit's properties, cached until the unit restarts or a managed file receives a new revision. */
   shown?: { readonly cacheKey: string; readonly properties: Properties };
+  /** The monotonic time at which the files were last read. */
   lookedAtMs?: number;
 }
 
 const UNIT_FILE = 'its unit file';
 const POLL_MS = 1_000;
-/** `systemctl set-property` applies the first kind at once. The second is the drop-in of a front, and nobody's edit. */
+/**
+ * Drop-ins that never count as pending edits: those of `systemctl set-property`, which take effect immediately, and the
+ * drop-in that Rollcall writes for a front.
+ */
 const APPLIED = /\/system\.control\/|\/rollcall-front\.conf$/;
 
+/** Tracks the pending edits of all connected units. */
 export class EditWatch {
   readonly #ports: Ports;
   readonly #watches = new Map<string, Watch>();
@@ -49,12 +68,19 @@ export class EditWatch {
     this.#ports = ports;
   }
 
-  /** Call before each look at the unit, so that a restarted agent never reports the unit without its edit. */
+  /**
+   * Loads the unit's stored record. Call this before each observation of the unit, so that an agent that has just
+   * restarted never reports the unit without its pending edit.
+   */
   resume({ config }: Pick<Unit, 'config'>): Promise<void> {
     return this.#watchOf(config.unit).record.refresh();
   }
 
-  /** Call often, after each look at the unit. `managed` has all managed files of the host. */
+  /**
+   * Reads the unit's files and updates their records. Does nothing unless the unit is a running daemon, and reads at
+   * most once a second unless its run or a revision has changed. Call this after each observation of the unit.
+   * `managed` contains all managed files of the host.
+   */
   async poll(unit: Unit, managed: readonly TokenFileState[]): Promise<void> {
     const { clock, systemd } = this.#ports;
     const { config, memory, facts } = unit;
@@ -64,7 +90,7 @@ export class EditWatch {
     const own = managed.filter(({ path }) => config.files.includes(path));
     const cacheKey = JSON.stringify([facts.invocation, own.map(({ revision }) => revision)]);
     if (cacheKey !== watch.shown?.cacheKey) {
-      // Compose has its own check of the files that a container gets at its creation.
+      // A container has no unit file. The Compose driver separately checks the files that are read at its creation.
       const properties = facts.hasContainers ? { InvocationID: facts.invocation } : await systemd.show(config.unit);
       if (properties?.['InvocationID'] !== facts.invocation) return;
       watch.shown = { cacheKey, properties };
@@ -72,24 +98,25 @@ export class EditWatch {
     watch.lookedAtMs = clock.monotonic();
 
     const { noted } = watch.record.get();
-    const next = [...(await this.#digestFiles(unit, watch.shown.properties, managed))].flatMap(([name, seen]) => {
-      const one = seen === undefined ? noted[name] : noteSighting(noted[name], seen, facts, clock.now());
+    const next = [...(await this.#digestFiles(unit, watch.shown.properties, managed))].flatMap(([name, snapshot]) => {
+      const one = snapshot === undefined ? noted[name] : noteSighting(noted[name], snapshot, facts, clock.now());
       return one === undefined ? [] : [[name, one] as const];
     });
     await watch.record.update({ noted: Object.fromEntries(next) });
   }
 
-  /** The oldest edit that the running daemon has not loaded. */
+  /** Returns the oldest edit that the running daemon has not loaded, or `undefined` if there is none. */
   pendingOf({ config, memory }: Omit<Unit, 'facts'>): ProgramReport['pendingEdit'] {
     const edits = Object.entries(this.#watches.get(config.unit)?.record.get().noted ?? {}).flatMap(([file, noted]) => {
       const sinceMs = noted.invocation === memory.run?.invocation ? pendingSince(noted) : undefined;
       return sinceMs === undefined ? [] : { file: file.slice(-limits.placeCharacters), sinceMs: Math.floor(sinceMs) };
     });
     const [oldest] = edits.sort((a, b) => a.sinceMs - b.sinceMs);
-    // Only a unit that `--restart-unit` has connected lacks a name.
+    // Only a unit that was connected with `--restart-unit` has no `name`. Its edits cause only a warning.
     return oldest && { unit: config.unit, ...oldest, ...(config.name === undefined && { onlyWarns: true }) };
   }
 
+  /** Returns a snapshot of the unit file and of each managed file, or `undefined` where none could be taken. */
   async #digestFiles(
     { config, memory, facts }: Unit,
     properties: Properties,
@@ -101,26 +128,26 @@ export class EditWatch {
     const found = await Promise.all([...new Set(named)].filter((path) => path && !APPLIED.test(path)).map(read));
     const byPath = new Map(found.flatMap((file) => (file ? [[file.path, file] as const] : [])));
     const definition = [...byPath.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
-    const ofUnit = digestUnitFiles(definition, managed);
+    const unitDigest = digestUnitFiles(definition, managed);
     const isUnread = properties['NeedDaemonReload'] === 'yes';
     const sightings = new Map<string, Sighting | undefined>();
-    sightings.set(UNIT_FILE, ofUnit && { ...ofUnit, loads: {}, isUnread });
+    sightings.set(UNIT_FILE, unitDigest && { ...unitDigest, loads: {}, isUnread });
     for (const path of config.files.filter((one) => !byPath.has(one))) {
       const names = managed.filter((one) => one.path === path).map(({ name }) => name);
       if (names.some((name) => facts?.settings?.unmounted.includes(name))) continue;
       const file = names.length === 0 ? undefined : await read(path);
-      const seen = file && digestUnitFiles([{ ...file, path }], managed);
+      const snapshot = file && digestUnitFiles([{ ...file, path }], managed);
       const loads = Object.entries(memory.run?.loaded ?? {})
         .filter(([name]) => names.includes(name))
         .map(([name, load]) => [name, JSON.stringify(load)] as const);
-      sightings.set(path, seen && { ...seen, loads: Object.fromEntries(loads) });
+      sightings.set(path, snapshot && { ...snapshot, loads: Object.fromEntries(loads) });
     }
     return sightings;
   }
 
   #watchOf(unit: string): Watch {
     const { files, directory, edits } = this.#ports;
-    // Several agents may share a machine.
+    // The name includes the state directory, because several agents may share a machine.
     const name = `edits-${hash('sha256', `${directory} ${unit}`).slice(0, 16)}.json`;
     const watch: Watch = this.#watches.get(unit) ?? {
       record: keepRecord(

@@ -1,4 +1,12 @@
-/** Keeps the front of a unit in step with that unit's network filters, and finds out why a front does not work. */
+/**
+ * Monitors the front of one connected unit. A front is a proxy that receives the connections for a server's port, so it
+ * must enforce the same systemd network filters, such as `IPAddressDeny=`, as the server. `run-units.ts` polls this in
+ * each round.
+ *
+ * It copies the server's filters into a drop-in of the front, and reports three problems: the front prevents the server
+ * from starting (`front_blocks_server`), the front conflicts with the server's current settings (`front_outdated`), or
+ * the front cannot connect to the server (`front_path_broken`).
+ */
 import type { ErrorCode } from '@rollcall/core/errors';
 import {
   deniesLoopback,
@@ -22,15 +30,18 @@ export interface FrontProblem {
 }
 
 export interface FrontPorts {
-  /** Resolves to a text that changes when systemd reloads its units, or sets a property of this one. Starts no process. */
+  /** Resolves to a text that changes when systemd reloads its units or sets a property of `unit`. Starts no process. */
   readSettingsStamp(unit: string): Promise<string>;
-  /** Writes the drop-in with the front's filters, or deletes it. Resolves to whether that changed anything. */
+  /**
+   * Writes the drop-in with the front's filters, or deletes it if `text` is `undefined`. Resolves to whether that
+   * changed anything.
+   */
   putFilter(front: string, text: string | undefined): Promise<boolean>;
   /** Makes systemd read its unit files. It then applies changed filters to running units. */
   reloadUnitFiles(): Promise<void>;
   /** Resolves to the addresses of this host, such as `192.0.2.1/32`. */
   readLocalRanges(): Promise<readonly string[]>;
-  /** Resolves to the reason if a running front cannot connect to its server. */
+  /** Resolves to the reason why a running front cannot connect to its server, or `undefined` if it reports none. */
   readPathFault(front: string): Promise<string | undefined>;
 }
 
@@ -46,28 +57,37 @@ interface Observed {
   readonly stamp: string;
   readonly shownAtMs: number;
   readonly server: Properties;
-  /** What the settings and the state of the two units show. */
+  /** The problem that the settings and the state of the two units reveal, if any. */
   readonly ofUnits: FrontProblem | undefined;
 }
 
+/** How often the agent checks whether the front can connect to its server. */
 const ASK_EVERY_MS = 2_000;
-/** A front's address filter also contains the addresses of this host, which can change at any time. */
+/**
+ * How often the agent reads the units' properties if nothing indicates a change. The interval is shorter with an
+ * address filter, because the front's filter also contains this host's addresses, which can change at any time.
+ */
 const SHOW_EVERY_MS = { usually: 60_000, withFilterOrProblem: 10_000 } as const;
 
+/** Synchronizes the network filters of one front, and tracks its current problem. */
 export class FrontWatch {
-  /** Why the front does not work, apart from not running. */
+  /** Why the front does not work, if it has a problem. A front that is merely stopped is reported elsewhere. */
   problem: FrontProblem | undefined;
   readonly #ports: Ports;
   #observed: Observed | undefined;
-  /** The drop-in for which this agent has last reloaded systemd. */
+  /** The text of the drop-in for which this agent last reloaded systemd. */
   #reloadedFor: string | undefined;
+  /** The time and result of the last `readPathFault`. */
   #asked: { readonly atMs: number; readonly fault: string | undefined } | undefined;
 
   constructor(ports: Ports) {
     this.#ports = ports;
   }
 
-  /** Updates `problem`, and the front's filters. Call this often, because the front admits denied callers until then. */
+  /**
+   * Updates the front's filters and `problem`, and logs a new problem. Call this often, because the front keeps
+   * admitting callers that the server's new filter denies until the next call.
+   */
   async poll({ unit, front }: Pick<UnitConfig, 'unit' | 'front'>): Promise<void> {
     if (front === undefined) {
       this.problem = undefined;
@@ -84,6 +104,7 @@ export class FrontWatch {
     this.problem = found;
   }
 
+  /** Reads the server's properties if they may have changed, copies its filters to the front, and evaluates both. */
   async #observeUnits(unit: string, front: string): Promise<void> {
     const { clock, fronts, systemd } = this.#ports;
     const stamp = [
@@ -97,16 +118,25 @@ export class FrontWatch {
     if (stamp === last?.stamp && clock.monotonic() - last.shownAtMs < pauseMs) return;
     const own = await systemd.show(unit);
     const server = own && (await withSliceFilters(own, (slice) => systemd.show(slice)));
-    // The unit's own observation reports a systemd that does not answer. A unit that failed to load shows no filters.
+    // If systemd does not answer, the observation of the unit itself reports that.
     if (server === undefined) return;
     const localRanges = server['IPAddressDeny'] === undefined ? [] : await fronts.readLocalRanges();
     const text = formatFilterDropIn(server, localRanges);
+    // A unit that failed to load shows no filters, so the front keeps the ones that it has.
     const properties = server['LoadState'] === 'loaded' ? await this.#putFilter(front, text) : undefined;
-    const ofFront = properties && { properties, localRanges };
-    this.#observed = { stamp, shownAtMs: clock.monotonic(), server, ofUnits: evaluateUnits(unit, server, ofFront) };
+    const presentFront = properties && { properties, localRanges };
+    this.#observed = {
+      stamp,
+      shownAtMs: clock.monotonic(),
+      server,
+      ofUnits: evaluateUnits(unit, server, presentFront),
+    };
   }
 
-  /** Resolves to the properties of the front afterward, if it should have a filter. */
+  /**
+   * Writes or deletes the front's filter drop-in, and reloads systemd if needed. Logs a failure to do so. Resolves to
+   * the front's properties afterward, or `undefined` if it should have no filter or systemd does not answer.
+   */
   async #putFilter(front: string, text: string | undefined): Promise<Properties | undefined> {
     const { fronts, log, systemd } = this.#ports;
     const show = async (): Promise<Properties | undefined> => (text === undefined ? undefined : systemd.show(front));
@@ -116,8 +146,9 @@ export class FrontWatch {
         this.#reloadedFor = undefined;
       } else {
         const shown = await show();
-        // The agent may have stopped between the write and the reload.
-        // But no reload satisfies systemd while a drop-in is dated in the future, as after the clock was set back.
+        // An unchanged drop-in may still need a reload, because the agent may have stopped between the write and the
+        // reload. Reload only once, because systemd keeps asking for a reload while a drop-in is dated in the future,
+        // as it is after the clock was set back.
         if (shown?.['NeedDaemonReload'] !== 'yes' || this.#reloadedFor === text) return shown;
       }
       await fronts.reloadUnitFiles();

@@ -1,4 +1,14 @@
-/** Observes one connected unit through its driver, stores what `followUnit` decides, and then acts on it. */
+/**
+ * Manages one connected unit, which is a systemd unit or Compose container that the agent restarts after it has changed
+ * a secret in the unit's files. `run-units.ts` calls `poll` in each round, which:
+ * 1. observes the unit through its supervisor, systemd or Compose, if anything may have changed;
+ * 2. passes the observation to `followUnit`, a pure function that decides the next step of a restart;
+ * 3. stores the new state on disk, so that the restart continues after a crash of the agent;
+ * 4. acts on the decision: runs drain and check commands, instructs the front, and stops or starts the unit.
+ *
+ * A front is a proxy that can hold the unit's requests during a restart. A "turn" is a restart slot, the hub's
+ * permission to restart. Tied units are the units that systemd restarts together with this one.
+ */
 import { hash } from 'node:crypto';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
@@ -31,12 +41,12 @@ export interface UnitPorts extends RecordPorts, Pick<CommandPorts, 'checksOf'> {
   readonly clock: Clock;
   readonly log: Log;
   readonly systemd: Systemd;
-  /** Absent where no real front runs. */
+  /** Absent in environments without real fronts. */
   readonly fronts?: FrontPorts;
   readonly supervisorOf: (unit: string) => Promise<Supervisor>;
 }
 
-/** What the agent knows before it asks the supervisor. A change to any of it causes a new observation. */
+/** The inputs that the agent has before it asks the supervisor. A change to any of them causes a new observation. */
 export interface Given extends Pick<UnitInput, 'files' | 'hasTurn' | 'peers' | 'trials'> {
   /** The other connected units whose restart is in progress. */
   readonly restarting: readonly string[];
@@ -50,26 +60,35 @@ export interface Lookups {
 }
 
 interface Stored {
+  /** The ID of the boot in which `memory` was stored. */
   readonly boot?: string | undefined;
   readonly memory: StoredMemory;
 }
 
 export const DEFAULT_START_TIMEOUT_MS = 30_000;
-/** `changeMarker` misses what changes without a start or an exit, such as a unit's new timer. */
+/**
+ * How often the agent observes an idle unit anyway, because `changeMarker` misses changes that involve no start or
+ * exit, such as a new timer for the unit.
+ */
 const SHOW_EVERY_MS = 60_000;
 /** How often the agent asks the supervisor about a unit whose state is about to change. */
 const BUSY_MS = { restarting: 500, otherwise: 2_000 } as const;
 
+/** The state of one connected unit, and the steps that observe and restart it. */
 export class WatchedUnit {
   config: UnitConfig;
   memory: UnitMemory = NEW_UNIT;
+  /** The last observation. `undefined` before the first one, during a pause, and while observations fail. */
   facts: UnitFacts | undefined;
   /** The units that restart together with this one. */
   tiedUnits: readonly string[] = [];
+  /** Why the last observation failed. */
   problem: string | undefined;
+  /** The versions that the unit's files must contain before it can restart, by the name of the file's entry. */
   awaits: ByFile<number> | undefined;
+  /** The unit should have a front, but the front is not running or not working. */
   lacksFront = false;
-  /** The agent has stopped following the unit, and has no observation in progress. */
+  /** The agent has stopped managing the unit, and has no observation in progress. */
   isPaused = false;
   readonly keys: KeyCommands;
   readonly front: FrontWatch | undefined;
@@ -78,7 +97,9 @@ export class WatchedUnit {
   readonly #commands: UnitCommands;
   #isResumed = false;
   #isForgotten = false;
+  /** Set while the agent needs the unit's on-demand front. */
   #call: Call | undefined;
+  /** The inputs and the monotonic time of the last observation. */
   #last: { readonly input: string; readonly atMs: number } | undefined;
 
   constructor(ports: UnitPorts, config: UnitConfig) {
@@ -91,14 +112,14 @@ export class WatchedUnit {
     this.#record = keepRecord<Stored>(ports, name, { memory: NEW_UNIT }, (_stored, changed) => changed);
   }
 
-  /** Deletes what the agent knows, so that a unit that is connected again does not continue from there. */
+  /** Releases the unit and resets its stored state, so that it starts afresh if it is connected again. */
   async forget(): Promise<void> {
     this.#isForgotten = true;
     await this.release();
     await this.#record.update({ boot: undefined, memory: NEW_UNIT });
   }
 
-  /** Aborts the unit's commands, and starts the unit and its tied units if the engine has stopped them. */
+  /** Aborts the drain and check commands, and starts the unit and its tied units if a restart has left them stopped. */
   async release(): Promise<void> {
     const { config, memory } = this;
     this.#commands.abort();
@@ -109,7 +130,7 @@ export class WatchedUnit {
     await driver.apply(memory.state, 'start');
   }
 
-  /** Stops following the unit until the next `look`. Its front then behaves as if the agent had stopped. */
+  /** Releases the unit, and stops managing it until the next `poll`. Its front behaves as if the agent had stopped. */
   async pause(): Promise<void> {
     if (this.isPaused) return;
     await this.#resume();
@@ -125,7 +146,10 @@ export class WatchedUnit {
     this.isPaused = true;
   }
 
-  /** Observes the unit if something may have changed, and takes the next step. */
+  /**
+   * Observes the unit if something may have changed, and performs the next step. If the supervisor does not answer,
+   * this sets `problem` and takes no step.
+   */
   async poll(given: Given, { know, frontOf }: Lookups): Promise<void> {
     const { systemd, supervisorOf, log } = this.#ports;
     const { config } = this;
@@ -147,7 +171,7 @@ export class WatchedUnit {
       return;
     }
     const { facts } = observation;
-    // Compose may have read a later content of the files.
+    // If a file has changed meanwhile, discard the observation, because Compose may have read the newer content.
     if (facts.hasContainers && !given.files.every(know)) return;
     this.tiedUnits = Object.keys(observation.tied ?? {});
     const answer = await this.#orderFront(given.files, facts);
@@ -170,13 +194,14 @@ export class WatchedUnit {
     this.facts = facts;
     this.awaits = step.awaits;
     this.lacksFront = frontView.lacksFront;
-    // The record comes first, so that the next start of the agent continues this restart.
+    // Store the state before acting on it, so that the agent continues this restart after a crash.
     await this.#record.update({ boot: systemd.bootId(), memory: step.memory });
     if (this.#isForgotten) return;
     this.#commands.follow(step.memory.state, config, given.files, steadyRun);
     await this.#callFront(given.files, frontView.front !== undefined);
     if (answer !== undefined) await this.#orderFront(given.files, facts);
-    // Without its record, a crash of the agent would leave a stopped unit down. The engine then restarts it instead.
+    // Do not stop the unit unless the state is on disk, because a crash of the agent would leave the unit down. The
+    // engine then restarts the unit without a separate stop.
     const isUnsafeStop = step.request === 'stop' && (this.#record.failure() !== undefined || this.#isForgotten);
     await driver.apply(step.memory.state, isUnsafeStop ? undefined : step.request);
   }
@@ -194,18 +219,22 @@ export class WatchedUnit {
     return true;
   }
 
+  /**
+   * Sends the current step to the unit's front. Resolves to its answer, or `undefined` without a front or an answer.
+   */
   async #orderFront(files: readonly UnitFile[], facts: UnitFacts): Promise<FrontState | undefined> {
     const { front, onDemand } = this.config;
     if (front === undefined || (onDemand && this.#call === undefined)) return undefined;
     return this.#ports.systemd.orderFront(front, orderOf(this.memory, files, facts));
   }
 
+  /** Interprets the front's answer for `followUnit`: the front works, is missing, or is still starting on demand. */
   #viewFront(answer: FrontState | undefined, facts: UnitFacts): ReturnType<typeof seeCalledFront> {
     const { front, onDemand } = this.config;
     if (onDemand) return seeCalledFront(this.#call, answer);
-    // The front of a container exits with it, and starts again.
+    // The front of a container exits with the container and then starts again, so it is not missing during a restart.
     const isReplaced = facts.hasContainers === true && requestedOf(this.memory.state) !== undefined;
-    // A front that cannot connect to its server holds nothing.
+    // A front that cannot connect to its server does not hold requests.
     const working = answer?.pathFault === undefined ? answer : undefined;
     return {
       front: working,
@@ -214,6 +243,10 @@ export class WatchedUnit {
     };
   }
 
+  /**
+   * Starts an on-demand front when a restart needs it, and tells it to exit afterward. `isProven` means that a
+   * connection has arrived through the front.
+   */
   async #callFront(files: readonly UnitFile[], isProven: boolean): Promise<void> {
     const { front, onDemand } = this.config;
     if (!onDemand || front === undefined) {
@@ -227,6 +260,7 @@ export class WatchedUnit {
     if (act === 'leave') await systemd.orderFront(front, { step: 'leave', invocation: '', versions: {} });
   }
 
+  /** Loads the stored state, on the first call only. */
   async #resume(): Promise<void> {
     if (this.#isResumed) return;
     this.#isResumed = true;
@@ -236,6 +270,7 @@ export class WatchedUnit {
     this.memory = resumeUnit(memory, boot === systemd.bootId(), clock.monotonic());
   }
 
+  /** Returns the time between two observations while the inputs do not change. */
   #pauseMs(): number {
     const { state, run } = this.memory;
     if (isActive(state)) return state.name === 'draining' ? BUSY_MS.otherwise : BUSY_MS.restarting;
@@ -247,7 +282,10 @@ export class WatchedUnit {
     return isSettled && !isRetryDue && !isRenewing && !this.lacksFront ? SHOW_EVERY_MS : BUSY_MS.otherwise;
   }
 
-  /** Resolves to the file with what only the disk can tell. */
+  /**
+   * Returns the file with `isOnDisk`, which says whether the disk has the expected content, and with its modification
+   * time if the unit's state does not know the file yet.
+   */
   async #inspect(file: UnitFile, know: Lookups['know']): Promise<UnitFile> {
     const { systemd } = this.#ports;
     const modifiedAtMs = file.name in this.memory.seen ? undefined : await systemd.modifiedAtMs(file.path);
