@@ -108,7 +108,7 @@ it('repeats a refused offer as soon as the hub has a value', () => {
   expect(one.ask(key)).toHaveProperty('offer');
 });
 
-it('keeps an adoption through a mistake, a new key, a deletion and a restored hub', () => {
+it('keeps an adoption despite invalid annotations, a new key, a deletion and a restored hub', () => {
   const adopted = adopt(secretWith());
   see(secretWith({ send: 'typo' }));
   one.see(undefined);
@@ -120,7 +120,7 @@ it('keeps an adoption through a mistake, a new key, a deletion and a restored hu
   expect(one.adoption).toEqual(adopted);
 });
 
-it('takes only the removal of the annotation alone as a release', () => {
+it('releases a Secret if its annotation is removed, but not if its token changes at the same time', () => {
   const bare = (token: string): Secret => ({ ...secretWith({}, { token }), metadata: { name: 'api', uid: '1' } });
   adopt(secretWith());
   one.notice(bare('retired'));
@@ -150,7 +150,7 @@ it.each<[Texts, string, string[], boolean]>([
   ).toBe(isUnprobed);
 });
 
-it('does not carry its consent over to another name', () => {
+it('asks the hub again if the annotation specifies a different secret', () => {
   adopt(secretWith());
   see(secretWith({ secret: 'bank' }));
   expect([one.adoption, one.ask(key)]).toEqual([undefined, { ...store, secret: 'bank', wantsKey: true }]);
@@ -180,7 +180,7 @@ it('probes only running pods of its namespace', () => {
   expect(['own', 'node', 'reused', 'foreign'].filter((address) => isOwnPod({ address }, pods))).toEqual(['own']);
 });
 
-it('leaves room for other namespaces, however much one annotates', () => {
+it('reserves capacity for other namespaces, however many Secrets one namespace annotates', () => {
   const adoptions = createAdoptions(ports, { namespaces: ['shop', 'bank'], configured: () => [], remembered: [] });
   adoptions.see(
     'shop',
@@ -194,7 +194,7 @@ it('leaves room for other namespaces, however much one annotates', () => {
   ]);
 });
 
-it('sends news once, a warning when it lasts, and a bounded number of both', () => {
+it('publishes a one-time event once and a warning only if it persists, and limits the number of events', () => {
   const pace = createEventPace();
   const at = (nowMs: number, ...keys: string[]): string[] => {
     const due = pace.due(

@@ -1,4 +1,14 @@
-/** The life of one annotated Secret. A mistake in its annotations, or its deletion, never ends an adoption. */
+/**
+ * The state of one Kubernetes Secret with `rollcall/` annotations. They ask Rollcall to "adopt" the Secret, which means
+ * that the hub takes over its token and rotates it. An adoption takes three steps, over several heartbeats:
+ * 1. The agent validates the annotations, and asks the hub whether this Secret is allowed.
+ * 2. If it is, the agent sends an "offer": the Secret's tokens, encrypted to the hub.
+ * 3. The hub responds with a receipt for that offer, and the adoption takes effect.
+ *
+ * The adoption is released if `rollcall/secret` alone is removed or specifies a different secret, or if the hub forbids
+ * it. An obstacle, such as a conflict with the agent's configuration, also cancels it. Invalid annotations or the
+ * deletion of the Secret never do.
+ */
 import { isRollcallError } from '@rollcall/core/errors';
 import { isReceiptFor, type Note, sealOffer } from '@rollcall/core/internal/adoption';
 import type { Clock, Random } from '@rollcall/core/ports';
@@ -17,6 +27,7 @@ import {
 import type { HubVerdict } from './hub-verdicts.ts';
 import { adoptedNote, hubRefusedNote, refusedNote, releasedNote, unansweredNote } from './notes.ts';
 
+/** One Secret's entry in a heartbeat. */
 export type Question = NonNullable<HeartbeatBody['adoptions']>[number];
 
 export interface AdoptionPorts {
@@ -24,14 +35,16 @@ export interface AdoptionPorts {
   readonly random: Random;
 }
 
+/** The current Secret, and what the agent knows about its surroundings. */
 export interface Sighting {
   readonly secret: Secret;
-  /** Whether a pod that no probe reaches may check one of these keys. */
+  /** Returns whether a pod that no probe reaches may verify tokens against one of these keys. */
   readonly hasServer: (keys: readonly string[]) => boolean;
-  /** Why this agent cannot take one more Secret, or this one. */
+  /** Why this agent cannot adopt the Secret: it conflicts with the configuration, or the namespace is at its limit. */
   readonly obstacle?: string | undefined;
 }
 
+/** An adoption that the hub has not confirmed yet. */
 interface Candidate {
   readonly adoption: Adoption;
   readonly tokens: readonly string[];
@@ -40,18 +53,25 @@ interface Candidate {
   refusal?: { readonly code: string; readonly atMs: number };
 }
 
+/** The delay before an offer that the hub has refused is repeated. */
 const OFFER_AGAIN_MS = 60_000;
-/** Time to publish a note about something that happens once. */
+/** For how long a note about a one-time event, such as an adoption, remains available for publishing. */
 const NEWS_MS = 300_000;
 
+/**
+ * The state machine for one Secret. `adoptions.ts` calls `see` for each listing, `ask` and `hear` for each heartbeat.
+ */
 export class AnnotatedSecret {
+  /** The adoption in effect, if any. */
   adoption: Adoption | undefined;
-  /** `undefined` while the Secret does not exist. */
+  /** The latest observation. `undefined` while the Secret does not exist. */
   seen: Sighting | undefined;
   readonly uri: string;
   readonly #ports: AdoptionPorts;
   #candidate: Candidate | undefined;
+  /** The hub's latest verdict. */
   #heard: HubVerdict | undefined;
+  /** Why the annotations cannot be applied, in words for the team. */
   #mistake: string | undefined;
   #news: readonly { readonly note: Note; readonly atMs: number }[] = [];
 
@@ -61,6 +81,10 @@ export class AnnotatedSecret {
     this.adoption = adoption;
   }
 
+  /**
+   * Updates the state from the current Secret, or from `undefined` if it does not exist. Invalid annotations do not
+   * throw, but produce a note.
+   */
   see(seen: Sighting | undefined): void {
     this.seen = seen;
     this.#mistake = undefined;
@@ -77,8 +101,9 @@ export class AnnotatedSecret {
   }
 
   /**
-   * Takes each change from the watch, because a repair can hide it from the next list. An old manifest drops the
-   * annotations and the token together, which is no wish to leave.
+   * Records a change that the Kubernetes watch reports, because the agent may repair the Secret before the next
+   * listing. If the annotations and the token have changed together, an old manifest was probably applied. That is
+   * recorded as an empty stamp, and does not count as a request to release the Secret.
    */
   notice(secret: Secret): void {
     if (this.adoption === undefined) return;
@@ -87,17 +112,25 @@ export class AnnotatedSecret {
       this.adoption = { ...this.adoption, stamp: annotationsOf(secret).has('secret') ? stamp : '' };
   }
 
-  /** The name of the secret that it has or asks for. */
+  /**
+   * Returns the name of the Rollcall secret that the Secret is adopted for or requests, or `undefined` if there is
+   * none.
+   */
   secret(): string | undefined {
     return (this.adoption ?? this.#candidate?.adoption)?.wish.secret;
   }
 
-  /** Whether a manifest without the annotations has replaced it. */
+  /**
+   * Returns whether the Secret is adopted and exists, but lacks `rollcall/secret`, as after applying an old manifest.
+   */
   hasLostAnnotations(): boolean {
     return this.adoption !== undefined && this.seen !== undefined && !annotationsOf(this.seen.secret).has('secret');
   }
 
-  /** No token leaves the agent before the hub has said that the Secret is allowed. */
+  /**
+   * Returns this Secret's entry for the next heartbeat, or `undefined` if it requests no secret. The entry contains the
+   * encrypted tokens only after the hub has allowed the Secret and has sent `key`.
+   */
   ask(key: Uint8Array | undefined): Question | undefined {
     const secret = this.secret();
     const candidate = this.#candidate;
@@ -113,14 +146,17 @@ export class AnnotatedSecret {
     return { ...store, offer: candidate.offer.sealed, ...(candidate.isLogin && { isLogin: true }) };
   }
 
-  /** `sent` is the question that the hub has answered. */
+  /**
+   * Applies the hub's verdict: completes the adoption on a valid receipt, releases it on `forbidden`, or records a
+   * refusal. `sent` is the entry that the hub has responded to.
+   */
   hear(heard: HubVerdict, sent: Question | undefined): void {
     if (heard.secret !== this.secret()) return;
     const { verdict, receipt, refusal, isOutdated } = heard;
     const candidate = this.#candidate;
     const isNew = verdict !== this.#heard?.verdict;
     this.#heard = heard;
-    // An admin may have imported the value that the hub had refused.
+    // Retry at once after the verdict changes, because an administrator may have imported the value that was refused.
     if (isNew) delete candidate?.refusal;
     if (verdict === 'forbidden') this.#release('the hub no longer allows it');
     else if (candidate?.offer && receipt && isReceiptFor(candidate.offer.sealed, receipt, candidate.offer.key)) {
@@ -132,6 +168,7 @@ export class AnnotatedSecret {
     if (isNew) this.see(this.seen);
   }
 
+  /** Returns the current messages for the team that owns the Secret, which are published as Kubernetes events. */
   notes(): Note[] {
     const news = this.#news.filter(({ atMs }) => this.#ports.clock.monotonic() - atMs < NEWS_MS);
     const code = this.#heard?.verdict === 'forbidden' ? 'adoption_forbidden' : this.#candidate?.refusal?.code;
@@ -143,7 +180,10 @@ export class AnnotatedSecret {
     ];
   }
 
-  /** Returns what needs the hub's consent. */
+  /**
+   * Applies the annotations, and returns the candidate that needs the hub's confirmation, or `undefined` if nothing
+   * does. A change that keeps the same keys takes effect at once. Throws `adoption_invalid`.
+   */
   #examine({ secret, hasServer, obstacle }: Sighting): Candidate | undefined {
     const { uid = '' } = secret.metadata;
     this.notice(secret);
@@ -161,12 +201,12 @@ export class AnnotatedSecret {
     const guessed = Object.keys(layout.content).filter(
       (key) => wish.send === undefined && layout.content[key] === 'send',
     );
-    // Without any probe, a server that is scaled to zero still counts.
+    // Without a probe, a server that was seen earlier still counts, because it may only be scaled to zero.
     const isServed =
       guessed.length > 0 && (hasServer(guessed) || (wish.probe === undefined && before?.hasServer === true));
     const adoption = { uri: this.uri, uid, stamp: stampOf(secret, layout), wish, layout, hasServer: isServed };
     if (keepsKeys) this.adoption = adoption;
-    // A hub that was restored from before the adoption needs the value again.
+    // The verdict `empty` means that the hub has no value, as after a restore from before the adoption. Offer it again.
     return keepsKeys && this.#heard?.verdict !== 'empty'
       ? undefined
       : { adoption, tokens: readTokens(secret, layout), isLogin: hasLogin(secret, layout) };

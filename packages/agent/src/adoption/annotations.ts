@@ -1,4 +1,10 @@
-/** Reads what a team asks for with the annotations of a Secret. No problem repeats a value of the Secret. */
+/**
+ * Parses and validates the `rollcall/` annotations with which a team asks Rollcall to adopt a Kubernetes Secret, that
+ * is, to take over and rotate its token. The parsed annotations are a `Wish`. A `Layout` says which keys of the Secret
+ * contain the token that programs send, and which key contains the list of tokens that they accept.
+ *
+ * Error messages are shown to the team, and never contain a value from the Secret.
+ */
 
 import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
@@ -12,7 +18,11 @@ import { JSON_LIST, splitTokens } from '../stores/spelling.ts';
 import { isLoginKey } from './logins.ts';
 
 const PREFIX = 'rollcall/';
+/**
+ * The format of `rollcall/probe`. Its groups are the scheme, the Service, the port name with its colon, and the path.
+ */
 export const PROBE = /^(?:(https?):\/\/)?([a-z0-9-]{1,63})(:(?=[\d-]*[a-z])[a-z0-9-]{1,63})?(\/[!-"$-~]{0,127})?$/;
+/** For each annotation, the pattern of a valid value, and its description for error messages. */
 const forms = {
   secret: [/^[a-z0-9-]{1,64}$/, 'the name of a secret in the fleet file'],
   send: [/^[\w.-]{1,200}(?:, ?[\w.-]{1,200}){0,15}$/, 'one or more keys, separated by commas'],
@@ -23,44 +33,52 @@ const forms = {
   probe: [PROBE, 'SERVICE/PATH or SERVICE:PORT_NAME/PATH for a Service in this namespace, such as api/nodes'],
   header: [/^[A-Za-z][A-Za-z0-9-]{0,63}$/, 'the name of a request header, such as Authorization'],
 } as const;
-/** The store reads or writes these. */
-const ofStore: readonly string[] = ['mount-delay'];
+/** Annotations with the same prefix that belong to the code that writes the Secret. They are ignored here. */
+const storeAnnotations: readonly string[] = ['mount-delay'];
 const separators: Readonly<Record<string, string>> = { comma: ',', lines: '\n', space: ' ', json: JSON_LIST };
 
 /** The annotations, without their prefix. */
 export type Wish = { readonly secret: string } & { readonly [Name in keyof typeof forms]?: string };
 
-/** The keys that the agent writes, in the form in which it found them. */
+/** The keys that the agent writes, with the separators and trailing whitespace that it found in them. */
 export type Layout = Required<Pick<NonNullable<TokenFileConfig['store']>, 'content' | 'spelling'>>;
 
 export interface Adoption {
   readonly uri: string;
   /** The uid of the last Secret with this name that had the annotations. */
   readonly uid: string;
-  /** `stampOf` that Secret. Empty once a manifest without the annotations has replaced it. */
+  /** The result of `stampOf` for that Secret. Empty once a manifest without the annotations has replaced it. */
   readonly stamp: string;
   readonly wish: Wish;
   readonly layout: Layout;
-  /** A pod that no probe reaches may check the token to send. */
+  /** A pod that no probe reaches may use the `send` key to verify its callers, and not only to send the token. */
   readonly hasServer?: boolean;
 }
 
+/** Returns the Secret's adoption annotations by name, without the `rollcall/` prefix. */
 export function annotationsOf({ metadata }: Secret): ReadonlyMap<string, string> {
   const own = Object.entries(metadata.annotations ?? {}).filter(([name]) => name.startsWith(PREFIX));
   return new Map(
-    own.map(([name, text]) => [name.slice(PREFIX.length), text] as const).filter(([name]) => !ofStore.includes(name)),
+    own
+      .map(([name, text]) => [name.slice(PREFIX.length), text] as const)
+      .filter(([name]) => !storeAnnotations.includes(name)),
   );
 }
 
+/** Converts a `Wish` back to annotations with the `rollcall/` prefix. */
 export function toAnnotations(wish: Wish): Record<string, string> {
   return Object.fromEntries(Object.entries(wish).map(([name, text]) => [PREFIX + name, text]));
 }
 
+/** Throws `adoption_invalid`, with `cause` as the explanation for the team. */
 export function refuse(cause: string): never {
   throw new RollcallError('adoption_invalid', { cause });
 }
 
-/** `undefined` without `rollcall/secret`. Throws `adoption_invalid`. */
+/**
+ * Returns the validated annotations, or `undefined` if the Secret lacks `rollcall/secret`. Throws `adoption_invalid`
+ * for an unknown annotation or an invalid value.
+ */
 export function readWish(secret: Secret): Wish | undefined {
   const given = annotationsOf(secret);
   for (const [name, text] of given) {
@@ -73,16 +91,21 @@ export function readWish(secret: Secret): Wish | undefined {
   return given.has('secret') ? (Object.fromEntries(given) as Wish) : undefined;
 }
 
+/** Returns the name of the Service in a `rollcall/probe` value, or `undefined` if the value is absent or invalid. */
 export function probedServiceOf(probe: string | undefined): string | undefined {
   return PROBE.exec(probe ?? '')?.[2];
 }
 
-/** Changes with the agent's keys, and when the Secret is created again. */
+/** Returns a digest that changes when a key that the agent writes changes, and when the Secret is recreated. */
 export function stampOf({ metadata, data }: Secret, { content }: Layout): string {
   return hash('sha256', JSON.stringify([metadata.uid, Object.keys(content).map((key) => data?.[key])]));
 }
 
-/** Throws `adoption_invalid`. */
+/**
+ * Determines which keys the agent writes. Without `rollcall/send`, the keys to send are those whose value is in the
+ * `rollcall/accept` list, or else the Secret's only other key. Throws `adoption_invalid` if that is ambiguous, if a key
+ * to send is empty or is also the list, or if the agent must not write the Secret.
+ */
 export function findLayout(secret: Secret, wish: Wish): Layout {
   assertWritable(secret);
   const texts = textsOf(secret);
@@ -90,7 +113,7 @@ export function findLayout(secret: Secret, wish: Wish): Layout {
   const separator = separators[kind] ?? '\n';
   const others = [...texts.keys()].filter((key) => key !== listKey && key !== AGENT_KEYS);
   const listed = split(texts.get(listKey ?? ''), separator);
-  // Beside a list, a key without one of its tokens is something else, such as a password.
+  // If there is a list of accepted tokens, a key whose value is not in it is something else, such as a password.
   const likely = listed.length > 0 ? others.filter((key) => listed.includes(texts.get(key)?.trim() ?? '')) : others;
   const choice = `Its keys are: ${others.slice(0, 20).join(', ') || 'none'}.`;
   if (wish.send === undefined && listed.length === 0 && likely.length !== 1)
@@ -114,7 +137,10 @@ export function findLayout(secret: Secret, wish: Wish): Layout {
   };
 }
 
-/** Without the markers that ask for the hub's value. Throws `adoption_invalid`. */
+/**
+ * Returns the distinct tokens in the layout's keys, without markers (placeholder values that ask for the hub's value).
+ * Throws `adoption_invalid` if a key contains anything but tokens, or if there are too many.
+ */
 export function readTokens(secret: Secret, { content, spelling }: Layout): string[] {
   const texts = textsOf(secret);
   const tokens = Object.entries(spelling).flatMap(([key, { separator }]) => {
@@ -136,11 +162,15 @@ export function readTokens(secret: Secret, { content, spelling }: Layout): strin
   return distinct;
 }
 
+/** Returns whether one of the layout's keys looks like the password of a login, such as a database's. */
 export function hasLogin(secret: Secret, { content }: Layout): boolean {
   const members = Object.fromEntries(textsOf(secret));
   return Object.keys(content).some((key) => isLoginKey(secret.metadata.name, members, key));
 }
 
+/**
+ * Throws `adoption_invalid` if the Secret is immutable, has a built-in type other than basic-auth, or has a controller.
+ */
 function assertWritable({ immutable, type = 'Opaque', metadata }: Secret): void {
   if (immutable) refuse('The Secret is immutable. Create it again without `immutable: true`, and restart its pods.');
   if (/^(?:bootstrap\.)?kubernetes\.io\/(?!basic-auth$)/.test(type))
@@ -163,6 +193,10 @@ function split(text: string | undefined, separator: string): string[] {
   );
 }
 
+/**
+ * Converts an adoption to the configuration of a token file, which is a destination that the agent writes a secret to.
+ * With `rollcall/probe`, it includes the service to probe.
+ */
 export function toTokenFile({ uri, wish, layout, hasServer }: Adoption, socket: string): TokenFileConfig {
   const { namespace, name } = splitUri(uri);
   const mayVerify = hasServer === true && wish.probe === undefined;

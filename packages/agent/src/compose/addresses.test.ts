@@ -51,7 +51,7 @@ describe('the number of placeholders', () => {
       [...wanted.map(at), 'fd00::9'],
     );
 
-  it('is that of the free addresses below the service, whether it runs or not', () => {
+  it('equals the number of free addresses below the service, whether or not the service runs', () => {
     expect([count([2, 3], [3]), count([2], [3]), count([3, 5, 9], [5]), count([3], [5])]).toEqual([0, 0, 2, 2]);
   });
 
@@ -86,7 +86,7 @@ describe('the addresses of a service', () => {
     expect(listNetworksWithNames([onBridge, web, proxy])).toEqual(['edge']);
   });
 
-  it('are lost if it runs at another one, or outside the network', () => {
+  it('are lost if the service runs at a different address, or outside the network', () => {
     const detached = { ...web, NetworkSettings: { Networks: {}, Ports: {} } };
     const stopped = container('shop/web', 2, { state: { Status: 'exited' } });
     const moves = [web, container('shop/web', 2), detached, stopped].map((one) => hasMoved(known, [one]));
@@ -104,13 +104,13 @@ describe('the addresses of a service', () => {
     expect(hasMoved(known, [web, container('shop/web', 5)])).toBe(false);
   });
 
-  it('are known to a neighbor until that restarts', () => {
+  it('count as cached by a neighboring container until the neighbor restarts', () => {
     const restarted = container('edge/proxy', 4, { attachment: { EndpointID: 'second' } });
     const neighbors = [proxy, restarted].map((one) => listNeighbors(known, asListed(web, one)));
     expect(neighbors).toEqual([asListed(proxy), []]);
   });
 
-  it('are not known to a container between a crash and its next start', () => {
+  it('do not count as cached by a container that has crashed and not yet restarted', () => {
     expect(list(web, container('edge/proxy', 4, { attachment: { EndpointID: '', IPAddress: '' } }))).toEqual([]);
   });
 });

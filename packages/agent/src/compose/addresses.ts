@@ -1,17 +1,21 @@
 /**
- * Decides how a service keeps its addresses through a restart, and detects when it has not. A proxy such as nginx looks a
- * name up only at its own start. Docker gives a starting container the lowest free address, and accepts a fixed one only in
- * a subnet that the user has configured. So placeholder containers occupy each free address below those of the service.
+ * Calculates how a Docker Compose service keeps its IP addresses through a restart, and detects when it has lost them.
+ * This matters because a proxy such as nginx resolves a name only at its own start.
+ *
+ * Docker gives a starting container the lowest free address, and accepts a fixed address only in a subnet that the user
+ * has configured. The agent therefore starts temporary "placeholder" containers, which occupy every free address below
+ * those of the service. A "neighbor" is another container in the same network, which may have cached an address.
  */
 import { type Container, isRunning } from '@rollcall/core/internal/units';
 import type { RunningContainer } from '@rollcall/platforms/internal/docker';
 
 /** The addresses of a service in one network before a restart, and the containers that may have looked them up. */
 export interface KnownAddresses {
+  /** The service, as `compose:PROJECT/SERVICE`. */
   readonly unit: string;
   readonly network: string;
   readonly addresses: readonly string[];
-  /** The id of the endpoint of each of those containers. A container gets a new endpoint at each start. */
+  /** The endpoint ids of those containers. Docker gives a container a new endpoint at each start. */
   readonly neighbors: readonly string[];
 }
 
@@ -19,7 +23,7 @@ export interface KnownAddresses {
 export interface Network {
   readonly Scope: string;
   readonly IPAM: { readonly Driver: string; readonly Config: readonly Pool[] | null };
-  /** Each address has a prefix length. */
+  /** The attached containers. Each address includes a prefix length, such as `/16`. */
   readonly Containers: Readonly<Record<string, { readonly IPv4Address: string }>> | null;
 }
 
@@ -30,21 +34,22 @@ interface Pool {
   readonly AuxiliaryAddresses?: Readonly<Record<string, string>> | null;
 }
 
-/** Its value is the unit whose address the placeholder protects. */
+/** The label of a placeholder container. Its value is the service whose address the placeholder protects. */
 export const PLACEHOLDER_LABEL = 'rollcall.placeholder';
 
-/** Docker resolves no names in its own networks, so no container there can have looked an address up. */
-const WITHOUT_NAMES = ['bridge', 'host', 'none'];
+/** Docker resolves no container names in its built-in networks, so no container there can have cached an address. */
+const NETWORKS_WITHOUT_DNS = ['bridge', 'host', 'none'];
 
-/** Returns the networks in which other containers can find these ones by name, in alphabetical order. */
+/** Returns the networks in which other containers can resolve the names of `containers`, in alphabetical order. */
 export function listNetworksWithNames(containers: readonly Container[]): string[] {
   const attached = containers.flatMap(({ NetworkSettings }) => Object.keys(NetworkSettings.Networks ?? {}));
-  return [...new Set(attached)].filter((network) => !WITHOUT_NAMES.includes(network)).sort();
+  return [...new Set(attached)].filter((network) => !NETWORKS_WITHOUT_DNS.includes(network)).sort();
 }
 
 /**
- * Returns the addresses that Docker has chosen for the running `containers` of a service, in each network that they share
- * with another container. `running` is the engine's list, because an inspection would wait for any slow `docker diff`.
+ * Returns the addresses that Docker has assigned dynamically to the running `containers` of a service, for each network
+ * that they share with another container. `running` comes from Docker's container list, because inspecting each
+ * container would wait for any slow `docker diff`.
  */
 export function listKnownAddresses(
   unit: string,
@@ -74,7 +79,10 @@ export function listNeighbors(
   return running.filter((one) => neighbors.includes(endpointIn(one, network)));
 }
 
-/** Returns whether the service runs at another address in place of a known one. A replica that is down has not moved. */
+/**
+ * Returns whether the service has lost a recorded address, and one of its containers now runs at a different address or
+ * outside the network. A replica that is merely down, or an additional replica, does not count as a move.
+ */
 export function hasMoved({ network, addresses }: KnownAddresses, own: readonly Container[]): boolean {
   const current = own.filter(isRunning).map((one) => addressesIn(one, network));
   const isElsewhere = (some: readonly string[]): boolean =>
@@ -83,8 +91,9 @@ export function hasMoved({ network, addresses }: KnownAddresses, own: readonly C
 }
 
 /**
- * Returns how many placeholders must start until no other IPv4 address is free below the `wanted` ones. That includes
- * placeholders that get a wanted address on the way. Returns 0 for a network that does not assign the lowest free address.
+ * Returns how many placeholders must start so that no other IPv4 address is free below the `wanted` ones. The count
+ * includes placeholders that receive a wanted address in the process. Returns 0 for a network that does not assign the
+ * lowest free address.
  */
 export function countPlaceholders({ Scope, IPAM, Containers }: Network, wanted: readonly string[]): number {
   if (Scope !== 'local' || IPAM.Driver !== 'default') return 0;
@@ -95,11 +104,11 @@ export function countPlaceholders({ Scope, IPAM, Containers }: Network, wanted: 
     ...Object.values(pool.AuxiliaryAddresses ?? {}),
   ]);
   const attached = Object.values(Containers ?? {}).map(({ IPv4Address }) => IPv4Address);
-  const taken = new Set([...reserved, ...attached].map((address) => numberOf(address ?? '')));
-  const own = wanted.filter(isIpv4).map(numberOf);
+  const taken = new Set([...reserved, ...attached].map((address) => ipv4ToNumber(address ?? '')));
+  const own = wanted.filter(isIpv4).map(ipv4ToNumber);
   const free = pools.flatMap(({ Subnet, IPRange }) => {
     const range = IPRange || Subnet;
-    const first = numberOf(range);
+    const first = ipv4ToNumber(range);
     const end = first + 2 ** (32 - Number(range.split('/')[1]));
     const highest = Math.max(first, ...own.filter((address) => address < end));
     return Array.from({ length: highest - first }, (_, at) => first + at).filter((address) => !taken.has(address));
@@ -121,7 +130,7 @@ function isIpv4(address: string): boolean {
   return !address.includes(':');
 }
 
-/** Ignores a prefix length. */
-function numberOf(address: string): number {
+/** Converts an IPv4 address to a number, and ignores a prefix length. */
+function ipv4ToNumber(address: string): number {
   return address.split('.').reduce((sum, part) => sum * 256 + Number.parseInt(part, 10), 0);
 }

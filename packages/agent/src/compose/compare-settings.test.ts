@@ -35,12 +35,12 @@ describe('the settings of a container', () => {
     expect(compare(wanted, actual).formerSettings.size).toBe(0);
   });
 
-  it('name an edited file of `configs`, which Compose does not compare', () => {
+  it('report an edited file of `configs`, which Compose does not compare', () => {
     expect(compare(`a=2 t=${NEW}`, `a=1 t=${OLD}`, 'content./app.conf').editedFile).toBe('/app.conf');
     expect(compare(`a=1 t=${NEW}`, `a=1 t=${OLD}`, 'content./app.conf').editedFile).toBeUndefined();
   });
 
-  it('have a version only with its secret part', () => {
+  it('contain a version only if they contain its password, not just its user name', () => {
     const settings = new Map([['environment.URL', 'pg://shop_b:first-password@db']]);
     expect([versionsIn(settings, login), versionsIn(settings, token)]).toEqual([[1], []]);
   });
@@ -52,7 +52,7 @@ describe('the output of `compose config`', () => {
     secrets: { key: { environment: 'KEY' } },
   };
 
-  it('has each dollar sign twice, and so has a copy with other settings', () => {
+  it('escapes dollar signs by doubling them, also in a copy with replaced settings', () => {
     const copy = withSettings(config, 'web', new Map([['command.1', '$1$']]));
     expect(Object.fromEntries(wantedSettings(copy, 'web'))).toEqual({
       'environment.A': 'a$b',
@@ -61,7 +61,7 @@ describe('the output of `compose config`', () => {
     });
   });
 
-  it("gets a container's former secret in its hooks too", () => {
+  it("has the container's former secret substituted in its hooks too", () => {
     const hooked = (token: string) => ({
       services: { web: { post_start: [{ command: ['register', `t=${token}`] }] } },
     });
@@ -81,14 +81,14 @@ describe('the output of `compose config`', () => {
     });
   });
 
-  it('shows the variable of a secret only with a further file', () => {
+  it('shows the variable of a secret only with an additional Compose file', () => {
     expect(askForVariables(config, 'web')).toMatch(/"KEY":"\$\{KEY-\}"/);
     expect(askForVariables(config, 'other')).toBeUndefined();
     expect(wantedSettings({ ...config, 'x-rollcall': { KEY: 'k' } }, 'web').get('content./run/secrets/key')).toBe('k');
   });
 });
 
-it('takes a destroyed version for a secret only if the file has had it', () => {
+it('recognizes a destroyed version as a secret only if the file has contained it', () => {
   const [leaked, next] = ['0a', '1b'].map((pair) => pair.repeat(16)) as [string, string];
   const settingsWith = (value: string) => new Map([['environment.URL', `postgres://app:${value}@db/app`]]);
   const compare = (...had: string[]) => {

@@ -1,32 +1,48 @@
-/** Tells what a rotation has changed in a service's settings from what a person has. */
+/**
+ * Compares the settings of an existing Docker Compose container with those that the Compose files specify now. It
+ * separates the differences that a rotation has caused from an operator's edits, so that the agent does not deploy an
+ * edit by accident when it recreates the container. A difference is due to a rotation if the two texts are equal once
+ * all known secrets, their hashes and their user names are removed.
+ */
 import { hash } from 'node:crypto';
 import { listBase64Values, listUnescaped } from '@rollcall/core/internal/decoders';
 import { APR1, BCRYPT, type Earlier, findEarlier, type Value } from '@rollcall/core/internal/managed-files';
 import { COPIED, MOUNTED } from './compose-config.ts';
 
+/** Maps a key such as `environment.NAME` or `command.0` to its text. */
 type Settings = ReadonlyMap<string, string>;
 
 export interface KnownSecret {
-  /** By version, the disabled ones too. */
+  /** The secret's values by version, including disabled versions. */
   readonly values: ReadonlyMap<number, Value>;
-  /** What its file has had. The host forgets a destroyed version, as after a leak, while a container may still have it. */
+  /**
+   * Digests of the values that the secret's file has contained before. The host forgets a destroyed version, for
+   * example after a leak, while a container may still use it.
+   */
   readonly earlier?: readonly Earlier[] | undefined;
-  /** A file has a hash of it. */
+  /** A file contains a password hash of the secret, so any bcrypt or APR1 hash counts as a form of it. */
   readonly hasHash: boolean;
 }
 
 export interface Comparison<Secret> {
-  /** The secrets of which the container has another version than the files. */
+  /** The secrets for which the container has a different version than the files. */
   readonly outdated: readonly Secret[];
-  /** The container's side of each setting that differs only in secrets. */
+  /** The container's text for each setting that differs only in secrets. */
   readonly formerSettings: Settings;
-  /** A file of `secrets` or `configs` differs in more than secrets. Compose itself does not notice that. */
+  /**
+   * The path in the container of a `secrets` or `configs` file that differs in more than secrets, if there is one.
+   * Compose itself does not detect such an edit.
+   */
   readonly editedFile: string | undefined;
 }
 
-/** What remains of a list of keys, however long it is. */
-const LIST = /^[\s,"'[\]]*$/;
+/** Matches what remains of a list of secrets after they are removed, so that lists of any length compare as equal. */
+const EMPTY_LIST = /^[\s,"'[\]]*$/;
 
+/**
+ * Compares `wanted` (from the Compose files) with `actual` (from the container). Settings that exist on only one side
+ * are ignored.
+ */
 export function compareSettings<Secret extends KnownSecret>(
   wanted: Settings,
   actual: Settings,
@@ -37,26 +53,27 @@ export function compareSettings<Secret extends KnownSecret>(
     return former === undefined || former === text ? [] : { key, text, former };
   });
   const known = secrets.map((one) => withEarlier(one, actual));
-  const shapeOf = (text: string): string => withoutSecrets(text, known).replace(LIST, '');
+  const remainderOf = (text: string): string => withoutSecrets(text, known).replace(EMPTY_LIST, '');
   const { rotated = [], edited = [] } = Object.groupBy(differing, ({ text, former }) =>
-    shapeOf(text) === shapeOf(former) ? 'rotated' : 'edited',
+    remainderOf(text) === remainderOf(former) ? 'rotated' : 'edited',
   );
-  const partsOf = (text: string, at: number): string => listParts(text, known.slice(at, at + 1)).join('\0');
+  const secretsTextOf = (text: string, at: number): string => listParts(text, known.slice(at, at + 1)).join('\0');
   return {
     outdated: secrets.filter((_, at) =>
-      differing.some(({ text, former }) => partsOf(text, at) !== partsOf(former, at)),
+      differing.some(({ text, former }) => secretsTextOf(text, at) !== secretsTextOf(former, at)),
     ),
     formerSettings: new Map(rotated.map(({ key, former }) => [key, former])),
     editedFile: edited.find(({ key }) => key.startsWith(COPIED) || key.startsWith(MOUNTED))?.key.replace(/^\w+\./, ''),
   };
 }
 
+/** Returns the secret with the earlier values that occur in `settings` added, under negative version numbers. */
 function withEarlier({ values, earlier = [], hasHash }: KnownSecret, settings: Settings): KnownSecret {
   const found = [...findEarlier(Buffer.from(`\n${[...settings.values()].join('\n')}\n`), earlier)];
   return { hasHash, values: new Map([...values, ...found.map(({ value }, at) => [-1 - at, value] as const)]) };
 }
 
-/** The versions whose secret part is in a setting. */
+/** Returns the versions whose token or password occurs in any setting. A matching user name alone does not count. */
 export function versionsIn(settings: Settings, { values }: Pick<KnownSecret, 'values'>): number[] {
   return [...values].flatMap(([version, { secret }]) => {
     const only = [{ values: new Map([[version, { secret, user: '' }]]), hasHash: false }];
@@ -64,7 +81,10 @@ export function versionsIn(settings: Settings, { values }: Pick<KnownSecret, 'va
   });
 }
 
-/** Whether a setting has the user of this version, if the versions differ in that. */
+/**
+ * Returns whether a setting contains the user name of `version`. Also returns true if that version has no user name, or
+ * if all versions have the same one.
+ */
 export function hasUser(settings: Settings, { values }: Pick<KnownSecret, 'values'>, version = 0): boolean {
   const { user = '' } = values.get(version) ?? {};
   if (user === '' || [...values.values()].every((one) => one.user === user)) return true;
@@ -77,11 +97,12 @@ function withoutSecrets(text: string, secrets: readonly KnownSecret[]): string {
   return decode(text, secrets).replaceAll(patternOf(secrets), '');
 }
 
+/** Returns each occurrence of a secret, of its hash or of its user name in the text. */
 function listParts(text: string, secrets: readonly KnownSecret[]): string[] {
   return decode(text, secrets).match(patternOf(secrets)) ?? [];
 }
 
-/** Undoes the encodings in which a managed file can have a secret, but only where that reveals one. */
+/** Undoes escaping and base64 encoding in the text, but only where that reveals a secret. */
 function decode(text: string, secrets: readonly KnownSecret[]): string {
   const words = secrets.flatMap(({ values }) => [...values.values()].map(({ secret }) => secret));
   const reveals = (encoded: string, plain: string): boolean =>
@@ -92,6 +113,7 @@ function decode(text: string, secrets: readonly KnownSecret[]): string {
     .reduceRight((whole, { from, to, bytes }) => whole.slice(0, from) + bytes.toString() + whole.slice(to), unescaped);
 }
 
+/** Returns a pattern that matches each value, its SHA-256 digest, password hashes, and user names as whole words. */
 function patternOf(secrets: readonly KnownSecret[]): RegExp {
   const values = secrets.flatMap((one) => [...one.values.values()]);
   const longestFirst = (words: string[]): string[] =>

@@ -1,8 +1,13 @@
-/** Reads the output of `docker compose config` for one service, in the terms of `settingsOf`. */
+/**
+ * Reads and rewrites the JSON output of `docker compose config`. The agent uses it to find out which settings a service
+ * would have if Compose recreated it now. Settings are flattened to keys such as `environment.NAME`, the same keys that
+ * `settingsOf` in core produces for an existing container, so that the two can be compared.
+ */
 import { posix } from 'node:path';
 
 type Texts = Record<string, string | null>;
 
+/** A service's reference to an entry of the top-level `secrets` or `configs`. */
 interface Attached {
   readonly source: string;
   readonly target?: string;
@@ -35,14 +40,15 @@ export interface Service extends Partial<Record<(typeof HOOKS)[number], readonly
   readonly memswap_limit?: string | number;
 }
 
+/** An entry of the top-level `secrets` or `configs`. */
 interface Definition {
   readonly file?: string;
-  /** The name of a variable. */
+  /** The name of the environment variable that provides the content. */
   readonly environment?: string;
   readonly content?: string;
 }
 
-/** Each `$` in it is doubled. */
+/** The output of `docker compose config`. Each literal `$` in it is escaped as `$$`. */
 export interface ComposeConfig {
   readonly services?: Readonly<Record<string, Service>>;
   readonly networks?: Readonly<Record<string, { readonly name?: string }>>;
@@ -62,19 +68,22 @@ export function hasHooks(config: ComposeConfig, service: string): boolean {
   return HOOKS.some((name) => config.services?.[service]?.[name]?.length);
 }
 
-/** Returns a further Compose file that removes `build.ssh`, because Compose cannot write a key file as JSON. */
+/** Returns an additional Compose file that removes `build.ssh`, because Compose cannot write a key file as JSON. */
 export function formatWithoutSsh(services: readonly string[]): string {
   return ['services:', ...services.map((name) => `  ${JSON.stringify(name)}: {build: {ssh: !reset null}}`)].join('\n');
 }
 
-/** A further Compose file, with which the output shows the variables of secrets and configs. `undefined` if they have none. */
+/**
+ * Returns an additional Compose file that makes the output include the values of the variables that the service's
+ * `secrets` and `configs` read. Returns `undefined` if they read none.
+ */
 export function askForVariables(config: ComposeConfig, service: string): string | undefined {
   const names = listAttached(config, service).flatMap(([, { environment }]) => environment ?? []);
   const asked = Object.fromEntries(names.map((name) => [name, `\${${name}-}`]));
   return names.length === 0 ? undefined : JSON.stringify({ [VARIABLES]: asked });
 }
 
-/** What a container would get if Compose created it now. */
+/** Returns the settings that a container would have if Compose created it now, with `$$` unescaped. */
 export function wantedSettings(config: ComposeConfig, service: string): Map<string, string> {
   const inParts = Object.entries(partsOf(config.services?.[service] ?? {})).flatMap(([part, texts]) =>
     Object.entries(texts ?? {}).map(([key, text]) => [`${part}.${key}`, text] as const),
@@ -92,8 +101,8 @@ export function wantedSettings(config: ComposeConfig, service: string): Map<stri
 }
 
 /**
- * Returns the project with these settings of the service replaced. A container does not record its hooks, so each key of
- * `inHooks` is replaced wherever it occurs in them.
+ * Returns a copy of the project in which the service has these `settings`. A container does not record its hooks, so
+ * they are rewritten by text instead: each key of `inHooks` is replaced with its value wherever it occurs in a hook.
  */
 export function withSettings(
   config: ComposeConfig,
@@ -118,7 +127,7 @@ export function withSettings(
   return changed;
 }
 
-/** Returns the project as a Compose file. That corrects the settings that Compose writes in a form that it cannot read. */
+/** Returns the project as the text of a Compose file. Corrects settings that Compose prints but cannot read back. */
 export function formatProject(config: ComposeConfig): string {
   const copy = structuredClone(config);
   for (const service of Object.values(copy.services ?? {})) {
@@ -143,7 +152,7 @@ function partsOf(service: Service): Record<string, Texts | string[] | null | und
   return { environment, command, entrypoint, labels, healthcheck: healthcheck?.test, logging: logging?.options };
 }
 
-/** By their path in the container. */
+/** Returns the service's `secrets` and `configs`, each with its path in the container. */
 function listAttached(config: ComposeConfig, service: string): (readonly [string, Definition])[] {
   const folders = [
     ['secrets', '/run/secrets'],

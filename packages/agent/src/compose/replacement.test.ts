@@ -28,16 +28,16 @@ describe('a command of Compose', () => {
     expect(judge(line)).toBe(intent);
   });
 
-  it('counts from another folder only if it names the project', () => {
+  it('applies from another directory only if it specifies the project', () => {
     const lines = ['down', '-p shop down', '--file=../compose.yaml down', '--project-directory /srv/shop down'];
     expect(lines.map((line) => judge(line, '/srv/shop/blog'))).toEqual([undefined, 'stops', 'stops', 'stops']);
   });
 
-  it('stops counting once it hangs', () => {
+  it('is ignored once it has run for ten minutes', () => {
     expect([60_000, 600_000].map((ageMs) => judge('up -d', '/srv/shop', ageMs))).toEqual(['starts', undefined]);
   });
 
-  it('takes a stop back only if it starts that service', () => {
+  it('overrides an earlier stop only if it starts the same service', () => {
     const after = (line: string) => followIntent(judge('down'), judge(line));
     expect(['up -d db', 'ps', 'up -d'].map(after)).toEqual(['stops', 'stops', 'starts']);
   });
@@ -89,12 +89,12 @@ describe('a replacement', () => {
     expect(await replace()).toEqual([true, 'stop create front start', { ours: true }]);
   });
 
-  it('leaves the container that an `up` has created', async () => {
+  it('keeps the container that a concurrent `up` has created', async () => {
     const met = { during: 'stop', leaves: { theirs: true }, intent: 'changes' } as const;
     expect(await replace(met)).toEqual([true, 'stop', { theirs: true }]);
   });
 
-  it('creates nothing from files that a command for another service may have brought', async () => {
+  it('creates no container after a command for another service, because the files may have changed', async () => {
     const met = { during: 'stop', leaves: { old: false }, intent: 'changes' } as const;
     expect(await replace(met)).toEqual([true, 'stop front start', { old: true }]);
   });
@@ -123,7 +123,7 @@ describe('a replacement', () => {
     expect(await replace(failure)).toEqual([false, 'stop create front start', { old: true }]);
   });
 
-  it('renews a stopped container, but not one that someone has just started', async () => {
+  it('recreates a stopped container, but not one that someone has just started', async () => {
     const renewal = { stop: undefined, start: undefined };
     expect(await replace(undefined, renewal, { old: false })).toEqual([true, 'create', { ours: false }]);
     expect(await replace(undefined, renewal)).toEqual([true, '', { old: true }]);

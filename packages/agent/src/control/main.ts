@@ -1,4 +1,8 @@
-/** The composition root of the commands that inspect or control an agent from another process. */
+/**
+ * The entry points for the CLI commands that inspect or control an agent from another process, such as `rollcall agent
+ * status` and `rollcall doctor`. Each function connects the logic to the real file system, clock and network. A running
+ * agent is reached through the status socket in its state directory.
+ */
 
 import { hostname } from 'node:os';
 import { RollcallError } from '@rollcall/core/errors';
@@ -29,12 +33,14 @@ import { readGiven, tolerateAbsent } from '../startup/read-given.ts';
 import { decideStart, type Given, tokenDigest, withoutSpentPoolToken } from '../startup/start.ts';
 import { loadState, prepareDirectory } from '../state/load.ts';
 
-/** Queries the agent that is running on this state directory. Throws `agent_not_running` or `agent_no_answer`. */
+/**
+ * Returns the status of the agent that runs on this state directory. Throws `agent_not_running` or `agent_no_answer`.
+ */
 export async function readAgentStatus(stateDir: string): Promise<AgentStatusAnswer> {
   return askStatus(await resolveDirectory(stateDir));
 }
 
-/** Diagnoses a running or stopped agent without changing anything. */
+/** Diagnoses a running or stopped agent for `rollcall doctor`, and returns the findings. Changes nothing. */
 export async function examineAgent(options: {
   readonly stateDir: string;
   readonly given?: DoctorOptions['given'];
@@ -69,7 +75,10 @@ export async function reloadAgent(stateDir: string): Promise<AgentReloadAnswer> 
   return askReload(await resolveDirectory(stateDir));
 }
 
-/** Asks the running agent to probe its listener and services. Rethrows the agent's error. */
+/**
+ * Asks the running agent to send test requests to its listener and services, or only to `service`, and returns the
+ * results. Rethrows the agent's error.
+ */
 export async function probeAgent(stateDir: string, service?: string): Promise<AgentProbeAnswer> {
   return askProbe(await resolveDirectory(stateDir), service);
 }
@@ -87,12 +96,18 @@ export async function resetHostKey(stateDir: string): Promise<ResetHostKey> {
   }
 }
 
-/** Creates the state directory, and throws what a start with this join token would throw. The agent may be running. */
+/**
+ * Prepares `rollcall agent join`: creates the state directory, and throws the error that starting the agent with this
+ * join token would throw. Throws `identity_missing` if the host has not joined and has neither a token nor a pool to
+ * join. It does not contact the hub, and the agent may be running.
+ *
+ * Returns the host's id, whether the host has already joined, and whether it has already used this token.
+ */
 export async function prepareJoin(options: {
   readonly stateDir: string;
   readonly token?: Uint8Array | undefined;
   readonly host?: string | undefined;
-  /** For a join with a JWT. */
+  /** For a join with a platform JWT instead of a token: the pool (group of hosts) to join, and the hub-root file. */
   readonly byJwt?: { readonly pool: string; readonly hubRootFile: string } | undefined;
 }): Promise<{ readonly host: string; readonly hasJoined: boolean; readonly isTokenUsed: boolean }> {
   const text = options.token && parseTokenFile(options.token);
@@ -111,7 +126,8 @@ export async function prepareJoin(options: {
   };
   await prepareDirectory(place);
   const stored = await unlessReplaced(place, (await loadState(place))?.state, given, readMachine);
-  // The agent gets the token, in case the host cannot return with its key.
+  // A pool member that is trying to return counts as not joined, so that the agent receives the token in case the hub
+  // does not accept its host key.
   const mayNeedToken = text !== undefined && stored?.membership?.away !== undefined;
   const hasJoined = !mayNeedToken && (stored?.assignments.has('master') ?? false);
   tolerateAbsent(read, hasJoined, createLog('silent'));

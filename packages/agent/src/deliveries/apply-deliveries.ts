@@ -1,4 +1,8 @@
-/** Applies the deliveries of one response. Each applies atomically, and never replaces a newer revision. */
+/**
+ * Verifies and applies the deliveries in a response from the hub. A delivery is an encrypted message that carries an
+ * assignment: the versions of one secret that this host should accept and send. Each delivery applies atomically, and
+ * never replaces a newer revision. The functions only compute the new state, which the caller must write to disk.
+ */
 import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
 import type { JsonValue } from '@rollcall/core/json';
 import { parseSecretName } from '@rollcall/core/keys';
@@ -7,21 +11,25 @@ import { type Assignment, isDrop, openDelivery } from '@rollcall/core/seal';
 import type { LogAction, Refusal } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 
-/** After this many refusals in a row, an agent logs an error. */
+/** After this many consecutive refusals for one secret, the log level changes from warning to error. */
 const REFUSALS_BEFORE_ERROR = 3;
 
 /** Agents up to 0.3.0 cannot read a state with more assignments. */
 export const PORTABLE_ASSIGNMENTS = 64;
 
 export interface AppliedDeliveries {
-  /** Takes effect only after it is written to disk. */
+  /** The new state. It takes effect only after it is written to disk. */
   readonly next: DurableState;
   readonly applied: readonly Assignment[];
-  /** Replaces the previous refusals, so a response without a bad delivery clears them. */
+  /** The refusals by secret. They replace the previous ones, so a response without a bad delivery clears them. */
   readonly refused: ReadonlyMap<string, Refusal>;
   readonly logs: readonly LogAction[];
 }
 
+/**
+ * Decrypts and applies each delivery, and skips those that the host has already applied. An invalid delivery does not
+ * throw or affect the others: it is recorded in `refused` and `logs`, and its secret keeps the current assignment.
+ */
 export function applyDeliveries(
   durable: DurableState,
   deliveries: readonly JsonValue[],
@@ -54,7 +62,10 @@ export function applyDeliveries(
   return { next, applied, refused, logs };
 }
 
-/** `issued` is `undefined` if the hub does not say which secrets have an issuer. */
+/**
+ * Returns the state with the hub's list of the secrets that have an issuer, such as database logins. Returns the same
+ * object if the list is unchanged, or is `undefined` because the hub does not send it.
+ */
 export function withIssued(durable: DurableState, issued: readonly string[] | undefined): DurableState {
   return issued === undefined || issued.join() === (durable.issued ?? []).join() ? durable : { ...durable, issued };
 }
@@ -81,9 +92,12 @@ function withAssignment(durable: DurableState, assignment: Assignment, hubKeySer
   };
 }
 
-/** A dropped secret keeps an entry with its revision. Evicts the oldest such entries to make room for active secrets. */
+/**
+ * Removes the oldest entries of dropped secrets while the map is over its size limit. A secret that was removed from
+ * the host ("dropped") keeps an entry with its revision, so that replayed deliveries are refused.
+ */
 function evictDropped(assignments: Map<string, Assignment>): ReadonlyMap<string, Assignment> {
-  // A host with few secrets can still go back to the previous release.
+  // A host with few secrets uses the lower limit, so that it can still be downgraded to 0.3.0.
   const isPortable =
     assignments.size <= PORTABLE_ASSIGNMENTS + 1 &&
     [...assignments.values()].filter((held) => !isDrop(held)).length <= limits.presentedTokens + 1;

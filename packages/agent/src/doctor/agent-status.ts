@@ -1,4 +1,7 @@
-/** Builds the response of the status socket: the agent's state, and its problems with hints. Contains no secrets. */
+/**
+ * Builds the response of the agent's status socket, which `rollcall agent status` and `rollcall doctor` read. It
+ * describes the agent's state and lists its problems, each with a hint. It contains no secret values.
+ */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import { attributeProblem } from '@rollcall/core/liveness';
 import { isDrop } from '@rollcall/core/seal';
@@ -8,11 +11,12 @@ import { alarmCode, describeAudit } from '../hub/witness-audit.ts';
 import { incarnationOf, wantedCertificates } from '../identities/certificates.ts';
 import type { AgentState, Moment } from '../state/agent-state.ts';
 
-/** What the parts of an agent outside `tick` add to its problems. */
+/** The token files and problems of those parts of the agent that run outside its main loop (`tick`). */
 interface Surroundings extends Pick<Moment, 'tokenFiles'> {
   readonly problems?: readonly ErrorCode[];
 }
 
+/** Returns the agent's status. The problems are ordered from most to least severe. */
 export function describeAgent(
   state: AgentState,
   listener?: ListenerStatus,
@@ -23,7 +27,8 @@ export function describeAgent(
   const client = durable.certificates.get('client')?.current;
   return {
     host: durable.host,
-    // Until the hub delivers keys, use the incarnation that the operator configured.
+    // The incarnation is the counter that invalidates a host's earlier credentials. Until the hub delivers keys, report
+    // the one that the operator configured.
     incarnation: incarnationOf(durable) ?? fleet?.incarnation ?? durable.incarnation ?? null,
     fingerprint: durable.hostKeys[0]?.public.fingerprint ?? '',
     held: Object.fromEntries(
@@ -44,7 +49,10 @@ export function describeAgent(
   };
 }
 
-/** Until the hub has answered, the status blames no file or service for differing from the agent's state. */
+/**
+ * Returns the status with `token_file_drifted` and `service_probe_failed` replaced by `state_unconfirmed` if the hub
+ * has not responded yet. Until then, the agent's own state may be the outdated side of such a mismatch.
+ */
 export function withAttributedProblems(status: AgentStatusAnswer): AgentStatusAnswer {
   const { problems, tokenFiles, services, lastAnswerAt } = status;
   const attribute = (code: string) => attributeProblem(code, lastAnswerAt !== null);
@@ -61,6 +69,7 @@ export function withAttributedProblems(status: AgentStatusAnswer): AgentStatusAn
   };
 }
 
+/** Lists the versions that the host accepts and sends for each secret, except the master key and removed secrets. */
 function heldTokens(state: AgentState): HeldToken[] {
   return [...assignmentsInUse(state).values()]
     .filter((held) => held.secret !== 'master' && !isDrop(held))
@@ -72,7 +81,10 @@ function heldTokens(state: AgentState): HeldToken[] {
     }));
 }
 
-/** Returns `null` for a bearer derived from an existing fleet's master key, whose version only the hub knows. */
+/**
+ * Returns the version of the master key with which the agent currently authenticates. Returns `null` for a bearer that
+ * is derived from an existing fleet's master key, whose version only the hub knows.
+ */
 function versionToSend({ durable, bearer }: AgentState): number | null {
   const master = durable.assignments.get('master');
   if (master === undefined) return null;
@@ -80,10 +92,11 @@ function versionToSend({ durable, bearer }: AgentState): number | null {
   return bearer.otherUntilMs !== undefined && other !== undefined ? other.version : master.send;
 }
 
-/** Most severe first, without duplicates. */
+/** Returns the codes of the agent's current problems, most severe first and without duplicates. */
 function problemCodes(state: AgentState, around: Surroundings, listener?: ListenerStatus): readonly ErrorCode[] {
   const { alarm } = state.audit.witness;
-  // Certificate requests then fail too, but their hint about the pinned key would mislead.
+  // If the host is out of its pool, certificate requests fail too. Omit those problems, because their hint about the
+  // pinned key would mislead.
   const isOutOfPool = ['host_forgotten', 'return_refused', 'pool_full'].includes(state.keyProof?.problem ?? '');
   const codes: (ErrorCode | undefined)[] = [
     alarm && alarmCode(alarm.reason),
@@ -102,12 +115,13 @@ function problemCodes(state: AgentState, around: Surroundings, listener?: Listen
   return [...new Set(codes.filter((code) => code !== undefined))];
 }
 
-/** Having no listener configured is not a problem. */
+/** Returns why the listener (the agent's HTTPS port) is closed, if that is an error. Having none configured is not. */
 function listenerProblem(listener: ListenerStatus | undefined): ErrorCode | undefined {
   const reason = listener === undefined || listener.address === null ? null : listener.reason;
   return reason !== null && Object.hasOwn(errorTable, reason) ? (reason as ErrorCode) : undefined;
 }
 
+/** The problem, if any, for each state of the pin, which is the hub's record of this host's public key. */
 const pinProblems: Readonly<Record<PinState, ErrorCode | undefined>> = {
   pinned: undefined,
   none: 'pin_missing',

@@ -1,4 +1,8 @@
-/** Turns observations of an agent into findings, each with the command that fixes it. */
+/**
+ * Produces the findings of `rollcall doctor` for an agent. The input is an `ObservedAgent`: facts that were already
+ * collected about the state directory, the hubs and the running agent. The functions here perform no I/O. Each finding
+ * has a code, an explanation, and a `remedy`, which is a shell command that fixes or investigates the problem.
+ */
 
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import { hintOf, subjectOfFile } from '@rollcall/core/internal/error-hints';
@@ -8,7 +12,9 @@ import { evaluatePlatforms } from '@rollcall/protocol/internal/platform-checks';
 import { evaluateTokenFiles } from './evaluate-token-files.ts';
 import type { GivenFile, ObservedAgent, ProbedHub } from './observed-agent.ts';
 
-/** Findings of `rollcall doctor` about services and their check ports. */
+/**
+ * Returns findings for unsafe socket directories, and for each service for which the running agent reports a problem.
+ */
 export function evaluateServices({ directory, running, unsafeSockets = [] }: ObservedAgent): Finding[] {
   const code = 'socket_directory_unsafe';
   const unsafe = unsafeSockets.map(({ socket, directory, fix }) => ({
@@ -31,6 +37,10 @@ export function evaluateServices({ directory, running, unsafeSockets = [] }: Obs
   return [...unsafe, ...reported];
 }
 
+/**
+ * Returns a finding for each check port that an unprivileged user could bind. A check port is where a service asks the
+ * agent whether a caller's token is valid.
+ */
 export function evaluateCheckPorts({ unprivilegedPorts = [] }: ObservedAgent): Finding[] {
   const { text, hint } = errorTable.check_port_unprivileged;
   return unprivilegedPorts.map(({ name, listen }) => ({
@@ -50,7 +60,7 @@ const remedies: Readonly<Record<string, (service: ServiceStatus) => string>> = {
   verifier_answer_unusable: ({ url }) => `curl -i ${shellWord(url)}`,
 };
 
-/** Returns the findings in the order in which to fix them. */
+/** Returns all findings, in the order in which to fix them. If the state directory is missing, that is the only one. */
 export function evaluateAgent(agent: ObservedAgent): Finding[] {
   if (agent.directoryInfo.state === 'absent') return [missingDirectory(agent)];
   return [
@@ -79,6 +89,7 @@ function missingDirectory({ directory }: ObservedAgent): Finding {
   };
 }
 
+/** Checks the state directory's owner, mode and writability, and that the path of its socket is short enough. */
 function evaluateDirectory({
   directory,
   directoryInfo,
@@ -114,6 +125,10 @@ function evaluateDirectory({
   ];
 }
 
+/**
+ * Checks the agent's redundant state files ("slots"). A `torn` file is damaged, and a `whole` file is intact. One
+ * intact file is enough for the agent to start.
+ */
 function evaluateSlots({ directory, slots, uid, identity }: ObservedAgent): Finding[] {
   const privacy = slots.flatMap(({ path, info }) =>
     evaluatePrivacy(info, { path, uid, loose: 'slot_loose_mode', foreign: 'slot_wrong_owner' }),
@@ -151,6 +166,7 @@ function evaluateSlots({ directory, slots, uid, identity }: ObservedAgent): Find
   ];
 }
 
+/** Reports a host that has no state, or that has a host key but has never joined. */
 function evaluateIdentity({ directory, slots, identity }: ObservedAgent): Finding[] {
   const isEmpty = slots.every(({ content }) => content === 'absent');
   if (!isEmpty && (identity === null || identity.hasCredential)) return [];
@@ -161,7 +177,10 @@ function evaluateIdentity({ directory, slots, identity }: ObservedAgent): Findin
   return [{ code: 'identity_missing', about: directory, text, remedy }];
 }
 
-/** A file may be missing once the host has a credential. Files that exist are always checked. */
+/**
+ * Checks a file that the configuration specifies, such as the join token or the hub-root file. It may be missing once
+ * the host has a credential. If it exists, a secret file must be private, and a hub root must match the stored one.
+ */
 function evaluateGiven({ uid, identity }: ObservedAgent, { key, path, info, root }: GivenFile): Finding[] {
   const isSecret = key !== 'hub_root_file';
   const missing: Finding = {
@@ -191,6 +210,9 @@ function evaluateHubs({ hubs, directory }: ObservedAgent): Finding[] {
   return hubs.flatMap((hub) => [...evaluateConnection(hub, directory), ...evaluateClock(hub)]);
 }
 
+/**
+ * Explains a failed connection to one hub address: a proxy or load balancer, DNS, an untrusted server, or no response.
+ */
 function evaluateConnection({ url, failure }: ProbedHub, directory: string): Finding[] {
   if (failure === null) return [];
   const address = url.replace(/^https:\/\//, '').replace(/\/+$/, '');
@@ -213,6 +235,7 @@ function evaluateConnection({ url, failure }: ProbedHub, directory: string): Fin
   return [{ code: 'hub_unreachable', about: url, text, remedy }];
 }
 
+/** Reports a clock that differs from the hub's by more than `limits.clockSkewMs`. */
 function evaluateClock({ url, dateMs, localMs }: ProbedHub): Finding[] {
   const skewMs = dateMs === null ? 0 : localMs - dateMs;
   if (Math.abs(skewMs) <= limits.clockSkewMs) return [];
@@ -220,7 +243,7 @@ function evaluateClock({ url, dateMs, localMs }: ProbedHub): Finding[] {
   return [{ code: 'clock_skew', about: 'the clock of this machine', text, remedy: 'timedatectl set-ntp true' }];
 }
 
-/** A listener that is configured but closed makes the host unreachable. */
+/** Reports a listener (the agent's HTTPS port) that is configured but closed, which makes the host unreachable. */
 function evaluateListener({ directory, running }: ObservedAgent): Finding[] {
   const { open, address = null, reason } = running?.listener ?? {};
   if (open !== false || address === null) return [];
@@ -229,7 +252,9 @@ function evaluateListener({ directory, running }: ObservedAgent): Finding[] {
   return [{ code: 'listener_closed', about: address, text: `The listener is closed (${reason}). ${hint}`, remedy }];
 }
 
-/** Problems that the running agent reports and no other finding covers. */
+/**
+ * Returns the running agent's own problems, except those that the findings for its listener, files or services cover.
+ */
 function evaluateRunning({ directory, running }: ObservedAgent): Finding[] {
   const reported = new Set<string | null | undefined>([
     running?.listener?.reason,

@@ -1,4 +1,8 @@
-/** The responses of the SPIFFE Workload API, X.509 and JWT profiles. */
+/**
+ * Builds the responses of the SPIFFE Workload API, through which local programs fetch their certificates, JWTs and
+ * trust bundles from the agent. It implements the X.509 and JWT profiles. The caller handles the socket and the gRPC
+ * streams. Messages are encoded directly as protobuf fields, so the comment of each response lists its field numbers.
+ */
 import { utf8 } from '@rollcall/core/bytes';
 import { errorTable } from '@rollcall/core/errors';
 import { isAudience } from '@rollcall/protocol';
@@ -8,24 +12,31 @@ import { field, frame, readStrings, struct } from './protobuf.ts';
 import type { HeldIdentity } from './svid.ts';
 import type { VerifyJwt } from './verify-jwt.ts';
 
-/** What one socket serves. */
+/** The identity and trust data that one socket serves. */
 export interface Served {
+  /**
+   * The identity's certificate and key. `undefined` before the first one, and `unassigned` if the host may not have it.
+   */
   readonly held: HeldIdentity;
   readonly trustDomain: string;
   readonly bundle: readonly Uint8Array[];
+  /** The revocation lists and JWT keys with which programs verify their peers, once the agent has received them. */
   readonly checks?: PeerChecks | undefined;
-  /** `undefined` for an identity that only serves. */
+  /** Fetches a JWT for an audience. `undefined` for the identity `listener`, which only serves and has no JWTs. */
   readonly fetchJwt?: ((audience: string) => Promise<string | undefined>) | undefined;
   readonly verifyJwt: VerifyJwt;
 }
 
 export interface WorkloadCall {
   readonly path: string | undefined;
-  /** The header `workload.spiffe.io`. A program that is tricked into forwarding a request does not add it. */
+  /**
+   * The header `workload.spiffe.io`, which must be `true`. A program that is tricked into forwarding a request lacks
+   * it.
+   */
   readonly securityHeader: unknown;
 }
 
-/** A gRPC status, which ends the stream. */
+/** A gRPC error status, which closes the stream. */
 export interface CallEnd {
   readonly status: number;
   readonly message: string;
@@ -41,7 +52,10 @@ const NOT_READY: CallEnd = {
   message: 'The agent has no certificate yet. See `rollcall agent status`.',
 };
 
-/** Returns the current message of the call's stream, with its gRPC prefix. */
+/**
+ * Returns the current message for a streaming call, with its gRPC prefix. Returns an error status instead if the
+ * security header is missing, the method is unknown, or the requested data is not available to this socket.
+ */
 export function answerWorkload({ path, securityHeader }: WorkloadCall, served: Served): Uint8Array | CallEnd {
   if (securityHeader !== 'true')
     return { status: INVALID_ARGUMENT, message: 'Send the header workload.spiffe.io: true.' };
@@ -53,7 +67,10 @@ export function answerWorkload({ path, securityHeader }: WorkloadCall, served: S
 
 export type UnaryMethod = (request: Uint8Array, served: Served) => Promise<Uint8Array | CallEnd>;
 
-/** Finds a method with a single response. `answerWorkload` handles all other calls, and refuses invalid ones. */
+/**
+ * Returns the handler of a method with a single response. Returns `undefined` for all other calls, including those
+ * without the security header. Pass these to `answerWorkload`.
+ */
 export function findUnaryMethod({ path, securityHeader }: WorkloadCall): UnaryMethod | undefined {
   if (securityHeader !== 'true') return undefined;
   if (path === '/SpiffeWorkloadAPI/FetchJWTSVID') return jwtResponse;
@@ -89,7 +106,7 @@ function jwtBundlesResponse({ trustDomain, checks }: Served): Uint8Array | CallE
 async function jwtResponse(request: Uint8Array, { held, fetchJwt }: Served): Promise<Uint8Array | CallEnd> {
   const strings = readStrings(request);
   const [audience, ...more] = new Set(strings?.get(1));
-  // Each of several audiences could replay the JWT at the others.
+  // Allow only one audience, because each of several could replay the JWT to the others.
   if (!isAudience(audience) || more.length > 0)
     return { status: INVALID_ARGUMENT, message: 'Send one audience of 1 to 255 ASCII characters without spaces.' };
   if (held === undefined) return NOT_READY;

@@ -114,7 +114,7 @@ it.each([false, true])('disables the only working key only after a leak: %s', as
   expect(keys.get('old-key')).toBe(!isUrgent);
 });
 
-it('lets no restored hub change a version that it has destroyed', async () => {
+it('does not let a restored hub re-enable a version that the issuer has destroyed', async () => {
   const { keys, follow } = createWorld();
   keys.set('new-key', true);
   for (const goal of ['disabled', 'destroyed', 'disabled', 'enabled'] as const)
@@ -122,7 +122,7 @@ it('lets no restored hub change a version that it has destroyed', async () => {
   expect([...keys.keys()]).toEqual(['new-key']);
 });
 
-it('names the one caller that has not switched among many, and says when it cannot', async () => {
+it('reports the one caller among many that has not switched, and reports a gap if there are too many', async () => {
   const { keys, uses, follow } = createWorld();
   keys.set('new-key', true);
   const order = orderOf({ 'old-key': 'retiring', 'new-key': 'working' });
@@ -142,13 +142,13 @@ it.each([
   ['observe', 'old-key', [2]],
   ['observe', 'dead-key', []],
   ['accept', 'old-key', []],
-])('reports a new key as refused only if hosts can return: %s, %s', async (phase, old, refuses) => {
+])('reports a new key as refused only if hosts can return to the old key: %s, %s', async (phase, old, refuses) => {
   const order = { ...orderOf({ [old]: 'retiring', 'broken-key': 'working' }), phase };
   expect(await createWorld().follow(order)).toMatchObject({ accepts: [], refuses });
 });
 
 it.each(['from its start', 'after a planned disabling', 'as a new issuer'])(
-  'ends a leaked version for the first time only once: %s',
+  'marks only the first attempt to disable a leaked version with isFirst: %s',
   async (how) => {
     const { follow, contained } = createWorld();
     const ended = { leaked: 'disabled', 'old-key': 'working' } as const;
@@ -163,7 +163,7 @@ it.each(['from its start', 'after a planned disabling', 'as a new issuer'])(
 it.each([
   ['done', null],
   ['disable', 'request'],
-])('does not take a version that ended in the phase %s for the one of a later leak', async (phase, request) => {
+])('does not treat a version that was disabled in the phase %s as leaked in a later leak', async (phase, request) => {
   const { follow, contained } = createWorld();
   await follow(orderOf({ earlier: 'retiring' }));
   await follow({ ...orderOf({ earlier: 'disabled', 'old-key': 'working' }), phase });

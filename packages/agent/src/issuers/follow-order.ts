@@ -53,7 +53,7 @@ export interface OrderPorts {
   readonly save: () => Promise<void>;
   readonly clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly random: Random;
-  /** The issuer's `alternates` setting: rotations alternate between the logins, and do not return to the original. */
+  /** The issuer's `alternate` setting: programs stay on the second login after a rotation, and do not move back. */
   readonly alternates?: boolean | undefined;
 }
 

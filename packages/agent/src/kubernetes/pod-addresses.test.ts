@@ -46,14 +46,14 @@ function nameAt(minute: number): string {
   return names.of(IP, at(minute) + HUB_AHEAD_MS, 'api-1/api');
 }
 
-it('names each holder of an address, and none where that is in doubt', () => {
+it('resolves an address to the workload that had it at the time, and to none if that is uncertain', () => {
   see(`report-${START}`, 0, 2);
   see('migrate-20250101', 2);
   send();
   expect([-1, 1, 2, 3, 21].map(nameAt)).toEqual([IP, 'shop/cronjob/report', IP, 'shop/job/migrate-20250101', IP]);
 });
 
-it('sends only changes, and everything after a loss', () => {
+it('sends only changes, and the whole directory after the hub has lost it', () => {
   see('a', 0, 1);
   expect([send(), send()]).toEqual([1, 0]);
   see('b', 2);
@@ -61,7 +61,7 @@ it('sends only changes, and everything after a loss', () => {
   expect([send(), nameAt(3), send(true), nameAt(3)]).toEqual([1, IP, 2, 'shop/job/b']);
 });
 
-it('ends a pod that vanished while the agent was down', () => {
+it('treats a pod that vanished while the agent was down as finished', () => {
   see('a', 0);
   send();
   addresses = new PodAddresses('second');
@@ -69,7 +69,7 @@ it('ends a pod that vanished while the agent was down', () => {
   expect([5, 15].map(nameAt)).toEqual(['shop/job/a', IP]);
 });
 
-it('leaves the address of a node unnamed', () => {
+it('does not attribute the address of a node to a host-network pod', () => {
   see('a', 0, undefined, true);
   expect([send(), nameAt(1)]).toEqual([0, IP]);
 });

@@ -1,4 +1,9 @@
-/** Remembers which workload had which address, and reports what the hub does not know yet. */
+/**
+ * Records which Kubernetes workload had which pod IP address at what time, and reports that in heartbeats. The hub uses
+ * this directory to show a caller as a workload, such as `shop/cronjob/report`, instead of as an address that
+ * Kubernetes reuses. Each change has a serial number, so that a heartbeat needs to carry only the changes since the
+ * last report.
+ */
 import { hash } from 'node:crypto';
 import {
   ENDED_PODS,
@@ -17,6 +22,7 @@ export type PodsReport = NonNullable<HeartbeatBody['pods']>;
 export interface SeenPod {
   readonly namespace: string;
   readonly pod: Pod;
+  /** Kubernetes has deleted the pod. */
   readonly isDeleted: boolean;
   /** The Job that owns it, if that is known. */
   readonly job: Pick<Job, 'metadata'> | undefined;
@@ -28,29 +34,32 @@ export interface SeenPod {
 const ID_CHARACTERS = 12;
 const DAY_MS = 86_400_000;
 
+/** The agent's in-memory directory of running and recently finished pods. */
 export class PodAddresses {
   readonly #session: string;
   readonly #pods = new Map<string, { readonly pod: PodAddress; readonly serial: number }>();
   readonly #namespaces = new Set<string>();
   #serial = 0;
+  /** The serial number up to which the hub has the directory. `undefined` if the next report must be complete. */
   #reported: number | undefined;
 
-  /** `session` must differ from that of every earlier start. */
+  /** `session` prefixes the ids of reports, and must differ from that of every earlier start of the agent. */
   constructor(session: string) {
     this.#session = session;
   }
 
-  /** Call once every pod of the namespace was seen. */
+  /** Marks a namespace as fully listed. Call it after every pod of the namespace has been passed to `see`. */
   complete(namespace: string): void {
     this.#namespaces.add(namespace);
     this.#serial += 1;
   }
 
+  /** Records the addresses of a pod, and its end time once it has finished or is deleted. Ignores host-network pods. */
   see(seen: SeenPod): void {
     const { metadata, spec, status } = seen.pod;
-    // Every program on the node has that address.
+    // The address of such a pod identifies nothing, because every program on the node shares it.
     if (spec.hostNetwork === true) return;
-    // One address of each family. An ended pod may no longer show them.
+    // A pod has at most one IPv4 and one IPv6 address. A finished pod may no longer show them.
     for (const index of [0, 1]) {
       const id = hash('sha256', `${metadata.uid} ${index}`, 'base64url').slice(0, ID_CHARACTERS);
       const known = this.#pods.get(id)?.pod;
@@ -67,7 +76,10 @@ export class PodAddresses {
     }
   }
 
-  /** `isLost`: the hub has another directory than it confirmed. */
+  /**
+   * Returns the changes since the last delivered report, or only the directory's id if there are none. Returns the
+   * whole directory at first, and if `isLost` says that the hub's copy is not the one that it confirmed.
+   */
   report(isLost: boolean): PodsReport {
     const id = this.#idOf(this.#serial);
     const after = isLost ? undefined : this.#reported;
@@ -75,7 +87,7 @@ export class PodAddresses {
     const changed = [...this.#pods.values()].filter(({ serial }) => serial > (after ?? 0)).map(({ pod }) => pod);
     const running = changed.filter(({ untilMs }) => untilMs === undefined);
     const ended = keepEnded(changed);
-    // Only a whole report can leave out pods that have ended.
+    // Only a complete report may omit finished pods that exceed the limit.
     if (after !== undefined && running.length + ended.length < changed.length) return this.report(true);
     return {
       id,
@@ -85,18 +97,21 @@ export class PodAddresses {
     };
   }
 
+  /** Records that the hub has received `report`, so that the next report contains only later changes. */
   reported(report: PodsReport): void {
     if (typeof report === 'string' || !report.id.startsWith(`${this.#session}.`)) return;
-    // The hub keeps only a part of too many pods, so changes could not make its directory whole.
-    const isCut = [...this.#pods.values()].filter(({ pod }) => pod.untilMs === undefined).length > RUNNING_PODS;
+    // Above the limit, the hub has only some of the pods, and later changes cannot complete its directory. So stop
+    // reporting any namespace as fully listed.
+    const isTruncated = [...this.#pods.values()].filter(({ pod }) => pod.untilMs === undefined).length > RUNNING_PODS;
     this.#reported = Number(report.id.slice(this.#session.length + 1));
-    if (isCut) this.#namespaces.clear();
+    if (isTruncated) this.#namespaces.clear();
   }
 
   #idOf(serial: number): string {
     return `${this.#session}.${serial}`;
   }
 
+  /** Forgets the finished pods that exceed the limit. If one was never reported, the next report is complete. */
   #prune(): void {
     const kept = new Set(keepEnded([...this.#pods.values()].map(({ pod }) => pod)));
     for (const [id, { pod, serial }] of this.#pods) {
@@ -107,6 +122,7 @@ export class PodAddresses {
   }
 }
 
+/** Returns when the pod started and, unless it is still running, when it ended. Uses the agent's clock. */
 function lifeOf({ pod, isDeleted, nowMs, clockAheadMs }: SeenPod): Pick<PodAddress, 'fromMs' | 'untilMs'> {
   const date = (text = ''): number =>
     Math.max(0, Math.round(Math.min(nowMs, Date.parse(text) - clockAheadMs || nowMs)));
@@ -119,6 +135,9 @@ function lifeOf({ pod, isDeleted, nowMs, clockAheadMs }: SeenPod): Pick<PodAddre
   return { fromMs, untilMs: date(ends.toSorted((a, b) => a.localeCompare(b)).at(-1)) };
 }
 
+/**
+ * Lists the Secrets that a pod reads through variables or volumes. Only for pods that run to completion, as in a Job.
+ */
 function readsOf({ spec }: Pod): Pick<PodAddress, 'reads'> {
   if (spec.restartPolicy === 'Always') return {};
   const inVariables = [...spec.containers, ...(spec.initContainers ?? [])].flatMap(({ env = [], envFrom = [] }) => [
@@ -134,9 +153,11 @@ function readsOf({ spec }: Pod): Pick<PodAddress, 'reads'> {
   return reads.length === 0 ? {} : { reads };
 }
 
+/** Returns the pod's workload as `NAMESPACE/KIND/NAME`. */
 function nameOf({ namespace, pod, job }: SeenPod): string {
   const { kind, name } = workloadOf(pod, job && [job]);
-  // The agent may not be allowed to list Jobs. A CronJob names each after the minute for which it was scheduled.
+  // The agent may not be allowed to list Jobs. It then recognizes a CronJob's Job by its name, which ends with the
+  // scheduled time in minutes since 1970.
   const [, cronJob, minute] = (kind === 'job' && job === undefined && /^(.+)-(\d{8})$/.exec(name)) || [];
   const isScheduled = Math.abs(Date.parse(pod.metadata.creationTimestamp ?? '') - Number(minute) * 60_000) < DAY_MS;
   return `${namespace}/${isScheduled ? `cronjob/${cronJob}` : `${kind}/${name}`}`.slice(0, limits.placeCharacters);

@@ -1,4 +1,8 @@
-/** Which credentials a host accepts from callers, according to its assignments: shared tokens, and the hub's command bearers. */
+/**
+ * Determines which credentials a host accepts from callers. The input is the host's assignments, in which the hub lists
+ * the versions of each secret to accept and send. There are two kinds of credentials: shared tokens, which many hosts
+ * send, and command bearers (`rcc_…`), which are specific to this host and come with its assignment of the master key.
+ */
 
 import { hash } from 'node:crypto';
 import { decodeUtf8 } from '@rollcall/core/bytes';
@@ -22,20 +26,23 @@ export interface DisabledToken {
   readonly role: 'disabled';
 }
 
+/** The credentials that a host accepts. Lookups ignore whitespace around the presented text. */
 export interface Acceptance {
   /** No credential is accepted, so every request is refused. */
   readonly isEmpty: boolean;
   readonly tokens: readonly AcceptedToken[];
-  /** Throws `unauthenticated`, as does `verifyCommand`. */
+  /** Returns the secret and version of an accepted shared token. Throws `unauthenticated` for any other text. */
   verifyToken(presented: string): AcceptedToken;
   /** Looks up a disabled version, so that its caller can be reported. Returns `undefined` for unknown tokens. */
   findDisabled(presented: string): DisabledToken | undefined;
-  /** `presented`: the text of a command bearer, `rcc_…`. */
+  /** Returns the master key version of an accepted command bearer. Throws `unauthenticated` for any other text. */
   verifyCommand(presented: string): { readonly version: number };
 }
 
+/** The secret name of the fleet's master key. */
 export const MASTER = 'master';
 
+/** Builds the lookup tables for these assignments. The result does not follow later changes to them. */
 export function createAcceptance(assignments: ReadonlyMap<string, Assignment>): Acceptance {
   const tokens = [...assignments.values()]
     .filter(({ secret }) => secret !== MASTER)
@@ -53,7 +60,9 @@ export function createAcceptance(assignments: ReadonlyMap<string, Assignment>): 
   };
 }
 
-/** The shared token that a host sends; `undefined` for an assignment of the master key. */
+/**
+ * Returns the value of the shared token that the host sends, or `undefined` if there is none, as for the master key.
+ */
 export function presentedToken({ secret, accept, send }: Assignment): string | undefined {
   if (secret === MASTER) return undefined;
   const value = accept.find(({ version }) => version === send)?.value;
@@ -67,7 +76,7 @@ function roleOf(version: number, send: number): TokenRole {
 
 type Accepted<Of> = readonly [text: string, of: Of];
 
-/** Indexes by digest, so that lookup time reveals nothing about a token. */
+/** Returns a map from each token's SHA-256 digest to its data, so that lookup time reveals nothing about a token. */
 export function byDigest<Of>(accepted: readonly Accepted<Of>[]): ReadonlyMap<string, Of> {
   return new Map(accepted.map(([text, of]) => [hash('sha256', text), of]));
 }
@@ -89,7 +98,7 @@ export function readTokens(
   });
 }
 
-/** Removes the accepted and disabled shared tokens of this host from a text. */
+/** Returns a function that redacts this host's accepted and disabled shared tokens in a text. */
 export function redactorOf(assignments: ReadonlyMap<string, Assignment>): (text: string) => string {
   const tokens = [...assignments.values()].flatMap((one) => readTokens(one, [...one.accept, ...(one.refuse ?? [])]));
   return createRedactor(tokens.map(([text]) => text));

@@ -1,6 +1,10 @@
 /**
- * Authenticates a caller of this host by the headers alone, before a body is read. Every credential in the request must be valid: one
- * valid credential does not make up for an invalid one. A shared token does not prove the host id that is sent with it.
+ * Authenticates a request to this host from its headers alone, before the body is read. A caller presents a command
+ * bearer in `Authorization`, which is specific to this host, or shared tokens in `X-Node-Token`, or both. Every
+ * credential in the request must be valid: a valid one does not make up for an invalid one. A shared token does not
+ * prove the host id that is sent with it in `X-Rollcall-Host`.
+ *
+ * A probe is a test request from the hub or this agent, marked with `X-Rollcall-Probe`.
  */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { isHostId } from '@rollcall/core/keys';
@@ -9,16 +13,20 @@ import type { Acceptance, AcceptedToken, DisabledToken } from './acceptance.ts';
 
 export interface Caller {
   readonly authMethod: 'command' | 'shared-token';
-  /** The verified host id. Only this host's command bearer proves it. */
+  /** This host's id if the caller presented its command bearer, and otherwise `null`. */
   readonly host: string | null;
   /** The unverified host id that a caller sent with a shared token. */
   readonly declaredHost: string | null;
   readonly tokens: readonly AcceptedToken[];
-  /** Probes from the hub or this agent get a normal response but are not counted. */
+  /** A probe from the hub or this agent receives a normal response, but does not count as a use of its tokens. */
   readonly isProbe: boolean;
 }
 
-/** `isOwnProbe` checks a nonce against this agent's probe nonce. Throws `unauthenticated`. */
+/**
+ * Returns the authenticated caller. Throws `unauthenticated` if a credential is invalid or there is none, if a header
+ * occurs too often, if a command is not addressed to `host`, or if a request that is not a probe presents an `issued`
+ * secret. `isOwnProbe` compares a nonce with this agent's probe nonce.
+ */
 export function authenticateCaller(
   rawHeaders: readonly string[],
   {
@@ -30,7 +38,7 @@ export function authenticateCaller(
     readonly host: string;
     readonly acceptance: Acceptance;
     readonly isOwnProbe: (nonce: string) => boolean;
-    /** Secrets that another system knows too. Only a probe may present them. */
+    /** Secrets that an external system also knows, such as database passwords. Only a probe may present them. */
     readonly issued?: readonly string[] | undefined;
   },
 ): Caller {
@@ -59,7 +67,10 @@ export interface RefusedCaller {
   readonly isProbe: boolean;
 }
 
-/** Call this for every refused request, so that all refusals take the same code path. */
+/**
+ * Describes the caller of a refused request, so that the use of a disabled version can be reported. `tokens` is empty
+ * if it sent none. Call this for every refused request, so that all refusals take the same code path.
+ */
 export function recognizeRefused(
   rawHeaders: readonly string[],
   { host, acceptance, isOwnProbe }: Parameters<typeof authenticateCaller>[1],
@@ -87,6 +98,7 @@ function isCommand(acceptance: Acceptance, authorization: string | undefined): b
 /** Marks a probe from the hub. Counts only together with a valid command bearer. */
 const HUB_PROBE = '1';
 
+/** The unverified contents of a request's authentication headers. */
 interface Claim {
   authorization?: string;
   claimedHost?: string;
@@ -94,7 +106,10 @@ interface Claim {
   readonly presented: string[];
 }
 
-/** Returns `undefined` if a header occurs too often. Uses raw headers, because Node drops or joins duplicates. */
+/**
+ * Extracts the authentication headers, or returns `undefined` if one occurs too often. It uses the raw headers, because
+ * Node drops or joins duplicates.
+ */
 function readClaim(rawHeaders: readonly string[]): Claim | undefined {
   const claim: Claim = { presented: [] };
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
@@ -121,7 +136,9 @@ function readClaim(rawHeaders: readonly string[]): Claim | undefined {
   return claim;
 }
 
-/** Returns an empty string, which matches no credential, for any other scheme. */
+/**
+ * Returns the token of a `Bearer` header. For any other scheme, returns an empty string, which matches no credential.
+ */
 function bearerOf(authorization: string): string {
   return authorization.startsWith('Bearer ') ? authorization.slice('Bearer '.length) : '';
 }

@@ -1,4 +1,10 @@
-/** The callers of one token that a verifier remembers for the hub. The list is bounded; the counts of uses are not. */
+/**
+ * Buffers the callers of one token until the agent has reported them to the hub, which shows operators who still sends
+ * which version. There is a list for each token of a verifier, which is a program that checks tokens in incoming
+ * requests. The list is bounded and may drop callers. The total counts of uses are kept elsewhere, and lose nothing.
+ *
+ * This file also selects the callers for a heartbeat, and stores unreported callers across a restart of the agent.
+ */
 
 import { type CallSpan, callSpan, convertSpan, joinSpans, relativeTo } from '@rollcall/core/internal/call-time';
 import { CallerList } from '@rollcall/core/internal/callers';
@@ -10,7 +16,7 @@ import type { Clock } from '@rollcall/core/ports';
 import { keepFairly } from '@rollcall/core/rotation';
 import { networkOf, type TokenReport } from '@rollcall/protocol';
 
-/** How many callers of a token a verifier buffers until it has reported them to the hub. */
+/** How many callers of a token remain when the list is pruned. The list can grow to twice this number before that. */
 export const CALLERS_PER_TOKEN = 1_000;
 
 export interface SeenCaller {
@@ -20,7 +26,10 @@ export interface SeenCaller {
   /** A path from the route table, never the raw path, which the caller controls. */
   readonly route: string;
   readonly declaredHost: string | null;
-  /** On the monotonic clock. Only services need it, because only they report callers of both versions. */
+  /**
+   * When the requests occurred, on the monotonic clock. Only services need it, because only they report the callers of
+   * both versions.
+   */
   readonly time?: CallSpan | undefined;
 }
 
@@ -44,10 +53,14 @@ export interface WithCallers {
   readonly callers: CallerList<RememberedCaller>;
 }
 
+/**
+ * Creates an empty list. Requests with the same version, address, declared host, route and user agent are one caller.
+ */
 export function newCallers(): CallerList<RememberedCaller> {
   return new CallerList({
     keyOf: (one) => `${one.version} ${one.address} ${one.declaredHost} ${one.route} ${one.userAgent}`,
-    // The lines of a rotated log can be newer than those that follow from the live one.
+    // Keep the later time, because lines from a rotated log can be newer than those that are read next from the live
+    // log.
     merge: (known, { atMs, count, time }) =>
       Object.assign(known, {
         atMs: known.isUnreported ? Math.max(known.atMs, atMs) : atMs,
@@ -64,6 +77,7 @@ export function newCallers(): CallerList<RememberedCaller> {
   });
 }
 
+/** Records `count` requests that a caller made with `version`. Truncates a long address or user agent. */
 export function remember({ callers }: WithCallers, version: number, seen: SeenCaller, count: number): void {
   const address = seen.address.slice(0, ADDRESS_CHARACTERS);
   const userAgent = seen.userAgent.slice(0, limits.userAgentCharacters);
@@ -83,17 +97,18 @@ export function remember({ callers }: WithCallers, version: number, seen: SeenCa
 }
 
 /**
- * Chooses the callers for a heartbeat. Callers that the hub does not know come first, then those that were reported longest ago. So
- * neither frequent callers nor many callers of one network displace the others.
+ * Returns up to `room` callers with unreported requests for a heartbeat. Callers that were never reported come first,
+ * then those that were reported longest ago. Neither frequent callers nor many callers from one network can therefore
+ * displace the others.
  */
 export function chooseCallers(counters: readonly WithCallers[], room: number): readonly RememberedCaller[] {
-  const inTurn = (callers: readonly RememberedCaller[]) =>
+  const byPriority = (callers: readonly RememberedCaller[]) =>
     [...callers].sort((a, b) => a.reportedAtMs - b.reportedAtMs || b.atMs - a.atMs);
   const ofEach = counters.flatMap(({ callers }) => {
-    const news = callers.values().filter(({ isUnreported }) => isUnreported);
-    return keepOfEachVersion(inTurn(news), limits.useSamplesPerToken);
+    const unreported = callers.values().filter(({ isUnreported }) => isUnreported);
+    return keepOfEachVersion(byPriority(unreported), limits.useSamplesPerToken);
   });
-  return keepOfEachVersion(inTurn(ofEach), room);
+  return keepOfEachVersion(byPriority(ofEach), room);
 }
 
 const ADDRESS_CHARACTERS = 64;
@@ -103,7 +118,7 @@ function printable(text: string): string {
   return text.replaceAll(/[^\x20-\x7e]|["\\]/g, '?');
 }
 
-/** Returns the same object until the caller sends another request. */
+/** Returns the caller in the format of a heartbeat. Returns the same object until the caller sends another request. */
 export function sampleOf(caller: RememberedCaller): Sample {
   const { sample, atMs, count } = caller;
   if (sample !== undefined && Date.parse(sample.at) === atMs && (sample.count ?? 1) === count) return sample;
@@ -120,7 +135,10 @@ export function sampleOf(caller: RememberedCaller): Sample {
   return caller.sample;
 }
 
-/** Versions share the room equally, so that many callers of the new version do not displace the last ones of the old. */
+/**
+ * Returns up to `room` callers in their original order. The room is shared fairly among versions, and then among
+ * networks, so that many callers of the new version do not displace the last callers of the old one.
+ */
 function keepOfEachVersion(callers: readonly RememberedCaller[], room: number): readonly RememberedCaller[] {
   const shares = Map.groupBy(
     keepFairly(callers, room, ({ version }) => String(version)),
@@ -138,13 +156,16 @@ function keepOfEachVersion(callers: readonly RememberedCaller[], room: number): 
   return callers.filter((caller) => kept.has(caller));
 }
 
-/** Small enough for the callers of all services to fit into one state file. */
+/** How many callers of a token are stored. Small enough for the callers of all services to fit into one state file. */
 const STORED_CALLERS = 200;
 
-/** `nowMs` is monotonic. The next run has another clock, so the stored times count from now. */
+/**
+ * Returns up to `STORED_CALLERS` unreported callers as JSON for the state file. Their `time` is stored relative to the
+ * monotonic `nowMs`, because the agent's next run has a different monotonic clock. Without `nowMs`, it is omitted.
+ */
 export function encodeUnreported({ callers }: WithCallers, nowMs?: number): JsonObject[] {
-  const news = callers.values().filter(({ isUnreported }) => isUnreported);
-  return keepOfEachVersion(news, STORED_CALLERS).map(
+  const unreported = callers.values().filter(({ isUnreported }) => isUnreported);
+  return keepOfEachVersion(unreported, STORED_CALLERS).map(
     ({ version, atMs, time, count, address, userAgent, route, declaredHost }) => ({
       version,
       atMs: Math.floor(atMs),
@@ -160,13 +181,20 @@ export function encodeUnreported({ callers }: WithCallers, nowMs?: number): Json
 
 export type CallerClock = Pick<Clock, 'now' | 'monotonic' | 'uptime'>;
 
+/**
+ * Returns the current wall time and machine uptime as JSON, from which `restoreTime` calculates the agent's downtime.
+ */
 export function encodeMoment(clock: CallerClock): JsonObject {
   return { wallMs: Math.ceil(clock.now()), uptimeMs: Math.ceil(clock.uptime?.() ?? 0) };
 }
 
+/** Decodes the result of `encodeMoment`, or returns `undefined` if it is invalid. */
 export const storedMoment = decode.ifValid(decode.object({ wallMs: decode.integer(0), uptimeMs: decode.integer(0) }));
 
-/** The time for which the agent was down counts only as far as the wall clock and the uptime both show it. */
+/**
+ * Converts a stored time to the current monotonic clock. `at` is when it was stored. The agent's downtime counts only
+ * as far as both the wall clock and the uptime show it, so that a call never appears older than it is.
+ */
 export function restoreTime(
   stored: CallSpan | undefined,
   at: ReturnType<typeof storedMoment>,
@@ -188,4 +216,5 @@ const storedCaller = decode.object({
   declaredHost: (host) => (isHostId(host) ? host : null),
 });
 
+/** Decodes the result of `encodeUnreported`. */
 export const unreportedCallers = decode.listOrEmpty(storedCaller, STORED_CALLERS);

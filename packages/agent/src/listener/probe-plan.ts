@@ -1,6 +1,8 @@
 /**
- * After the agent applies a new assignment of a shared token, it probes each verifier on its host: its own listener and
- * any services. Each must accept every current version, and reject dropped versions and a random value.
+ * Plans and performs probes, which are test requests that show which versions of a shared token a verifier accepts.
+ * After the agent applies a new assignment (the hub's list of versions to accept and send), it probes each verifier on
+ * its host: its own listener and any services. To pass, a verifier must accept every version that the assignment
+ * accepts, and reject the dropped versions and a random value.
  */
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -10,15 +12,15 @@ import type { Assignment } from '@rollcall/core/seal';
 import type { ProbeReport } from '@rollcall/protocol';
 import { causeText } from '../state/files-on-disk.ts';
 
-/** Presents one token to a verifier, by any protocol. Anything but a clear verdict is `unknown`. */
+/** Presents one token to a verifier, by any protocol. Anything but a clear acceptance or rejection is `unknown`. */
 export type Probe = (token: string) => Promise<ProbeResult>;
 
 export type ProbeResult = {
-  /** How the token traveled, such as `as header X in GET URL`. Like `got`, it never contains the token. */
+  /** How the token was sent, such as `as header X in GET URL`. Like `got`, it never contains the token. */
   readonly sent?: string;
   /** The verifier's answer, such as `status 404`. */
   readonly got?: string;
-  /** If the token went to each instance of the verifier: all their answers. */
+  /** The result for each instance, if the token was sent to every instance of the verifier. */
   readonly instances?: readonly ProbeResult[];
 } & (
   | { readonly outcome: 'accepted' | 'rejected' }
@@ -39,7 +41,10 @@ export interface ProbedVersion {
   readonly value: SecretBytes<'token'>;
 }
 
-/** `before` is the previous assignment. After a restart there is none, so only versions in `refuse` must be rejected. */
+/**
+ * Returns the versions that a verifier must accept and reject under the assignment `held`. `before` is the previous
+ * assignment. After a restart there is none, so only the versions in `refuse` must be rejected.
+ */
 export function planProbe(before: Assignment | undefined, held: Assignment): ProbePlan {
   const { secret, epoch, revision, accept, refuse = [] } = held;
   const expectAccepted = tokensOf(accept);
@@ -52,6 +57,9 @@ export function planProbe(before: Assignment | undefined, held: Assignment): Pro
 /** The short form of a result, for ports that throw if there is no verdict. */
 export type ProbeOutcome = 'accepted' | 'refused';
 
+/**
+ * Awaits a probe and converts its outcome to a `ProbeResult`. Never rejects: an error becomes the outcome `unknown`.
+ */
 export async function probeResultOf(asked: Promise<ProbeResult | ProbeOutcome>): Promise<ProbeResult> {
   try {
     const answer = await asked;
@@ -69,7 +77,11 @@ export interface Probed {
   readonly detail: string | undefined;
 }
 
-/** Sends each token `times` times; one wrong response fails that token. Throws the problem of an unknown result. */
+/**
+ * Sends each planned token and a random one `times` times, and returns the report for the hub. After a single wrong
+ * response, the token is reported with the opposite of its expected result. At the first `unknown` result, throws a
+ * `RollcallError` with that result's problem code.
+ */
 export async function performProbe(
   plan: ProbePlan,
   probe: Probe,
@@ -78,7 +90,7 @@ export async function performProbe(
 ): Promise<Probed> {
   let isMixed = false;
   let detail: string | undefined;
-  const isAlways = async (name: string, token: string, expected: 'accepted' | 'rejected'): Promise<boolean> => {
+  const alwaysGets = async (name: string, token: string, expected: 'accepted' | 'rejected'): Promise<boolean> => {
     let right = 0;
     for (let asked = 0; asked < times; asked += 1) {
       const result = await probe(token);
@@ -93,10 +105,10 @@ export async function performProbe(
   const accepts: number[] = [];
   const refuses: number[] = [];
   for (const { version, value } of plan.expectAccepted)
-    ((await isAlways(`version ${version}`, textOf(value), 'accepted')) ? accepts : refuses).push(version);
+    ((await alwaysGets(`version ${version}`, textOf(value), 'accepted')) ? accepts : refuses).push(version);
   for (const { version, value } of plan.expectRefused)
-    ((await isAlways(`retired version ${version}`, textOf(value), 'rejected')) ? refuses : accepts).push(version);
-  const randomRefused = await isAlways('a random token', encodeToken('rcf', at.random(CONTROL_BYTES)), 'rejected');
+    ((await alwaysGets(`retired version ${version}`, textOf(value), 'rejected')) ? refuses : accepts).push(version);
+  const randomRefused = await alwaysGets('a random token', encodeToken('rcf', at.random(CONTROL_BYTES)), 'rejected');
   const { secret, revision } = plan;
   return {
     report: { secret, revision, accepts, refuses, randomRefused, at: new Date(at.now()).toISOString() },
@@ -105,6 +117,7 @@ export async function performProbe(
   };
 }
 
+/** Returns whether the report shows the expected result for every planned version, and a rejected random token. */
 export function hasPassed({ expectAccepted, expectRefused }: ProbePlan, report: ProbeReport): boolean {
   return (
     report.randomRefused &&
@@ -113,6 +126,7 @@ export function hasPassed({ expectAccepted, expectRefused }: ProbePlan, report: 
   );
 }
 
+/** The length of the random token, which shows that the verifier does not accept everything. */
 const CONTROL_BYTES = 32;
 
 function describe(tokenName: string, result: ProbeResult): string {
