@@ -79,7 +79,10 @@ export function findUnaryMethod({ path, securityHeader }: WorkloadCall): UnaryMe
 
 const UNASSIGNED: CallEnd = { status: PERMISSION_DENIED, message: errorTable.identity_not_assigned.text };
 
-/** `X509SVIDResponse { svids = 1, crl = 2 }` with `X509SVID { spiffe_id = 1, x509_svid = 2, x509_svid_key = 3, bundle = 4 }`. */
+/**
+ * Returns the certificate, its key and the trust bundle, as `X509SVIDResponse { svids = 1, crl = 2 }` with `X509SVID {
+ * spiffe_id = 1, x509_svid = 2, x509_svid_key = 3, bundle = 4 }`.
+ */
 function svidResponse({ held, checks }: Served): Uint8Array | CallEnd {
   if (held === undefined) return NOT_READY;
   if (held === 'unassigned') return UNASSIGNED;
@@ -102,7 +105,10 @@ function jwtBundlesResponse({ trustDomain, checks }: Served): Uint8Array | CallE
   return frame(field(1, field(1, utf8(`spiffe://${trustDomain}`)), field(2, utf8(jwks))));
 }
 
-/** From `JWTSVIDRequest { audience = 1, spiffe_id = 2 }` to `JWTSVIDResponse { svids = 1 { spiffe_id = 1, svid = 2 } }`. */
+/**
+ * Fetches a JWT for the socket's identity. The request is `JWTSVIDRequest { audience = 1, spiffe_id = 2 }`, and the
+ * response is `JWTSVIDResponse { svids = 1 { spiffe_id = 1, svid = 2 } }`.
+ */
 async function jwtResponse(request: Uint8Array, { held, fetchJwt }: Served): Promise<Uint8Array | CallEnd> {
   const strings = readStrings(request);
   const [audience, ...more] = new Set(strings?.get(1));
@@ -121,7 +127,10 @@ async function jwtResponse(request: Uint8Array, { held, fetchJwt }: Served): Pro
   return frame(field(1, field(1, utf8(held.id)), field(2, utf8(token))));
 }
 
-/** From `ValidateJWTSVIDRequest { audience = 1, svid = 2 }` to `ValidateJWTSVIDResponse { spiffe_id = 1, claims = 2 }`. */
+/**
+ * Verifies a JWT for an audience. The request is `ValidateJWTSVIDRequest { audience = 1, svid = 2 }`, and the response
+ * is `ValidateJWTSVIDResponse { spiffe_id = 1, claims = 2 }`.
+ */
 async function validationResponse(request: Uint8Array, { checks, verifyJwt }: Served): Promise<Uint8Array | CallEnd> {
   if (checks === undefined) return NOT_READY;
   const strings = readStrings(request);

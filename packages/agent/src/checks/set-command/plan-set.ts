@@ -187,7 +187,9 @@ export function recordStart(state: SetState, id: string, nowMs: number): SetStat
   return { ...state, journal, step: { kind: 'running', ending: EXIT_NOT_OBSERVED, sinceMs: nowMs, dueAtMs: nowMs } };
 }
 
-/** Returns the state after the journal of `recordStart` could not be stored. Pass the state from before `recordStart`. */
+/**
+ * Returns the state after the journal of `recordStart` could not be stored. Pass the state from before `recordStart`.
+ */
 export function recordUnstored(state: SetState, cause: string, nowMs: number): SetState {
   return fail(state, `the set command did not run, because the agent cannot store its values (${cause})`, nowMs);
 }
