@@ -1,6 +1,10 @@
 /**
- * The agent as a process: hands over to a newer version at start, runs, and installs upgrades
- * (docs/design/packaging.md#agent-upgrades).
+ * The entry point of the agent process, which `rollcall agent start` calls. It runs the agent, and upgrades it to the
+ * releases that the hub offers (docs/design/packaging.md#agent-upgrades):
+ * 1. At startup, if an earlier upgrade has stored a newer version, the process replaces itself with that version.
+ * 2. While the agent runs, it "stages" an offered release: it downloads it, verifies its signature and unpacks it.
+ * 3. The agent stops, and the new version runs a "trial" in a child process, where a heartbeat must succeed.
+ * 4. If the trial passes, the process replaces itself with the new version. Otherwise, the old version resumes.
  */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Clock, Log } from '@rollcall/core/ports';
@@ -25,7 +29,7 @@ import { download } from './download.ts';
 import { createOffers, type Offers } from './offers.ts';
 
 export interface AgentProcessOptions extends AgentOptions {
-  /** Public keys that releases must be signed with. Without it, the agent never upgrades itself. */
+  /** The file with the public keys that releases must be signed with. Without it, the agent never upgrades itself. */
   readonly releaseKeyFile?: string;
 }
 
@@ -34,6 +38,7 @@ interface Upgrader {
   readonly log: Log;
   readonly directory: UpgradeDirectory;
   readonly offers: Offers;
+  /** The manifest of the last successful upgrade, if there has been one. */
   readonly current: ReleaseManifest | undefined;
   readonly keyFile: string | undefined;
   readonly signal: AbortSignal;
@@ -48,7 +53,11 @@ interface Staged {
 
 const running = { version, platform: `${process.platform}-${process.arch}` };
 
-/** Resolves after SIGTERM or SIGINT. */
+/**
+ * Runs the agent, and resolves after SIGTERM or SIGINT. Rejects if the agent fails, for example at startup. After a
+ * successful upgrade it never returns, because the new executable replaces this process under the same process ID. In
+ * the child process of a trial, it runs only the trial.
+ */
 export async function runAgentProcess(given: AgentProcessOptions): Promise<void> {
   deferHangUps();
   let options = upgradeStage() === 'start' ? given : withoutStandardInput(given);
@@ -61,7 +70,8 @@ export async function runAgentProcess(given: AgentProcessOptions): Promise<void>
   const offers = createOffers({ clock, log, random: systemRandom }, tried);
   const stopping = new AbortController();
   const { signal } = stopping;
-  // Until the agent runs, a signal must end the process at once, for example while it waits for standard input.
+  // The handlers are installed only once the agent runs. Until then, a signal must terminate the process immediately,
+  // for example while it waits for standard input.
   let signals: ReturnType<typeof stopOnSignals> | undefined;
   const onRunning = () => {
     if (signals !== undefined) return;
@@ -108,7 +118,10 @@ export async function runAgentProcess(given: AgentProcessOptions): Promise<void>
   }
 }
 
-/** Returns only if this executable is the one to run. A host must stay connected even if its upgrade is unusable. */
+/**
+ * Replaces this process with the stored upgrade if that is newer. Otherwise returns the stored upgrade state. An
+ * unusable upgrade is only logged, because the host must stay connected.
+ */
 async function startNewest(stateDir: string, keyFile: string | undefined, log: Log): Promise<UpgradeState> {
   const directory = new UpgradeDirectory(stateDir);
   let state: UpgradeState = {};
@@ -129,6 +142,7 @@ async function startNewest(stateDir: string, keyFile: string | undefined, log: L
   return state;
 }
 
+/** Runs the agent for a trial, until the hub answers a heartbeat or `orphaned` aborts. Returns whether it answered. */
 async function connectOnce(options: AgentOptions, orphaned: AbortSignal): Promise<boolean> {
   const connected = new AbortController();
   const onState = ({ lastAnswer }: AgentState) => {
@@ -142,7 +156,10 @@ async function connectOnce(options: AgentOptions, orphaned: AbortSignal): Promis
   return connected.signal.aborted;
 }
 
-/** Runs the agent, and downloads an offered release meanwhile. Stops the agent when the release is ready. */
+/**
+ * Runs the agent, and stages an offered release in the background. When a release is ready, stops the agent and returns
+ * the release. Returns `undefined` if the agent stops without one. A retry of the same rollout continues its download.
+ */
 async function runUntilStaged(
   options: AgentOptions,
   upgrader: Upgrader,
@@ -186,6 +203,10 @@ async function runUntilStaged(
   return staged;
 }
 
+/**
+ * Downloads, verifies and unpacks the offered release. `pieces` contains the parts that were already downloaded. Throws
+ * `release_not_newer`, `release_key_missing`, `unauthenticated`, and the errors of those steps.
+ */
 async function stage(
   offer: UpgradeOffer,
   pieces: Uint8Array[],
@@ -195,7 +216,7 @@ async function stage(
   const { clock, log, directory, current, signal } = upgrader;
   if (!isNewerVersion(offer.version, version)) throw new RollcallError('release_not_newer');
   const keys = await readKeys(upgrader.keyFile);
-  // A separate connection, so that heartbeats do not wait for the download.
+  // Use a separate connection, so that heartbeats do not wait for the download.
   const transport = createTlsTransport({ clock, log });
   const requestPiece = (offset: number) => {
     const bearer = bearerToSend(state(), {
@@ -214,7 +235,7 @@ async function stage(
     await directory.unpack(manifest, pieces);
     const executable = await directory.verify(manifest);
     signal.throwIfAborted();
-    // Recorded before the trial, so that a release that crashes the whole host is not tried in a loop.
+    // Record the attempt before the trial, so that a release that crashes the whole host is not tried in a loop.
     await directory.write({ current, tried: offer.rollout });
     return { offer, manifest, executable };
   } finally {
@@ -222,6 +243,10 @@ async function stage(
   }
 }
 
+/**
+ * Runs the trial of a staged release. If it passes, records the release as current, and replaces this process with it
+ * unless the agent is stopping. If it fails, deletes the release and throws `upgrade_rolled_back`.
+ */
 async function install({ manifest, executable }: Staged, { log, directory, current, signal }: Upgrader): Promise<void> {
   const versions = { from: version, to: manifest.version };
   log.info('trying the new version', versions);
@@ -242,7 +267,10 @@ async function readKeys(file: string | undefined): Promise<readonly Uint8Array[]
   return parseReleaseKeys(await readReleaseKeyFile(file));
 }
 
-/** Standard input can be read only once. The agent has stored what it needs from it. */
+/**
+ * Returns the options without those whose value is `-`. Standard input can be read only once, and the agent has already
+ * stored what it needs from it.
+ */
 function withoutStandardInput(options: AgentOptions): AgentOptions {
   const entries = Object.entries(options).filter(([, value]) => value !== '-');
   return { ...Object.fromEntries(entries), stateDir: options.stateDir };

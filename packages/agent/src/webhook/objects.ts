@@ -1,4 +1,7 @@
-/** The fields of Kubernetes objects that the webhook reads. The API server has filled in their defaults. */
+/**
+ * Types for the parts of Kubernetes objects that the admission webhook reads when it adds the wrapper, `rollcall run`,
+ * to a pod. The API server has already filled in the defaults of these fields.
+ */
 import type { Metadata, Secret } from '@rollcall/platforms/internal/kubernetes-objects';
 
 export type Labels = Readonly<Record<string, string>>;
@@ -49,7 +52,7 @@ export interface PodSpec {
   readonly terminationGracePeriodSeconds?: number;
 }
 
-/** Or the template of one. */
+/** A pod, or the pod template of a workload. */
 export interface Pod {
   readonly metadata: Partial<Metadata> & { readonly ownerReferences?: readonly object[] };
   readonly spec: PodSpec;
@@ -89,15 +92,16 @@ export interface Ingress {
   };
 }
 
-/** What the namespace of a pod has. */
+/** The objects in a pod's namespace that determine whether and how the pod can be wrapped. */
 export interface Surroundings {
-  /** Of those that the pod or its wrapper needs, the ones that the webhook may read. */
+  /** The Secrets that the pod or its wrapper needs, limited to those that the webhook may read. */
   readonly secrets: readonly Secret[];
   readonly services: readonly Service[];
   readonly policies: readonly NetworkPolicy[];
   readonly ingresses: readonly Ingress[];
 }
 
+/** Returns whether a Kubernetes label selector matches these labels. An empty selector matches everything. */
 export function selects({ matchLabels = {}, matchExpressions = [] }: Selector, labels: Labels = {}): boolean {
   return (
     Object.entries(matchLabels).every(([key, value]) => labels[key] === value) &&
