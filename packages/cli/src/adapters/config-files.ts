@@ -1,4 +1,8 @@
-/** Implements `ConfigFiles` on the real file system. */
+/**
+ * Implements `ConfigFiles` on the real file system. Commands such as `rollcall agent join` and `rollcall service
+ * connect` use it to read and write configuration files, usually as root. The interface is documented in
+ * `../config/config-files.ts`.
+ */
 
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -52,6 +56,7 @@ export const nodeConfigFiles: ConfigFiles = {
   removeIfEmpty: (directory) => rmdir(directory).catch(() => undefined),
 };
 
+/** Returns the file, with its owner and group unless it is world-readable, or `undefined` if it does not exist. */
 async function read(path: string): Promise<ConfigFile | undefined> {
   try {
     const [{ mode, uid, gid }, text] = await Promise.all([stat(path), readFile(path, 'utf8')]);
@@ -63,7 +68,10 @@ async function read(path: string): Promise<ConfigFile | undefined> {
   }
 }
 
-/** Its owner can replace the path with a link, so the open file itself must have the content. */
+/**
+ * Applies `change` to the file in place, if the file still contains exactly `content`. Throws a usage error otherwise.
+ * The content is compared through the open file, because the file's owner can replace the path with a link at any time.
+ */
 async function edit(path: string, content: Buffer, change: (file: FileHandle) => Promise<unknown>): Promise<void> {
   await using file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   if ((await file.stat()).size !== content.length || !content.equals(await file.readFile()))
@@ -72,6 +80,10 @@ async function edit(path: string, content: Buffer, change: (file: FileHandle) =>
   await file.sync();
 }
 
+/**
+ * Atomically writes the file, and creates its directory. Returns `false` if the content, owner and mode were already as
+ * requested. Without `readers`, the file is world-readable. Throws if the path is not safe for root to write.
+ */
 async function put({ path, text, readers }: ConfigFile): Promise<boolean> {
   await assertSafeForRoot(path);
   await makeDirectory(dirname(path));
@@ -80,14 +92,17 @@ async function put({ path, text, readers }: ConfigFile): Promise<boolean> {
     sync: 'file',
     async beforeRename(temporary) {
       if (readers === undefined) await chmod(temporary, 0o644);
-      else await grant(temporary, readers);
-      return (await describe(temporary)) !== (await describe(path).catch(() => undefined));
+      else await setReaders(temporary, readers);
+      return (await readMetadataAndContent(temporary)) !== (await readMetadataAndContent(path).catch(() => undefined));
     },
   });
 }
 
-/** chown(1) resolves names through nsswitch.conf, which Node cannot do. */
-async function grant(path: string, { owner = '', group }: NonNullable<ConfigFile['readers']>): Promise<void> {
+/**
+ * Sets the file's owner and group, and lets the group read it. Throws a usage error if that change of ownership fails.
+ * It runs chown(1), which resolves names through nsswitch.conf, as Node cannot.
+ */
+async function setReaders(path: string, { owner = '', group }: NonNullable<ConfigFile['readers']>): Promise<void> {
   const accounts = group === undefined ? owner : `${owner}:${group}`;
   if (accounts === '') return;
   await promisify(execFile)('chown', ['--', accounts, path]).catch(() => {
@@ -96,12 +111,16 @@ async function grant(path: string, { owner = '', group }: NonNullable<ConfigFile
   if (group !== undefined) await chmod(path, 0o640);
 }
 
-async function describe(path: string): Promise<string> {
+/** Returns the mode, owner, group and content as one string, for comparing two files. */
+async function readMetadataAndContent(path: string): Promise<string> {
   const { mode, uid, gid } = await stat(path);
   return `${mode} ${uid} ${gid} ${await readFile(path, 'utf8')}`;
 }
 
-/** Ignores the umask, because programs of other users read the files below. */
+/**
+ * Creates the directory and its missing parents with mode 0755, regardless of the umask, because programs of other
+ * users read the files in it.
+ */
 async function makeDirectory(path: string): Promise<void> {
   const first = await mkdir(path, { recursive: true, mode: 0o755 });
   if (first === undefined) return;

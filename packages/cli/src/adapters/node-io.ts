@@ -1,4 +1,8 @@
-/** Implements `Io` on a Node process. What only some commands need loads on first use. */
+/**
+ * Implements `Io`, the interface through which every CLI command reaches the terminal, files, the clock and the hub,
+ * for a real Node process. `main.ts` creates it at startup. Modules that only some commands need are imported on first
+ * use.
+ */
 
 import { createReadStream, fstatSync } from 'node:fs';
 import { open, rm, stat, writeFile } from 'node:fs/promises';
@@ -14,7 +18,7 @@ import type { Io, LocalFiles, OutputStream, Parts } from '../ports.ts';
 import { nodeConfigFiles } from './config-files.ts';
 import { nodeMachine } from './node-machine.ts';
 
-/** The file operations of commands. */
+/** The file operations of commands. `create` fails if the file exists, and creates it with mode 0600. */
 export const nodeFiles: LocalFiles = {
   async create(path) {
     const file = await open(path, 'wx', 0o600);
@@ -23,7 +27,8 @@ export const nodeFiles: LocalFiles = {
         await writeFile(file, text);
         await file.sync();
         await file.close();
-        // The name must survive a power loss too. Not every directory can be opened or synced.
+        // Sync the directory, so that the new entry also survives a power loss. Errors are ignored, because not every
+        // directory can be opened or synced.
         await open(dirname(path))
           .then(async (directory) => {
             await directory.sync().catch(() => undefined);
@@ -56,6 +61,7 @@ export const nodeFiles: LocalFiles = {
   searchHistory: async (...args) => (await import('./search-history.ts')).searchHistory(...args),
 };
 
+/** Returns the `Io` that uses the streams and environment of `process`. */
 export function createNodeIo(process: NodeJS.Process, parts: Parts): Io {
   return {
     stdout: outputStream(process.stdout),
@@ -82,6 +88,7 @@ export function createNodeIo(process: NodeJS.Process, parts: Parts): Io {
   };
 }
 
+/** Returns whether two descriptors refer to the same file, pipe or terminal, or `false` if that is unknown. */
 function isSameFile(oneFd: number, otherFd: number): boolean {
   try {
     const one = fstatSync(oneFd, { bigint: true });
@@ -108,15 +115,19 @@ function outputStream(stream: NodeJS.WriteStream): OutputStream {
   };
 }
 
+/**
+ * Writes the question to standard error, and returns the line that the user enters. With `isHidden`, the input is not
+ * echoed. Throws `not_confirmed` if the user presses Ctrl-C or Ctrl-D.
+ */
 async function askOnTerminal(process: NodeJS.Process, question: string, isHidden = false): Promise<string> {
   const { createInterface } = await import('node:readline/promises');
-  // Without an output, readline turns the terminal's echo off, and writes none of its own.
+  // For hidden input, readline has no output stream: it turns off the terminal's echo, and echoes nothing itself.
   const terminal = createInterface({
     input: process.stdin,
     ...(isHidden ? { terminal: true } : { output: process.stderr }),
   });
   if (isHidden) process.stderr.write(question);
-  // Ctrl-D and Ctrl-C cancel the command. Neither ends the prompt's line.
+  // Ctrl-D and Ctrl-C cancel the command. Neither prints a newline after the prompt, so one is written below.
   const ended = new Promise<undefined>((resolve) => {
     terminal.once('close', () => resolve(undefined));
   });
@@ -135,7 +146,7 @@ function userName(): string {
   try {
     return userInfo().username;
   } catch {
-    // A uid without an entry in passwd(5), as in many containers.
+    // The uid has no entry in passwd(5), as in many containers.
     return `uid:${process.getuid?.() ?? 'unknown'}`;
   }
 }

@@ -1,4 +1,8 @@
-/** Implements `Machine` with systemctl and detached processes. */
+/**
+ * Implements `Machine`, the interface through which CLI commands control the local host: systemd units, ports, users
+ * and background processes. The interface is documented in `../setup/machine.ts`. Where the hub or the agent cannot run
+ * as a systemd unit, setup commands start it as a detached process with a log file and a PID file.
+ */
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,11 +26,17 @@ const run = promisify(execFile);
 const SHOWN_LOG_LINES = 10;
 const HANDSHAKE_MS = 5_000;
 const STOP_POLL_MS = 100;
-/** An agent completes a drain and restart before it stops. Its unit allows the same time. */
+/**
+ * How long to wait for a background process to exit. An agent finishes a program's drain and restart before it stops.
+ * The agent's systemd unit allows the same time.
+ */
 const STOP_MS = 12 * 60_000;
-/** A daemon gets only these variables. The operator's shell may hold the shared token, which a scan would then find. */
+/**
+ * The environment variables that a background process inherits. Others are dropped, because the operator's shell may
+ * contain a secret, which a scan for copies of that secret would then find in the process.
+ */
 const INHERITED = /^(?:PATH|HOME|LANG|TZ|TMPDIR|NODE_EXTRA_CA_CERTS|SSL_CERT_\w+|ROLLCALL_\w+)$/;
-/** It also gets the variables that lead to the proxy and to the platform's JWT. */
+/** Also inherited: the variables for reaching the HTTPS proxy, and for obtaining the platform's JWT to join with. */
 const INHERITED_FOR_JOINING =
   /^(?:(?:HTTPS|NO)_PROXY|(?:https|no)_proxy|ACTIONS_ID_TOKEN_REQUEST_\w+|GCE_METADATA_HOST|AWS_(?:(?:DEFAULT_)?REGION|ENDPOINT_URL\w*|EC2_METADATA_\w+)|AZURE_(?:CLIENT_ID|POD_IDENTITY_AUTHORITY_HOST))$/;
 
@@ -63,10 +73,12 @@ export const nodeMachine: Machine = {
   stopInBackground,
 };
 
+/** Returns the arguments that make Node run this CLI again. A single executable application needs none. */
 function ownScript(): string[] {
   return isSea() ? [] : [...process.execArgv.filter((flag) => flag !== '--'), '--', process.argv[1] ?? ''];
 }
 
+/** Runs `systemctl`, and returns its standard output. Throws `start_failed` on any failure, whatever the action. */
 async function systemctl(action: readonly string[], unit?: string): Promise<string> {
   try {
     return (await run('systemctl', ['--no-ask-password', ...action, ...(unit ? [unit] : [])])).stdout;
@@ -80,12 +92,17 @@ async function systemctl(action: readonly string[], unit?: string): Promise<stri
   }
 }
 
+/**
+ * Runs a shell command with a unit's user and environment. Returns its exit status, or `null` if it could not start or
+ * was killed.
+ */
 async function runAs(command: UnitCommand): Promise<number | null> {
   const { systemd } = await import('@rollcall/agent/internal/units');
   const beside = { ...command, contents: new Map(), isLogged: false };
   return (await systemd.runBeside(beside, new AbortController().signal)) ?? null;
 }
 
+/** Starts this CLI with `args` as a detached process, appends its output to `logFile`, and writes `pidFile`. */
 async function startInBackground({
   args,
   logFile,
@@ -125,10 +142,14 @@ async function startInBackground({
   }
 }
 
+/**
+ * Sends SIGTERM to the process in `pidFile` if it still runs with `args`, and waits for it to exit. Returns after
+ * `STOP_MS` without an error, even if the process is still running.
+ */
 async function stopInBackground({ args, pidFile }: BackgroundCommand): Promise<void> {
   const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '');
   const pid = Number(await read(pidFile));
-  // After a reboot, another program can have this id.
+  // Compare the command line, because another program can have this process ID after a reboot.
   const isRunning = async (): Promise<boolean> =>
     (await read(`/proc/${pid}/cmdline`)).endsWith(`\0${args.join('\0')}\0`);
   if (!(await isRunning())) return;

@@ -1,11 +1,16 @@
-/** Reads every file version and message in a git repository once. It runs only plumbing commands, which use no filters or hooks. */
+/**
+ * Reads the history of a git repository for the CLI's search for committed secrets. Each version of each file, and each
+ * commit and tag message, is read once. It runs only git's plumbing commands, which use no filters or hooks.
+ *
+ * A "gap" in the result describes a part of the history that could not be searched.
+ */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { limits } from '@rollcall/core/limits';
 import { visitLayers } from '@rollcall/core/search';
 import type { HistoryPlace, RepositoryGap, SearchedHistory, SkippedPath } from '../ports.ts';
 import { HEAD_BYTES, mayBeText } from './search-directory.ts';
 
-/** Oldest first, and each commit is followed by the objects that it added. The reflog has the stashes. */
+/** Lists commits oldest first, each followed by the objects that it added. `--reflog` includes the stashes. */
 const LIST_OBJECTS = [
   'rev-list',
   '--objects',
@@ -15,14 +20,24 @@ const LIST_OBJECTS = [
   '--in-commit-order',
   '--missing=print',
 ];
+/** Succeeds if the repository is a partial clone. */
 const FIND_PROMISOR = ['config', '--get-regexp', '^(remote[.].*[.]promisor|extensions[.]partialclone)$', '!^false$'];
 const PRINT_OBJECTS = ['cat-file', '--buffer', '--batch=%(objectname) %(objecttype) %(objectsize) %(rest)'];
 
+/**
+ * Calls `visit` with the content of each file version and message, possibly in several pieces. For a subdirectory of a
+ * repository, only that subdirectory's history is read.
+ *
+ * Returns the number of commits, the objects that were skipped as too large, and the gaps: `history_unreadable` if git
+ * fails or is missing, `history_partial` for a shallow or partial clone, and `file_too_large` for each skipped object
+ * that may be text. A failure of git does not throw.
+ */
 export async function searchHistory(
   directory: string,
   visit: (place: HistoryPlace, piece: Buffer) => void,
 ): Promise<SearchedHistory> {
-  // A git hook has GIT_DIR set to its own repository. No allowed protocol means that a partial clone fetches nothing.
+  // In a git hook, GIT_DIR points to the hook's own repository, so it is unset. The empty list of allowed protocols
+  // prevents a partial clone from fetching missing objects.
   const env = { ...process.env, GIT_DIR: undefined, GIT_WORK_TREE: undefined, GIT_ALLOW_PROTOCOL: '' };
   const options = { cwd: directory, env };
   const about = spawnSync('git', ['rev-parse', '--is-shallow-repository', '--show-prefix'], options);
@@ -60,7 +75,7 @@ export async function searchHistory(
     if (mayBeText(content.subarray(0, HEAD_BYTES))) gaps.push({ code: 'file_too_large', place: path });
   }
   const hasFailed = (await successes).includes(false) || lacksObjects;
-  // Only a partial clone lacks objects on purpose. Any other is damaged.
+  // Only a partial clone lacks objects on purpose. Any other repository with missing objects is damaged.
   const isPartial = hasFailed && spawnSync('git', FIND_PROMISOR, options).status === 0;
   if (hasFailed && !isPartial) gaps.push(unreadable);
   if (isPartial || shallow === 'true') gaps.push({ code: 'history_partial', place: directory });
@@ -83,7 +98,10 @@ interface GitObject {
   readonly content: Buffer;
 }
 
-/** Each object is a header line, the content and a newline. A missing object has only the header. */
+/**
+ * Parses the output of `git cat-file --batch`. Each object is a header line, the content and a newline. A missing
+ * object has only the header.
+ */
 async function* readObjects(output: AsyncIterable<Buffer>): AsyncGenerator<GitObject> {
   let rest: Buffer = Buffer.alloc(0);
   let object: GitObject | undefined;

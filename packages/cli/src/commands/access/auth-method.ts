@@ -1,4 +1,8 @@
-/** `rollcall auth-method`: which auth methods are accepted, for which hosts and why, and how many hosts use each. */
+/**
+ * `rollcall auth-method`: lists, allows and denies the methods with which hosts authenticate to the hub, which are
+ * `shared-token`, `host-token` and `mtls`. A setting applies to the whole fleet, unless `--host` makes it an override
+ * for one host. `reset` removes such an override. Each change needs a reason, which the hub writes to its audit log.
+ */
 
 import { parseAuthMethod } from '@rollcall/core/auth-methods';
 import { parseHostId } from '@rollcall/core/keys';
@@ -80,11 +84,13 @@ export const authMethodNoun: Noun = {
   verbs: [list, allow, deny, reset],
 };
 
+/** Asks the hub to allow or deny the auth method that `text` names, and formats the response. */
 async function decide(context: Context, text: string | undefined, body: DecideAuthMethodBody): Promise<Result> {
   const answer = await context.hub().call(routes.decideAuthMethod, { params: { name: parseAuthMethod(text) }, body });
   return decided(context, answer, body.host);
 }
 
+/** Formats the setting that now applies to `host`, or to the fleet if `host` is `undefined`. */
 function decided({ view }: Context, answer: AuthMethodRow, host: string | undefined): Result {
   const scope = host === undefined ? 'the fleet' : host;
   const text = `${answer.authMethod} is now ${answer.accepted === true ? 'allowed' : 'denied'} for ${scope}: ${answer.reason}`;
@@ -95,6 +101,7 @@ function bodyOf({ host, reason }: DecideOptions): { readonly reason: string; rea
   return { reason: reasonOf(reason), ...(host === undefined ? {} : { host: parseHostId(host) }) };
 }
 
+/** Returns the text of `--reason`. Throws a usage error if it is blank or too long. */
 function reasonOf(text: string): string {
   if (text.trim() === '' || text.length > limits.authMethodReasonCharacters)
     throw usageError(`--reason must be 1 to ${limits.authMethodReasonCharacters} characters long`);

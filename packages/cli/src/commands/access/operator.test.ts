@@ -14,7 +14,7 @@ describe('rollcall operator', () => {
     expect(stderr).toContain('--operator-token-file');
   });
 
-  it('rotate-token and remove name the hosts with a join token of the operator', async () => {
+  it('rotate-token and remove list the hosts for which the operator has issued a join token', async () => {
     const answers = {
       rotateOperatorToken: { ...given, unusedJoinTokens: ['web-2'] },
       removeOperator: { name: 'ada', role: given.role, addedAt: at(-7_200), revokedJoinTokens: ['web-2'] },
@@ -26,7 +26,7 @@ describe('rollcall operator', () => {
     expect(removed.stdout).toContain('revoked the unused join token of web-2');
   });
 
-  it('remove names the verifiers, and how to remove them', async () => {
+  it('remove lists the verifiers, and how to remove them', async () => {
     const verifiers = [{ secret: 'fleet', name: 'x', url: 'https://eve.example/', header: 'X-Node-Token' }];
     const answers = { removeOperator: { name: 'ada', role: given.role, addedAt: at(-7_200), verifiers } };
     const { stdout } = await transcript(['operator', 'remove', 'ada', '--yes'], { answers });

@@ -1,4 +1,8 @@
-/** `rollcall operator`: manages the roles and tokens of people and programs that connect over TCP. */
+/**
+ * `rollcall operator`: manages operators, the people and programs that administer the hub over TCP. Each operator has a
+ * role and a token, and can be limited to some pools of hosts and some secrets. A token is shown only once, when `add`
+ * or `rotate-token` creates it. `sign-out` revokes dashboard sessions.
+ */
 
 import { parseSecretName } from '@rollcall/core/keys';
 import { formatAge } from '@rollcall/core/wording';
@@ -36,7 +40,8 @@ const add = defineVerb<{ readonly role: OperatorRole; readonly pools?: string; r
     const limit = (pools ?? secrets) !== undefined && {
       scope: { pools: split(pools).map((pool) => poolName(pool)), secrets: split(secrets).map(parseSecretName) },
     };
-    // A hub without pools would ignore the limits, so this request must fail first.
+    // A hub that is too old for pools would ignore the limits, and create an unrestricted operator. This request fails
+    // on such a hub.
     if (limit) await context.hub().call(routes.listPools);
     const answer = await context.hub().call(routes.addOperator, { body: { name: operatorName(name), role, ...limit } });
     return {
@@ -138,6 +143,10 @@ function operatorName(text: string | undefined): string {
   throw usageError('an operator name must be 1 to 64 lowercase letters, digits or hyphens');
 }
 
+/**
+ * Formats a new token. Only the token goes to standard output, so that it can be redirected to a file. The
+ * instructions, and a warning about the operator's unused join tokens, are notes.
+ */
 function showToken(what: string, { name, token, unusedJoinTokens: hosts }: OperatorToken, view: View): Shown {
   const notes = [
     ...wrap(

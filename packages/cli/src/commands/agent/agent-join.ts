@@ -1,4 +1,12 @@
-/** `rollcall agent join`: takes a machine from a join token or a JWT to an agent that is online. */
+/**
+ * `rollcall agent join`: registers this machine with the hub, and leaves its agent running. The host proves its
+ * identity with a join token, which the hub issues for one registration, or with a platform JWT that admits it to a
+ * pool of hosts.
+ *
+ * The command writes a configuration file if there is none, leaves the join token in the state directory for the agent,
+ * starts or restarts the agent, and waits until a heartbeat succeeds. The agent performs the join itself. The command
+ * is safe to repeat: a host that has already joined keeps its credentials, unless `--rejoin` is given.
+ */
 import { dirname, resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Clock } from '@rollcall/core/ports';
@@ -32,8 +40,11 @@ import { saveProxyEnvironment } from '../../setup/proxy-environment.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
 
-/** An agent that has just started has not reached the hub either. */
-const PATIENCE_MS = 3_000;
+/**
+ * How long the hub must be unreachable before the command says so. An agent that has just started also reports the hub
+ * as unreachable.
+ */
+const WAIT_NOTICE_DELAY_MS = 3_000;
 
 const DEFAULT_TIMEOUT = '60s';
 
@@ -46,11 +57,14 @@ interface JoinOptions extends StateOptions, SettingOptions {
   readonly timeout?: string;
 }
 
-interface Place {
+/** The paths and settings for the join, combined from flags, the environment and any existing configuration. */
+interface JoinSetup {
+  /** The path of the configuration file. */
   readonly config: string;
   readonly hasConfig: boolean;
   readonly stateDir: string;
   readonly host: string | undefined;
+  /** Set if the host joins a pool with a JWT. */
   readonly byJwt: { readonly pool: string; readonly hubRootFile: string } | undefined;
   /** The content of a new configuration. */
   readonly text: string;
@@ -82,14 +96,15 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
     const { io } = context;
     const timeoutMs = durationOption('--timeout', options.timeout ?? DEFAULT_TIMEOUT);
     const agent = await loadAgent(io);
-    const place = await findPlace(context, options);
-    const { config, stateDir, byJwt } = place;
-    const token = await readToken(context, file, options, place);
+    const setup = await resolveSetup(context, options);
+    const { config, stateDir, byJwt } = setup;
+    const token = await readToken(context, file, options, setup);
     await io.configFiles.makeDirectory(dirname(stateDir));
-    const check = () => agent.prepareJoin({ stateDir, token, host: place.host, byJwt });
+    const check = () => agent.prepareJoin({ stateDir, token, host: setup.host, byJwt });
     const { host: claimed, hasJoined, isTokenUsed } = await check();
+    // A token is used only if it is new to this host, and the host has not joined yet or `--rejoin` is given.
     const joins = token === undefined ? !hasJoined : !isTokenUsed && (!hasJoined || options.rejoin === true);
-    if (!place.hasConfig) await io.configFiles.put({ path: config, text: place.text });
+    if (!setup.hasConfig) await io.configFiles.put({ path: config, text: setup.text });
     const isStandard = config === DEFAULT_AGENT_CONFIG && stateDir === DEFAULT_STATE_DIR;
     if (isStandard && joins) await saveProxyEnvironment(io);
     const daemon = await findDaemon(io, 'agent', {
@@ -106,7 +121,7 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
     let started: StartedAs | undefined;
     try {
       if (joins) {
-        // An agent reads a join token only at its start.
+        // An agent reads a join token only at startup, so a running agent must be restarted.
         if (token !== undefined) await writePendingJoin(io, stateDir, token, claimed);
         await daemon.stop();
       }
@@ -122,7 +137,7 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
     }
     // With a JWT, the hub has chosen the id.
     const { host } = await check();
-    const changed = started !== undefined || !place.hasConfig;
+    const changed = started !== undefined || !setup.hasConfig;
     const stateFlag = stateDir === DEFAULT_STATE_DIR ? '' : ` --state ${shellWord(options.state ?? stateDir)}`;
     const isIgnored = token !== undefined && !isTokenUsed && !joins;
     return {
@@ -139,8 +154,11 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
   },
 });
 
-/** Never changes an existing configuration, so flags must agree with it. */
-async function findPlace(context: Context, options: JoinOptions): Promise<Place> {
+/**
+ * Determines the configuration file, the state directory and the way to join. An existing configuration is never
+ * changed, so this throws `config_invalid` if a flag contradicts it. The default configuration file requires root.
+ */
+async function resolveSetup(context: Context, options: JoinOptions): Promise<JoinSetup> {
   const { io } = context;
   const config = agentConfigFileOf(io, options);
   if (config === DEFAULT_AGENT_CONFIG) assertRoot(io, '--state');
@@ -170,7 +188,10 @@ async function findPlace(context: Context, options: JoinOptions): Promise<Place>
   return { config, hasConfig, stateDir, host, byJwt, text };
 }
 
-/** Makes the paths absolute, because the agent runs in another directory. */
+/**
+ * Returns the settings for a JWT join that were given as flags. Paths are made absolute, because the agent runs in
+ * another directory.
+ */
 async function readPoolFlags(context: Context, { config: _config, ...options }: JoinOptions): Promise<AgentConfig> {
   if (Object.keys(jwtConfigTable).every((name) => options[name] === undefined)) return {};
   const read = await readSettings(context, options, (source, _env, flags) => readAgentConfig(source, {}, flags));
@@ -182,11 +203,16 @@ async function readPoolFlags(context: Context, { config: _config, ...options }: 
   };
 }
 
+/**
+ * Reads the join token from `file`, or else from standard input unless that is a terminal. Returns `undefined` if there
+ * is no token. A JWT join reads standard input only with `--rejoin`. Throws a usage error for `--rejoin` without a
+ * token.
+ */
 async function readToken(
   context: Context,
   file: string | undefined,
   { rejoin = false }: JoinOptions,
-  { byJwt }: Place,
+  { byJwt }: JoinSetup,
 ): Promise<Uint8Array | undefined> {
   if (file !== undefined) return readSecretFile(context, file);
   if (byJwt !== undefined && !rejoin) return undefined;
@@ -205,7 +231,10 @@ async function statusIfRunning(agent: AgentPackage, stateDir: string): Promise<A
   }
 }
 
-/** Throws `join_refused`, `jwt_refused` and `host_not_online`. */
+/**
+ * Waits until the join is complete and the agent's heartbeats succeed. Throws `join_refused` or `jwt_refused` as soon
+ * as the hub refuses the join, and `host_not_online` after `timeoutMs`.
+ */
 async function waitUntilOnline(
   daemon: Daemon,
   read: () => Promise<AgentStatusAnswer | undefined>,
@@ -233,17 +262,20 @@ async function waitUntilOnline(
   });
 }
 
-/** Says once why the join still waits. Call the result with each status of the agent, or `undefined` while it is not running. */
+/**
+ * Returns a function that prints a notice, at most once, when the hub has been unreachable for three seconds. Call that
+ * function with each status of the agent, or with `undefined` while the agent is not running.
+ */
 export function createHubWaitNotice(
   clock: Pick<Clock, 'monotonic'>,
   say: (line: string) => void,
 ): (status: { readonly hubReachable: boolean } | undefined) => void {
   let sinceMs: number | undefined;
-  let wasSaid = false;
+  let wasShown = false;
   return (status) => {
     sinceMs = status?.hubReachable === false ? (sinceMs ?? clock.monotonic()) : undefined;
-    if (wasSaid || sinceMs === undefined || clock.monotonic() - sinceMs < PATIENCE_MS) return;
-    wasSaid = true;
+    if (wasShown || sinceMs === undefined || clock.monotonic() - sinceMs < WAIT_NOTICE_DELAY_MS) return;
+    wasShown = true;
     say('Waiting for the hub. If it is stopped, run `rollcall hub start` on its machine.');
   };
 }

@@ -1,4 +1,11 @@
-/** `rollcall agent`: the daemon on a host. */
+/**
+ * `rollcall agent`: the commands for the agent, the Rollcall daemon that runs on each host. `start` runs it in the
+ * foreground. `status`, `metrics`, `reload`, `probe` and `leave` talk to the running agent, which they find through its
+ * state directory. `reset-host-key` replaces the key pair to which the hub encrypts this host's secrets, and `relay` is
+ * a sidecar for pods. The other subcommands are defined in the `agent-*.ts` files beside this one.
+ *
+ * A probe is a test request that shows which versions of a token a server accepts.
+ */
 
 import { once } from 'node:events';
 import { RollcallError } from '@rollcall/core/errors';
@@ -121,8 +128,8 @@ const leave = defineVerb<StateOptions & YesOptions>({
     if (leaveFleet === undefined)
       throw usageError('the installed agent is too old to support `agent leave`', 'Upgrade @rollcall/agent.');
     const state = stateDirOf(context.io, options);
-    // If the agent does not answer, leaving reports why.
-    const names = await readAgentStatus(state).then(nameAttended, () => []);
+    // A failure to read the status is ignored here, because `leaveFleet` reports why the agent does not answer.
+    const names = await readAgentStatus(state).then(listDependents, () => []);
     await confirmCutOff(
       context,
       { effect: 'the following will receive no new versions after the host has left', names },
@@ -219,8 +226,8 @@ export const agentNoun: Noun = {
   ],
 };
 
-/** A stopped service keeps the result of its last answered probe, along with one of these. */
-const unanswered: ReadonlySet<string | null> = new Set([
+/** The problems of a service that no longer answers probes. Its status still shows the last answered probe's result. */
+const unansweredProblems: ReadonlySet<string | null> = new Set([
   'service_unreachable',
   'service_timeout',
   'service_probe_unanswered',
@@ -229,16 +236,24 @@ const unanswered: ReadonlySet<string | null> = new Set([
   'run_not_running',
 ]);
 
-/** What may outlive the agent. This sends no probe, whose requests the host's last evidence would have to account for. */
-function nameAttended({ services = [], tokenFiles = [] }: AgentStatusAnswer): string[] {
+/**
+ * Describes what may still need new versions after the host has left: the stores that the agent writes, and the
+ * services that answered their last probe. It sends no new probe, because the host's final usage report would have to
+ * account for those requests.
+ */
+function listDependents({ services = [], tokenFiles = [] }: AgentStatusAnswer): string[] {
   return [
     ...tokenFiles.filter(({ path }) => !path.startsWith('/')).map(({ secret, path }) => `${secret}: store ${path}`),
     ...services
-      .filter(({ passed, problem }) => passed !== null && !unanswered.has(problem))
+      .filter(({ passed, problem }) => passed !== null && !unansweredProblems.has(problem))
       .map(({ secret, name }) => `${secret}: service ${name}, which answered its last probe`),
   ];
 }
 
+/**
+ * Formats the output of `agent status`. Internal fields appear only with `--verbose`, or if the hub reports the host's
+ * key as anything other than pinned.
+ */
 function formatStatus(answer: AgentStatusAnswer, ownView: View, isVerbose = false): string[] {
   const view = byAgentClock(answer, ownView);
   const { style } = view;
@@ -289,7 +304,7 @@ function formatStatus(answer: AgentStatusAnswer, ownView: View, isVerbose = fals
 }
 
 function formatCertificate({ certificateExpiresAt: at, skewMs = 0 }: AgentStatusAnswer, view: View): [string, Cell][] {
-  // The hub judges this certificate by its own clock.
+  // The hub validates this certificate by its own clock, so correct for the skew.
   const hubNowMs = view.nowMs - skewMs;
   if (at === undefined) return [];
   const end = formatInstant(at, hubNowMs);

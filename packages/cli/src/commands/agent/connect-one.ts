@@ -1,4 +1,9 @@
-/** The dialog of `rollcall service connect` for one program: it shows the plan, asks, and says what has happened. */
+/**
+ * The dialog of `rollcall service connect` for one program: it shows the plan, asks for confirmation, applies the plan,
+ * and describes the result. To connect a program is to make the agent update the secret in its files and restart or
+ * reload it in each rotation. The plan, made in `../../connect`, lists the changes that this needs, either for a unit
+ * or for files without a unit.
+ */
 
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { connectFiles, connectUnit, planConnection } from '../../connect/connect.ts';
@@ -28,6 +33,11 @@ import { offerRestart } from './end-bypass.ts';
 
 export type ConnectOptions = Options & { readonly yes?: boolean; readonly dryRun?: boolean };
 
+/**
+ * Shows the plan, asks for confirmation if the plan needs it, and applies it. With `--dry-run`, only returns the plan.
+ * Throws if the user does not confirm. With `--yes` or without a terminal, throws `compose_data_at_risk` if rotations
+ * would discard a container's data and `--discard-container-data` is absent.
+ */
 export async function connectOne(context: Context, plan: Plan, options: ConnectOptions): Promise<Result> {
   const { lines, question } = describePlan(plan, context.view);
   if (options.dryRun) {
@@ -45,7 +55,10 @@ export async function connectOne(context: Context, plan: Plan, options: ConnectO
   return carryOut(context, plan, options);
 }
 
-/** The result leaves out the plan. */
+/**
+ * Applies a confirmed plan, and returns a description of the outcome that does not repeat the plan. If a reload turns
+ * out not to work for the server, this may offer a new plan with restarts. Other errors are rethrown.
+ */
 export async function carryOut(context: Context, given: Plan, options: ConnectOptions): Promise<Result> {
   try {
     return await connectChecked(context, given, async (plan, trial) => {
@@ -81,7 +94,12 @@ async function carryOutUnit(
   return describeConnected(mayAsk(context, options) ? await offerRestart(context, connected) : connected, context.view);
 }
 
-/** After a reload has not loaded the secondary of a unit: shows the plan with restarts, and asks. Throws any other error. */
+/**
+ * Handles the error that a unit's reload did not load its secondary, the setting from which a server reads a second
+ * accepted token. Shows a plan that uses restarts instead, and asks for confirmation. If it cannot ask, it throws
+ * `secondary_unproven` with advice. Rethrows any other error, and also this one if the user chose the reload with a
+ * flag.
+ */
 async function offerRestartInstead(
   context: Context,
   plan: Plan,
@@ -89,12 +107,12 @@ async function offerRestartInstead(
   options: ConnectOptions,
 ): Promise<Result> {
   const { request, setup } = plan;
-  const isOfReload =
+  const isReloadFailure =
     isRollcallError(error, 'secondary_unproven') &&
     [TRIAL_REJECTED, RELOAD_TERMINATES].includes(String(error.details['cause']));
   const { reloadUnit, reloadPidFile, reloadCommand } = request.options;
   const hasChosenReload = (reloadUnit ?? reloadPidFile ?? reloadCommand) !== undefined;
-  if (!isOfReload || plan.kind !== 'files' || request.target.unit === undefined || hasChosenReload) throw error;
+  if (!isReloadFailure || plan.kind !== 'files' || request.target.unit === undefined || hasChosenReload) throw error;
   const advice = 'If the server reloads on a signal or through a command, pass --reload-pid-file or --reload-command.';
   if (!mayAsk(context, options)) {
     const hint = `${errorTable.secondary_unproven.hint} ${advice} If it reads its tokens only at startup, repeat the command with --restart.`;
@@ -110,18 +128,23 @@ async function offerRestartInstead(
   );
 }
 
+/** Connects the files, and then advises on the units and Compose services that use them but are not connected. */
 async function carryOutFiles(context: Context, plan: Plan<FilesPlan>, options: ConnectOptions): Promise<Result> {
   const notes = wrapAll(await connectFiles(context, plan), context.view);
   const text = describeConnectedFiles(plan);
-  for (const file of plan.files) text.push(...(await connectMounting(context, plan, file, options)));
+  for (const file of plan.files) text.push(...(await connectMountingServices(context, plan, file, options)));
   const paths = plan.files.map(({ path }) => path);
   for (const { unit, path } of await listUnconnectedUnits(context, plan.setup, paths))
     text.push(...adviseConnecting(`${unit} probably reads ${path}`, [unit, path], options));
   return { json: planJson(plan), notes, text };
 }
 
-/** Without --yes, it only prints the commands, because rotations would then restart what nobody has named. */
-async function connectMounting(
+/**
+ * Handles the unconnected Compose services that mount the file, and returns the lines to print. With `--yes`, it tries
+ * to connect them. Otherwise it only prints the commands, because rotations would then restart services that the user
+ * has not specified.
+ */
+async function connectMountingServices(
   context: Context,
   { setup, request }: Plan,
   file: ManagedFilePlan,
@@ -139,10 +162,14 @@ async function connectMounting(
   return text;
 }
 
+/**
+ * Returns whether the command is interactive: `--yes` is absent, and standard input and standard error are terminals.
+ */
 export function mayAsk({ io }: Context, { yes }: ConnectOptions): boolean {
   return !yes && io.stdin.isTerminal && io.stderr.isTerminal;
 }
 
+/** Prints the plan to standard error, unless both `--yes` and `--quiet` are given. */
 export function showPlan(context: Context, lines: readonly string[], { yes }: ConnectOptions): void {
   if (!(yes && context.global.quiet)) context.io.stderr.write(`${lines.join('\n')}\n`);
 }

@@ -39,7 +39,7 @@ it.each([
   });
 });
 
-it.each(['81', ':81', 'localhost:81', 'http://127.0.0.1:81/'])('takes --to %s', (to) => {
+it.each(['81', ':81', 'localhost:81', 'http://127.0.0.1:81/'])('accepts --to %s', (to) => {
   expect(readProxy({ secret: ['fleet'], listen: [':80'], to: [to] })?.ports[0]).toMatchObject({
     listen: { port: 80 },
     to: { text: '127.0.0.1:81' },
@@ -71,7 +71,7 @@ it('picks the port only without --to', () => {
   expect(readHold({ hold: [':80'], to: [':81'] }, ['{port}'])?.ports[0]).toMatchObject({ to: { port: 81 } });
 });
 
-it('pairs ports in their order, and lets a single value serve all', () => {
+it('pairs repeated flags by position, and applies a single value to all ports', () => {
   expect(
     readProxy({ listen: [':80', ':82'], to: [':81', 'unix:/run/a.sock'], readyPath: ['/a?b'] })?.ports,
   ).toMatchObject([

@@ -1,4 +1,11 @@
-/** `rollcall run`: starts an unchanged program with current credentials. */
+/**
+ * `rollcall run`: starts an unmodified program with the current version of its secrets. This file defines the flags,
+ * validates them, finds the token files in which the local agent provides each secret, and passes a `RunPlan` to
+ * `@rollcall/run`, which takes over the process.
+ *
+ * Two flags start no program: `--grant` allows another Unix user or group to use `rollcall run` with the secrets, and
+ * `--install` copies the executable for use in another container image.
+ */
 
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
@@ -221,12 +228,16 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
       context.io.stderr.write(
         `Warning: the program does not receive the old key in ${name}, so it cannot read data that was encrypted with that key. See docs/reference/key-gate.md.\n`,
       );
+    // `launch` returns only if the program cannot be executed.
     runner.launch(plan, template);
     return cannotStart(context, program, 126);
   },
 });
 
-/** Exits as a shell would. */
+/**
+ * Prints `run_program_unusable`, and returns the exit status that a shell would use: 127 if the program is missing, and
+ * 126 if it cannot be executed. Text after `=` is hidden, because a misplaced `VARIABLE=value` may contain a secret.
+ */
 function cannotStart({ io, view }: Context, program: string, exit: number): Result {
   const failure = describeFailure(
     new RollcallError('run_program_unusable', { program: program.replace(/=.*/s, '=…') }),
@@ -240,7 +251,10 @@ async function install(directory: string): Promise<Result> {
   return { json: { executable }, text: [`Installed ${printable(executable)}.`] };
 }
 
-/** The token file belongs to an id, so whoever gets that id later could read it. */
+/**
+ * Throws a usage error if the account may be a dynamic user or group of systemd. The token file belongs to a numeric
+ * ID, so any unit that receives that ID later could read it.
+ */
 async function assertPermanent({ owner, group }: Grant): Promise<void> {
   const { mayBeDynamic } = await import('@rollcall/run/internal/launch');
   const account = owner ?? group;
@@ -251,6 +265,7 @@ async function assertPermanent({ owner, group }: Grant): Promise<void> {
     );
 }
 
+/** Configures the agent to write a token file that `account`, a USER or :GROUP, can read, for each requested secret. */
 async function grant(context: Context, options: RunOptions, account: string): Promise<Result> {
   const isSelf = account === context.io.user || account === String(context.io.configFiles.uid);
   const to = isSelf ? {} : readGrant(account);

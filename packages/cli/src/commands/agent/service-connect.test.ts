@@ -24,7 +24,7 @@ it.each([
   ['--check requires the name of exactly one program', CHECK],
   ['--restart-unit applies only when you connect files without a unit', ['hostd', ...CHECK, '--restart-unit', 'hostd']],
   ['--reload-command applies only when you connect files without a unit', ['hostd', '--reload-command', '/bin/true']],
-])('says that %s for %j', async (message, words) => {
+])('reports "%s" for %j', async (message, words) => {
   expect(await connect(words)).toMatchObject({ exit: 2, stderr: expect.stringContaining(message) });
 });
 

@@ -1,4 +1,11 @@
-/** `rollcall service connect`: keeps a systemd unit, a Compose service or a file on the current version of its secrets. */
+/**
+ * `rollcall service connect`: sets up a systemd unit, a Compose service or a file, so that each rotation updates its
+ * secret and restarts or reloads its program. This file defines and validates the flags, and makes a plan of the
+ * changes for each program.
+ *
+ * `connect-one.ts` confirms and applies the plan for one program, and `connect-several.ts` does so for several. Without
+ * arguments, `connect-found.ts` searches the host for programs that use a secret.
+ */
 
 import { resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -21,9 +28,10 @@ import { connectSeveral, refuse } from './connect-several.ts';
 import { connectGroups } from './flag-groups.ts';
 import { runVerb } from './run.ts';
 
-/** The other flags are about one program. */
-const OF_SEVERAL = ['dryRun', 'yes', 'maxUnavailable', 'startTimeout', 'state', 'config'];
+/** The options that are allowed with any number of programs. All others require exactly one program. */
+const MULTI_PROGRAM_OPTIONS = ['dryRun', 'yes', 'maxUnavailable', 'startTimeout', 'state', 'config'];
 
+/** The help texts that differ from those of the same flags in `rollcall run`. */
 const descriptions: Readonly<Record<string, string>> = {
   secret:
     'secret to manage, as NAME or VARIABLE=NAME (default: each secret of this host that is found in the unit or the files)',
@@ -156,7 +164,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     const [only] = targets.length === 1 ? targets : [];
     assertFlags(only, given);
     const options = expandForce(given);
-    // An empty variable in a script must not connect the whole host.
+    // An empty shell variable in a script must not connect every program on the host.
     if (targets.length === 0 && !options.dryRun && !mayAsk(context, options))
       throw usageError(
         'without a terminal, or with --yes, you must specify the programs to connect',
@@ -167,20 +175,22 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     if (options.check !== undefined && context.io.configFiles.uid !== 0)
       throw usageError('only root can set a check command', 'Repeat the command with sudo.');
     const setup = await readSetup(context, options);
-    // Fails before any change if the agent is not running.
+    // This throws before any change if the agent is not running.
     await readStatus(context, setup.stateDir);
-    // A script gets exactly what it names, and so does a person who has chosen flags.
-    const findsChecks = mayAsk(context, options) && listOwnFlags(options).length === 0;
+    // Only an interactive command without program-specific flags proposes further settings. A script, or a user who has
+    // chosen flags, gets exactly what was specified.
+    const asksForMissingFlags = mayAsk(context, options) && listSingleProgramFlags(options).length === 0;
     const propose = async (named: Target): Promise<Plan> => {
-      const target = findsChecks && context.io.configFiles.uid === 0 ? await withReader(context, setup, named) : named;
+      const target =
+        asksForMissingFlags && context.io.configFiles.uid === 0 ? await withReader(context, setup, named) : named;
       const request = { target, options, runFlags: runVerb.options };
       const plan = await planConnection(context, setup, request).catch(async (error: unknown) => {
-        const mayStoreSecret = findsChecks && isRollcallError(error, 'unit_secret_missing');
+        const mayStoreSecret = asksForMissingFlags && isRollcallError(error, 'unit_secret_missing');
         const answered = mayStoreSecret ? await withSetCommand(context, setup, target) : undefined;
         if (answered === undefined) throw error;
         return planConnection(context, setup, { ...request, target: answered });
       });
-      return findsChecks ? withFrontIfChecking(context, plan, askForSecondary) : plan;
+      return asksForMissingFlags ? withFrontIfChecking(context, plan, askForSecondary) : plan;
     };
     if (only !== undefined) return connectOne(context, await propose(only), options);
     if (targets.length === 0) return connectFound(context, setup, options, runVerb.options);
@@ -197,7 +207,10 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   },
 });
 
-/** With several programs, each file belongs to the one before it. */
+/**
+ * Groups the arguments into programs with their files. With at most one program, all files belong to it, in any order.
+ * With several, each file belongs to the program before it, and a leading file is a usage error.
+ */
 function readTargets(args: readonly string[]): Target[] {
   const starts = args.flatMap((text, at) => (isFileArgument(text) ? [] : at));
   const pathsIn = (words: readonly string[]): string[] => [
@@ -208,10 +221,17 @@ function readTargets(args: readonly string[]): Target[] {
   return starts.map((at, next) => ({ unit: args[at], paths: pathsIn(args.slice(at, starts[next + 1])) }));
 }
 
-function listOwnFlags(options: ConnectOptions): VerbOptions[] {
-  return connectVerb.options.filter((one) => optionKeyOf(one) in options && !OF_SEVERAL.includes(optionKeyOf(one)));
+/** Returns the given flags that apply only to a single program. */
+function listSingleProgramFlags(options: ConnectOptions): VerbOptions[] {
+  return connectVerb.options.filter(
+    (one) => optionKeyOf(one) in options && !MULTI_PROGRAM_OPTIONS.includes(optionKeyOf(one)),
+  );
 }
 
+/**
+ * Throws a usage error for an empty command, for flags that conflict or lack a required flag, and for flags that do not
+ * apply to the target. `only` is `undefined` unless the arguments specify exactly one target.
+ */
 function assertFlags(only: Target | undefined, options: ConnectOptions): void {
   if (options.check?.trim() === '') throw usageError('--check needs a command');
   if (options.setCommand?.trim() === '') throw usageError('--set-command needs a command');
@@ -232,9 +252,9 @@ function assertFlags(only: Target | undefined, options: ConnectOptions): void {
       `${options.secondary === undefined ? '--usage-metric' : '--secondary'} requires --check`,
       'Add a command that exits with 0 only if the server accepts the token in "$SECRET_FILE".',
     );
-  const [refused, because] =
+  const [refused, reason] =
     only === undefined
-      ? [listOwnFlags(options), 'requires the name of exactly one program']
+      ? [listSingleProgramFlags(options), 'requires the name of exactly one program']
       : only.unit === undefined
         ? [unitFlags, 'requires a unit']
         : [
@@ -242,5 +262,5 @@ function assertFlags(only: Target | undefined, options: ConnectOptions): void {
             'applies only when you connect files without a unit',
           ];
   const stray = refused.find((option) => optionKeyOf(option) in options);
-  if (stray !== undefined) throw usageError(`${stray.flags.split(' ')[0]} ${because}`);
+  if (stray !== undefined) throw usageError(`${stray.flags.split(' ')[0]} ${reason}`);
 }
