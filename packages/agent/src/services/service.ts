@@ -1,6 +1,12 @@
 /**
- * One service: a program on this host that checks a shared token. The agent probes which tokens it accepts, and counts who uses them,
- * from the service's own reports, from checks that the agent does for it, or from the access log of the proxy in front of it.
+ * Monitors one service: a program on this host that checks a shared token in incoming requests. `services.ts` creates a
+ * `Service` for each configured one, and calls `step` about once a second.
+ *
+ * During a rotation, the hub needs two kinds of evidence from here:
+ * - Which versions the service accepts. The agent finds out with probes, which are test requests with each token.
+ * - Which callers use each version. The counts come from the service's own reports, from check calls (in which the
+ *   service asks the agent to validate a token), from the access log of its proxy, or from its wrapped pods.
+ * An assignment lists the versions of a secret that the host should accept and send. Each change has a new revision.
  */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -38,33 +44,48 @@ const SERVICE_PROBE_PASSES = 3;
 
 export type ProbedService = NonNullable<AgentProbeAnswer['services']>[number];
 
+/** A monitored server. `createService`, `createProxyService` and `createCheckService` each implement one kind. */
 export interface Service {
   readonly config: ServiceTokenFile | CheckedServer;
+  /** Sets the host's current assignments, by secret. */
   hold(assignments: ReadonlyMap<string, Assignment>): void;
-  /** Sets the names that the hub lists in `urgentRestart`. */
+  /** Sets the names that the hub lists in `urgentRestart`: programs whose restart a failed drain must not prevent. */
   setUrgent?(names: readonly string[]): void;
   /** Opens the sockets, reads the access log and starts a probe, each if it is due. */
   step(): Promise<void>;
-  /** The monotonic time from which `step` starts the first probe of a new revision. */
+  /** Returns the monotonic time from which `step` starts the first probe of a new revision. */
   probeAtMs?(): number;
+  /** Returns the service's entry for a heartbeat, without the counts. `probe` is `null` if no result is usable. */
   report(): Omit<ServiceReport, 'usage'>;
-  /** `undefined` while this host does not have the token. */
+  /** Returns the counts, with at most `room` caller samples, or `undefined` while this host does not have the token. */
   usage(room: number): TokenReport | undefined;
-  /** What the counts do not cover now. */
+  /** Returns the coverage gaps: the reasons why the counts may currently be missing uses. */
   gaps(): readonly CoverageGap[];
+  /** Records that the hub has received `usage`, so that its callers are not reported again. */
   reported(usage: TokenReport): void;
+  /** Whether the service is known to report its uses. If not, heartbeats omit its counts. */
   isReporting(): boolean;
+  /** Returns the service's entry in the agent's status, with its most serious problem. */
   status(): ServiceStatus;
-  /** Probes the service now. */
+  /** Probes the service now. If the probe cannot run, the result contains the error code in `problem`. */
   probe(): Promise<ProbedService>;
-  /** Returns its check, if that was connected with this unit, and its command has worked the last time. */
+  /**
+   * Returns the service's check command as a health check for the systemd unit `unit`. Returns `undefined` unless the
+   * check was connected with that unit and its command worked the last time.
+   */
   healthCheckOf?(unit: string): HealthCheck | undefined;
   /** Serializes the counts and the matching position in the access log. */
   encode(): JsonObject;
+  /** Closes the sockets and reads the rest of the access log. Call `encode` afterwards for the final state. */
   close(): Promise<void>;
 }
 
-/** `kept` is an earlier result of `encode`. `isWhole` means that no use was counted after it. */
+/**
+ * Creates the monitor for the service of one token file. It opens no socket until the first `step`.
+ *
+ * `kept` is an earlier result of `encode`, and `isWhole` means that no use was counted after that result. `onReport` is
+ * called when a probe result changes.
+ */
 export function createService(
   ports: ServicePorts,
   config: ServiceTokenFile,
@@ -79,38 +100,46 @@ export function createService(
   const before = readKeptService(kept, log, name);
   const usage = createServiceUsage(ports, { service: name, before, isWhole, hasLog: service.accessLog !== undefined });
   const { counters } = usage;
-  const watched = {
+  const watchOptions = {
     probeUrl: service.probeUrl,
     kept: before?.connected ?? [],
     onUncountedUse: () => counters.restart(),
   };
-  const proxy = listConnections && createProxyWatch({ clock, listConnections }, watched);
-  // A library sees its streams, and reports them itself.
+  const proxy = listConnections && createProxyWatch({ clock, listConnections }, watchOptions);
+  // Only a proxy's connections need tracking. A Rollcall library in the service reports its open streams itself.
   let hasProxy = service.accessLog !== undefined;
   const reload = createReloadWait(ports, name);
   // Probes of the previous run may still be in the access log, or in the next report of a library.
   const nonce = before?.nonce ?? encodeBase64url(random(NONCE_BYTES));
   let marks = createProbeMarks(nonce, undefined);
   const callerAddress = createCallerAddress(service.trustedProxies);
+  /** Checks that the service reports all its uses, by looking for the agent's own probes in its reports. */
   const proof = createReportingProof(() => clock.monotonic());
-  let held: ReadonlyMap<string, Assignment> = new Map();
+  let currentAssignments: ReadonlyMap<string, Assignment> = new Map();
   let tokens = createServiceTokens(undefined);
-  /** A report can arrive after the host has lost a version that it names, most often for the agent's own last probe. */
-  const everHeld = new Set<number>();
+  /**
+   * Every version that this run has known. A report can list a version that the host has since dropped, most often
+   * because of the agent's own last probe, and that is not an error.
+   */
+  const knownVersions = new Set<number>();
   let sockets: ServiceSockets | undefined;
   let openAgainAtMs = Number.NEGATIVE_INFINITY;
   let socketError: ErrorCode | undefined;
   let socketCause: string | undefined;
   let isClosed = false;
-  /** The longest that any report has stated. Unlike a list of loaded versions, it also holds while a worker is idle. */
+  /**
+   * The longest time that any report has stated for the service to load a new token. Unlike a list of loaded versions,
+   * this limit is also valid for a worker that is idle.
+   */
   let rereadMs = 0;
 
   const dates = new UseDates(clock);
-  /** Positions in the order of checks and log lines begin again with each run. */
+  /** Identifies this run, because the sequence numbers of check calls and log lines restart with each run. */
   const run = [clock.now(), clock.monotonic()].map((ms) => Math.floor(ms).toString(36)).join('-');
   let checks = 0;
 
-  const note = (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>, time: CallSpan, count = 1): void => {
+  /** Counts requests with `token`. Probes are not counted as uses, but this agent's own show that reporting works. */
+  const recordUse = (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>, time: CallSpan, count = 1): void => {
     const prober = marks.proberOf(token.version, caller.userAgent);
     if (prober === 'this agent' && token.isAccepted) proof.seen(count);
     if (prober === 'this agent') proxy?.probedFrom(caller.address);
@@ -118,23 +147,24 @@ export function createService(
     usage.note(token, { ...caller, userAgent: withoutMark(caller.userAgent) }, time, count);
   };
 
-  const listed = ports.openPods?.(service, config);
+  const podSource = ports.openPods?.(service, config);
   const pods =
-    listed &&
+    podSource &&
     new WrappedPods(
       clock,
-      listed,
+      podSource,
       {
         interrupt: usage.interrupt,
         note({ version, source: address, userAgent, count }, time) {
           const token = tokens.byVersion.get(version);
-          if (token !== undefined) note(token, { address, userAgent, route: '', declaredHost: null }, time, count);
+          if (token !== undefined) recordUse(token, { address, userAgent, route: '', declaredHost: null }, time, count);
         },
       },
       before?.pods,
     );
 
   const refuseUsage = () => usage.lose({ code: 'usage_refused' });
+  /** Handlers for the requests that the service or its proxy sends to the agent's sockets. */
   const requests: ServiceRequests = {
     check(rawHeaders, connection, url) {
       hasProxy = true;
@@ -153,9 +183,9 @@ export function createService(
       let unknown: number | undefined;
       for (const { version, source, userAgent, count, ...times } of report.uses) {
         const token = tokens.byVersion.get(version);
-        if (!everHeld.has(version)) unknown = version;
+        if (!knownVersions.has(version)) unknown = version;
         if (token !== undefined)
-          note(
+          recordUse(
             token,
             { address: source, userAgent, route: '', declaredHost: null },
             dates.date(times, report.clock),
@@ -174,12 +204,13 @@ export function createService(
     },
     callerAddress,
     allowedHosts: new Set(service.allowedHosts),
-    note: (token, caller) => note(token, caller, seenAt(clock.monotonic(), { source: run, position: ++checks })),
+    note: (token, caller) => recordUse(token, caller, seenAt(clock.monotonic(), { source: run, position: ++checks })),
     recordConnection: (connection, token) => proxy?.note(connection, token?.version, false),
     verifyHost: ports.verifyHost,
     verifyJwt: createJwtCheck(config, ports.verifyJwt),
   };
 
+  /** Handles one request from the access log. */
   const onRequest = (logged: LoggedRequest, time: CallSpan): void => {
     // The connection of a probe closes at once, and another local program may get its port.
     const isClosedProbe = marks.proberOf(0, logged.userAgent) !== undefined;
@@ -188,7 +219,7 @@ export function createService(
     const token = logged.version === undefined ? undefined : tokens.byVersion.get(logged.version);
     if (token === undefined) return;
     const address = callerAddress.of(logged.address, logged.forwardedFor);
-    note(token, { address, userAgent: logged.userAgent, route: '', declaredHost: null }, time);
+    recordUse(token, { address, userAgent: logged.userAgent, route: '', declaredHost: null }, time);
   };
   const { accessLog: path } = service;
   const isShared = config.reload?.by === 'haproxy' || path?.endsWith('/haproxy.log') === true;
@@ -196,21 +227,23 @@ export function createService(
     path === undefined
       ? undefined
       : createAccessLog(ports, { service: name, run, path, isShared, before, usage, onRequest });
-  const readLog = () => accessLog?.read((held.get(secret)?.accept.length ?? 0) > 1);
+  const readLog = () => accessLog?.read((currentAssignments.get(secret)?.accept.length ?? 0) > 1);
 
+  /** Lets the first probe of a new revision run before `SERVICE_RELOAD_MS` has passed. */
   const early: ProbedVerifier['early'] = {
     ask: () => {
       const file = ports.tokenFiles?.(name).find((one) => one.name === name);
-      if (file?.state !== 'reloaded' || file.revision !== held.get(secret)?.revision) return undefined;
+      if (file?.state !== 'reloaded' || file.revision !== currentAssignments.get(secret)?.revision) return undefined;
       return (token) => probeResultOf(ports.ask(service, marks.uncountedUserAgentFor(token), token));
     },
-    // The reports must account for the whole last probe. A proxy, a reload or a store means that others read the token too.
+    // The service's own reload time is trusted only if its reports included the whole last probe, and no other program
+    // reads the token. A proxy, a reload, a template, a store or pods imply other readers.
     settleMs: () => {
       const hasOtherReaders = hasProxy || (config.reload ?? config.template ?? config.store ?? pods) !== undefined;
       return !hasOtherReaders && proof.hasSeenLastProbe() && rereadMs < SERVICE_RELOAD_MS ? rereadMs : undefined;
     },
   };
-  // No load balancer is in the way if each request goes to every endpoint.
+  // One request is enough if it is sent directly to every endpoint, without a load balancer.
   const times = service.probeEndpoints === undefined ? SERVICE_PROBE_REQUESTS : 1;
   const probes = createProbes(ports, {
     ask: () => {
@@ -226,9 +259,9 @@ export function createService(
         return asked;
       };
     },
-    // After a restart, the next host's turn depends on the probe, so that one always waits.
+    // A service that is restarted gets no early probe, because the next host's restart slot depends on the result.
     early: ports.tokenFiles === undefined || config.reload?.restart !== undefined ? undefined : early,
-    isReady: () => reload.isOver(held.get(secret)),
+    isReady: () => reload.isOver(currentAssignments.get(secret)),
     onReport,
     failure: 'service_probe_failed',
     about: { service: name },
@@ -240,6 +273,7 @@ export function createService(
     },
   });
 
+  /** Opens the service's sockets unless they are open. After a failure, waits `limits.probeAgainMs` before a retry. */
   const open = async (): Promise<void> => {
     if (sockets !== undefined || clock.monotonic() < openAgainAtMs) return;
     try {
@@ -255,7 +289,8 @@ export function createService(
   };
 
   const lastProbe = () => probes.reports()[0];
-  // Whatever keeps the sockets closed also leaves the check port to other programs, which is the worse problem.
+  // While the sockets are closed, another program can bind the port for check calls. That risk is reported in
+  // preference to the error that keeps the sockets closed.
   const socketProblem = () => {
     if (socketError !== undefined && service.listen !== undefined) return 'check_port_not_held';
     return socketError === 'socket_directory_unsafe' ? socketError : undefined;
@@ -271,7 +306,7 @@ export function createService(
       socketError ??
       accessLog?.problem() ??
       (proxy?.hasRetired() === true ? 'service_connections_open' : undefined) ??
-      (isReporting === false && reload.isOver(held.get(secret)) ? 'service_not_reporting' : null);
+      (isReporting === false && reload.isOver(currentAssignments.get(secret)) ? 'service_not_reporting' : null);
     const where = { url: service.probeUrl, ...(service.listen === undefined ? {} : { listen: service.listen }) };
     const detail = problem === 'socket_directory_unsafe' ? socketCause : probes.detail();
     return {
@@ -292,13 +327,13 @@ export function createService(
     hold(assignments) {
       counters.redactTokensOf(assignments);
       const assignment = assignments.get(secret);
-      if (assignment === held.get(secret)) return;
-      held = new Map(assignment === undefined ? [] : [[secret, assignment]]);
+      if (assignment === currentAssignments.get(secret)) return;
+      currentAssignments = new Map(assignment === undefined ? [] : [[secret, assignment]]);
       tokens = createServiceTokens(assignment);
-      for (const version of tokens.byVersion.keys()) everHeld.add(version);
+      for (const version of tokens.byVersion.keys()) knownVersions.add(version);
       marks = createProbeMarks(nonce, assignment);
       counters.hold([...tokens.byVersion.values()]);
-      probes.hold(held);
+      probes.hold(currentAssignments);
       pods?.hold(assignment);
       proxy?.hold(assignment?.accept.map(({ version }) => version) ?? [], assignment?.send);
     },
@@ -308,8 +343,9 @@ export function createService(
       await open();
       if (sockets !== undefined) dates.recordListening();
       await readLog();
-      // Nothing is probed after a withdrawal, so there the reload has to suffice.
-      const isProven = tokens.byVersion.size === 0 ? reload.isOver(held.get(secret)) : lastProbe()?.passed === true;
+      // After the secret is withdrawn from this host, there is no token to probe with, so the reload must suffice.
+      const isProven =
+        tokens.byVersion.size === 0 ? reload.isOver(currentAssignments.get(secret)) : lastProbe()?.passed === true;
       if (hasProxy) await proxy?.poll(isProven);
       if (tokens.byVersion.size > 0) probes.start();
     },
@@ -317,6 +353,7 @@ export function createService(
     report() {
       const probe = lastProbe();
       const problem = socketProblem() ?? pods?.problem() ?? probes.problem();
+      // A passed probe proves nothing while a pod accepts other versions than assigned, or refuses the agent's queries.
       if (probe === undefined || (probe.passed && (pods?.isOutdated() || pods?.awaitsKey())))
         return { name, secret, probe: null, ...pods?.notes(), ...(problem === undefined ? {} : { problem }) };
       const { passed: _passed, ...found } = probe;
@@ -331,7 +368,8 @@ export function createService(
       ...((hasProxy ? proxy?.gaps() : undefined) ?? []),
     ],
     reported: (report) => counters.reported([report]),
-    // The callers of a wrapped canary count, although the other pods report none. A wait for the key needs no person.
+    // If only some pods run the wrapper, as in a canary deployment, their callers still count. A pod that waits for the
+    // agent's key also counts as reporting, because the wait needs no action from an operator.
     isReporting: () =>
       proof.isReporting() === true ||
       pods?.awaitsKey() === true ||
@@ -341,8 +379,8 @@ export function createService(
       const found = { name, url: service.probeUrl };
       try {
         const failures: { readonly detail: string }[] = [];
-        const judged = await probes.now(held, (detail) => failures.push({ detail }));
-        return { ...found, probes: [...judged], problem: null, ...failures[0] };
+        const results = await probes.now(currentAssignments, (detail) => failures.push({ detail }));
+        return { ...found, probes: [...results], problem: null, ...failures[0] };
       } catch (error) {
         const problem = isRollcallError(error) ? error.code : 'internal';
         return { ...found, probes: [], problem, detail: causeText(error) };
@@ -368,12 +406,21 @@ export function createService(
   };
 }
 
-/** Delays the probes of a service until its program has loaded the token file. An earlier probe would fail for no fault. */
+/**
+ * Delays the probes of a service until its program has loaded the token file. An earlier probe would fail although
+ * nothing is wrong.
+ */
 export interface ReloadWait {
+  /**
+   * Returns whether probes may run. Each call that finds the reload for `assignment` still pending extends the wait to
+   * `SERVICE_RELOAD_MS` from now. A failed reload does not extend it.
+   */
   isOver(assignment: Assignment | undefined): boolean;
+  /** Returns the monotonic time at which the wait ends, as of the last call of `isOver`. */
   untilMs(): number;
 }
 
+/** Creates the wait for the token file `name`. If that file has no state, the wait is always over. */
 export function createReloadWait({ clock, tokenFiles }: ServicePorts, name: string): ReloadWait {
   let untilMs = Number.NEGATIVE_INFINITY;
   return {
@@ -381,7 +428,7 @@ export function createReloadWait({ clock, tokenFiles }: ServicePorts, name: stri
     isOver(assignment) {
       const file = tokenFiles?.(name).find((one) => one.name === name);
       if (file === undefined) return true;
-      // After a failure, no reload is in sight, and only a probe shows which tokens the program accepts.
+      // After a failure, no reload is expected, and only a probe shows which tokens the program accepts.
       const hasFailed = file.problem !== undefined && file.problem !== 'token_file_restart_waiting';
       const isLoaded = file.revision === (assignment?.revision ?? null) && file.state === 'reloaded';
       // A reload can return before the program has read the file, as a signal does.

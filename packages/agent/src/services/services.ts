@@ -1,6 +1,10 @@
 /**
- * Watches the services of this host, and reports them to the hub. Counts are stored together with the position in the access log, and
- * reported only after that. So after a crash, no line of the log is lost or counted twice.
+ * Monitors all services of this host, and reports them to the hub in heartbeats. A service is a program that checks a
+ * shared token. The agent probes which versions it accepts, and counts the callers of each version.
+ *
+ * `run` makes about one pass per second. A pass applies configuration changes, steps each service, and stores the
+ * counts if a write is due. Counts are stored together with the position in the access log, and reported only after
+ * that. So after a crash, no line of the log is lost or counted twice.
  */
 
 import { type ErrorCode, errorTable, isRollcallError } from '@rollcall/core/errors';
@@ -41,10 +45,15 @@ interface ServicesPorts extends ServicePorts {
 export interface Services {
   /** Sets the host's assignments. Every accepted version must already be on disk. */
   readonly hold: (assignments: ReadonlyMap<string, Assignment>) => void;
-  /** Sets the token files and checks whose programs may accept a version after its deadline. */
+  /** Sets the names of the token files and checks whose programs may still accept a version past its deadline. */
   readonly setUrgent?: (names: readonly string[]) => void;
+  /**
+   * Sets the services to monitor: token files that have a `service`, and check commands. The next pass applies this.
+   */
   readonly configure: (tokenFiles: readonly TokenFileConfig[], checks?: readonly CheckConfig[]) => void;
+  /** Supplies the `services` field of heartbeats. */
   readonly reports: ReportsPort;
+  /** Returns the status of each configured service. */
   readonly status: () => readonly ServiceStatus[];
   /** Probes every service now, or only the named one. */
   readonly probe: (name?: string) => Promise<readonly ProbedService[]>;
@@ -56,7 +65,10 @@ export interface Services {
   readonly run: (signal: AbortSignal) => Promise<void>;
 }
 
-/** `kept` is the state that the previous run stored. */
+/**
+ * Creates the monitors for the token files in `configured` that have a `service`, and for `configuredChecks`. `kept` is
+ * the state that the previous run stored. Throws `malformed_json` if its overall structure is invalid.
+ */
 export function createServices(
   ports: ServicesPorts,
   configured: readonly TokenFileConfig[],
@@ -64,24 +76,27 @@ export function createServices(
   configuredChecks: readonly CheckConfig[] = [],
 ): Services {
   const { clock, log } = ports;
-  const news = createWakeup();
+  const wakeup = createWakeup();
   const before = readStored(kept);
   let assignments: ReadonlyMap<string, Assignment> = new Map();
   let wanted = servicesOf(configured, configuredChecks);
   /** The counts that are on disk. */
   let stored = new Map<Service, TokenReport>();
-  /** What those counts did not cover. A gap ends only when the counts that fill it are reported. */
+  /** The coverage gaps of the stored counts. A gap is reported until the counts that fill it are stored too. */
   let storedGaps = new Map<Service, readonly CoverageGap[]>();
-  /** Samples that the hub has received. A report that was built before that still lists them. */
+  /**
+   * Caller samples that the hub has received. A report that was built earlier still lists them, so they are removed.
+   */
   const delivered = new WeakSet<TokenReport['samples'][number]>();
   /** The latest pass, while `run` is running. Passes never overlap. */
-  let passing: Promise<void> | undefined;
+  let latestPass: Promise<void> | undefined;
   let storedText: string | undefined;
+  /** Limits writes to about one per heartbeat. Set by a delivered heartbeat, by new assignments and by `flush`. */
   let isWriteDue = true;
   let storeProblem: string | undefined;
 
   const start = (config: ServiceSettings, kept: JsonValue | undefined, isWhole: boolean): Service => {
-    const options = { kept, isWhole, onReport: news.notify };
+    const options = { kept, isWhole, onReport: wakeup.notify };
     const service =
       'command' in config
         ? createCheckService({ ...ports, checks: ports.checks as CheckPorts }, config, options)
@@ -91,27 +106,32 @@ export function createServices(
   };
   // Create the services now, so that the first heartbeat includes them.
   let services: readonly Service[] = wanted.map((config) => {
-    const kept = before.services.find((one) => isOf(one, config));
+    const kept = before.services.find((one) => isStateOf(one, config));
     return start(config, kept, before.isWhole);
   });
 
-  /** A service keeps its counts when its configuration changes. */
+  /** Closes and creates services to match `wanted`. A service keeps its counts if its name and secret are unchanged. */
   const reconfigure = async (): Promise<void> => {
-    if (services.length === wanted.length && wanted.every((config, at) => isSame(services[at], config))) return;
-    const leaving = services.filter((service) => !wanted.some((config) => isSame(service, config)));
+    if (services.length === wanted.length && wanted.every((config, at) => hasConfig(services[at], config))) return;
+    const leaving = services.filter((service) => !wanted.some((config) => hasConfig(service, config)));
     await Promise.all(leaving.map((service) => service.close()));
     const kept = leaving.map((service) => service.encode());
     services = wanted.map(
       (config) =>
-        services.find((service) => isSame(service, config)) ??
+        services.find((service) => hasConfig(service, config)) ??
         start(
           config,
-          kept.find((one) => isOf(one, config)),
+          kept.find((one) => isStateOf(one, config)),
           true,
         ),
     );
   };
 
+  /**
+   * Stores the counts if they have changed and a write is due, and then makes them available to heartbeats. `isWhole`
+   * marks the final state at shutdown, which is written even if no write is due. After a failed write, heartbeats
+   * contain no counts until storing works again.
+   */
   const save = async (isWhole: boolean): Promise<void> => {
     const room = Math.max(1, Math.floor(limits.useSamplesPerHeartbeat / services.length));
     const encoded = { isWhole, services: services.map((service) => service.encode()) };
@@ -166,14 +186,15 @@ export function createServices(
     if (services.length > 0) await save(false);
   };
 
+  /** Queues a pass behind the current one. Never rejects. */
   const nextPass = (): Promise<void> => {
     // A bug here must not stop the heartbeats.
-    passing = (passing?.then(pass) ?? pass()).catch((error: unknown) => {
+    latestPass = (latestPass?.then(pass) ?? pass()).catch((error: unknown) => {
       log.error('the agent could not check its services; report this as a bug if it repeats', {
         cause: causeOf(error),
       });
     });
-    return passing;
+    return latestPass;
   };
 
   return {
@@ -191,7 +212,7 @@ export function createServices(
     },
     reports: {
       take() {
-        news.wake();
+        wakeup.wake();
         if (services.length === 0) return {};
         const usageOf = (service: Service) =>
           storeProblem === undefined && service.isReporting() ? (stored.get(service) ?? null) : null;
@@ -208,21 +229,21 @@ export function createServices(
         }
         dropDelivered();
       },
-      news: news.wait,
+      news: wakeup.wait,
     },
     status: () =>
-      wanted.map((config) => services.find((service) => isSame(service, config))?.status() ?? pendingStatus(config)),
+      wanted.map((config) => services.find((service) => hasConfig(service, config))?.status() ?? pendingStatus(config)),
     async probe(name) {
       // The configuration may have just changed.
-      if (passing !== undefined) await nextPass();
+      if (latestPass !== undefined) await nextPass();
       const chosen = services.filter(({ config }) => name === undefined || config.name === name);
       return Promise.all(chosen.map((service) => service.probe()));
     },
     healthChecksOf: (unit) => services.flatMap((service) => service.healthCheckOf?.(unit) ?? []),
     async flush() {
-      if (passing === undefined) return;
-      // A pass that is running would clear the mark with older counts.
-      passing = passing.then(() => {
+      if (latestPass === undefined) return;
+      // Wait for the running pass first, because it would reset `isWriteDue` after storing older counts.
+      latestPass = latestPass.then(() => {
         isWriteDue = true;
       });
       await nextPass();
@@ -231,13 +252,14 @@ export function createServices(
       while (!signal.aborted) {
         const beganAtMs = clock.monotonic();
         await nextPass();
-        // A phase waits for these probes. Repeated ones get no extra pass, because each pass visits every service.
+        // Wake up early for the first probe of a new revision, because a rotation phase waits for it. Repeated probes
+        // get no extra pass, because each pass visits every service.
         const probesAtMs = services.flatMap((one) => one.probeAtMs?.() ?? []).filter((atMs) => atMs > beganAtMs);
         const untilProbeMs = Math.max(1, Math.ceil(Math.min(...probesAtMs) - clock.monotonic()));
         await clock.sleep(Math.min(ACCESS_LOG_CHECK_MS, untilProbeMs), signal);
       }
-      const last = passing;
-      passing = undefined;
+      const last = latestPass;
+      latestPass = undefined;
       await last;
       await Promise.all(services.map((service) => service.close()));
       if (services.length > 0) await save(true);
@@ -247,11 +269,11 @@ export function createServices(
 
 const textOf = memoize((config: ServiceSettings) => JSON.stringify(config));
 
-function isSame(service: Service | undefined, config: ServiceSettings): boolean {
+function hasConfig(service: Service | undefined, config: ServiceSettings): boolean {
   return service !== undefined && textOf(service.config) === textOf(config);
 }
 
-/** For a service that was added or changed since the last pass. */
+/** Returns the status of a service that was added or changed since the last pass, and so has no results yet. */
 function pendingStatus(config: ServiceSettings): ServiceStatus {
   const { name, secret } = config;
   const url = 'command' in config ? CHECK_URL : config.service.probeUrl;
@@ -275,12 +297,13 @@ function readStored(kept: JsonValue | undefined): Stored {
   return kept === undefined ? { isWhole: false, services: [] } : storedServices(kept, 'services');
 }
 
-function isOf(kept: JsonValue, { name, secret }: ServiceSettings): boolean {
+/** Whether the stored state `kept` belongs to the service with this name and secret. */
+function isStateOf(kept: JsonValue, { name, secret }: ServiceSettings): boolean {
   const one = decode.anyObject(kept, 'service');
   return one['name'] === name && one['secret'] === secret;
 }
 
-/** Adds services to the status and the probe of the agent. */
+/** Returns the agent's status with `services` added, and with their problems appended to its list of problems. */
 export function withServices(status: AgentStatusAnswer, services: readonly ServiceStatus[]): AgentStatusAnswer {
   if (services.length === 0) return status;
   const known = new Set(status.problems.map(({ code }) => code));
@@ -289,7 +312,10 @@ export function withServices(status: AgentStatusAnswer, services: readonly Servi
   return { ...status, problems: [...status.problems, ...problems], services: [...services] };
 }
 
-/** Marks each service that is the front of one of these units. */
+/**
+ * Returns the statuses with `frontOf` set on each service that is the front of one of `units`. A front is Rollcall's
+ * proxy on the port of a systemd unit.
+ */
 export function markFronts(services: readonly ServiceStatus[], units: readonly UnitConfig[] = []): ServiceStatus[] {
   return services.map((service) => {
     const unit = units.find(({ name, front }) => front !== undefined && name === service.name)?.unit;
@@ -297,7 +323,10 @@ export function markFronts(services: readonly ServiceStatus[], units: readonly U
   });
 }
 
-/** Throws if there is nothing to probe. */
+/**
+ * Probes all services and the agent's own HTTPS listener now, and returns the combined results. Throws
+ * `listener_not_configured` if there is neither a service nor a listener, and passes on other errors of the listener.
+ */
 export async function probeAll(
   listener: { readonly probe: () => Promise<AgentProbeAnswer> },
   services: Pick<Services, 'probe'>,

@@ -61,7 +61,7 @@ it.each([
   expect(await settle()).toEqual(expected);
 });
 
-it('suspects an HTTP/2 connection from before the rotation, and counts it as a use until it closes', async () => {
+it('reports an HTTP/2 connection from before the rotation, and counts it as a use until it closes', async () => {
   connect();
   request(2, { http: 2 });
   expect([await settle(), uncounted]).toEqual([OPEN, 0]);
@@ -84,7 +84,7 @@ it('follows a reported connection to another port of the proxy', async () => {
   expect(await settle()).toEqual(OPEN);
 });
 
-it('suspects new connections until the proxy refuses the old version, and stops looking after the last one', async () => {
+it('reports connections opened while the proxy accepts the old version, and stops listing once they close', async () => {
   await settle();
   watch.hold([2], 2);
   await settle(false);
@@ -99,7 +99,7 @@ it('suspects new connections until the proxy refuses the old version, and stops 
   expect([await settle(), lookups, watch.encode()]).toEqual([[], 0, [2]]);
 });
 
-it('counts the connections of addresses that it has no room to name', async () => {
+it('counts the connections of addresses beyond the first three in one gap', async () => {
   connect(Array.from({ length: 20 }, (_, at) => ({ address: `10.0.4.${at}`, port: 1 })));
   expect((await settle()).map(({ count }) => count)).toEqual([1, 1, 1, 17]);
 });

@@ -1,4 +1,11 @@
-/** Watches the connections of a proxy from the start of a rotation until none remains that may have used a retired version. */
+/**
+ * Tracks the open connections of a reverse proxy in front of a service. A proxy checks the token only once for a
+ * WebSocket or an event stream, so a connection can keep relying on an old version without any new request.
+ *
+ * Tracking starts with a rotation, and stops when no open connection may have used a retired version, meaning one that
+ * the host no longer accepts. `service.ts` polls the watch and reports its findings to the hub as coverage gaps, which
+ * describe uses that the request counts do not include.
+ */
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
 import type { CoverageGap } from '@rollcall/protocol';
@@ -10,13 +17,24 @@ import {
 } from './open-connections.ts';
 
 export interface ProxyWatch {
+  /** Sets the versions that the host accepts and the version that callers should send. Starts tracking if needed. */
   hold(accepted: readonly number[], send: number | undefined): void;
-  /** `isForwarded`: the client is another proxy, whose connections carry the requests of many callers. */
+  /**
+   * Records a request on `connection`. `version` is `undefined` if the proxy refused the request. `isForwarded` means
+   * that the client is another proxy, whose connections carry the requests of many callers.
+   */
   note(connection: RequestConnection, version: number | undefined, isForwarded: boolean): void;
-  /** Notes the address from which the proxy saw a probe of this agent. */
+  /** Records the client address that the proxy saw for a probe of this agent, which reveals a forwarded port. */
   probedFrom(address: string): void;
-  /** Lists the connections if that is due. `isProven`: a probe shows that the proxy accepts only the held versions. */
+  /**
+   * Lists the host's connections if a listing is due, and updates the tracked ones. `isProven` means that the proxy is
+   * known to accept only the versions last passed to `hold`.
+   */
   poll(isProven: boolean): Promise<void>;
+  /**
+   * Returns `connections_open` gaps for connections that may rely on a version other than the one to send, and
+   * `connections_unknown` if the agent cannot see all connections. Returns none while nothing is tracked.
+   */
   gaps(): readonly CoverageGap[];
   /** Whether an open connection may have used a version that is no longer accepted. */
   hasRetired(): boolean;
@@ -26,37 +44,47 @@ export interface ProxyWatch {
 
 interface WatchOptions {
   readonly probeUrl: string;
+  /** The result of `encode` in the previous run of the agent. */
   readonly kept: readonly number[];
-  /** Called when a use of the retiring version ends that no count includes. */
+  /**
+   * Called when a long-lived connection closes that used an accepted version other than the one to send. No request
+   * count includes that use.
+   */
   readonly onUncountedUse: () => void;
 }
 
-/** Listing takes long on a host with many sockets. Pausing this many times as long bounds its share of the time. */
+/**
+ * Listing connections is slow on a host with many sockets. To limit the load, the interval between two listings is this
+ * many times the duration of the last one, up to `MAX_PAUSE_MS`.
+ */
 const PAUSE_FACTOR = 10;
 const MAX_PAUSE_MS = 10_000;
+/** How many client addresses get a gap of their own. The other connections are added up in one more gap. */
 const NAMED_ADDRESSES = 3;
 const LOOPBACK = /^(?:localhost$|(?:::ffff:)?127\.|\[?::1\]?$)/;
 
+/** Creates the watch for the proxy that listens on the port of `probeUrl`. */
 export function createProxyWatch(
   { clock, listConnections }: { readonly clock: Clock; readonly listConnections: ListConnections },
   { probeUrl, kept, onUncountedUse }: WatchOptions,
 ): ProxyWatch {
   const url = new URL(probeUrl);
-  // A probe command names no port. Nothing listens on 0, so the connections are reported as unknown.
+  // A probe command has no port. Nothing listens on port 0, so the connections are reported as unknown.
   const port = Number(url.port || ({ 'https:': 443, 'http:': 80 }[url.protocol] ?? 0));
   let accepted: readonly number[] = [];
-  let sent: number | undefined;
-  /** The versions that the proxy may accept. It has a retired one until it has reloaded. */
+  let versionToSend: number | undefined;
+  /** The versions that the proxy may accept. It keeps accepting a retired version until it has reloaded. */
   let loaded = kept;
   let open: OpenConnections | undefined;
   let nextPollAtMs = Number.NEGATIVE_INFINITY;
   let cannotList = false;
   let isPortForwarded = false;
+  /** Whether a token was used over HTTP/3, whose UDP connections the agent cannot list. */
   let hasUdp = false;
 
   const isRetired = (version: number) => !accepted.includes(version);
   const versions = () => newestOf([...loaded, ...(open?.versions() ?? [])]);
-  const isBlind = () => cannotList || isPortForwarded || hasUdp;
+  const mayMissConnections = () => cannotList || isPortForwarded || hasUdp;
 
   return {
     hold(next, send) {
@@ -65,39 +93,47 @@ export function createProxyWatch(
       if (all.length > 1 || all.length > next.length)
         open ??= createOpenConnections(port, isCertain ? loaded : all, isCertain);
       if (next.some(isRetired)) hasUdp = false;
-      [accepted, sent, loaded] = [next, send, all];
+      accepted = next;
+      versionToSend = send;
+      loaded = all;
       nextPollAtMs = Number.NEGATIVE_INFINITY;
     },
     note(connection, version, isForwarded) {
       const used = version !== undefined && loaded.includes(version) ? version : undefined;
       if (connection.http === 3) hasUdp ||= used !== undefined;
-      // A finished request speaks for the next one only if its client has switched, and has the connection to itself.
-      else if (connection.isLate && (isForwarded || connection.http > 1 || version !== sent)) open?.doubt(connection);
+      // A request that is reported only after it ends tells the version of the connection's next request only if the
+      // client already sends the current version and does not share the connection.
+      else if (connection.isLate && (isForwarded || connection.http > 1 || version !== versionToSend))
+        open?.doubt(connection);
       else open?.note(connection, used);
     },
     probedFrom(address) {
-      // For example into a container, whose connections are in another network namespace.
+      // A probe of a loopback address that arrives from another address was forwarded, for example into a container.
+      // The connections are then in another network namespace, where the agent cannot list them.
       isPortForwarded = LOOPBACK.test(url.hostname) && /[.:]/.test(address) && !LOOPBACK.test(address);
     },
     async poll(isProven) {
       const startedAtMs = clock.monotonic();
       const proven = isProven ? accepted : undefined;
-      // No pause before the probe that ends a rotation, or that probe could arrive before a late connection is listed.
+      // The pause is skipped while the proxy may still accept a retired version. Otherwise the probe that finishes the
+      // rotation could reach the hub before a connection that opened late is listed.
       if (open === undefined || (startedAtMs < nextPollAtMs && !(accepted.length > 0 && loaded.some(isRetired))))
         return;
       const list = await listConnections(port, open.remotePorts()).catch(() => undefined);
       nextPollAtMs = startedAtMs + Math.min(PAUSE_FACTOR * (clock.monotonic() - startedAtMs), MAX_PAUSE_MS);
       cannotList = list?.isListening !== true;
       if (list === undefined) return;
-      if (open.update(list, loaded).some((version) => version !== sent && !isRetired(version))) onUncountedUse();
+      if (open.update(list, loaded).some((version) => version !== versionToSend && !isRetired(version)))
+        onUncountedUse();
+      // The proof applies only if `hold` was not called during the listing.
       if (proven === accepted) loaded = accepted;
-      if (accepted.length < 2 && !versions().some(isRetired) && !isBlind()) open = undefined;
+      if (accepted.length < 2 && !versions().some(isRetired) && !mayMissConnections()) open = undefined;
     },
     gaps() {
       if (open === undefined) return [];
-      const old = versions().filter((version) => version !== sent);
+      const old = versions().filter((version) => version !== versionToSend);
       const gaps = old.flatMap((version) => open?.gaps(version, old.length > 1 ? 0 : NAMED_ADDRESSES) ?? []);
-      return isBlind() ? [{ code: 'connections_unknown' }, ...gaps] : gaps;
+      return mayMissConnections() ? [{ code: 'connections_unknown' }, ...gaps] : gaps;
     },
     hasRetired: () => versions().some((version) => isRetired(version) && (open?.gaps(version, 0).length ?? 0) > 0),
     encode: versions,

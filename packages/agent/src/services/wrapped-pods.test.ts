@@ -128,18 +128,21 @@ it('answers only the holder of an accepted token', async () => {
   expect(await collect()).toHaveLength(1);
 });
 
-it('is behind until a long list is read', async () => {
+it('reports log_behind until it has read all uses of a pod', async () => {
   for (let at = 0; at <= 1_000; at += 1) call('old', `job-${at}`);
   expect((await collect()).slice(1_000)).toEqual(['log_behind']);
   expect(await collect()).toEqual(['1 of 1 from job-1000, 0 ago']);
 });
 
-it.each([true, false])('reports the end of a pod unless it has handed over its callers: %s', async (isOrderly) => {
-  if (isOrderly) await pod.log.linger(() => false);
-  await collect();
-  pod.isListed = false;
-  expect(await collect()).toEqual(isOrderly ? [] : ['interrupted']);
-});
+it.each([true, false])(
+  'interrupts the counts when a pod disappears, unless it gave a final answer: %s',
+  async (isOrderly) => {
+    if (isOrderly) await pod.log.linger(() => false);
+    await collect();
+    pod.isListed = false;
+    expect(await collect()).toEqual(isOrderly ? [] : ['interrupted']);
+  },
+);
 
 it('reports a restarted container, and reads it from the start', async () => {
   call('new');
@@ -149,7 +152,7 @@ it('reports a restarted container, and reads it from the start', async () => {
   expect(await collect()).toEqual(['interrupted', '1 of 1 from job, 0 ago']);
 });
 
-it('holds a rotation for an old mount, an old program and a failed start', async () => {
+it('blocks a rotation for an outdated mount, an outdated program and a failed start', async () => {
   expect([agent.isOutdated(), agent.problem()]).toEqual([false, undefined]);
   Object.assign(pod, { accept: 'old', holds: 'old' });
   pod.log.claims = (['failed', 'exposed'] as const).map((kind) => ({ kind, version: 0, id: 1 }));
@@ -183,7 +186,7 @@ it('reports that a wrapper signs JWTs as a note, and as no gap', async () => {
   expect([await collect(), agent.notes()]).toEqual([[], { wrapper: { signsJwts: true } }]);
 });
 
-it('waits while a pod lacks the key of a new agent, reports that in the end, and loses no caller', async () => {
+it('waits while a pod lacks the key of a new agent, reports a problem after a delay, and loses no caller', async () => {
   let hasKey = false;
   call('old');
   startAgent(undefined, [], { ...source, ask: async (...asked) => (hasKey ? source.ask(...asked) : 'refused') });

@@ -1,4 +1,13 @@
-/** Collects the callers from the pods of a Service in which `rollcall run` reads a mounted Secret. */
+/**
+ * Collects the callers of a Kubernetes Service whose pods run the wrapper (`rollcall run`), which reads its tokens from
+ * a mounted Secret and logs each use. `service.ts` calls `collect` about once a second.
+ *
+ * Each collection lists the Service's pods and asks every wrapper for the uses since its last answer. The question also
+ * gives one pod at a time the restart slot: permission to restart its program with the new version.
+ *
+ * In an answer, `holds` is the version that the program uses, or 0 while it starts. The flag `more` means that further
+ * uses are waiting, `lost` that the wrapper dropped some, and `last` that the wrapper is stopping.
+ */
 
 import { hash } from 'node:crypto';
 import { type CallSpan, convertSpan } from '@rollcall/core/internal/call-time';
@@ -10,53 +19,66 @@ import { type PodAnswer, type PodQuestion, type PodUse, proofOf } from '@rollcal
 import type { Endpoint } from '../kubernetes/endpoints.ts';
 import { readTokens } from '../listener/acceptance.ts';
 
-/** `unwrapped`: another program has answered. `refused`: the pod does not have the agent's key. */
+/**
+ * A wrapper's answer, or `unwrapped` if a program other than the wrapper answered, or `refused` if the pod does not
+ * have the public key with which it verifies the agent's questions.
+ */
 export type PodReply = PodAnswer | 'unwrapped' | 'refused';
 
+/** Access to the pods of one Kubernetes Service. */
 export interface ServicePods {
   list(): Promise<readonly Endpoint[]>;
-  /** Rejects if no program of that pod has answered, or if its wrapper accepts none of the tokens. */
+  /**
+   * Sends `question` to one pod. Rejects if nothing in the pod answers, or if its wrapper accepts none of the tokens.
+   */
   ask(endpoint: Endpoint, question: PodQuestion): Promise<PodReply>;
   close(): void;
 }
 
 export interface UseSink {
-  /** `time` is on the agent's monotonic clock. */
+  /** Receives one collected use. `time` is on the agent's monotonic clock. */
   note(use: PodUse, time: CallSpan): void;
-  /** Uses may have been missed. */
+  /** Called when uses may have been missed. */
   interrupt(): void;
 }
 
+/** How far the agent has read a pod's uses: `run` identifies the wrapper's run, and `until` the position in its log. */
 export type KeptPod = { readonly key: string; readonly run: string; readonly until: number };
 
 const PARALLEL_QUESTIONS = 16;
-/** Older answers no longer show that a version is unused. */
+/** An answer that is older than this no longer shows that a version is unused. */
 const FRESH_MS = 5_000;
-/** A mesh proxy may have answered in place of a wrapper. */
+/** How often a pod without a wrapper is asked again, because a mesh proxy may have answered in the wrapper's place. */
 const ASK_AGAIN_MS = 60_000;
-/** Twice as long as a kubelet takes to update a mount. */
+/** How long a pod may lack the agent's key before that is a problem: twice a kubelet's delay in updating a mount. */
 const KEY_DELAY_MS = 180_000;
 const HOUR_MS = 3_600_000;
 
 interface Pod {
   endpoint: Endpoint;
+  /** The monotonic time of the last question that the pod answered; 0 if it has answered none. */
   askedAtMs: number;
   isUnwrapped: boolean;
+  /** The monotonic time since which the pod has refused questions because it lacks the agent's key. */
   refusedSinceMs?: number | undefined;
   answer?: PodAnswer | undefined;
 }
 
+/** Collects the uses from the pods of one Service into a `UseSink`, and reports what the collection may be missing. */
 export class WrappedPods {
   readonly #clock: Pick<Clock, 'monotonic'>;
   readonly #source: ServicePods;
   readonly #sink: UseSink;
   readonly #pods = new Map<string, Pod>();
-  /** The pods that answered the previous run of the agent, until the first list. */
+  /** The pods that answered the previous run of the agent. Emptied once this run has listed the pods. */
   #kept: readonly KeptPod[];
   /** The key of the pod that may restart its program. */
-  #turn: string | undefined;
-  #held: Assignment | undefined;
-  /** The pods that have ended without a last answer, since the version to send changed in this rotation. */
+  #restartSlotHolder: string | undefined;
+  #assignment: Assignment | undefined;
+  /**
+   * Pods that disappeared without a final answer, since the version to send changed in this rotation: when the first
+   * was lost, the whole hours between the first and the latest, and the name of the latest.
+   */
   #lost: { readonly firstMs: number; readonly hours: number; readonly last: string } | undefined;
   #isWrapped: boolean;
   #collecting: Promise<void> | undefined;
@@ -69,12 +91,16 @@ export class WrappedPods {
     this.#sink = sink;
   }
 
+  /** Sets the versions that the pods should accept and send. Nothing is collected while `assignment` is `undefined`. */
   hold(assignment: Assignment | undefined): void {
-    if (assignment?.send !== this.#held?.send || assignment?.accept.length === 1) this.#lost = undefined;
-    this.#held = assignment;
+    if (assignment?.send !== this.#assignment?.send || assignment?.accept.length === 1) this.#lost = undefined;
+    this.#assignment = assignment;
   }
 
-  /** Never rejects. After a failure, the answers grow old, which `gaps` reports. */
+  /**
+   * Asks the pods for new uses, or joins the collection that is in progress. Never rejects. After a failure, the
+   * previous answers become stale, which `gaps` reports.
+   */
   collect(): Promise<void> {
     this.#collecting ??= this.#collect()
       .catch(() => undefined)
@@ -84,12 +110,13 @@ export class WrappedPods {
     return this.#collecting;
   }
 
+  /** Waits for a collection that is in progress, and then closes the access to the pods. */
   async close(): Promise<void> {
     await this.#collecting;
     this.#source.close();
   }
 
-  /** With these, the next run of the agent can tell that no use was missed in between. */
+  /** Returns the read position of each running wrapper, so that the agent's next run can tell if it missed any use. */
   encode(): KeptPod[] {
     const known = [...this.#pods].flatMap(([key, { answer }]) =>
       answer?.flags.includes('last') === false ? { key, run: answer.run, until: answer.until } : [],
@@ -97,14 +124,20 @@ export class WrappedPods {
     return [...this.#kept, ...known];
   }
 
-  /** Whether a wrapper accepts other versions than assigned. It may have started after the last probe. */
+  /**
+   * Whether any wrapper accepts other versions than the assigned ones. Its pod may have started after the last probe.
+   */
   isOutdated(): boolean {
-    const wanted = this.#held?.accept.map(({ version }) => version) ?? [];
+    const wanted = this.#assignment?.accept.map(({ version }) => version) ?? [];
     return this.#answers().some(({ accepts }) =>
       [...accepts, ...wanted].some((one) => accepts.includes(one) !== wanted.includes(one)),
     );
   }
 
+  /**
+   * Returns the first problem that applies, or `undefined`: a wrapper reports a failed restart, a wrapper reports a
+   * refused token, or a pod has lacked the agent's key for longer than `KEY_DELAY_MS`.
+   */
   problem(): 'run_restart_failed' | 'run_token_refused' | 'pod_refuses_agent' | undefined {
     const flags = this.#answers().flatMap((answer) => answer.flags);
     if (flags.includes('failed')) return 'run_restart_failed';
@@ -114,16 +147,23 @@ export class WrappedPods {
     return [...this.#pods.values()].some(isOverdue) ? 'pod_refuses_agent' : undefined;
   }
 
-  /** Whether a pod keeps its callers until its mount has the key of this agent. */
+  /** Whether any pod refuses questions because its mount lacks this agent's key. The pod stores its uses meanwhile. */
   awaitsKey(): boolean {
     return [...this.#pods.values()].some(({ refusedSinceMs }) => refusedSinceMs !== undefined);
   }
 
-  /** Empty until a wrapper has answered. It then outlasts the pods, so that a deployment does not change what the hub requires. */
+  /**
+   * Returns what the wrappers report about themselves, or an empty object until a wrapper has answered. `wrapper` stays
+   * present while no pod is running, so that a deployment does not change what the hub requires.
+   */
   notes(): { readonly wrapper?: WrapperNotes } {
     return this.#isWrapped ? { wrapper: toWrapperNotes(this.#answers().flatMap(({ flags }) => flags)) } : {};
   }
 
+  /**
+   * Returns the reasons why the collected uses may be incomplete, each with one example pod. Returns none if no pod is
+   * known to run the wrapper.
+   */
   gaps(): CoverageGap[] {
     if (this.#kept.length > 0) return [{ code: 'log_behind' }];
     const pods = [...this.#pods.values()];
@@ -134,7 +174,7 @@ export class WrappedPods {
         .slice(0, 1)
         .map(({ endpoint }) => ({ code, place: `pod/${endpoint.name}` }));
     return [
-      // The hub waits at this gap, and asks no operator.
+      // The hub waits for this gap to close, and does not ask an operator.
       ...gapAt('log_behind', (pod) => this.#isBehind(pod)),
       ...gapAt('usage_incomplete', ({ isUnwrapped, endpoint }) => isUnwrapped && endpoint.isReady),
       ...portGaps.flatMap(([flag, code]) => gapAt(code, ({ answer }) => answer?.flags.includes(flag) === true)),
@@ -143,25 +183,27 @@ export class WrappedPods {
     ];
   }
 
+  /** Returns the latest answer of each wrapper that is not stopping. */
   #answers(): PodAnswer[] {
     return [...this.#pods.values()].flatMap(({ answer }) => (answer?.flags.includes('last') === false ? answer : []));
   }
 
+  /** Whether the pod may have uses that are not yet collected, or its program does not use the version to send. */
   #isBehind({ answer, askedAtMs, isUnwrapped, endpoint, refusedSinceMs }: Pod): boolean {
     if (refusedSinceMs !== undefined) return true;
     if (answer === undefined) return endpoint.isReady && !isUnwrapped;
     if (answer.flags.includes('last')) return false;
     return (
       answer.flags.includes('more') ||
-      answer.holds !== this.#held?.send ||
+      answer.holds !== this.#assignment?.send ||
       this.#clock.monotonic() - askedAtMs > FRESH_MS
     );
   }
 
   async #collect(): Promise<void> {
-    const held = this.#held;
-    if (held === undefined) return;
-    const tokens = readTokens(held, [...held.accept, ...(held.refuse ?? [])]);
+    const assignment = this.#assignment;
+    if (assignment === undefined) return;
+    const tokens = readTokens(assignment, [...assignment.accept, ...(assignment.refuse ?? [])]);
     const question = {
       proofs: tokens.map(([text]) => proofOf(text)),
       versions: tokens.map(([text, { version }]) => ({ version, sha256: hash('sha256', text) })),
@@ -171,20 +213,22 @@ export class WrappedPods {
     );
     for (const [key, pod] of this.#pods) {
       if (endpoints.has(key)) continue;
-      this.#forget(pod);
+      this.#discardAnswer(pod);
       this.#pods.delete(key);
     }
     for (const [key, endpoint] of endpoints)
       this.#pods.set(key, { askedAtMs: 0, isUnwrapped: false, ...this.#pods.get(key), endpoint });
     this.#resume();
-    this.#passTurn(held.send);
+    this.#assignRestartSlot(assignment.send);
     const waiting = this.#pods.entries();
     const work = async (): Promise<void> => {
-      for (const [key, pod] of waiting) await this.#ask(pod, { ...question, mayRestart: key === this.#turn });
+      for (const [key, pod] of waiting)
+        await this.#ask(pod, { ...question, mayRestart: key === this.#restartSlotHolder });
     };
     await Promise.all(Array.from({ length: PARALLEL_QUESTIONS }, work));
   }
 
+  /** Restores the stored read positions. If a stored pod is gone, its uses since the previous run are lost. */
   #resume(): void {
     for (const { key, run, until } of this.#kept) {
       const pod = this.#pods.get(key);
@@ -194,15 +238,19 @@ export class WrappedPods {
     this.#kept = [];
   }
 
-  /** A program that fails with the new token keeps the turn, so that the others stay as they are. */
-  #passTurn(send: number): void {
+  /**
+   * Gives the restart slot to a pod whose program uses an outdated version. A pod keeps the slot until its program uses
+   * `send`, so that a program that fails with the new token prevents the other pods from restarting.
+   */
+  #assignRestartSlot(send: number): void {
     const behind = [...this.#pods].filter(
       ([, { answer }]) => answer?.flags.includes('last') === false && answer.holds !== send,
     );
-    if (!behind.some(([key]) => key === this.#turn))
-      this.#turn = behind.find(([, { answer }]) => answer?.holds !== 0)?.[0];
+    if (!behind.some(([key]) => key === this.#restartSlotHolder))
+      this.#restartSlotHolder = behind.find(([, { answer }]) => answer?.holds !== 0)?.[0];
   }
 
+  /** Asks one pod for the uses since its last answer, and passes them to the sink. */
   async #ask(pod: Pod, question: Omit<PodQuestion, 'run' | 'after'>): Promise<void> {
     const nowMs = this.#clock.monotonic();
     if (pod.isUnwrapped && nowMs - pod.askedAtMs < ASK_AGAIN_MS) return;
@@ -214,13 +262,13 @@ export class WrappedPods {
     }
     if (answer !== undefined || !pod.endpoint.isReady) pod.refusedSinceMs = undefined;
     if (answer === undefined) {
-      // A pod that crashes again and again gets no requests, and must not hold a rotation.
-      if (!pod.endpoint.isReady && nowMs - pod.askedAtMs > FRESH_MS) this.#forget(pod);
+      // A pod in a crash loop receives no requests, and must not block a rotation.
+      if (!pod.endpoint.isReady && nowMs - pod.askedAtMs > FRESH_MS) this.#discardAnswer(pod);
       return;
     }
     pod.askedAtMs = nowMs;
     pod.isUnwrapped = answer === 'unwrapped';
-    if (answer === 'unwrapped' || answer.run !== run) this.#forget(pod);
+    if (answer === 'unwrapped' || answer.run !== run) this.#discardAnswer(pod);
     this.#isWrapped = answer !== 'unwrapped' || this.#answers().length > 0;
     if (answer === 'unwrapped') return;
     pod.answer = answer;
@@ -235,14 +283,16 @@ export class WrappedPods {
     }
   }
 
-  #forget(pod: Pod): void {
-    if (pod.answer?.flags.includes('last') === false) this.#lose(pod.endpoint);
+  /** Discards the pod's answer. Unless that answer was the wrapper's final one, uses may have been lost. */
+  #discardAnswer(pod: Pod): void {
+    if (pod.answer?.flags.includes('last') === false) this.#recordLostPod(pod.endpoint);
     pod.answer = undefined;
   }
 
-  #lose({ name }: Endpoint): void {
+  /** Reports that a pod's uses may be lost. During a rotation, also records the loss for the `pods_lost` gap. */
+  #recordLostPod({ name }: Endpoint): void {
     this.#sink.interrupt();
-    if (this.#held?.accept.length === 1) return;
+    if (this.#assignment?.accept.length === 1) return;
     const nowMs = this.#clock.monotonic();
     const firstMs = this.#lost?.firstMs ?? nowMs;
     this.#lost = { firstMs, hours: Math.floor((nowMs - firstMs) / HOUR_MS), last: name };

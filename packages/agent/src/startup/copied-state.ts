@@ -1,4 +1,11 @@
-/** Notices that the state of a pool's host has moved to another machine, as in an image that was made after joining. */
+/**
+ * Detects at startup that the agent's state directory was copied to another machine, as happens when an image is made
+ * from a host that has already joined. Two machines would then share one identity.
+ *
+ * The check applies to hosts of a pool, a group of hosts that join with a common token or JWT rule. Before such a host
+ * joins, the agent records the machine in `machine.json`. Each later start compares that record with the current
+ * machine.
+ */
 import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { isPoolPattern, matchesPoolPattern } from '@rollcall/core/keys';
@@ -16,32 +23,41 @@ import { namesOtherHost } from './start.ts';
 export const MACHINE_FILE = 'machine.json';
 const MAX_BYTES = 65_536;
 
+/** The properties by which the agent recognizes a machine. */
 export interface Machine {
   readonly hostname: string;
   /** A digest of /etc/machine-id; empty if there is none. */
   readonly machineId: string;
   /** The hardware addresses of its network interfaces. */
   readonly addresses: readonly string[];
-  /** Null unless the state directory is on a container's volume. Release 0.3.0 did not record it. */
+  /** The container volume that contains the state directory; `null` if there is none. Absent in records of 0.3.0. */
   readonly volume?: Volume | null | undefined;
 }
 
-/** A copy of the state directory has another inode and creation time. Some file systems keep only one of them stable. */
+/**
+ * Identifies the state directory on a volume. A copy of the directory has a different inode and creation time. Both are
+ * recorded because some file systems keep only one of them stable.
+ */
 export interface Volume {
   readonly inode: string;
   readonly created: string;
-  /** Kubernetes moves and restores a volume by copying its files, too. */
+  /**
+   * Whether the agent runs in a pod. Kubernetes may move or restore a volume by copying it, which changes both values.
+   */
   readonly isInPod: boolean;
 }
 
+/** The content of `machine.json`. */
 export interface JoinedMachine extends Machine {
-  /** The pattern of the pool token, if the hostname was the host id. */
+  /** The pool token's pattern of host ids. Set only if the host id came from a hostname that matches the pattern. */
   readonly namedBy?: string | undefined;
 }
 
 /**
- * What shows that this is another machine; empty if nothing does. One difference is not enough, because machines are
- * renamed and get new network cards. The exception is a hostname that names another host of the same pool.
+ * Returns the properties that differ if `now` is a different machine than `before`, and an empty list otherwise.
+ *
+ * At least two of hostname, machine id and hardware addresses must differ, because machines are renamed and get new
+ * network cards. As an exception, a new hostname is enough if it is the id of another host in the same pool.
  */
 export function findSignsOfCopy(before: JoinedMachine, now: Machine): string[] {
   const shortName = ({ hostname }: Machine) => hostname.toLowerCase().split('.', 1)[0];
@@ -54,18 +70,29 @@ export function findSignsOfCopy(before: JoinedMachine, now: Machine): string[] {
   const signs = [isRenamed && 'hostname', hasOtherId && 'machine id', hasOtherCards && 'hardware addresses'].filter(
     (sign) => sign !== false,
   );
-  const isOtherMember = isRenamed && before.namedBy !== undefined && matchesPoolPattern(before.namedBy, now.hostname);
-  return signs.length > 1 || isOtherMember ? signs : [];
+  const isOtherPoolHost = isRenamed && before.namedBy !== undefined && matchesPoolPattern(before.namedBy, now.hostname);
+  return signs.length > 1 || isOtherPoolHost ? signs : [];
 }
 
-/** Whether a new container has the volume of the one before. Its hostname and addresses are then expected to differ. */
+/**
+ * Whether the state directory is on the same container volume as before. The hostname and addresses are then expected
+ * to differ, because the container may be new. A volume in a pod counts as the same if the earlier state was on any
+ * volume, and so does any volume if the earlier record lacks the field.
+ */
 export function hasSameVolume({ volume: before }: Machine, { volume: now }: Machine): boolean {
   // Docker fills a new volume from the image, so the state must have been on a volume before, too.
   if (!now || before === null) return false;
   return before === undefined || now.isInPod || before.inode === now.inode || before.created === now.created;
 }
 
-/** Records the machine on which a host joins its pool, and throws `state_copied` on another. `host`: the stored identity, if any. */
+/**
+ * Throws `state_copied` if the stored identity was created on another machine. `host` is the stored host id, or
+ * `undefined` if there is none yet. In that case, the function only records the machine, if the host is about to join a
+ * pool. A host without a record always passes.
+ *
+ * Also throws `state_unreadable` if the record cannot be read, and `state_unwritable` or `disk_full` if the first
+ * record cannot be written.
+ */
 export async function assertSameMachine(
   place: StateDirectory,
   host: string | undefined,
@@ -92,12 +119,19 @@ export async function assertSameMachine(
   const now = readMachine(place.directory);
   const signs = hasSameVolume(before, now) ? [] : findSignsOfCopy(before, now);
   if (signs.length > 0) throw new RollcallError('state_copied', { host, file, reason: `changed: ${signs.join(', ')}` });
-  // Single changes must not add up over the years. A full disk is no reason to stop.
+  // Update the record, so that single changes do not add up to a false alarm over the years. A failed write, as on a
+  // full disk, is no reason to stop the agent.
   const next = { ...before, ...now, addresses: now.addresses.length > 0 ? now.addresses : before.addresses };
   if (JSON.stringify(next) !== JSON.stringify(before)) await write(place, file, next).catch(() => undefined);
 }
 
-/** The state to start with. A host that has left gives up its identity if it can join, and is now another machine or host. */
+/**
+ * Returns the state to start with: `state`, or `undefined` if the agent should discard it and join as a new host.
+ *
+ * The state is discarded only if the host left its pool when its agent stopped, the options let it join again, and
+ * either the machine has changed or the options specify another host, pool or hub. Throws `state_unreadable` if the
+ * record of the machine cannot be read.
+ */
 export async function unlessReplaced(
   place: StateDirectory,
   state: DurableState | undefined,
@@ -110,7 +144,10 @@ export async function unlessReplaced(
   return hasMoved || namesOtherHost(state, given) ? undefined : state;
 }
 
-/** Tells the hub of the copy. Sends no heartbeat and no proof, which would disturb the original. Never rejects. */
+/**
+ * Tells the hub that this machine has a copy of a pool host's state. Does nothing for a host outside a pool, and never
+ * rejects. Sends neither a heartbeat nor a proof of the host key, because those would disturb the original host.
+ */
 export async function reportCopy(transport: Transport, state: AgentState, signal: AbortSignal): Promise<void> {
   if (state.durable.membership === undefined) return;
   const request = challengeRequest(state, 'recovery', { isCopy: true });
@@ -118,6 +155,7 @@ export async function reportCopy(transport: Transport, state: AgentState, signal
   await Promise.any(urls.map((url) => transport.request({ ...request, url }, signal))).catch(() => undefined);
 }
 
+/** Returns the recorded machine, or `undefined` if the file does not exist. Throws `state_unreadable`. */
 async function read({ files }: StateDirectory, file: string): Promise<JoinedMachine | undefined> {
   try {
     const { hostname, machineId, addresses, namedBy, volume } = JSON.parse(

@@ -1,4 +1,11 @@
-/** Leaves an ephemeral pool: sends the last evidence, and deletes the host's tokens. Only a stop of the agent keeps its key. */
+/**
+ * Makes this host leave its ephemeral pool, a group of short-lived hosts such as autoscaled instances. A host leaves on
+ * request, or when its agent stops.
+ *
+ * The agent sends a final heartbeat with the latest usage counts, stops its main loop, and deletes its tokens from the
+ * stored state. After an explicit request, it deletes its whole identity. After a stop, which may be a reboot, it keeps
+ * the host key and what else it needs to return, if the hub allows a return.
+ */
 import { once } from 'node:events';
 import { utf8 } from '@rollcall/core/bytes';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -20,8 +27,14 @@ import { MACHINE_FILE } from './copied-state.ts';
 import { stateAfterLeaving, stateAfterStop } from './state-after-leaving.ts';
 
 /**
- * Sends a heartbeat with which the host leaves. Returns its membership if it may return. Throws the hub's error.
- * `stillRunning`: given if only the agent stops.
+ * Sends the final heartbeat, with which the host leaves its pool. Returns the membership with which the host may return
+ * later, or `undefined` if the hub sent none.
+ *
+ * Pass `stillRunning` only if the host leaves because its agent stops. It lists the token files whose programs keep
+ * running, and tells the hub that the host keeps its key.
+ *
+ * Throws `identity_missing` if the host has no credential to send, `pool_not_ephemeral` if the hub has no route for
+ * leaving, and otherwise the error of the hub or the transport.
  */
 export async function sendLeave(
   ports: LoopPorts,
@@ -41,7 +54,7 @@ export async function sendLeave(
   if (bearer === undefined) throw new RollcallError('identity_missing');
   // Without `report`, the transport always sends the whole body.
   const { report: _report, ...heartbeat } = heartbeatRequest({ ...state, seq: state.seq + 1 }, bearer.key, now);
-  const kept = stillRunning &&
+  const bodyOverride = stillRunning &&
     heartbeat.body && {
       body: utf8(
         JSON.stringify({
@@ -51,24 +64,27 @@ export async function sendLeave(
         }),
       ),
     };
-  const answer = await transport.request({ ...heartbeat, ...kept, path: routes.leave.path }, signal);
+  const answer = await transport.request({ ...heartbeat, ...bodyOverride, path: routes.leave.path }, signal);
   // A hub without this route has no pools.
   if (answer.status !== 200)
     throw new RollcallError(answer.status === 404 ? 'pool_not_ephemeral' : failureOf('heartbeat', answer));
   return decode.field('membership', decode.optional(poolMembership))(parseJson(answer.body), 'answer');
 }
 
+/** Runs the agent's main loop, and stops it when the host leaves its pool. */
 export class Departure {
   readonly #place: StateDirectory;
   readonly #state: () => AgentState;
   readonly #services: Pick<Services, 'flush'>;
   readonly #log: Log;
+  /** Aborted once the hub has accepted that the host leaves, which stops the loop. */
   readonly #left = new AbortController();
   readonly #running = Promise.withResolvers<{
     readonly ports: LoopPorts;
     readonly ending: AbortSignal;
     readonly loop: Promise<void>;
   }>();
+  /** Set if the host leaves because its agent stops, and not on an explicit request. */
   #stop: { readonly joinsByJwt: boolean; readonly stillRunning: readonly string[] } | undefined;
   #membership: Membership | undefined;
   #leaving: Promise<{ host: string }> | undefined;
@@ -80,7 +96,10 @@ export class Departure {
     this.#log = log;
   }
 
-  /** After the host has left, the agent idles until `ending`. If it exited, its supervisor would make it join again. */
+  /**
+   * Runs the main loop, and resolves after `options.signal` aborts. If the host leaves earlier, the agent idles until
+   * then, because if it exited, its supervisor would restart it and it would join again.
+   */
   async run(ports: LoopPorts, state: AgentState, options: Parameters<typeof runLoop>[2]): Promise<void> {
     const { signal: ending } = options;
     const loop = runLoop(ports, state, { ...options, signal: AbortSignal.any([ending, this.#left.signal]) });
@@ -90,7 +109,12 @@ export class Departure {
     await this.#leaving?.catch(() => undefined);
   }
 
-  /** A second call has no effect. After an error, the agent continues as before. */
+  /**
+   * Leaves the pool, cleans up the stored state, and returns the host id. Further calls return the same result.
+   *
+   * Rejects with the errors of `sendLeave`, after which the agent continues as before, or if the state cannot be
+   * written or deleted. A call after a failure tries again.
+   */
   readonly leave = (): Promise<{ host: string }> => {
     this.#leaving ??= this.#leave().catch((error: unknown) => {
       this.#leaving = undefined;
@@ -99,7 +123,10 @@ export class Departure {
     return this.#leaving;
   };
 
-  /** Never rejects, because the agent must stop anyway. */
+  /**
+   * Leaves the pool because the agent is stopping. `stillRunning` lists the token files whose programs keep running.
+   * Logs a failure and never rejects, because the agent must stop anyway.
+   */
   async leaveAtStop(joinsByJwt: boolean, stillRunning: readonly string[]): Promise<void> {
     if (this.#leaving === undefined) this.#stop = { joinsByJwt, stillRunning };
     await this.leave().catch((error: unknown) => {
@@ -118,16 +145,16 @@ export class Departure {
       this.#membership = await sendLeave(ports, this.#state(), ending, this.#stop?.stillRunning);
       this.#left.abort();
     }
-    // The loop would write its state again.
+    // Wait until the loop has stopped, or it could write its state again after the cleanup.
     await loop;
     const { files, directory } = this.#place;
     const slots = [slotPath(directory, 0), slotPath(directory, 1)];
     const toJoinAgain = this.#stop?.joinsByJwt === true ? stateAfterLeaving(this.#state()) : undefined;
-    const kept = this.#membership ? stateAfterStop(this.#state(), this.#membership) : toJoinAgain;
-    // Each write replaces one slot, and neither may keep a token.
-    if (kept) for (const _ of slots) await ports.persist(encodeDurableState(kept));
-    const identity = kept ? [] : [...slots, `${directory}/${MACHINE_FILE}`];
-    // The records of token files count revisions, which start again under another host id.
+    const stateToKeep = this.#membership ? stateAfterStop(this.#state(), this.#membership) : toJoinAgain;
+    // The state is stored in two files (slots), and each write replaces one. Neither may keep a deleted token.
+    if (stateToKeep) for (const _ of slots) await ports.persist(encodeDurableState(stateToKeep));
+    const identity = stateToKeep ? [] : [...slots, `${directory}/${MACHINE_FILE}`];
+    // The records of token files contain revision numbers, which start again under another host id.
     for (const file of [...identity, recordsPath(directory)]) {
       await files.remove(file).catch((error: unknown) => {
         if (systemCode(error) !== 'ENOENT') throw unwritable(file, error);

@@ -1,4 +1,8 @@
-/** Reads and parses the flags and files that the operator passes at startup. */
+/**
+ * Reads and parses the flags and files that tell the agent at startup who it is and which hub to trust: a join token, a
+ * pool, or a host id with a hub-root file and a master key. `decideStart` in `start.ts` then combines the result,
+ * `Given`, with the stored state.
+ */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseHostId, parseHubRootFile, parseJoinToken, parseMasterFile, parseTokenFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -7,7 +11,7 @@ import type { JwtConfig } from '@rollcall/protocol';
 import { type Given, tokenDigest } from './start.ts';
 
 export interface AgentFlags extends JwtConfig {
-  /** A file that holds a join token, or `-` for standard input. */
+  /** The path of a file that contains a join token, or `-` for standard input. */
   readonly join?: string;
   readonly hub?: readonly string[];
   readonly host?: string;
@@ -21,13 +25,19 @@ export type ReadInput = (path: string) => Promise<Uint8Array>;
 
 export interface ReadGiven {
   readonly given: Given;
-  /** Input files that do not exist. They are an error only if the host has no identity yet. */
+  /** One error for each input file that does not exist. They are fatal only if the host has no identity yet. */
   readonly absent: readonly RollcallError<'file_unreadable'>[];
   /** The configured path of the join token. */
   readonly joinFile: string | undefined;
 }
 
-/** Throws on invalid input. Errors never include any part of a secret. */
+/**
+ * Reads the files that `flags` specify, and returns the parsed options. A file that does not exist is listed in
+ * `absent`; pass the result to `tolerateAbsent`.
+ *
+ * Throws `file_unreadable` for any other read error, the parser's error for malformed input, and `usage` for an invalid
+ * incarnation. Errors never include any part of a secret.
+ */
 export async function readGiven(flags: AgentFlags, read: ReadInput): Promise<ReadGiven> {
   const absent: RollcallError<'file_unreadable'>[] = [];
   const readIfThere = async <T>(path: string | undefined, parse: (bytes: Uint8Array) => T): Promise<T | undefined> => {
@@ -63,7 +73,7 @@ export async function readGiven(flags: AgentFlags, read: ReadInput): Promise<Rea
   };
 }
 
-/** `https://NAME[:PORT][/PATH]`; throws `malformed_hub_address`. */
+/** Returns `text` if it has the form `https://NAME[:PORT][/PATH]`. Throws `malformed_hub_address` otherwise. */
 export function parseHubAddress(text: string): string {
   const url = text.length <= limits.hubAddressCharacters && URL.canParse(text) ? new URL(text) : undefined;
   const isPlain = url?.protocol === 'https:' && url.username === '' && url.password === '' && !/[?#\s]/.test(text);
@@ -77,6 +87,7 @@ function parseIncarnation(incarnation: number): number {
   return incarnation;
 }
 
+/** Adds the file's name to a `RollcallError` that has none. Returns other errors unchanged. */
 function withFile(error: unknown, file: string): unknown {
   if (!isRollcallError(error) || error.details['file'] !== undefined) return error;
   return new RollcallError(
@@ -87,8 +98,9 @@ function withFile(error: unknown, file: string): unknown {
 }
 
 /**
- * Throws for the first missing input file if the host has no identity. Otherwise it logs a warning for each, except for the
- * join token: the packaged configuration names that file on every host, and a host that has joined does not need it.
+ * Throws `file_unreadable` for the first missing input file if the host has no identity. Otherwise logs a warning for
+ * each missing file except the join token: the packaged configuration lists that file on every host, and a host that
+ * has joined does not need it.
  */
 export function tolerateAbsent({ absent, joinFile }: ReadGiven, hasIdentity: boolean, log: Log): void {
   for (const error of absent) {

@@ -1,6 +1,12 @@
 /**
- * Determines the agent's identity from its stored state and its startup options. The stored state wins: options that
- * contradict it cause an error, never a new identity.
+ * Determines the agent's identity at startup, from its stored state and its options, and builds the initial state of
+ * its main loop. This file does no I/O.
+ *
+ * A new host gets its identity in one of three ways: with a join token, with a platform JWT for a pool (a named group
+ * of hosts), or with the fleet's master key, from which it derives its bearer token for heartbeats.
+ *
+ * The stored state takes precedence: options that contradict it cause an error, never a new identity. The exception is
+ * a stored identity that no hub has ever accepted, which corrected options replace.
  */
 
 import { hash } from 'node:crypto';
@@ -31,7 +37,7 @@ import type { DurableState, PendingJoin } from '../state/durable-state.ts';
 
 /** The parsed startup options. */
 export interface Given {
-  /** A token, and the SHA-256 of its text in hex. */
+  /** The join token, and the SHA-256 of its text in hex. */
   readonly joining?: { readonly token: JoinToken; readonly digest: string };
   /** The pool to join with a JWT, unless there is a join token or the host has joined. */
   readonly pool?: string;
@@ -42,7 +48,7 @@ export interface Given {
   readonly machineName?: string;
   readonly hubRoot?: HubRootFile;
   readonly master?: SecretBytes<'master'>;
-  /** Defaults to 1. */
+  /** The host's incarnation, a counter that is part of the bearer derived from `master`. Defaults to 1. */
   readonly incarnation?: number;
   /** Set if a listener is configured. The join request then includes a certificate request. */
   readonly makeListenerRequest?: MakeCertificateRequest;
@@ -50,14 +56,18 @@ export interface Given {
   readonly hasCallerSocket?: boolean;
 }
 
-/** SHA-256 of a join token in hex. The agent stores only this digest of a redeemed token. */
+/** Returns the SHA-256 of a join token in hex. The agent stores only this digest of a redeemed token. */
 export function tokenDigest(text: string): string {
   return hash('sha256', text, 'hex');
 }
 
 /**
- * Returns the initial state. Throws `identity_contradiction` or `identity_missing`. Pass `undefined` for `onDisk` only
- * if it is certain that no state exists, because that generates a new host key.
+ * Returns the agent's initial state. Pass `undefined` for `onDisk` only if it is certain that no state exists, because
+ * that generates a new host key.
+ *
+ * Throws `identity_contradiction` if the options specify another host, hub root or trust domain than the stored state,
+ * `identity_missing` if the host has no credential and the options provide none, and `join_token_other_host` if the
+ * join token of a new host does not cover this host.
  */
 export function decideStart(onDisk: DurableState | undefined, options: Given, random: Random): AgentState {
   const given = withoutSpentPoolToken(onDisk, options);
@@ -107,6 +117,7 @@ export function decideStart(onDisk: DurableState | undefined, options: Given, ra
 
 const INSTANCE_BYTES = 16;
 
+/** Returns the function that prepares a new join of the pool, or `undefined` without a pool token or JWT option. */
 function poolJoinOf(given: Given, instance: Uint8Array): AgentState['preparePoolJoin'] {
   if (joinsByJwt(given))
     return ({ joining, hubs }) => (joining ? undefined : { toRedeem: pendingJwtJoin(hubs, instance) });
@@ -114,12 +125,15 @@ function poolJoinOf(given: Given, instance: Uint8Array): AgentState['preparePool
   return (durable, random) => newJoining(durable, given, instance, random);
 }
 
-/** Whether the options are those of another host, pool or hub. */
+/** Whether the options specify a different host, pool or hub than `state`. */
 export function namesOtherHost(state: DurableState, given: Given): boolean {
   return contradictionOf(state, given) !== undefined || (joinsByJwt(given) && given.pool !== state.membership?.pool);
 }
 
-/** A pool token stays in the image, and operators replace it there. So a new token does not mean that the host should rejoin. */
+/**
+ * Returns the options without their pool token if the host has already joined, and unchanged otherwise. A pool token
+ * stays in the machine image, where operators replace it, so a new token does not mean that the host should join again.
+ */
 export function withoutSpentPoolToken(state: DurableState | undefined, given: Given): Given {
   const { joining, ...rest } = given;
   return joining !== undefined && isPoolPattern(joining.token.hosts) && state?.assignments.has('master') ? rest : given;
@@ -131,7 +145,7 @@ export function withoutSpentPoolToken(state: DurableState | undefined, given: Gi
  */
 function isFromWrongFirstStart(state: DurableState, given: Given): boolean {
   const { assignments, redeemed } = state;
-  // The hub sends its other statements to anyone.
+  // Only this kind of signed statement shows that a hub accepted the host. The hub sends the other kinds to anyone.
   const wasAccepted = state.statements.has(IN_FORCE);
   if (assignments.size > 0 || wasAccepted || redeemed.length > 0) return false;
   // A join with a JWT depends only on the options and the host key, which `firstKey` keeps.
@@ -140,7 +154,10 @@ function isFromWrongFirstStart(state: DurableState, given: Given): boolean {
   return contradictionOf(state, given) !== undefined;
 }
 
-/** Keeps the key of a wrong first start if it suits the hub, because an operator may have approved it. */
+/**
+ * Returns the host key for a new identity. Reuses the key of a discarded first start if it has the algorithm (suite)
+ * that the hub expects, because an operator may have approved that key. Otherwise generates one.
+ */
 function firstKey(onDisk: DurableState | undefined, { joining, hubRoot }: Given, random: Random): HostKeyPair {
   const { suite } = joining?.token ?? hubRoot ?? {};
   const kept = onDisk?.hostKeys[0];
@@ -151,6 +168,7 @@ function joinsByJwt({ pool, joining }: Given): boolean {
   return pool !== undefined && joining === undefined;
 }
 
+/** Builds the durable state of a new host. Throws `identity_missing` with the flags that are needed. */
 function firstState(given: Given, hostKey: HostKeyPair, instance: Uint8Array): DurableState {
   const { joining, hubRoot, hubs, master } = given;
   const trust = joining?.token ?? hubRoot;
@@ -182,7 +200,10 @@ function firstState(given: Given, hostKey: HostKeyPair, instance: Uint8Array): D
   return { ...keyed, joining: pendingJoin(keyed, joining, instance) };
 }
 
-/** Picks the host id: the configured one, else the token's only host, else the machine's hostname. */
+/**
+ * Returns the host id: the configured one, else the token's only host, else the one that matches the machine's
+ * hostname. Throws `join_token_other_host` if the token does not cover it.
+ */
 function hostOfToken({ hosts: pattern }: JoinToken, { host, machineName = '' }: Given): string {
   const hosts = hostsOf(pattern, host ?? hostInPool(pattern, machineName));
   const implied = hosts.length === 1 ? hosts[0] : findHostOfMachine(hosts, machineName);
@@ -209,17 +230,18 @@ function missingFlags({ joining, host, hubRoot, master }: Given): readonly strin
   ];
 }
 
-/** A join token must match this host and hub root, unless it was already redeemed. */
+/** Throws `identity_contradiction` if the options contradict `state`. A join token that was redeemed is ignored. */
 function assertSameIdentity(state: DurableState, given: Given): void {
   const what = contradictionOf(state, given);
   if (what === undefined) return;
   throw new RollcallError('identity_contradiction', { what, host: state.host, trustDomain: state.trustDomain });
 }
 
+/** Returns which part of the stored identity the options contradict, or `undefined` if they agree with it. */
 function contradictionOf(state: DurableState, { joining, host, hubRoot }: Given): string | undefined {
   const token = joining !== undefined && !state.redeemed.includes(joining.digest) ? joining.token : undefined;
-  const isOther = token !== undefined && !hostsOf(token.hosts, state.host).includes(state.host);
-  if (isOther || (host !== undefined && host.toLowerCase() !== state.host.toLowerCase())) return 'host';
+  const isTokenForOtherHost = token !== undefined && !hostsOf(token.hosts, state.host).includes(state.host);
+  if (isTokenForOtherHost || (host !== undefined && host.toLowerCase() !== state.host.toLowerCase())) return 'host';
   const trusts = [hubRoot, token].filter((given) => given !== undefined);
   if (trusts.some((given) => !equalBytes(given.root, state.hubRoot))) return 'hub root';
   if (trusts.some((given) => given.trustDomain !== state.trustDomain)) return 'trust domain';
@@ -227,8 +249,12 @@ function contradictionOf(state: DurableState, { joining, host, hubRoot }: Given)
 }
 
 /**
- * A pending join keeps its original proof, because the hub may reject a different request with the same token. A new join
- * gets a new key: with the old one, any copy of this disk could recover into the new incarnation.
+ * Prepares a join for a host that already has a state. Returns `undefined` if there is no join token, or if a join with
+ * this token is already pending. That join keeps its original proof, because the hub may reject a different request
+ * with the same token.
+ *
+ * A new join gets a new host key. With the old key, any copy of this disk could use key recovery to obtain the
+ * credentials of the newly joined host.
  */
 function newJoining(
   state: DurableState,
@@ -242,7 +268,10 @@ function newJoining(
   return { toRedeem: { ...pending, hostKey: key.public.fingerprint }, keyToJoin: key };
 }
 
-/** The proof covers the certificate request in the state, so the request's key is on disk before it is sent. */
+/**
+ * Builds the join request, with the proof that the host knows the token. The proof covers the certificate request that
+ * is in the state, so the request's private key is on disk before the request is sent.
+ */
 function pendingJoin(
   { host, hostKeys, certificates }: DurableState,
   { token, digest }: NonNullable<Given['joining']>,
@@ -261,7 +290,10 @@ function pendingJoin(
   return { token: digest, hubs, instance, proof, ...(csr === undefined ? {} : { csr }) };
 }
 
-/** Needed only until the first assignment, which then determines the bearer. */
+/**
+ * Derives the host's bearer token from the master key in the options. Returns `undefined` without that key, or once the
+ * hub has assigned the host a bearer (the assignment `master`).
+ */
 function fleetBearer({ host, assignments, incarnation }: DurableState, given: Given): FleetBearer | undefined {
   if (given.master === undefined || assignments.has('master')) return undefined;
   const ownIncarnation = given.incarnation ?? incarnation ?? FIRST_INCARNATION;

@@ -1,4 +1,12 @@
-/** The state, events and actions that `tick` works with. */
+/**
+ * The types of the agent's main loop. The loop is a state machine: `tick` takes the `AgentState` and one `AgentEvent`,
+ * and returns the next state and one `Effect`, such as a request, a disk write or a wait. The result of that effect is
+ * the next event. Only `AgentState.durable` survives a restart.
+ *
+ * An assignment lists the versions of a secret that this host should accept and send. A delivery is the hub's encrypted
+ * message that carries an assignment, and a statement is a signed message from the hub. A bearer is the token with
+ * which the host authenticates its heartbeats.
+ */
 
 import type { Witness } from '@rollcall/core/audit';
 import type { ErrorCode } from '@rollcall/core/errors';
@@ -13,14 +21,18 @@ import type { DurableState, PendingJoin, StatementTime } from './durable-state.t
 import type { TokenFileState } from './token-file-state.ts';
 
 export interface AgentState {
-  /** The active state. Host keys and secrets enter it only after a successful write to disk. */
+  /** The part of the state that is stored. Host keys and secrets enter it only after a successful write to disk. */
   readonly durable: DurableState;
-  /** False until the first write. The agent sends no request before that, so the hub never sees a key that could be lost. */
+  /**
+   * Whether `durable` has been written to disk. The agent sends no request before that, so the hub never sees a key
+   * that could be lost.
+   */
   readonly onDisk: boolean;
+  /** Whether this run created a new identity (`fresh`) or loaded one from disk (`restored`). */
   readonly startup: 'fresh' | 'restored';
   /** 16 random bytes that identify this run of the agent. */
   readonly instance: Uint8Array;
-  /** Without it, the agent asks for no lease. */
+  /** The id under which the agent asks for a lease, the host's right to run work. Without it, it asks for none. */
   readonly leaseHolder?: string | undefined;
   /** Hub addresses from the configuration, which override the stored ones. */
   readonly hubs?: readonly string[];
@@ -28,20 +40,24 @@ export interface AgentState {
   readonly fleet?: FleetBearer;
   /** A join token given at startup that is not yet stored as `durable.joining`. */
   readonly toRedeem?: PendingJoin;
-  /** The hub's keys according to that token, if they have ever been rotated. */
+  /** The hub's keys as listed in the join token. Absent if the hub has never rotated them. */
   readonly tokenKeys?: Pick<DurableState, 'hubKeySerial' | 'knownSpki'>;
   /** The new host key for `toRedeem`, until both are stored. */
   readonly keyToJoin?: HostKeyPair;
-  /** Set if the options have a pool token or a JWT. Returns `undefined` if that join is pending already. */
+  /**
+   * Prepares a new join of the host's pool, or returns `undefined` if that join is already pending. Set only if the
+   * options contain a pool token or a pool to join with a JWT.
+   */
   readonly preparePoolJoin?: (
     durable: DurableState,
     random: Moment['random'],
   ) => Pick<AgentState, 'toRedeem' | 'keyToJoin'> | undefined;
-  /** The hub rejected the join token. A host that has another credential does not retry until the next start. */
+  /** Whether the hub rejected the join token. A host with another credential does not retry until its next start. */
   readonly joiningRefused: boolean;
   /** Warnings from startup, shown in the status for as long as the agent runs. */
   readonly warnings: readonly ErrorCode[];
 
+  /** The activity whose result the loop is waiting for. */
   readonly doing: Activity;
   /** Sequence number of the last heartbeat. Every attempt increments it. */
   readonly seq: number;
@@ -53,9 +69,11 @@ export interface AgentState {
   readonly bearer: BearerMemory;
   readonly keyProof?: KeyProofMemory;
   readonly hasListener: boolean;
+  /** Whether a Workload API socket serves the identity `caller`. */
   readonly hasCallerSocket: boolean;
-  /** The hub's last response asked for a new client certificate. */
+  /** Whether the hub's last response asked for a new client certificate. */
   readonly certify?: boolean;
+  /** The progress of certificate requests, by the certificate's use. */
   readonly renewals: ReadonlyMap<CsrUse, CertificateMemory>;
   readonly clock: HostClock;
   /** The last times that the hub has stated, oldest first, and when each arrived on the monotonic clock. */
@@ -64,7 +82,10 @@ export interface AgentState {
   readonly askedAt?: Pick<Moment, 'wallMs' | 'monotonicMs'> | undefined;
   /** Deliveries in the last response that were not applied, by secret. */
   readonly refused: ReadonlyMap<string, Refusal>;
-  /** Set while a delivery is later than the stored assignment. Read it with `assignmentsInUse`. */
+  /**
+   * Set while a delivered assignment is newer than the stored one because it could not be written. `unstored` contains
+   * those assignments, and `assignments` what the host uses meanwhile. Read it with `assignmentsInUse`.
+   */
   readonly narrowed?:
     | { readonly unstored: ReadonlyMap<string, Assignment>; readonly assignments: ReadonlyMap<string, Assignment> }
     | undefined;
@@ -77,21 +98,27 @@ export interface AgentState {
   readonly lease?: { readonly fencingNumber: number; readonly endsAtMs: number } | undefined;
   /** The host's service identities; absent until the hub has listed them. */
   readonly identities?: readonly string[];
-  /** The granted names of each certificate, joined, and when they last changed on the monotonic clock. */
+  /**
+   * For each certificate use, the names that the hub grants, joined into one string. `sinceMs` is the monotonic time of
+   * their last change.
+   */
   readonly names?: { readonly byUse: ReadonlyMap<string, string>; readonly sinceMs: number } | undefined;
   /** Token files whose programs the hub currently allows this host to restart. */
   readonly restart?: readonly string[];
-  /** The part of `restart` that a failed drain must not prevent. */
+  /** The entries of `restart` that must restart even if draining the program fails. */
   readonly urgentRestart?: readonly string[];
-  /** The programs that may re-encrypt now. */
+  /** The programs that may now re-encrypt their data with the new version of an encryption key. */
   readonly reencrypt?:
     | readonly { readonly secret: string; readonly program: string; readonly order: number }[]
     | undefined;
-  /** The ids of the programs that may restart now. `ungranted`: the hub is of an earlier release, and grants no such turns. */
+  /**
+   * The ids of the programs that have a restart slot, the hub's permission to restart now. `ungranted` means that the
+   * hub is of an earlier release, which does not grant these slots.
+   */
   readonly turns?: readonly string[] | 'ungranted';
   /** From the last response: the environment variable that each secret was imported from. */
   readonly variables?: ReadonlyMap<string, string | null> | undefined;
-  /** Takes the place of `durable.issued` at once, even if the disk is full. */
+  /** The latest list of secrets that have an issuer. Overrides `durable.issued` at once, even if the disk is full. */
   readonly issued?: readonly string[] | undefined;
   /** Set if the last write failed. */
   readonly diskProblem?: 'disk_full' | 'state_unwritable';
@@ -103,26 +130,35 @@ export interface AgentState {
   /** Set if the last request failed. */
   readonly problem?: ErrorCode;
   readonly hubReachable: boolean;
+  /** When the hub last accepted a heartbeat, and what its response contained. */
   readonly lastAnswer?: {
     readonly wallMs: number;
     readonly monotonicMs: number;
+    /** The state of the hub's record (pin) of this host's public key. */
     readonly pin: PinState;
     /** The fingerprint of the pinned key. */
     readonly pinned?: string | undefined;
     readonly rotateKey?: boolean | undefined;
-    /** The hub asks for a key of this suite. */
+    /** The algorithm that the hub requests for the next host key. */
     readonly nextSuite?: 'x-wing' | undefined;
-    /** The hub is of release 0.3.0 or earlier, and reads no proofs. */
+    /**
+     * Set if the hub is of release 0.3.0 or earlier, which needs the values of secrets and does not read proofs of
+     * them.
+     */
     readonly needsValues?: true;
-    /** Unparsed answers to questions about stores. */
+    /** The hub's answers to the agent's questions about external secret stores, not yet parsed. */
     readonly stores?: unknown;
-    /** Unverified orders for issuers. */
+    /** The desired state for this host's issuers, which create database logins and API keys. Not yet verified. */
     readonly issuers?: unknown;
-    /** An unverified request for the tokens that a restore has lost. */
+    /** The hub's request for the tokens that it lost when it was restored from a backup. Not yet verified. */
     readonly lostTokens?: unknown;
     readonly adoptions?: unknown;
+    /** The kinds of stored signed lists that a restored hub asks the agent to send back. */
     readonly showLists?: readonly ListKind[] | undefined;
-    /** As they were when the hub asked, because the same response can make the agent delete or replace one. */
+    /**
+     * The host's certificates at the time that the hub asked for them. They are copied here because the same response
+     * can make the agent delete or replace one.
+     */
     readonly shownCertificates?: ShownCertificates;
     /** The hub asks for the full inventory. */
     readonly sendInventory?: boolean | undefined;
@@ -135,12 +171,15 @@ export interface AgentState {
     readonly trials?: readonly { readonly program: string; readonly id: string }[];
     /** The secrets whose programs restart on all hosts at this moment. */
     readonly cutovers?: readonly string[];
+    /**
+     * For each restart slot that this host has requested and must wait for: a host that has a slot for that service.
+     */
     readonly turnHolders?: readonly { readonly id: string; readonly host: string }[];
     readonly upgrade?: UpgradeOffer;
   };
-  /** The hub has refused this host since it last accepted a heartbeat. */
+  /** Set if the hub has refused this host since it last accepted a heartbeat. */
   readonly isRefused?: true;
-  /** The hub has rejected the body of a heartbeat since it last accepted one, so heartbeats leave out the details. */
+  /** Set if the hub has rejected a heartbeat's body since it last accepted one. Heartbeats then omit the details. */
   readonly omitsDetails?: true;
   /** Whether the last heartbeat was sent early, to prove that a delivery was applied. */
   readonly sentEarly: boolean;
@@ -148,21 +187,28 @@ export interface AgentState {
   readonly heartbeats: ReadonlyMap<string, number>;
 }
 
+/** In-memory state of the agent's check that the hub has not rewritten its audit log. */
 export interface AuditMemory {
-  /** May be newer than the one on disk. */
+  /** What the agent has verified of the audit log. May be newer than the copy on disk. */
   readonly witness: Witness;
-  /** Set while the hub owes a proof: for how long, as of its last response on the monotonic clock. */
+  /**
+   * Set while the agent waits for the hub to prove its log. `forMs` is how long it had waited at `atMs`, the monotonic
+   * time of the hub's last response.
+   */
   readonly waiting?: { readonly forMs: number; readonly atMs: number } | undefined;
   /** When the hub last proved its log, on the wall clock. */
   readonly checkedAtMs?: number | undefined;
-  /** On the monotonic clock. */
+  /** When `witness` was last written to disk, on the monotonic clock. */
   readonly writtenAtMs?: number | undefined;
 }
 
-/** In-memory state of a recovery, or of a host key rotation (`continuity`). */
+/**
+ * In-memory state of an exchange in which the host proves that it has its host key, either to recover its credentials
+ * (`recovery`) or to rotate the key (`continuity`).
+ */
 export interface KeyProofMemory {
   readonly purpose: 'recovery' | 'continuity';
-  /** The last heartbeat before the latest attempt. */
+  /** The sequence number of the last heartbeat before the latest attempt. */
   readonly seq: number;
   readonly failures: number;
   readonly successes: number;
@@ -173,17 +219,20 @@ export interface KeyProofMemory {
   readonly problem?: ErrorCode;
 }
 
+/** A bearer that the agent derived from the fleet's master key, and the incarnation that it was derived for. */
 export interface FleetBearer {
   readonly incarnation: number;
   readonly key: SecretBytes<'host-key'>;
 }
 
+/** Why the agent did not apply the delivery of one secret. */
 export interface Refusal {
   readonly reason: ErrorCode;
   /** Consecutive responses in which the agent refused a delivery of this secret. */
   readonly times: number;
 }
 
+/** The kinds of request that the loop sends to the hub. */
 export type AgentRoute =
   | 'time'
   | 'join'
@@ -206,6 +255,7 @@ export type Activity =
     }
   | ({ readonly kind: 'persisting' } & Write);
 
+/** A write of the durable state that is in progress, and how the loop continues after it. */
 export interface Write {
   readonly next: DurableState;
   /** Secrets whose deliveries are in `next`. They count as refused if the write fails. */
@@ -216,12 +266,13 @@ export interface Write {
   readonly isStartupWrite: boolean;
   /** Whether to send the next request right after the write instead of waiting. */
   readonly continueImmediately: boolean;
-  /** Stores a certificate or its key. The renewal continues at once, even if the write fails. */
+  /** Whether the write stores a certificate or its key. The renewal then continues at once, even if the write fails. */
   readonly isRenewal?: boolean;
   /** When to continue if `continueImmediately` is false or the write fails. */
   readonly wakeAtMs: number;
 }
 
+/** The inputs of one `tick` from outside the loop: the time, randomness, and the latest reports. */
 export interface Moment {
   readonly wallMs: number;
   readonly monotonicMs: number;
@@ -232,7 +283,7 @@ export interface Moment {
   readonly tokenFiles?: readonly TokenFileState[];
   /** The latest scan of this host for token copies. */
   readonly scan?: ScanReport | undefined;
-  /** Without it, the agent requests no certificates. */
+  /** Generates certificate requests. If it is absent, the agent requests no certificates. */
   readonly makeCertificateRequest?: MakeCertificateRequest;
 }
 
@@ -262,6 +313,7 @@ export type HeartbeatReports = Pick<
   | 'askedTurns'
 >;
 
+/** The input of `tick`: the start of the agent, or the result of the previous effect. */
 export type AgentEvent =
   | { readonly type: 'started' }
   | { readonly type: 'woken'; readonly isEarly?: boolean }
@@ -301,22 +353,29 @@ export interface TickResult {
 export interface CertificateMemory {
   /** Consecutive failures. */
   readonly failures: number;
-  /** The hub has accepted a heartbeat with the current certificate. */
+  /** Whether the hub has accepted a heartbeat with the current certificate. */
   readonly wasAccepted?: boolean;
-  /** The heartbeat after which the last request was sent. */
+  /** The sequence number of the heartbeat after which the last request was sent. */
   readonly seq?: number;
   /** Earliest time for the next request, on the monotonic clock. */
   readonly nextAtMs: number;
   /** Set if the last request failed. */
   readonly problem?: ErrorCode;
-  /** When this process obtained the current certificate, on the monotonic clock, so clock jumps do not affect its age. */
+  /**
+   * When this process obtained the current certificate. It is on the monotonic clock, so that clock jumps do not affect
+   * the certificate's age.
+   */
   readonly obtainedAtMs?: number;
 }
 
+/** In-memory state for choosing which version of its bearer the host sends. */
 export interface BearerMemory {
   /** Consecutive 401 responses. */
   readonly refusals: number;
-  /** When the fallback ends. Set after the hub rejected the assigned version and accepted the other one. */
+  /**
+   * Until when the host sends the other version of its bearer in place of the assigned one. Set after the hub rejected
+   * the assigned version and accepted the other one.
+   */
   readonly otherUntilMs?: number;
 }
 

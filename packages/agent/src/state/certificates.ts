@@ -1,4 +1,8 @@
-/** The certificates in the durable state. For each use: the current key and certificate, and any pending request. */
+/**
+ * Types, encoding and parsing of the certificates in the agent's stored state (see `durable-state.ts`). The host has
+ * one slot for each use of a certificate, such as `client` for mutual TLS with the hub or `listener` for its HTTPS
+ * port. A slot contains the current key and certificate, and any request for a new one that is still pending.
+ */
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { encodeBase64url, equalBytes } from '@rollcall/core/bytes';
 import * as decode from '@rollcall/core/internal/decode';
@@ -10,12 +14,13 @@ import { parseCertificate } from '@rollcall/x509';
 export type Certificates = ReadonlyMap<CsrUse, CertificateSlot>;
 
 export interface CertificateSlot {
-  /** In use until a new one replaces it. */
+  /** The certificate that is in use until a new one replaces it. */
   readonly current?: HeldCertificate;
-  /** Written to disk before the request is sent. */
+  /** The pending request. It is written to disk before it is sent, so that a crash cannot lose its key. */
   readonly asked?: PendingCertificate;
 }
 
+/** An issued certificate with its private key. */
 export interface HeldCertificate {
   /** PKCS #8 DER. */
   readonly privateKey: CertificateKey;
@@ -23,7 +28,10 @@ export interface HeldCertificate {
   readonly chain: readonly Uint8Array[];
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** The host's incarnation at issuance. The hub rejects a certificate from any other incarnation. */
+  /**
+   * The host's incarnation (a counter whose increase invalidates its credentials) at issuance, or `null` if unknown.
+   * The hub rejects a certificate from any other incarnation.
+   */
   readonly incarnation: number | null;
 }
 
@@ -37,21 +45,26 @@ export interface PendingCertificate {
 
 export type CertificateKey = SecretBytes<'certificate-private'>;
 
-/** SubjectPublicKeyInfo in DER. */
+/** Returns the public key as a SubjectPublicKeyInfo in DER. Throws if `privateKey` is not valid PKCS #8. */
 export function publicKeyOf(privateKey: CertificateKey): Uint8Array {
   const key = createPrivateKey({ key: Buffer.from(privateKey.reveal()), format: 'der', type: 'pkcs8' });
   return Uint8Array.from(createPublicKey(key).export({ format: 'der', type: 'spki' }));
 }
 
+/** Serializes all slots by use. The result contains the private keys, unencrypted. */
 export function encodeCertificates(certificates: Certificates): JsonObject {
   return Object.fromEntries([...certificates].map(([use, slot]) => [use, encodeCertificateSlot(slot)]));
 }
 
+/** Parses the result of `encodeCertificates`. Throws on an invalid use or slot. */
 export function parseCertificates(value: JsonValue | undefined): Certificates {
   const slots = Object.entries(decode.anyObject(value, 'certificates'));
   return new Map(slots.map(([use, slot]) => [parseCsrUse(use), parseCertificateSlot(slot)]));
 }
 
+/**
+ * Serializes one slot, including its private keys. Omits the validity dates, which parsing reads from the certificate.
+ */
 export function encodeCertificateSlot({ current, asked }: CertificateSlot): JsonObject {
   return {
     ...(current === undefined
@@ -69,12 +82,16 @@ export function encodeCertificateSlot({ current, asked }: CertificateSlot): Json
   };
 }
 
-/** Throws on the first invalid field. Errors never include the field's value. */
+/** Parses the result of `encodeCertificateSlot`. Throws on the first invalid field, without including its value. */
 export function parseCertificateSlot(value: JsonValue | undefined): CertificateSlot {
   return certificateSlot(value, 'certificate');
 }
 
-/** Pairs a certificate with its key. Reads the dates from the certificate, because stored copies could differ. */
+/**
+ * Pairs a certificate chain with its private key. Reads the validity dates from the leaf, because stored copies of them
+ * could differ. Throws `malformed_json` if the chain is empty or the key does not match the leaf, and the parser's
+ * error if the leaf is invalid.
+ */
 export function toHeldCertificate(
   privateKey: CertificateKey,
   chain: readonly Uint8Array[],

@@ -1,6 +1,10 @@
 /**
- * The state that survives a restart: the host's identity, trust roots, host keys and assignments. It is a single value
- * so that it is written atomically.
+ * Defines, encodes and parses the agent's state that survives a restart: the host's identity, trust roots, host keys
+ * and assignments. It is a single value so that it is written atomically. `persist.ts` writes it, and `load.ts` reads
+ * it.
+ *
+ * A host key is the key pair to which the hub encrypts this host's secrets. An assignment lists the versions of a
+ * secret that the host should accept and send. A statement is a message that the hub has signed.
  */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -13,15 +17,18 @@ import { type Assignment, encodeAssignment, HostKeyPair, isHostKeySuite, parseAs
 import { certificateDer, encodeCertificates, parseCertificates, requestDer } from './certificates.ts';
 import { encodeWitness, storedWitness } from './witness.ts';
 
-/** What the host of a pool needs to return to it. */
+/** What a host needs to rejoin its pool, the named group of hosts that it joined. */
 export type Membership = ReturnType<typeof poolMembership>;
 export const poolMembership = decode.object({
   pool: parseSecretName,
-  /** Signed by the hub, and opaque to the agent. */
+  /** The hub's signed proof that this host belongs to the pool. It is opaque to the agent. */
   ticket: decode.text(limits.statementMaxBytes),
   /** Tells the hub whether the ticket is current. */
   stamp: decode.optional(decode.text(200)),
-  /** `stopped`: the host left when its agent stopped. `forgotten`: the hub has told it to join again. */
+  /**
+   * Why the host is currently not a member. `stopped`: it left when its agent stopped. `forgotten`: the hub has told it
+   * to join again.
+   */
   away: decode.ifOneOf(['stopped', 'forgotten']),
 });
 
@@ -31,10 +38,11 @@ const hexDigest = decode.matching(/^[0-9a-f]{64}$/, 64);
 
 export const hubAddresses = decode.list(decode.text(limits.hubAddressCharacters), limits.hubAddresses);
 
+/** Identifies the trust bundle (the set of trusted CA roots) that the hub has signed. */
 export const bundleMark = decode.object({
   // Heartbeats repeat the id, and the hub would reject one with other characters.
   id: parseSecretName,
-  /** The intermediate that issues certificates. */
+  /** The certificate of the intermediate CA that issues certificates. */
   issuer: certificateDer,
 });
 
@@ -53,7 +61,10 @@ const statementTime = decode.object(
   'statements.',
 );
 
-/** A token that is being redeemed. The proof is durable before it is sent, so that a crash repeats the same request. */
+/**
+ * A join request that has not completed yet. It is stored before it is sent, so that the agent repeats the same request
+ * after a crash.
+ */
 export type PendingJoin = ReturnType<typeof pendingJoin>;
 const pendingJoin = decode.object(
   {
@@ -75,13 +86,13 @@ const hostKeyPair = decode.map(decode.object({ suite: decode.unchecked, private:
   return new HostKeyPair(key.suite, key.private);
 });
 
-/** From the statement that signed a list. */
+/** The hub key and the epoch of the statement that signed a list. */
 const signer = { hubKeySerial: decode.integer(), epoch: decode.integer() };
 const signedList = decode.optional(
   decode.object({ ...signer, sequence: decode.integer(), json: decode.text(limits.responseMaxBytes) }),
 );
 
-/** The list never expires, and stays in force until a newer one replaces it. */
+/** The hub's latest revocation list. It never expires, and stays in force until a newer one replaces it. */
 export type HeldRevocations = RevocationList & decode.Decoded<typeof signer>;
 const heldRevocations: decode.Decoder<HeldRevocations> = (value, what) => ({
   ...parseRevocationList(value),
@@ -91,31 +102,43 @@ const heldRevocations: decode.Decoder<HeldRevocations> = (value, what) => ({
 export interface DurableState extends ReturnType<typeof durableState> {}
 const durableState = decode.object({
   host: parseHostId,
-  /** Public hub root, raw Ed25519. The state is bound to it. */
+  /** The hub's public root key, as raw Ed25519 bytes. The state is valid only for the hub with this root. */
   hubRoot: keyBytes,
   trustDomain: decode.text(255),
-  /** Base addresses, in the order in which they are tried. */
+  /** The hub's base addresses, in the order in which they are tried. */
   hubs: hubAddresses,
   /** The addresses from the hub's latest statement that had any. */
   advertised: decode.optional(hubAddresses),
-  /** The addresses of earlier lists, until the agent has reached the hub through `advertised`. */
+  /** The addresses of earlier lists, kept until the agent has reached the hub through `advertised`. */
   formerHubs: decode.optional(hubAddresses),
   /** SHA-256 SPKI hashes of the hub's known TLS keys: first from the operator, later from signed statements. */
   knownSpki: decode.list(keyBytes, limits.hubAddresses),
   /** The fleet's certificate authorities. Empty until first contact. */
   roots: decode.list(certificateDer, limits.trustBundleRoots),
-  /** Absent until the hub has signed these roots. */
+  /** The trust bundle that `roots` came from. Absent until the hub has signed these roots. */
   bundle: decode.optional(bundleMark),
   /** The incarnation configured for a host that starts from a master key. An assignment overrides it. */
   incarnation: decode.optional(decode.integer()),
-  /** The first key is the current one. A state without a key must not be mistaken for a host that needs a new one. */
+  /**
+   * The host keys, with the current one first. An empty list is a parse error, so that a state without a key is not
+   * mistaken for a host that needs a new one.
+   */
   hostKeys: decode.nonEmpty(decode.list(hostKeyPair, limits.hostKeysPerHost)),
-  /** Completed recoveries and key rotations; 0 if absent. The hub notices a copied disk by an outdated counter. */
+  /**
+   * The number of completed recoveries and key rotations; 0 if absent. The hub detects a copied disk by its outdated
+   * counter.
+   */
   counter: decode.optional(decode.integer()),
-  /** A recovery or key rotation that the hub may have counted already. `nextKey` is a fingerprint in `hostKeys`. */
+  /**
+   * An unfinished recovery or key rotation, which the hub may have counted already. `nextKey` is the fingerprint of a
+   * key in `hostKeys`.
+   */
   proving: decode.optional(decode.object({ attempt: nonceBytes, nextKey: decode.optional(hexDigest) }, 'proving.')),
   assignments: decode.map(decode.list(parseAssignment, limits.secretsPerHost), bySecret),
-  /** The secrets that have an issuer. They authenticate no caller of the agent. */
+  /**
+   * The secrets that have an issuer, such as database logins and API keys. The agent does not accept their values as
+   * tokens from callers.
+   */
   issued: decode.optional(decode.list(parseSecretName, limits.secretsPerHost)),
   /** Highest serial of a hub key that was accepted; 0 before the first. */
   hubKeySerial: decode.integer(0),
@@ -126,14 +149,18 @@ const durableState = decode.object({
   joining: decode.optional(pendingJoin),
   certificates: parseCertificates,
   revocations: decode.optional(heldRevocations),
-  /** The hub's last lists with their signatures. A restored hub asks for them. */
+  /** The hub's latest lists with their signatures. A hub that was restored from a backup asks for them. */
   signedLists: decode.optional(
     decode.object({ revocations: signedList, lockouts: signedList } satisfies Record<ListKind, unknown>),
   ),
+  /** What the agent has verified of the hub's audit log. */
   audit: decode.optional(storedWitness),
 });
 
-/** Throws if the result would not parse, so that an unreadable state never replaces a readable one. */
+/**
+ * Serializes the state, including its secrets and private keys. Throws if the result would not parse, so that an
+ * unreadable state never replaces a readable one.
+ */
 export function encodeDurableState(state: DurableState): JsonObject {
   const encoded = {
     host: state.host,
@@ -172,7 +199,7 @@ export function encodeDurableState(state: DurableState): JsonObject {
   return encoded;
 }
 
-/** Throws on the first invalid field. Errors never include the field's value. */
+/** Parses the result of `encodeDurableState`. Throws on the first invalid field, without including its value. */
 export function parseDurableState(value: JsonValue): DurableState {
   return durableState(value, 'state');
 }
@@ -188,6 +215,7 @@ function encodeJoining({ token, hubs, instance, proof, hostKey, csr }: PendingJo
   };
 }
 
+/** Indexes the assignments by secret. Throws `malformed_json` if a secret appears twice. */
 function bySecret(assignments: readonly Assignment[]): ReadonlyMap<string, Assignment> {
   const all = new Map(assignments.map((assignment) => [assignment.secret, assignment]));
   if (all.size !== assignments.length) throw decode.malformed('assignments');

@@ -1,5 +1,8 @@
 /**
- * Loads the state from the valid slot with the higher counter. An unreadable file never counts as absent: the agent
+ * Loads the agent's stored state at startup. The state directory has two files, called slots, which `persist.ts`
+ * overwrites alternately with an increasing counter. The valid slot with the higher counter is the current state.
+ *
+ * An unreadable file never counts as absent, because the agent would then create a new identity. Instead the agent
  * stops, reports the file name, and changes nothing.
  */
 import { dirname } from 'node:path';
@@ -22,6 +25,7 @@ import { parseSlot, type Slot } from './slot.ts';
 
 export interface Loaded {
   readonly state: DurableState;
+  /** The slot that was loaded and its counter, from which the next write continues. */
   readonly inForce: InForce;
   /** Path of a damaged slot that was skipped in favor of the other one. The next write repairs it. */
   readonly damaged?: string;
@@ -34,7 +38,12 @@ export interface StateDirectory {
   readonly uid: number;
 }
 
-/** Creates the directory, or checks that the existing one is private. Its parent must exist. */
+/**
+ * Creates the state directory, or checks that the existing one is private. Its parent must exist.
+ *
+ * Throws `state_wrong_owner`, `state_loose_mode` or `state_unreadable` for an existing path that is unsuitable, and
+ * `state_unwritable` or `disk_full` if the directory cannot be created.
+ */
 export async function prepareDirectory({ files, directory, uid }: StateDirectory): Promise<void> {
   try {
     assertDirectory(directory, await files.stat(directory), uid);
@@ -49,7 +58,12 @@ export async function prepareDirectory({ files, directory, uid }: StateDirectory
   }
 }
 
-/** Returns `undefined` only if the directory is readable and both slots are absent. */
+/**
+ * Returns the newest valid state. Returns `undefined` only if the directory is readable and both slots are absent.
+ *
+ * Throws `state_torn` if every slot that exists is damaged, `state_too_new` for an unknown format, `state_wrong_owner`
+ * or `state_loose_mode` if the directory or a slot is not private, and `state_unreadable` for other failures.
+ */
 export async function loadState(at: StateDirectory): Promise<Loaded | undefined> {
   const { files, directory, uid } = at;
   const stat = await files.stat(directory).catch((error: unknown) => {
@@ -64,8 +78,8 @@ export async function loadState(at: StateDirectory): Promise<Loaded | undefined>
   }
   const slot = await newestDurableSlot(at, slots);
   if (slot === undefined) {
-    // Slots are renamed into place complete, so even a single damaged slot means lost data, not an interrupted first
-    // write.
+    // A slot is renamed into place only when it is complete. So even a single damaged slot means lost data, and not an
+    // interrupted first write.
     const damaged = ([0, 1] as const)
       .filter((index) => slots[index] === 'damaged')
       .map((index) => slotPath(directory, index));
@@ -105,8 +119,11 @@ async function readSlot({ files, directory, uid }: StateDirectory, slot: SlotInd
 }
 
 /**
- * The rename of the newer slot may not be on disk yet, so sync the directory before using that slot. The sync fails on
- * a file system that became read-only after an error. In that case, use the older slot if it has a credential.
+ * Returns the slot to load, or `undefined` if neither is valid.
+ *
+ * The rename of the newer slot may not be on disk yet, so the directory is synced before that slot is used. The sync
+ * fails on a file system that became read-only after an error. In that case, returns the older slot if it contains a
+ * credential for the hub. Otherwise a failed sync throws `state_unreadable`.
  */
 async function newestDurableSlot(
   { files, directory }: StateDirectory,
@@ -133,7 +150,10 @@ function newerSlot(a: SlotContent, b: SlotContent): SlotIndex | undefined {
   return a.counter > b.counter ? 0 : 1;
 }
 
-/** The digest matched, so a parse error is not disk damage. Another program wrote the file, or the agent has a bug. */
+/**
+ * Parses a slot's state, upgrading an older format. Throws `state_unreadable`. The slot's digest has matched, so a
+ * parse error is not disk damage: another program wrote the file, or the agent has a bug.
+ */
 function parse(file: string, state: Slot['state']): DurableState {
   try {
     return parseDurableState(upgradeState(state));
@@ -151,7 +171,10 @@ function assertDirectory(path: string, stat: Awaited<ReturnType<Files['stat']>>,
   assertPrivate(path, stat, uid);
 }
 
-/** On first start, the directory itself may be new. If its parent is inaccessible, the agent did not create it. */
+/**
+ * Syncs the parent directory, because on the first start the state directory itself may be new. Ignores a permission
+ * error: if the parent is inaccessible, the agent did not create the directory.
+ */
 async function syncParent(files: Files, directory: string): Promise<void> {
   try {
     await files.syncDirectory(dirname(directory));
