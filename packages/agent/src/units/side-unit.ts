@@ -109,8 +109,8 @@ function copySettings({ properties, texts, resolve, listFiles }: Model, substitu
 }
 
 /**
- * Returns the settings as lines, with each credential that has a substitute loaded from its copy. systemd reads credentials
- * before the unit's bind mounts exist.
+ * Returns the settings as lines, with each credential that has a substitute loaded from its copy. A bind mount is not
+ * enough, because systemd reads credentials before the unit's bind mounts exist.
  */
 function withCredentialCopies(
   settings: readonly (readonly [key: string, value: string])[],
