@@ -1,4 +1,7 @@
-/** Formats errors: `code: message`, details and a hint. */
+/**
+ * Turns whatever a command throws into the error that the user sees, as text or as JSON. The text consists of a
+ * `code: message` line, the details and a hint.
+ */
 
 import { type ErrorCode, type ErrorDetails, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { remedyOfError } from '@rollcall/core/internal/error-hints';
@@ -16,9 +19,14 @@ export interface Failure {
   readonly message: string;
   readonly hint: string;
   readonly details: ErrorDetails;
+  /** The exit code of the process. 3 means that the command is blocked. */
   readonly exit: 1 | 2 | 3;
 }
 
+/**
+ * Returns the code, message, hint, details and exit code for a thrown value. For an error from the hub, the hub's own
+ * code and wording take precedence over the local error table.
+ */
 export function describeFailure(thrown: unknown): Failure {
   const error = isRollcallError(thrown) ? thrown : fromUnexpected(thrown);
   const row = errorTable[error.code];
@@ -35,7 +43,10 @@ export function describeFailure(thrown: unknown): Failure {
   };
 }
 
-/** Anything but a path that the system refused is a bug. Its message is not printed, because it could contain a secret. */
+/**
+ * Converts an error that is not a `RollcallError`. A path that the operating system refused becomes `path_unusable`.
+ * Anything else is a bug and becomes `internal`, without its message, which could contain a secret.
+ */
 function fromUnexpected(cause: unknown): RollcallError {
   const { code = '', path } = (cause ?? {}) as NodeJS.ErrnoException;
   const reason = pathProblems.get(code);
@@ -55,9 +66,10 @@ const chainReasons: ReadonlyMap<unknown, string> = new Map([
   ['expires_too_soon', 'the intermediate expires too soon'],
 ]);
 
+/** Returns the failure as `--json` prints it, with machine-readable `fixes` if the error code has any. */
 export function failureJson(failure: Failure): Omit<Failure, 'exit'> & { fixes?: FixOfFinding[] } {
   const { code, message, hint, details } = failure;
-  // A hint for this occurrence may name another step.
+  // The fixes belong to the code's standard hint. A hint that is specific to this error may recommend something else.
   const fixes = hint === errorTable[code as ErrorCode]?.hint ? listFixesOfError(code, remedyOfError(code)) : [];
   return { code, message, hint, details, ...(fixes.length > 0 && { fixes }) };
 }
@@ -68,7 +80,10 @@ export function formatFailure(failure: Failure, view: View, parts: { readonly de
   return [...headline(failure, view), ...formatFields([...facts, ['hint', failure.hint]], view)];
 }
 
-/** Formats a failure for standard output. With exit code 3, the blockers are the command's result. */
+/**
+ * Formats the message and details for standard output, without the code or hint. This is used for exit code 3, where
+ * the reasons that block the command are its result.
+ */
 export function formatBlocked(failure: Failure, view: View): string[] {
   const facts = detailFields(failure, view);
   return [
@@ -77,7 +92,7 @@ export function formatBlocked(failure: Failure, view: View): string[] {
   ];
 }
 
-/** The code starts the line so that it is easy to grep for. Continuation lines are indented. */
+/** Formats `code: message`. The code comes first so that it is easy to grep for. Continuation lines are indented. */
 function headline({ code, message, exit }: Failure, view: View): string[] {
   const paint = exit === 3 ? view.style.warn : view.style.bad;
   const name = printable(code);
@@ -85,6 +100,7 @@ function headline({ code, message, exit }: Failure, view: View): string[] {
   return [`${paint(name)}${first.slice(name.length)}`, ...rest.map((line) => `  ${line}`)];
 }
 
+/** Returns a label and a value for each detail. A number whose name ends in `Ms` is shown as a time or a duration. */
 function detailFields(failure: Failure, view: View): (readonly [string, Cell])[] {
   return Object.entries(failure.details).flatMap(([name, value]): (readonly [string, Cell])[] => {
     if (Array.isArray(value) && value.length === 0) return [];
@@ -95,7 +111,7 @@ function detailFields(failure: Failure, view: View): (readonly [string, Cell])[]
   });
 }
 
-/** One problem per line. */
+/** Returns one row per problem, up to `limits.outputListRows`, followed by the number of omitted problems. */
 function problemFields(problems: readonly string[]): (readonly [string, Cell])[] {
   const shown = problems
     .slice(0, limits.outputListRows)
@@ -104,7 +120,10 @@ function problemFields(problems: readonly string[]): (readonly [string, Cell])[]
   return more > 0 ? [...shown, ['', `… and ${more} more (see --json)`]] : shown;
 }
 
-/** Lists the hosts that an error names, for output that omits the other details. */
+/**
+ * Formats only the `hosts` detail of an error, for output that omits the other details. Returns no lines if there are
+ * no hosts.
+ */
 export function formatAffectedHosts(error: RollcallError, view: View): string[] {
   const { hosts } = error.details;
   return Array.isArray(hosts) && hosts.length > 0 ? formatFields([['hosts', asText(hosts)]], view) : [];
@@ -114,14 +133,17 @@ function asText(value: ErrorDetails[string]): string {
   return typeof value !== 'object' || value === null ? String(value) : formatNames(value);
 }
 
-/** Tells timestamps from durations by size: durations are under 3 years, and timestamps are after 1973. */
+/**
+ * Formats milliseconds as a timestamp or a duration, depending on their size: durations are under 3 years, and
+ * timestamps are after 1973.
+ */
 function timeText(ms: number, nowMs: number): string {
   return ms > LONGEST_SPAN_MS ? formatInstant(encodeTime(ms), nowMs) : formatSpan(ms);
 }
 
 const LONGEST_SPAN_MS = 100_000_000_000;
 
-/** `The hub cannot be reached: connection refused.` */
+/** Appends the reason to a sentence, as in `The hub cannot be reached: connection refused.` */
 function withReason(text: string, reason: unknown): string {
   return typeof reason === 'string' ? `${text.replace(/\.$/, '')}: ${reason}.` : text;
 }

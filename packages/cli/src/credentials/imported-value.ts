@@ -1,4 +1,8 @@
-/** A secret that a command reads: a file or a value in a store, whole or as one variable. No message repeats a part of it. */
+/**
+ * Reads the secret value that an operator passes to a command such as `rollcall secret import`. The value comes from a
+ * hidden prompt, a file or an external store (a secret manager or Kubernetes Secret), and is either the whole content
+ * or one variable in it. Error messages never quote any part of the value.
+ */
 
 import { utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -18,12 +22,17 @@ import { type Input, readVariable } from './select-variable.ts';
 import { chooseEntry, readEntries } from './store-entries.ts';
 
 interface ValueSource extends ImportSource {
-  /** Ask for the line of `envFile`, or without any file for the value. */
+  /** Whether to ask the operator which line of `envFile` to use or, without a file or store, for the value itself. */
   readonly ask?: boolean;
+  /** The value of `--use`, which says what programs do with the secret. */
   readonly use?: string;
 }
 
-/** A master key is raw bytes, and a shared token is text. */
+/**
+ * Reads and validates the value to import as `secret`. Returns the raw key bytes for `master` (the fleet-wide master
+ * key), and UTF-8 text for any other secret. Throws `usage` if the source is missing or ambiguous, or if the value
+ * appears to be something other than the secret, and `malformed_file` if the value is not a valid token or key.
+ */
 export async function readImportedValue(context: Context, secret: string, source: ValueSource): Promise<Uint8Array> {
   const { file, envFile, store, literal = false } = source;
   if (source.ask && (file ?? envFile ?? store) === undefined)
@@ -40,8 +49,8 @@ export async function readImportedValue(context: Context, secret: string, source
   };
   if (file === undefined) {
     const variables = await readFileVariables(path, input.bytes);
-    const isOpen = source.ask && source.variable === undefined && variables.choices.length > 0;
-    const selector = isOpen ? (await askForLine(context, variables.choices)).selector : source.variable;
+    const shouldAskForLine = source.ask && source.variable === undefined && variables.choices.length > 0;
+    const selector = shouldAskForLine ? (await askForLine(context, variables.choices)).selector : source.variable;
     return toValue(context, secret, readVariable(input, selector, variables), source);
   }
   if (secret !== 'master') assertNotBinary(input.bytes);
@@ -60,6 +69,10 @@ async function askForValue({ io }: Context): Promise<Uint8Array> {
   return utf8(value.trim());
 }
 
+/**
+ * Validates bytes from a file or the prompt, and returns the secret's value. Rejects a password hash, unless
+ * `--literal` or `--use fixed` is given. Allows spaces only if `--use` declares a key or a fixed value.
+ */
 async function toValue(
   context: Context,
   secret: string,
@@ -96,7 +109,11 @@ async function readStoredValue(context: Context, secret: string, source: ImportS
   return secret === 'master' ? readMaster({ ...input, bytes }) : utf8(parseTokenFile(bytes));
 }
 
-/** The token that a proxy sends to its service. */
+/**
+ * Reads the inner token, which is the fixed token that a proxy sends to the service behind it. The token is the whole
+ * file at `path`, or its `variable`. Returns `undefined` without a path. Throws `usage` for a variable without a path
+ * or an ambiguous file, and `malformed_file` for an invalid token.
+ */
 export async function readInnerToken(
   context: Context,
   path: string | undefined,
@@ -116,6 +133,7 @@ export async function readInnerToken(
   return parseTokenFile(variable === undefined ? input.bytes : readVariable(input, variable));
 }
 
+/** Parses the master key. Prints notes where hosts could derive their keys from different bytes of the same file. */
 function readMaster({ bytes, note }: Pick<Input, 'bytes' | 'note'>): Uint8Array {
   const master = parseMasterFile(bytes).reveal();
   const text = decodeText(bytes)?.trimEnd();

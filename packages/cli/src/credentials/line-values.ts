@@ -1,6 +1,9 @@
 /**
- * Lists the values in the lines of a file whose format Rollcall does not know. An operator chooses one, so this only has
- * to find where each value begins and ends. If programs would disagree about that, the value has a problem instead.
+ * Lists the candidate values in a configuration file whose format Rollcall has no parser for, so that an operator can
+ * import one as a secret. The operator chooses the value by its key or line number, so this code only has to find where
+ * each value begins and ends. If different programs would read a value differently, it is reported with a problem
+ * instead of a value.
+ * Each line is treated as a record with colons (`USER:PASSWORD`), or as XML elements and a sequence of words.
  */
 import { rankOf, urlWithPassword } from '@rollcall/core/internal/credentials';
 import type { EnvVariable } from '@rollcall/core/keys';
@@ -8,25 +11,29 @@ import { UNDECODED } from '@rollcall/core/text';
 import { isPasswordHash } from '../proposal/password-hashes.ts';
 
 export interface LineValue {
-  /** The word before the value, or the name of its setting. It may be another secret, unless `isSecretKey`. */
+  /**
+   * The word before the value, or the name of its setting. The word can itself be a secret, so it must not be printed
+   * unless `isSecretKey` accepts it and `isKeyPrivate` is not set.
+   */
   readonly key: string;
-  /** The key may be a secret that merely contains a word such as `secret`. */
+  /** Whether the key could be a password that merely contains a word such as `secret`. */
   readonly isKeyPrivate?: boolean;
+  /** The line number, and the value or the problem that makes it ambiguous. */
   readonly reading: EnvVariable;
-  /** Its key, its position or its form suggests a secret. */
+  /** Whether the key, position or form of the value suggests that it is a secret. */
   readonly isLikely: boolean;
 }
 
 interface Syntax {
-  /** Only quoted text is a value. */
+  /** Whether the file is Python source, in which only quoted text is a value. */
   readonly isPython: boolean;
   readonly isXml: boolean;
-  /** A semicolon or comma ends a statement. */
+  /** Whether the file has blocks in braces. A semicolon or comma then terminates a statement. */
   readonly hasBraces: boolean;
 }
 
-/** A value in a line, before its checks. */
-interface Found {
+/** A value as written in a line, before `toValue` decodes and validates it. */
+interface RawValue {
   readonly key: string;
   readonly text: string;
   readonly isLikely?: boolean;
@@ -35,8 +42,9 @@ interface Found {
 
 interface Word {
   readonly text: string;
+  /** The quote character around the word, or the empty string. */
   readonly quote: string;
-  /** The last characters before it. */
+  /** Up to 40 characters that precede the word in its line. */
   readonly before: string;
   /** The rest of the line. */
   readonly after: string;
@@ -44,7 +52,10 @@ interface Word {
 
 const LONGEST_LINE = 8_192;
 const MOST_FIELDS = 16;
-/** Also matches an opening that is never closed, so that the search does not start again at each later one. */
+/**
+ * Matches XML and C block comments. A comment that is never closed also matches, so that the search does not restart at
+ * each later opening, which would take quadratic time.
+ */
 const BLOCK_COMMENTS = [/<!--[\s\S]*?(?:(-->)|$)/g, /\/\*(?<=(?:^|\n|[;{}][ \t])[ \t]*..)[\s\S]*?(?:(\*\/)|$)/g];
 const XML_COMMENT = /<!--[\s\S]*?(?:-->|$)/g;
 const LONG_STRING = /"""[\s\S]*?"""|'''[\s\S]*?'''/g;
@@ -55,14 +66,15 @@ const RECORD = /^[\w.@*/-]+:(?![\s"']|\/\/)./;
 const ELEMENT = /<([\w.:-]+)(?:\s[^<>]*)?>([^<>]*)<\/\1>/g;
 const ASSIGNED = /^([\w.-]+)=(?!=*$)(.+)$/;
 const SEPARATOR = /^[\])]?(?:=>?|:|:=)$/;
-/** Keys that `rankOf` does not know: of Redis, LDAP clients, SNMP, chrony and HTTP. */
+/** Keys of secrets that `rankOf` does not recognize. They occur in Redis, LDAP clients, SNMP, chrony and HTTP. */
 const OTHER_KEY =
   /^(?:requirepass|masterauth|(?:bind|root|rootpwmod)pw|r[ow]community6?|community|psk|passphrase|encrypt|bearer|md5|sha\d*|aes\d*|des)$/i;
+/** Values that are unlikely to be secrets: booleans, small numbers, paths and punctuation. */
 const ORDINARY = /^(?:yes|no|on|off|true|false|none|null|\d{1,5}|\.{0,2}(?:\/[a-z\d_.-]+)+\/?|\W*)$/i;
 const ENTITY = /&(?:(amp|lt|gt|quot|apos)|#(\d{1,5})|#x([\da-f]{1,4}));/gi;
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
-/** Returns the values in the order of the file. Comments contain none. */
+/** Returns the values in the file, in order. Skips comments, and lines longer than `LONGEST_LINE`. */
 export function listLineValues(path: string, text: string): LineValue[] {
   const syntax: Syntax = {
     isPython: path.endsWith('.py') || /^(?:import [\w.]+$|from [\w.]+ import )/m.test(text),
@@ -96,7 +108,10 @@ function joinsStrings(first = '', second = ''): boolean {
   return /["']\s*[+\\]$/.test(end) || (/["']$/.test(end) && /^\s*(?:[+%.]|[rbfu]{0,2}["'])/i.test(second));
 }
 
-/** Returns whether the word is certainly a key, and not a password such as `top-secret` before another word. */
+/**
+ * Returns whether the word is certainly a key in this line, and not a password such as `top-secret` that happens to
+ * precede another word.
+ */
 function standsAsKey(key: string, line: string): boolean {
   if (OTHER_KEY.test(key) || /^(?:-.*|pass(?:wd|word)?|secret|token|key)$/i.test(key) || line.startsWith(key))
     return true;
@@ -104,7 +119,7 @@ function standsAsKey(key: string, line: string): boolean {
   return asKey.some((form) => line.includes(form));
 }
 
-/** Returns the value of a setting that the parser of a known format has read. */
+/** Converts a setting that the parser of a known format has read into a `LineValue`. */
 export function toSettingValue(key: string, reading: EnvVariable): LineValue {
   return { key, reading, isLikely: reading.value === null ? isSecretKey(key) : looksSecret(key, reading.value) };
 }
@@ -115,7 +130,7 @@ function looksSecret(key: string, value: string, isInPosition = false): boolean 
   return !ORDINARY.test(value) && !value.includes('://') && (isInPosition || isRandom || isSecretKey(key));
 }
 
-/** Returns whether this word introduces a secret. Such a word is safe to show. */
+/** Returns whether the word is a key that introduces a secret, such as `password` or `--token`. */
 export function isSecretKey(key: string): boolean {
   const name = key.replace(/^-+/, '');
   return OTHER_KEY.test(name) || (/^[A-Za-z](?:[A-Za-z_.-]|\d(?=[_.-])){0,63}$/.test(name) && rankOf(name, name) >= 0);
@@ -124,15 +139,18 @@ export function isSecretKey(key: string): boolean {
 const COMPUTED = 'the program computes it';
 const UNCLEAR_END = 'programs disagree about where it ends';
 
-function findInLine(line: string, syntax: Syntax): Found[] {
+function findInLine(line: string, syntax: Syntax): RawValue[] {
   if (RECORD.test(line) && !syntax.isPython && !syntax.isXml && !syntax.hasBraces) return findInRecord(line);
   const elements = [...line.matchAll(ELEMENT)].map(([, key = '', text = '']) => ({ key, text: text.trim() }));
   const rest = line.replaceAll(ELEMENT, (element) => element.slice(0, element.indexOf('>') + 1));
   return [...findInWords(rest, syntax, false), ...elements];
 }
 
-/** A password may contain colons itself, so the text after each colon is a value. */
-function findInRecord(line: string): Found[] {
+/**
+ * Splits a record such as `USER:PASSWORD`. If a field is a password hash, that hash is the only value. Otherwise all
+ * the text after each colon is a candidate, because a password can itself contain colons.
+ */
+function findInRecord(line: string): RawValue[] {
   const fields = line.split(':');
   const hash = fields.slice(1).find(isPasswordHash);
   if (hash !== undefined) return [{ key: fields[0] ?? '', text: hash, isLikely: true }];
@@ -143,9 +161,12 @@ function findInRecord(line: string): Found[] {
   });
 }
 
-/** `isQuoted`: the text stood in quotes, as a header does in the command line of curl. */
-function findInWords(line: string, syntax: Syntax, isQuoted: boolean): Found[] {
-  const found: Found[] = [];
+/**
+ * Finds the values in a sequence of words, using each word as the possible key of the next. `isQuoted` means that the
+ * whole text was inside quotes, like a header in a curl command line.
+ */
+function findInWords(line: string, syntax: Syntax, isQuoted: boolean): RawValue[] {
+  const found: RawValue[] = [];
   let key = '';
   let isFirstKey = false;
   let isAssigned = false;
@@ -163,35 +184,45 @@ function findInWords(line: string, syntax: Syntax, isQuoted: boolean): Found[] {
     const isName: boolean = isQuotedName(key, word);
     if (whole === 'value=' && isSecretKey(key)) continue;
     const isValue: boolean = isSecretKey(key) && !isName && !/^(?:Bearer|\{)$/.test(whole);
-    const takesLine = isFirstKey && !/community/.test(key) && !isQuoted;
-    if (isValue) found.push(readWord(key, word, syntax, takesLine));
-    else if (!isName) found.push(...findInWord(key, word, syntax, isFirst && !isQuoted, isAssigned && takesLine));
+    const mayExtendToLineEnd = isFirstKey && !/community/.test(key) && !isQuoted;
+    if (isValue) found.push(readWord(key, word, syntax, mayExtendToLineEnd));
+    else if (!isName)
+      found.push(...findInWord(key, word, syntax, isFirst && !isQuoted, isAssigned && mayExtendToLineEnd));
     [key, isFirstKey, isAssigned] = [isValue ? '' : keyAfter(word, isName), isFirst, /[=:]$/.test(whole)];
   }
   return found;
 }
 
-/** As in `<add key="ApiKey" value="…"/>`, `"token": …`, and the name of a block in BIND. */
+/**
+ * Returns whether a quoted word is a name rather than a value, as in `<add key="ApiKey" value="…"/>`, `"token": …` and
+ * the name of a `key` block in BIND.
+ */
 function isQuotedName(key: string, { text, quote, after }: Word): boolean {
   if (quote === '') return false;
   return (isSecretKey(text) && /^\s*(?:value=|\]?\s*[=:])/.test(after)) || (key === 'key' && /^\s*\{/.test(after));
 }
 
-/** Returns the key that this word gives to the next one, or the empty string. */
+/** Returns the key that this word provides for the next word, or the empty string if it provides none. */
 function keyAfter({ text, quote }: Word, isName: boolean): string {
   const name = /(?<![\w.-])([\w.-]+)(?:=>?|:)?$/.exec(text)?.[1] ?? '';
   const isBareName = quote === '' && !ASSIGNED.test(text) && (name === text || /[=:>]$/.test(text));
   return isName || isBareName ? name : '';
 }
 
-/** Finds the values in a word that follows no key of a secret. */
-function findInWord(key: string, word: Word, syntax: Syntax, isFirst: boolean, takesLine: boolean): Found[] {
+/** Finds the values inside a word whose key does not indicate a secret, such as a URL or `NAME=value`. */
+function findInWord(
+  key: string,
+  word: Word,
+  syntax: Syntax,
+  isFirst: boolean,
+  mayExtendToLineEnd: boolean,
+): RawValue[] {
   const { text, quote, after } = word;
   const password = urlWithPassword(text)?.login.password;
   if (password !== undefined) return [{ key: '', text: password, isLikely: true }];
   if (quote !== '' && /\s/.test(text)) return findInWords(text, syntax, true);
-  // A value without a key in the file gets none here, so that --variable PASSWORD never selects it by accident.
-  const part = (name: string, inner: string | undefined): Found[] | undefined =>
+  // A value that has no key in the file is not given one, so that `--variable PASSWORD` cannot select it by accident.
+  const part = (name: string, inner: string | undefined): RawValue[] | undefined =>
     inner === undefined ? undefined : [{ ...readWord(name, { ...word, text: inner }, syntax, false), isLikely: true }];
   const query = [...text.matchAll(/[?&]([\w.-]+)=([^&#]+)/g)].filter(([, name = '']) => isSecretKey(name));
   if (query.length > 0 && text.includes('://'))
@@ -204,7 +235,7 @@ function findInWord(key: string, word: Word, syntax: Syntax, isFirst: boolean, t
   const parts =
     (/^(?:-u|--user)$/.test(key) ? part('', /^[^:]*:(.+)/.exec(text)?.[1]) : undefined) ??
     (/^(?:-h|--host|MPD_HOST)$/.test(key) ? part('', /^(.+)@/.exec(text)?.[1]) : undefined) ??
-    // The option of mysql, the ACL of Redis, and a header without a space.
+    // These match `-pPASSWORD` of mysql, `>PASSWORD` in a Redis ACL, and a header with no space after its colon.
     part('', /^(?:-p|>)(?![>/&-])(.{9,})/.exec(text)?.[1]) ??
     (isSecretKey(text.split(':', 1)[0] ?? '') ? part(text.split(':', 1)[0] ?? '', /:(.+)/.exec(text)?.[1]) : undefined);
   if (parts !== undefined) return parts;
@@ -216,31 +247,39 @@ function findInWord(key: string, word: Word, syntax: Syntax, isFirst: boolean, t
       : findInWord(name, inner, syntax, false, isWholeLine);
   }
   const isSyntax = quote === '' && (syntax.isPython || syntax.isXml || /^\W*$|^[\w.-]+[=:]$/.test(text));
-  return isSyntax || (isFirst && after !== '') ? [] : [readWord(key, word, syntax, takesLine)];
+  return isSyntax || (isFirst && after !== '') ? [] : [readWord(key, word, syntax, mayExtendToLineEnd)];
 }
 
-/** `takesLine`: its key begins the line, so the program may read all the rest of the line as the value. */
-function readWord(key: string, { text, quote, before, after }: Word, syntax: Syntax, takesLine: boolean): Found {
-  const doubted = (problem: string): Found => ({ key, text, problem });
+/**
+ * Reads one word as a value, and sets `problem` if the program may use a different value. `mayExtendToLineEnd` means
+ * that the key begins the line, so the program may read the whole rest of the line as the value.
+ */
+function readWord(
+  key: string,
+  { text, quote, before, after }: Word,
+  syntax: Syntax,
+  mayExtendToLineEnd: boolean,
+): RawValue {
+  const withProblem = (problem: string): RawValue => ({ key, text, problem });
   if (quote !== '') {
-    if (!/^(?:$|[\s,;)}\]>/])/.test(after) || /^\s*(?:[+%.]\s|if\s)/.test(after)) return doubted(COMPUTED);
-    if (syntax.isPython && /^\s*[^\s,)}\]#]/.test(after)) return doubted(COMPUTED);
-    // The second part of a concatenation, and a formatted string.
-    if (syntax.isPython && /(?:["'+%]\s*|\b(?:fr?|rf))$/i.test(before)) return doubted(COMPUTED);
+    if (!/^(?:$|[\s,;)}\]>/])/.test(after) || /^\s*(?:[+%.]\s|if\s)/.test(after)) return withProblem(COMPUTED);
+    if (syntax.isPython && /^\s*[^\s,)}\]#]/.test(after)) return withProblem(COMPUTED);
+    // The string is the second part of a concatenation, or a formatted string.
+    if (syntax.isPython && /(?:["'+%]\s*|\b(?:fr?|rf))$/i.test(before)) return withProblem(COMPUTED);
     if (quote === '"' && /\$[A-Za-z_(]|`/.test(text) && !syntax.isPython && !syntax.isXml)
-      return doubted('the program may replace a variable in it');
-    // MPD has the permissions of a password after it.
+      return withProblem('the program may replace a variable in it');
+    // MPD appends the permissions to a password, as in `PASSWORD@read,add`.
     return { key, text: text.replace(/@(?:(?:read|add|control|player|admin),?)+$/, '') };
   }
-  if (syntax.isPython || /\$[A-Za-z_(]|`|^[\w.]+[([]/.test(text)) return doubted(COMPUTED);
-  // chrony has the encoding of a key before it.
+  if (syntax.isPython || /\$[A-Za-z_(]|`|^[\w.]+[([]/.test(text)) return withProblem(COMPUTED);
+  // chrony prefixes a key with its encoding.
   const bare = text.replace(/^(?:HEX|ASCII):/, '');
   if (syntax.hasBraces && /^[^#;]*[;,]$/.test(bare)) return { key, text: bare.slice(0, -1) };
-  const hasMore = takesLine && !/^\s*(?:$|[#}]|\/\/)/.test(after);
-  return hasMore || /^["']/.test(after) || /[#;]|[,}]$/.test(bare) ? doubted(UNCLEAR_END) : { key, text: bare };
+  const hasMore = mayExtendToLineEnd && !/^\s*(?:$|[#}]|\/\/)/.test(after);
+  return hasMore || /^["']/.test(after) || /[#;]|[,}]$/.test(bare) ? withProblem(UNCLEAR_END) : { key, text: bare };
 }
 
-function toValue({ key, text, isLikely = false, problem }: Found, line: number, { isXml }: Syntax): LineValue {
+function toValue({ key, text, isLikely = false, problem }: RawValue, line: number, { isXml }: Syntax): LineValue {
   const value = isXml ? decodeEntities(text) : text;
   const reason = isPasswordHash(text) ? undefined : (problem ?? findMarkup(text, isXml) ?? findProblem(value, isXml));
   return {
@@ -250,6 +289,7 @@ function toValue({ key, text, isLikely = false, problem }: Found, line: number, 
   };
 }
 
+/** Returns the problem if the text contains XML markup that this code cannot decode. */
 function findMarkup(written: string, isXml: boolean): string | undefined {
   if (written.includes('<![CDATA[')) return 'it is in a CDATA section';
   return isXml && written.replaceAll(ENTITY, '').includes('&')
@@ -257,6 +297,9 @@ function findMarkup(written: string, isXml: boolean): string | undefined {
     : undefined;
 }
 
+/**
+ * Returns why the program may use a different value than the one written, or `undefined` if there is no such reason.
+ */
 function findProblem(value: string, isXml: boolean): string | undefined {
   if (value.includes(UNDECODED)) return 'the value is not UTF-8';
   if (/\$\{|\{\{.*\}\}|%\(\w+\)s|^\{\w+\}$/.test(value)) return 'the program replaces it with another value';

@@ -1,4 +1,8 @@
-/** Selects one variable of a file, or lists those that it has. No message repeats a part of a value. */
+/**
+ * Selects the variable of a file that the user specified by name, key or line number, for commands that read a secret
+ * from a file. If the selection fails, the error lists what the file contains and suggests a command. Error messages
+ * never quote any part of a value.
+ */
 
 import { utf8 } from '@rollcall/core/bytes';
 import { rankOf } from '@rollcall/core/internal/credentials';
@@ -11,11 +15,14 @@ import { type FileVariables, readEnvFile } from './file-variables.ts';
 
 /** The bytes that a command has read, and how its messages refer to them. */
 export interface Input {
-  /** For hints, which differ between commands. */
+  /** Builds the hint that tells the user how to select this variable. The wording differs between commands. */
   readonly commandWith: (variable: string) => string;
+  /** The command's flags for passing a whole value, a variable's name and an environment file. */
   readonly flags: { readonly value: string; readonly variable: string; readonly envFile: string };
+  /** The sentence that explains how to use all of the text as the secret. */
   readonly orLiteral: string;
   readonly bytes: Uint8Array;
+  /** Prints a note for the user. */
   readonly note: (text: string) => void;
 }
 
@@ -43,7 +50,10 @@ export function readVariable(
   return utf8(reading.value);
 }
 
-/** Returns the value that a line number or a key selects. Throws an error that lists what the file has. */
+/**
+ * Returns the reading that a line number or key selects. Throws `usage`, with the alternatives, unless exactly one
+ * value matches.
+ */
 function selectByLine(input: Omit<Input, 'orLiteral'>, name: string | undefined, file: FileVariables): EnvVariable {
   const found: readonly Choice[] = name === undefined ? [] : findChoices(file.choices, name);
   const [choice] = found;
@@ -72,11 +82,16 @@ function selectByLine(input: Omit<Input, 'orLiteral'>, name: string | undefined,
   );
 }
 
-/** Short words of one case. Other text before `=` may be a secret, such as a line of base64. */
+/**
+ * Names that are safe to print: short words, all in one case. Any other text before `=` could be a secret, such as a
+ * line of base64.
+ */
 const PLAIN_NAME = /^(?:[A-Z]{1,12}\d?(?:_[A-Z0-9]{1,14})*|[a-z]{1,12}(?:_[a-z]{1,14})*)$/;
 const LISTED_NAMES = 30;
 
-/** A configuration has many settings, so those that look like secrets come first. */
+/**
+ * Returns the names to list in an error. A configuration has many settings, so names that suggest a secret come first.
+ */
 function listNames(bytes: Uint8Array, file: FileVariables): string[] {
   const rank = (name: string): number => Number(file.isConfig && !SECRET_WORD.test(name));
   return printableNames(bytes, file)
@@ -85,7 +100,7 @@ function listNames(bytes: Uint8Array, file: FileVariables): string[] {
 }
 
 function printableNames(bytes: Uint8Array, { listed, isConfig }: FileVariables): string[] {
-  // A single word may be a token with an inner `=`.
+  // A file with a single word may contain just a token with `=` in it, so its "name" must not be printed.
   const isOneWord = !isConfig && !/\s/.test(decodeLossyText(bytes)?.trim() ?? '');
   return isOneWord ? [] : [...listed.keys()].filter((name) => PLAIN_NAME.test(name));
 }

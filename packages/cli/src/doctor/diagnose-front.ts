@@ -1,4 +1,8 @@
-/** Decides what `rollcall doctor` says about one front, and which command repairs it. */
+/**
+ * Turns observations of one front into the findings of `rollcall doctor`, each with a command that repairs or
+ * investigates the problem. A front is a small proxy in its own systemd unit. The kernel diverts a server's port to it,
+ * so that it can hold requests while the server restarts, or check their tokens. These functions do no I/O.
+ */
 import { errorTable } from '@rollcall/core/errors';
 import {
   deniesLoopback,
@@ -16,15 +20,17 @@ import { guards } from '../connect/records/front-files.ts';
 
 export interface ObservedFront {
   readonly plan: FrontPlan;
+  /** The systemd properties of the server's unit. */
   readonly server: Properties;
+  /** The systemd properties of the front's unit. */
   readonly front: Properties;
   /** The addresses of this host. */
   readonly localRanges: readonly string[];
-  /** By port. */
+  /** The listening sockets, by port. */
   readonly listeners: ReadonlyMap<number, readonly PortListener[]>;
-  /** Why the running front cannot connect to its server. */
+  /** Why the running front cannot connect to its server, or `undefined` if no fault is known. */
   readonly pathFault: string | undefined;
-  /** For a front that does not run: why this host cannot divert a port now. */
+  /** For a front that is not running: why a test of diverting a port failed on this host, if it did. */
   readonly trialFailure: DiversionFailure | undefined;
 }
 
@@ -35,6 +41,7 @@ export interface ObservedKernel {
   readonly firewalls: readonly (keyof typeof ALLOW_LOOPBACK)[];
 }
 
+/** For each firewall tool, the shell command that allows all traffic on the loopback interface. */
 const ALLOW_LOOPBACK = {
   iptables: 'for t in iptables ip6tables; do $t -I INPUT -i lo -j ACCEPT; $t -I OUTPUT -o lo -j ACCEPT; done',
   // Each table can drop a packet, so each of their input and output chains needs the rule.
@@ -76,6 +83,7 @@ function diagnoseMemoryLimit({ plan, front }: ObservedFront, { release }: Observ
   };
 }
 
+/** Reports settings or sockets of the server's unit that its front does not match or support. */
 function diagnoseSettings({ plan, server, front, localRanges, listeners }: ObservedFront): Finding | undefined {
   const finding = { code: 'front_outdated', about: plan.unit };
   const present = { properties: front, localRanges };
@@ -100,6 +108,7 @@ function diagnoseSettings({ plan, server, front, localRanges, listeners }: Obser
     : { ...finding, text, remedy: `rollcall service remove ${shellWord(plan.unit)}` };
 }
 
+/** Reports why the front cannot connect to its server over loopback. */
 function diagnosePath(observed: ObservedFront, { firewalls }: ObservedKernel): Finding | undefined {
   const { plan, server, front, pathFault, trialFailure } = observed;
   const finding = { code: 'front_path_broken', about: plan.unit };
@@ -127,6 +136,7 @@ function diagnosePath(observed: ObservedFront, { firewalls }: ObservedKernel): F
   };
 }
 
+/** Reports a front that cannot start or is not running, and a server that is down because of its front. */
 function diagnoseState({ plan, server, front, trialFailure }: ObservedFront): Finding | undefined {
   const name = shellWord(plan.front);
   const isRunning = front['ActiveState'] === 'active';
@@ -142,7 +152,7 @@ function diagnoseState({ plan, server, front, trialFailure }: ObservedFront): Fi
       code: 'front_blocks_server',
       about: plan.unit,
       text: `This unit is down, because it must not start without ${plan.front}, which ${isRunning ? 'was not running at that time' : 'is not running'}.`,
-      // A front that starts also starts its server.
+      // Starting the front also starts its server.
       remedy: isRunning ? startServer : startFront,
     };
   if (isRunning || plan.isOnDemand) return undefined;

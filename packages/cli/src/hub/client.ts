@@ -1,4 +1,7 @@
-/** A typed client for the operator API, over the hub's Unix socket or TLS. */
+/**
+ * The typed HTTP client through which CLI commands call the operator API of the hub (the Rollcall server), over its
+ * Unix socket or TLS. It turns connection failures and error responses into `RollcallError`s, and does not retry.
+ */
 import { type ErrorCode, type ErrorDetails, errorTable, RollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
 import { type JsonValue, parseJson } from '@rollcall/core/json';
@@ -16,7 +19,11 @@ export interface CallOptions<R extends Route> {
 }
 
 export interface HubClient {
-  /** Throws the hub's error code, or `hub_unreachable`, `hub_no_answer` or `hub_answer_unusable`. */
+  /**
+   * Sends one request and returns the parsed response. Throws the hub's error code if the hub refuses,
+   * `operator_refused` if authentication fails, and `hub_refused` for an unknown code. Throws `hub_unreachable`,
+   * `hub_no_answer` or `hub_answer_unusable` if there is no usable response.
+   */
   call<R extends Route>(route: R, options?: CallOptions<R>): Promise<AnswerOf<R>>;
 }
 
@@ -26,10 +33,14 @@ export interface HubConnection {
 }
 
 export interface HubClientParts {
-  /** Resolved on the first call, because a TCP connection needs credential files. */
+  /**
+   * Returns the address and headers. It is not called before the first request, because a TCP connection needs
+   * credential files.
+   */
   readonly connection: () => Promise<HubConnection>;
   /**
-   * The user name for the audit log. The hub records it as unverified: Node cannot read a socket's peer credentials.
+   * The user name for the audit log. The hub records it as unverified, because Node cannot read a socket's peer
+   * credentials.
    */
   readonly actor: string;
   readonly version: string;
@@ -37,6 +48,7 @@ export interface HubClientParts {
   readonly clock: Clock;
 }
 
+/** Creates a client. Each call times out after `limits.operatorCallMs`. */
 export function createHubClient(parts: HubClientParts): HubClient {
   return {
     async call(route, options = {}) {
@@ -82,7 +94,10 @@ async function exchange<R extends Route>(
   }
 }
 
-/** Fills in a path such as `/v1/hosts/:host`. A parameter cannot escape its segment. */
+/**
+ * Fills in a path such as `/v1/hosts/:host`. Encodes each parameter, and throws `usage` for an empty one, `.` or `..`,
+ * so that a parameter cannot escape its segment.
+ */
 function fillPath(path: string, params: Readonly<Record<string, string>>): string {
   return path.replace(/:([a-z]+)/g, (_, name: string) => {
     const value = params[name] ?? '';
@@ -98,13 +113,14 @@ function fillQuery(query: unknown): string {
     : `?${new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)])).toString()}`;
 }
 
-function parseAnswer({ status, body }: SocketAnswer, changes: boolean): JsonValue {
+/** Parses the body as JSON. Throws `hub_no_answer` or `hub_answer_unusable` if it is not JSON. */
+function parseAnswer({ status, body }: SocketAnswer, isWrite: boolean): JsonValue {
   try {
     return parseJson(body);
   } catch (cause) {
-    // The HTTP server of a stalled hub, or a proxy in front of it, sends these without a problem document.
+    // The HTTP server of a stalled hub, or a proxy in front of it, sends these statuses without a JSON body.
     if (status === 408 || status >= 500) {
-      const hint = `Check the hub’s log. ${changes ? errorTable.hub_no_answer.hint : 'Nothing was changed.'}`;
+      const hint = `Check the hub’s log. ${isWrite ? errorTable.hub_no_answer.hint : 'Nothing was changed.'}`;
       const reason = 'the hub did not respond in time';
       throw new RollcallError('hub_no_answer', { status, reason, hint }, { cause });
     }
@@ -112,7 +128,10 @@ function parseAnswer({ status, body }: SocketAnswer, changes: boolean): JsonValu
   }
 }
 
-/** The hub is trusted, so this checks only for missing fields, which indicate a version mismatch. */
+/**
+ * Returns the response as the route's type, or throws `hub_answer_unusable` if required fields are missing, which
+ * indicates a version mismatch. The hub is trusted, so nothing else is validated.
+ */
 function checkedAnswer<R extends Route>(route: R, json: JsonValue): AnswerOf<R> {
   const required = (route.answer as { readonly required?: readonly string[] }).required ?? [];
   const missing = decode.isObject(json) ? required.filter((field) => !(field in json)) : ['object'];
@@ -120,7 +139,10 @@ function checkedAnswer<R extends Route>(route: R, json: JsonValue): AnswerOf<R> 
   return json as AnswerOf<R>;
 }
 
-/** Keeps the hub's problem document as the cause, because it is more specific than the local error table. */
+/**
+ * Converts an error response into an error. The hub's problem document (its JSON error body) is kept as the cause,
+ * because it is more specific than the local error table.
+ */
 function refusal(status: number, json: JsonValue): RollcallError {
   // A failed authentication has no details (the uniform refusal guarantee).
   if (status === 401) return new RollcallError('operator_refused');
@@ -132,10 +154,12 @@ function refusal(status: number, json: JsonValue): RollcallError {
   });
 }
 
+/** The `cause` of an error that was created from the hub's problem document. */
 export interface RemoteRefusal {
   readonly problem: Problem;
 }
 
+/** Returns the hub's problem document behind an error, or `undefined` if the error has none. */
 export function remoteRefusal(error: RollcallError): Problem | undefined {
   const cause = error.cause;
   return typeof cause === 'object' && cause !== null && 'problem' in cause
@@ -143,6 +167,7 @@ export function remoteRefusal(error: RollcallError): Problem | undefined {
     : undefined;
 }
 
+/** Keeps only the details that are scalars or lists of strings. */
 function plainDetails(details: unknown): ErrorDetails {
   const entries = Object.entries(decode.isObject(details) ? details : {}).filter(([, value]) => isPlain(value));
   return Object.fromEntries(entries) as ErrorDetails;

@@ -1,4 +1,9 @@
-/** Prepares a database, tests the issuer's settings, and only then gives them to the agent. Each step is safe to repeat. */
+/**
+ * Sets up an issuer for a PostgreSQL, MySQL or Redis login on this host. An issuer is the part of an agent that creates
+ * and disables the passwords of a login, using a database user of its own.
+ * The steps are: show the planned statements and ask for confirmation, run them as the database administrator, test the
+ * issuer's settings, and only then pass the settings to the agent. Each step is safe to repeat.
+ */
 import { resolve } from 'node:path';
 import { encodeHex } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -28,13 +33,23 @@ export interface SetupOptions extends AgentChoice, AdminOptions {
   readonly yes?: boolean;
   readonly file?: string | undefined;
   readonly envFile?: string | undefined;
-  /** The import has named the next step. */
+  /** Whether the login has already been imported. The import prints the next step, so the setup omits it. */
   readonly isImported?: boolean;
 }
 
-/** Names the connections like a host's test of a login, which a running issuer does not take for a caller. */
-const MARK = 'login-test';
+/**
+ * The label of the setup's database connections. It is the same as for a host's test of a login, so a running issuer
+ * does not count these connections as a program that uses the login.
+ */
+const CONNECTION_LABEL = 'login-test';
 
+/**
+ * Sets up the issuer of `secret`, or repairs one that the agent already has. `credential` is the application's login,
+ * which is required only for a new issuer.
+ * Returns the warnings and the steps that are left for the operator. The result has a `failure` if the test fails, or
+ * `issuer_setup_incomplete` if steps remain. Throws `usage` if the login is missing or for another kind of database, or
+ * if an existing issuer has no `password_file`. Also throws if the database cannot be prepared.
+ */
 export async function setUpIssuer(
   context: Context,
   secret: string,
@@ -75,7 +90,7 @@ export async function setUpIssuer(
   };
   const agent = await import('@rollcall/agent/internal/providers');
   const { signal } = new AbortController();
-  const plan = await provider.prepare(request, agent.systemContext(secret, MARK, signal)).catch(fail);
+  const plan = await provider.prepare(request, agent.systemContext(secret, CONNECTION_LABEL, signal)).catch(fail);
   const { dropIn, config } = settings
     ? { config: settings }
     : planDropIn(setup, secret, { ...plan.entry, password_file: passwordFile });
@@ -83,29 +98,36 @@ export async function setUpIssuer(
   await context.confirm('Continue?', options);
 
   const { repair, ...remarks } = await plan
-    .run(plan.setsPassword ? await keepPassword(context, passwordFile) : '')
+    .run(plan.setsPassword ? await readOrCreatePassword(context, passwordFile) : '')
     .catch(fail);
-  // After a failed repair, the steps are still what the operator needs.
-  const ran = await offerRepair(context, repair).then(
+  // If the repair fails, keep the manual steps, because the operator still needs them.
+  const setupRemarks = await offerRepair(context, repair).then(
     (isDone) => (isDone ? { ...remarks, steps: [] } : remarks),
     (error: unknown) => ({
       ...remarks,
       warnings: [...remarks.warnings, `The repair failed: ${describeError(error)}.`],
     }),
   );
-  const issuer = await agent.openSystemIssuer(config, MARK, signal);
-  const tried = await tryIssuer(issuer, secret, credential, settings === undefined).catch(failureOf);
+  const issuer = await agent.openSystemIssuer(config, CONNECTION_LABEL, signal);
+  const testResult = await tryIssuer(issuer, secret, credential, settings === undefined).catch(failureOf);
   await issuer.close?.();
-  if (tried instanceof Error) {
+  if (testResult instanceof Error) {
     const kept = `The user ${ownUser} and ${passwordFile} are kept for the next attempt. If you do not try again, delete both.`;
-    const left = { secret, steps: ran.steps, warnings: [...ran.warnings, ...(settings ? [] : [kept])] };
-    return { json: left, text: formatRemarks(left, context.view), failure: tried };
+    const left = {
+      secret,
+      steps: setupRemarks.steps,
+      warnings: [...setupRemarks.warnings, ...(settings ? [] : [kept])],
+    };
+    return { json: left, text: formatRemarks(left, context.view), failure: testResult };
   }
   await reloadWith(context, setup, dropIn);
 
-  // The test may find the same obstacle, and name its server.
-  const steps = [...ran.steps.filter((step) => !tried.steps.some((one) => one.endsWith(step))), ...tried.steps];
-  const json = { secret, steps, warnings: [...ran.warnings, ...tried.warnings] };
+  // The test can report the same step again, prefixed with its server. Keep only that more specific version.
+  const steps = [
+    ...setupRemarks.steps.filter((step) => !testResult.steps.some((one) => one.endsWith(step))),
+    ...testResult.steps,
+  ];
+  const json = { secret, steps, warnings: [...setupRemarks.warnings, ...testResult.warnings] };
   const text = formatRemarks(json, context.view);
   if (steps.length > 0) return { json, text, failure: new RollcallError('issuer_setup_incomplete') };
   const next = `After you import the login with this host as its issuer, run \`rollcall rotation plan ${secret}\``;
@@ -119,8 +141,11 @@ export async function setUpIssuer(
   };
 }
 
-/** The file comes before the statements, so that the server never has a password that is lost. */
-async function keepPassword(context: Context, path: string): Promise<string> {
+/**
+ * Returns the issuer's password from its file, after generating the file if it is missing or empty. The file is written
+ * before the statements run, so that the server never has a password that is stored nowhere.
+ */
+async function readOrCreatePassword(context: Context, path: string): Promise<string> {
   const { configFiles, random } = context.io;
   const kept = (await configFiles.read(path)) && (await readSecretText(context, path)).trim();
   if (kept) return kept;
@@ -146,7 +171,10 @@ function formatPlan({ statements }: Preparation, config: IssuerConfig, dropIn: C
   return block(`These statements will run on ${serverOf(config)}`, statements) + settings;
 }
 
-/** Further lines of a remark are for copying, so they are never wrapped. */
+/**
+ * Formats the warnings and remaining steps. Only the first line of each is wrapped, because the operator copies the
+ * other lines.
+ */
 function formatRemarks({ steps, warnings }: Remarks, { width }: View): string[] {
   return [...warnings.map((one) => `Warning: ${one}`), ...steps.map((one) => `Left to do: ${one}`)].flatMap(
     (remark) => {

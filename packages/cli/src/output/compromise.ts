@@ -1,4 +1,7 @@
-/** The list for a compromised host, and the access that an eviction or a rotation leaves open. */
+/**
+ * Formats the output of `rollcall host compromised`: the checklist of what must be revoked or rotated after an intruder
+ * took over a host. Also formats the warning about access that an intruder keeps after a mere eviction or rotation.
+ */
 import { countOf, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
 import type {
   CompromiseAnswer,
@@ -15,15 +18,23 @@ const headings: readonly (readonly [CompromiseItem['state'], string])[] = [
   ['running', 'In progress:'],
 ];
 
+/**
+ * Returns the hosts that joined in the same way as the compromised host, and that an operator must still trust or
+ * evict.
+ */
 export function listUndecided({ items }: CompromiseRow): CompromiseItem[] {
   return items.filter(({ kind, state }) => kind === 'host' && state === 'open');
 }
 
+/**
+ * Formats the hub's actions, the undecided hosts and the checklist, grouped by state. With `isPlan`, describes the
+ * actions as still to come.
+ */
 export function formatCompromise(answer: CompromiseAnswer, isPlan: boolean, view: View): string[] {
   const { host, items, changes } = answer;
   const others = items.filter(({ kind }) => kind !== 'host');
   const done = items.filter(({ state }) => state === 'done');
-  const say = (will: string, did: string, names: readonly string[], end = ''): string[] =>
+  const describeChange = (will: string, did: string, names: readonly string[], end = ''): string[] =>
     names.length === 0 ? [] : wrap(`${isPlan ? `This will ${will}` : did} ${formatNames(names)}${end}.`, view.width);
   const section = (title: string, lines: readonly string[]): string[] =>
     lines.length === 0 ? [] : [view.style.bold(title), ...lines];
@@ -34,15 +45,15 @@ export function formatCompromise(answer: CompromiseAnswer, isPlan: boolean, view
     answer.isUnknown === true ? wrap(unknown, view.width).map(view.style.warn) : [],
     answer.hasRejoined === true ? wrap(rejoined, view.width).map(view.style.warn) : [],
     [
-      ...say('lock out', 'Locked out', changes.evicted),
-      ...say('revoke the pool tokens of', 'Revoked the pool tokens of', changes.revokedPoolTokens),
-      ...say(
+      ...describeChange('lock out', 'Locked out', changes.evicted),
+      ...describeChange('revoke the pool tokens of', 'Revoked the pool tokens of', changes.revokedPoolTokens),
+      ...describeChange(
         'revoke the join token of',
         'Revoked the join token of',
         changes.revokedJoinTokens,
         '. For a new one, run `rollcall host join-token --hosts PATTERN`',
       ),
-      ...say('rotate', 'Rotating', changes.rotated),
+      ...describeChange('rotate', 'Rotating', changes.rotated),
       ...(isPlan && others.some(({ kind, state }) => kind === 'secret' && state !== 'done')
         ? wrap(`Callers get ${formatSpan(answer.windowMs)} to switch, and are then refused (--deadline).`, view.width)
         : []),
@@ -69,6 +80,10 @@ export function formatCompromise(answer: CompromiseAnswer, isPlan: boolean, view
   return blocks.filter((lines) => lines.length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines]));
 }
 
+/**
+ * Warns that the command continues an earlier report, and does not affect the machine that has since joined under the
+ * same name.
+ */
 function formatSpared({ host, reportedAt }: CompromiseRow, view: View): string[] {
   const text = `This continues the report of ${formatInstant(reportedAt, view.nowMs)}. It does NOT lock out the machine that has joined as ${host} since, or replace the secrets that this new machine has.`;
   return [
@@ -78,7 +93,7 @@ function formatSpared({ host, reportedAt }: CompromiseRow, view: View): string[]
   ];
 }
 
-/** Shows every host, because `--others` decides for all of them. */
+/** Formats the hosts that await a decision. The list is never truncated, because `--others` applies to all of them. */
 function formatUndecided(row: CompromiseRow, view: View): string[] {
   const hosts = listUndecided(row);
   if (hosts.length === 0) return [];
@@ -108,7 +123,10 @@ function formatUndecided(row: CompromiseRow, view: View): string[] {
   ];
 }
 
-/** `host` is the evicted host, if there is one. */
+/**
+ * Formats the ways in which an intruder could still obtain new versions of secrets, and the command that revokes them.
+ * Returns no lines without `access`. `host` is the evicted host, if there is one.
+ */
 export function formatOpenAccess(access: OpenAccess | undefined, view: View, host?: string): string[] {
   if (access === undefined) return [];
   const { poolTokens, jwtRules, joinTokens, issuers, stores } = access;
