@@ -1,4 +1,8 @@
-/** Builds the context of a command from the global options. */
+/**
+ * Builds the `Context` that every `rollcall` command receives: a client for the hub, the formatting settings, and
+ * functions for progress lines and confirmations. The client reaches a local hub through its Unix socket, and a remote
+ * hub over TLS with an operator token.
+ */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -11,6 +15,10 @@ import { createStyle } from './output/style.ts';
 import type { Io, OutputStream } from './ports.ts';
 import type { Context, GlobalOptions } from './verb.ts';
 
+/**
+ * Returns the context for one command, given the options that all commands share. It reads credentials and connects to
+ * the hub only when the command sends a request.
+ */
 export function createContext(io: Io, global: GlobalOptions): Context {
   const view = { width: pageWidth(io.stdout), style: createStyle(io.stdout, io.env, global), nowMs: io.clock.now() };
   const progress = (line: string) => {
@@ -39,7 +47,8 @@ export function createContext(io: Io, global: GlobalOptions): Context {
         const answer = await client.call(route, options).catch(async (error: unknown) => {
           throw await suggestHost(client, error);
         });
-        // A response can take long, and its events must not lie in the future.
+        // Refresh the time used for formatting, so that the events in a slow response do not appear to be in the
+        // future.
         view.nowMs = io.clock.now();
         warnIfUnrecorded(io, answer);
         return answer;
@@ -60,7 +69,10 @@ export function createContext(io: Io, global: GlobalOptions): Context {
   };
 }
 
-/** Applies to every revocation, also with `--quiet` and `--json`. */
+/**
+ * Warns if a response says that the hub could not write its trust record, the file that keeps a restored database from
+ * undoing a revocation. The warning also appears with `--quiet` and `--json`.
+ */
 function warnIfUnrecorded({ stderr }: Io, answer: unknown): void {
   const { trustRecordError } = answer as { readonly trustRecordError?: string };
   if (trustRecordError === undefined) return;
@@ -68,6 +80,7 @@ function warnIfUnrecorded({ stderr }: Io, answer: unknown): void {
   stderr.write(`${wrap(warning, pageWidth(stderr)).join('\n')}\n`);
 }
 
+/** Returns the destination and headers of a request. Only a remote hub needs the operator token and pinned keys. */
 async function connectionTo(address: GivenAddress, read: () => Promise<HubCredentials>): Promise<HubConnection> {
   if (address.kind === 'socket') return { to: address, headers: {} };
   const { authorization } = await import('./hub/hub-credentials.ts');
@@ -75,6 +88,7 @@ async function connectionTo(address: GivenAddress, read: () => Promise<HubCreden
   return { to: { ...address, spki: credentials.trust.spki }, headers: { authorization: authorization(credentials) } };
 }
 
+/** Returns a function that calls `make` the first time, and returns the same promise on every later call. */
 function once<T>(make: () => Promise<T>): () => Promise<T> {
   let made: Promise<T> | undefined;
   return () => {
@@ -88,6 +102,10 @@ function pageWidth(stream: OutputStream): number {
   return Math.max(limits.outputColumns, stream.columns ?? 0);
 }
 
+/**
+ * Asks a yes-or-no question, unless `--yes` was given. Throws `confirmation_required` without a terminal, and
+ * `not_confirmed` for any answer other than yes.
+ */
 async function confirm(io: Io, question: string, options: { readonly yes?: boolean }): Promise<void> {
   if (options.yes === true) return;
   if (!io.stdin.isTerminal || !io.stderr.isTerminal) throw new RollcallError('confirmation_required');
@@ -95,7 +113,10 @@ async function confirm(io: Io, question: string, options: { readonly yes?: boole
   if (!/^y(es)?$/i.test(answer.trim())) throw new RollcallError('not_confirmed');
 }
 
-/** Returns the error to throw: with a hint if a registered host differs only in letter case. */
+/**
+ * Adds a hint to a `host_unknown` error if the id of a registered host differs only in letter case. Otherwise returns
+ * the error unchanged.
+ */
 async function suggestHost(hub: HubClient, error: unknown): Promise<unknown> {
   if (!isRollcallError(error, 'host_unknown')) return error;
   const { host } = error.details;

@@ -1,4 +1,7 @@
-/** What `rollcall --help` lists. A command's code loads on demand, so the summaries of verbs are copies, which a test compares. */
+/**
+ * The table of top-level commands, which `rollcall --help` lists. Each command's code is imported on demand, so that
+ * the CLI starts quickly. The summaries here are therefore copies of those in the commands, and a test compares them.
+ */
 
 import type { Command } from 'commander';
 import type { Noun, Verb } from '../verb.ts';
@@ -6,10 +9,11 @@ import type { Noun, Verb } from '../verb.ts';
 interface TopCommand {
   readonly name: string;
   readonly summary: string;
+  /** Imports the command, which is either a group of subcommands (`Noun`) or a single command (`Verb`). */
   readonly load: (program: Command) => Promise<Noun | Verb>;
 }
 
-/** The commands of a token rotation, in the order of their use. */
+/** The commands for a typical token rotation and their summaries, by heading, in the order of their use. */
 export const everydayCommands: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'Set up': {
     'hub init': 'Create a hub',
@@ -137,12 +141,15 @@ export const topCommands: readonly TopCommand[] = [
   },
 ];
 
-/** The commands whose code these arguments need. In doubt, that is all of them. */
+/**
+ * Returns the commands that must be loaded to handle these arguments: none for the top-level help or the version, the
+ * one that the first word specifies, or all of them if in doubt.
+ */
 export function commandsFor(argv: readonly string[]): readonly TopCommand[] {
   const words = argv.filter((word) => !['--json', '--quiet', '--no-color'].includes(word));
   if (words.every((word) => ['--version', '-V', '--help', '-h'].includes(word))) return [];
   const named = topCommands.find(({ name }) => name === words[0]);
-  // The old `rotation start rung:NAME` is another command now.
+  // Completion lists every command. The legacy form `rotation start rung:NAME` belongs to another command.
   const needsOthers = words[0] === 'completion' || words.some((word) => word.startsWith('rung:'));
   return named === undefined || needsOthers ? topCommands : [named];
 }

@@ -1,4 +1,11 @@
-/** `rollcall service`: connects the programs of this host to its agent. */
+/**
+ * `rollcall service`: the commands `add`, `list`, `check` and `remove`, and the list of all `service` subcommands. They
+ * run on a host, and work with the local agent's configuration and status.
+ *
+ * A service is a program that is registered with the agent under a name. `add` configures a token file for it: a
+ * directory in which the agent keeps the current token. The agent can also probe the service, by sending test requests
+ * that show which tokens it accepts.
+ */
 
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
@@ -134,7 +141,8 @@ const add = defineVerb<AddOptions>({
     const { reload } = plan.tokenFile;
     await assertNotPaused(context, setup, reload?.by === 'unit' ? [name, reload.unit] : [name]);
     const changes = await addService(context, setup, plan);
-    // The service cannot pass before the user has pointed it at the new files, so only those are awaited.
+    // The probe cannot pass until the operator has pointed the program at the new files. So wait only until the agent
+    // has written them and has loaded the new probe URL.
     const until = (one: Checked): boolean =>
       one.isWritten &&
       one.check.problem?.code !== 'token_file_missing' &&
@@ -145,6 +153,7 @@ const add = defineVerb<AddOptions>({
     const { path, owner, group } = plan.tokenFile;
     const edits = editsOf(plan, proxy);
     const conflicts = conflictsOf(plan.site);
+    // Whether the proxy's site configuration has conflicts, or lacks lines that Rollcall needs.
     const hasSteps =
       conflicts.length > 0 ||
       (plan.site?.unread === undefined && plan.site?.edits.some(({ state }) => state === 'missing') === true);
@@ -168,7 +177,7 @@ const add = defineVerb<AddOptions>({
       ...((owner ?? group) === undefined
         ? ['Only the agent’s user and group can read it. For others, add --owner or --group.']
         : []),
-      // The probe says nothing about files that the proxy has not loaded.
+      // Omit the probe's result if the proxy has yet to load its changed files, or if all is well and there is no URL.
       ...(changes.proxyChanged || (check.ok && check.url === null) ? [] : ['', ...formatCheck(check, view)]),
       ...(check.ok && !changes.proxyChanged && !hasSteps ? [] : formatNextSteps(setup, plan, options, view)),
     ];
@@ -176,12 +185,14 @@ const add = defineVerb<AddOptions>({
   },
 });
 
+/** Returns what the operator must still do after `service add`, and the command to run afterwards. */
 function formatNextSteps(setup: AgentSetup, plan: FittedPlan, options: AddOptions, view: View): string[] {
   const { proxy } = options;
   const { name, path } = plan.tokenFile;
   const check = `Check the result: rollcall service check ${name}${choiceFlags(options)}`;
   if (proxy === undefined) return ['', `Point the program at ${printable(path)}`, check];
   const undo = `To continue without the proxy, first run: rollcall service remove ${name}${choiceFlags(options)}`;
+  // The site does not use Rollcall's files, and there are no edits to suggest that would make it use them.
   const isRefused = editsOf(plan, proxy).length === 0 && plan.site?.uses === 'none';
   return ['', ...formatProxySteps(plan, proxy, setup.hasSystemd, view), isRefused ? undo : check];
 }
@@ -263,9 +274,9 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
   run: async (context, [name], options) => {
     const timeoutMs = durationOption('--timeout', options.timeout ?? DEFAULT_TIMEOUT);
     const stateDir = await findStateDir(context, options);
-    const siteOf = await checkSites(context, options, name);
+    const siteFindingsOf = await checkSites(context, options, name);
     const until = (one: Checked): boolean =>
-      one.check.ok || one.check.problem?.code === 'service_paused' || siteOf(one.check.name).problem !== null;
+      one.check.ok || one.check.problem?.code === 'service_paused' || siteFindingsOf(one.check.name).problem !== null;
     const status = await readStatus(context, stateDir);
     const commands = selectChecks(status.services, name);
     const hasFiles = selectTokenFiles(status, name).length > 0;
@@ -274,9 +285,9 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
     const isOnlyCommand = commands.length > 0 && !hasFiles;
     const wanted = { name, select: selectTokenFiles, timeoutMs, until };
     const checked = isOnlyCommand ? [] : await checkServices(context, stateDir, wanted);
-    const ofFiles = checked.map(({ check: probed }) => {
+    const fileChecks = checked.map(({ check: probed }) => {
       if (probed.url === null) return probed;
-      const { problem, warnings } = siteOf(probed.name);
+      const { problem, warnings } = siteFindingsOf(probed.name);
       return {
         ...probed,
         ok: probed.ok && problem === null,
@@ -284,7 +295,7 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
         warnings: [...probed.warnings, ...warnings],
       };
     });
-    const services = [...ofFiles, ...(await runChecks(context, stateDir, commands))];
+    const services = [...fileChecks, ...(await runChecks(context, stateDir, commands))];
     const ok = services.every((one) => one.ok);
     return {
       json: { ok, services },
@@ -320,6 +331,10 @@ const remove = defineVerb<RemoveOptions>({
   },
 });
 
+/**
+ * Removes a connected unit or managed file, or else a service that `service add` created. The result of the latter has
+ * `changed: false` if no such service exists.
+ */
 async function removeNamed(context: Context, setup: AgentSetup, name: string, options: RemoveOptions): Promise<Result> {
   const disconnected = await disconnect(context, setup, name, options);
   if (disconnected !== undefined) {
@@ -349,7 +364,10 @@ export const serviceNoun: Noun = {
   verbs: [connectVerb, add, list, check, pauseVerb, resumeVerb, remove],
 };
 
-/** `file`: the value of `--inner-token-file`. */
+/**
+ * Returns the token file settings for an inner token, the fixed token that a proxy sends to the service behind it.
+ * `file` is the value of `--inner-token-file`. Its path is recorded unless it is a pipe, which cannot be read again.
+ */
 function innerTokenSettings(file: string | undefined, proxyDirectory: string): Record<string, string> {
   if (file === undefined) return {};
   const isPipe = /^(?:-$|\/dev\/(?:stdin|fd\/)|\/proc\/)/.test(file);

@@ -53,7 +53,7 @@ it('offers one question for each code, and never a risk to data', () => {
   });
 });
 
-it('offers to do without a list only for a key that signs', () => {
+it('offers to rotate without a key list only for a signing key', () => {
   const plans = (['signing_key', 'encryption_key'] as const).map((kind) =>
     planOf([item('list_missing', 'web-1/app')], { secret: kind, kind }),
   );
@@ -108,7 +108,7 @@ it.each([
   expect([run.stderr.includes('Use a cutover'), changesOf(run)]).toEqual([true, changes]);
 });
 
-it('names what needs a fix, without a question', async () => {
+it('lists the problems that need a fix, and asks no question about them', async () => {
   const { stderr } = await start(planOf([item('list_missing', 'web-1/app')]), []);
   expect([stderr.includes('api will stop until you fix this:'), stderr.includes('[y/N]')]).toEqual([true, false]);
 });

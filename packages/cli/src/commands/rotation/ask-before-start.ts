@@ -1,4 +1,8 @@
-/** `rotation start --auto all --ask`: asks now what would otherwise stop these rotations, or scheduled ones later. */
+/**
+ * The questions of `rollcall rotation start --auto all --ask`. A rotation stops for unverified items, which are things
+ * that it depends on but that Rollcall cannot observe. These questions let the operator settle them before the start.
+ * The hub stores the answers, so they also apply to later rotations, including scheduled ones.
+ */
 import { isRollcallError } from '@rollcall/core/errors';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
@@ -11,7 +15,9 @@ import { askUntilValid, askYesOrNo, tell } from '../../questions/ask.ts';
 import type { Context } from '../../verb.ts';
 import { foreseeStops, type Offer } from './foreseen-stops.ts';
 
+/** The reason that the hub records for each risk that is accepted here. */
 const REASON = 'Answered at the start of a rotation';
+/** What can go wrong, by the code of the unverified item. Shown before the question. */
 const CAUTIONS: Readonly<Record<string, string>> = {
   no_service:
     'Rollcall cannot test whether any server accepts the new version. If a server accepts only one version, requests will fail until the server and its callers have all switched. If the server never receives the new version, they will keep failing. To set up a test, press Enter, and run `rollcall service connect` on the server’s host. If that host has no agent, connect one of the server’s clients with --check. A vendor’s server will not accept a value that Rollcall generates.',
@@ -22,9 +28,15 @@ const CAUTIONS: Readonly<Record<string, string>> = {
 };
 
 interface Plan extends PlanAnswer {
+  /** Whether the secret's policy lets the hub disable the old version based on agents' reports alone. */
   readonly isUnattended: boolean;
 }
 
+/**
+ * Asks about whatever is expected to stop the rotations of `secrets`, and stores the answers on the hub as policy
+ * settings and accepted risks. Then lists the problems that need a fix instead of an answer. It starts no rotation.
+ * `excluded` lists the hosts and programs that the rotations will not wait for.
+ */
 export async function askBeforeStart(
   context: Context,
   secrets: readonly string[],
@@ -32,7 +44,7 @@ export async function askBeforeStart(
 ): Promise<void> {
   const { view } = context;
   let plans = await readPlans(context, secrets);
-  // The last search may be older than the command that has connected such a program.
+  // A program that is reported as unconnected may have been connected since the last scan, so scan again.
   const stale = plans.filter(({ unverified }) => unverified.some(({ code }) => code === 'reader_unconnected'));
   if (stale.length > 0) {
     await searchHosts(
@@ -42,7 +54,7 @@ export async function askBeforeStart(
     plans = await readPlans(context, secrets);
   }
   const attended = plans.filter(({ isUnattended }) => !isUnattended);
-  // Warnings become stops for an unattended secret.
+  // Plan again after the policy changes, because items that are only warnings otherwise stop an unattended rotation.
   if (attended.length > 0 && (await askToTrustAgents(context, attended))) plans = await readPlans(context, secrets);
   const { offers, toFix } = foreseeStops(plans, excluded);
   for (const offer of offers) {
@@ -61,14 +73,18 @@ export async function askBeforeStart(
   if (attended.length + offers.length + toFix.length > 0) tell(context, ['']);
 }
 
-/** Only those that can start, and that this operator may change. The start itself reports every refusal. */
+/**
+ * Fetches the plans of those rotations that can start, and whose policy this operator may change. Skips the others
+ * silently, because the start itself reports each refusal.
+ */
 async function readPlans(context: Context, secrets: readonly string[]): Promise<Plan[]> {
   const plans: Plan[] = [];
   for (const name of secrets) {
     try {
       const plan = await context.hub().call(routes.planRotation, { params: { name } });
       if (plan.refusal !== undefined) continue;
-      // No route tells an operator's role. This changes nothing, and needs the same role as both answers.
+      // No route reports the operator's role. An empty policy change tests it: the request changes nothing, and needs
+      // the same role as changing the policy or accepting a risk.
       const { policy } = await context.hub().call(routes.changePolicy, { params: { name }, body: { set: {} } });
       plans.push({ ...plan, isUnattended: policy.unattended === true });
     } catch (error) {
@@ -78,7 +94,10 @@ async function readPlans(context: Context, secrets: readonly string[]): Promise<
   return plans;
 }
 
-/** Sets `unattended` if the operator agrees. Every scheduled rotation needs that to finish, even if no agent tests a service. */
+/**
+ * Asks whether to set `unattended` in the policies of these secrets, and does so if the operator agrees. Returns
+ * whether the operator agreed. A scheduled rotation needs that setting to finish, even if no agent tests a service.
+ */
 async function askToTrustAgents(context: Context, plans: readonly Plan[]): Promise<boolean> {
   const secrets = plans.map(({ secret }) => secret);
   const selfReported = plans.filter(({ isSelfReported }) => isSelfReported).map(({ secret }) => secret);
@@ -95,6 +114,7 @@ async function askToTrustAgents(context: Context, plans: readonly Plan[]): Promi
   return true;
 }
 
+/** Offers a cutover, in which all hosts switch at the same moment, for a server that accepts only one version. */
 async function askToSwitchTogether(context: Context, offer: Offer): Promise<void> {
   explain(context, offer);
   if (!(await askYesOrNo(context, 'Use a cutover for this and later rotations?'))) return;
@@ -110,7 +130,10 @@ async function askToAccept(context: Context, offer: Offer): Promise<void> {
     await accept(context, offer);
 }
 
-/** Accepts `no_service` for one secret, and only if the operator types its name. A rotation without a test can lock callers out. */
+/**
+ * Accepts the risk `no_service` for one secret, but only if the operator types the secret's name. A rotation that tests
+ * no server can lock callers out.
+ */
 async function askToSkipTest(context: Context, untested: Offer['secrets'][number]): Promise<void> {
   const { secret } = untested;
   const offer = { code: 'no_service', secrets: [untested] };
@@ -124,6 +147,7 @@ async function askToSkipTest(context: Context, untested: Offer['secrets'][number
   if (isAccepted) await accept(context, offer);
 }
 
+/** Prints why the rotations would stop, and the caution for that code if there is one. */
 function explain(context: Context, { code, secrets }: Offer): void {
   const { view } = context;
   const sentences = secrets.flatMap(({ secret, items }) =>
@@ -137,6 +161,7 @@ function explain(context: Context, { code, secrets }: Offer): void {
   ]);
 }
 
+/** Records the offer's risk as accepted on the hub, including items that appear later in the same scopes. */
 async function accept(context: Context, { code, secrets }: Offer): Promise<void> {
   for (const { secret: name, scopes } of secrets) {
     const body = { code, who: [...scopes], inAdvance: true, reason: REASON };

@@ -1,4 +1,8 @@
-/** `rollcall rotation pause`, `resume`, `exclude`, `rollback` and `set-deadline`: change a running rotation. */
+/**
+ * `rollcall rotation pause`, `resume`, `exclude`, `rollback` and `set-deadline`: the commands with which an operator
+ * intervenes in a rotation. Each sends the change to the hub and prints the rotation's new status. If the hub refuses
+ * with an error whose exit code is 3, the command prints the current status with that error.
+ */
 import { parseExcluded } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
 import { timeOption } from '../../input/time-option.ts';
@@ -99,7 +103,10 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
   },
 });
 
-/** Warns before the rollback of a finished rotation if its secret looks like a key. Data may need the new version by now. */
+/**
+ * Warns before the rollback of a finished rotation if its secret looks like a key. The rollback discards the new
+ * version, and data may already depend on it.
+ */
 async function warnOfLostKey(context: Context, id: string): Promise<void> {
   const { rotation, actions } = await context.hub().call(routes.showRotation, { params: { id } });
   if (rotation.phase !== 'done' || actions?.rollBack !== true) return;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { switching } from '../../fixtures/answers.fixture.ts';
 import { at, transcript } from '../../fixtures/transcript.fixture.ts';
 
-it('stops watching once the wait for an issuer is a finding', async () => {
+it('stops watching once the report lists the wait for an issuer as a finding', async () => {
   const rotation = { ...switching.rotation, secret: 'api', reason: 'rehearsal', phase: 'withdrawing' } as const;
   const blocker = { who: 'issuer:db-1', code: 'issuer_silent', since: at(0) } as const;
   const clean: RehearsalReport = { rotation, outcome: 'completed', phases: [], found: 0, findings: [], overdue: false };

@@ -1,4 +1,9 @@
-/** `rollcall rotation rehearse`, `rehearsals` and `calendar`. The hub drives a rehearsal; these only watch. */
+/**
+ * `rollcall rotation rehearse`, `rehearsals` and `calendar`. A rehearsal is a trial rotation that always rolls back,
+ * and the problems that it reports are its findings. The hub runs the rehearsal, so interrupting the command does not
+ * stop it. The rollback has two phases: callers return to the old version (`reverting`), and then the new version is
+ * withdrawn (`withdrawing`).
+ */
 
 import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -11,7 +16,7 @@ import { readRotation } from './rotation-results.ts';
 import { toCalendar } from './rotation-schedule.ts';
 import { watchRotation } from './watch-rotation.ts';
 
-/** `rotation rehearse` does not wait for a rollback that takes longer. */
+/** `rotation rehearse` stops watching if every blocker of the rollback lasts longer than this. */
 const ROLLBACK_WATCH_MS = 300_000; // 5 min
 
 interface RehearseOptions {
@@ -59,29 +64,34 @@ export const rehearse: Verb = defineVerb<RehearseOptions>({
     context.progress(`The hub continues if you press Ctrl-C. To see the report later:`);
     context.progress(`  rollcall rotation rehearsals ${id}`);
     const readReport = (): Promise<RehearsalReport> => hub.call(routes.showRehearsal, { params: { id } });
-    // The last phase outlasts its timeout while it waits for an issuer. The report then has that finding.
-    let isHeld = false;
+    // The last phase continues past its timeout while it waits for an issuer, the agent that manages the credential.
+    // Stop watching once the timeout has passed and the report has a finding.
+    let isStuckOnIssuer = false;
     const read = async (): Promise<RotationStatus> => {
       const status = await readRotation(context, id);
-      isHeld = isWithdrawalLate(context, status, body.phaseTimeoutMs) && (await readReport()).found > 0;
+      isStuckOnIssuer = isWithdrawalLate(context, status, body.phaseTimeoutMs) && (await readReport()).found > 0;
       return status;
     };
     await watchRotation(context, {
       read,
-      isReached: (status) => isHeld || isLongRollback(context, status),
+      isReached: (status) => isStuckOnIssuer || isLongRollback(context, status),
       timeoutMs: undefined,
     });
     return toReport(context, await readReport());
   },
 });
 
-/** The rollback waits for a whole quiet window, or for a sleeping host. The report is ready long before that. */
+/**
+ * Whether the rollback has only long waits left, such as a whole quiet window or a sleeping host. The report is ready
+ * long before those end.
+ */
 function isLongRollback({ io }: Context, { rotation, blockers }: RotationStatus): boolean {
   const isLong = ({ since, until }: RotationStatus['blockers'][number]) =>
     (until === undefined ? io.clock.now() : Date.parse(until)) - Date.parse(since) > ROLLBACK_WATCH_MS;
   return rotation.phase === 'reverting' && blockers.length > 0 && blockers.every(isLong);
 }
 
+/** Whether the `withdrawing` phase has waited for an issuer for at least the phase timeout. */
 function isWithdrawalLate(
   { io }: Context,
   { rotation, blockers }: RotationStatus,
@@ -113,6 +123,7 @@ export const calendar: Verb = defineVerb({
   run: async (context) => toCalendar(context, await context.hub().call(routes.listSchedules)),
 });
 
+/** Returns the report as a result, with exit code 0 only if the rehearsal completed without findings. */
 function toReport({ view, io }: Context, report: RehearsalReport): Result {
   const hasPassed = report.outcome === 'completed' && report.found === 0;
   return { json: report, text: formatReport(report, { ...view, nowMs: io.clock.now() }), exit: hasPassed ? 0 : 3 };

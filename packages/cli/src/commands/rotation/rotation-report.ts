@@ -1,4 +1,8 @@
-/** `rollcall rotation report`: reads the audit records of a rotation from the hub and from archives. */
+/**
+ * `rollcall rotation report`: builds the report of one rotation from its audit records. The older records come from the
+ * archive files that the operator passes, and the rest come from the hub. A database rotation has two passes, each with
+ * its own id, and both are in one report.
+ */
 import { type AuditTrust, verifyAuditExport } from '@rollcall/core/audit';
 import { RollcallError } from '@rollcall/core/errors';
 import { secondPassIdOf } from '@rollcall/core/internal/passes';
@@ -32,11 +36,17 @@ export const report: Verb = defineVerb<{ readonly archive?: readonly string[] }>
     const { id, isKnown } = await findRotation(hub, name);
     const { trustDomain, root } = parseHubRootFile(JSON.stringify((await hub.call(routes.hubStatus)).hubRoot));
     const selection = new RecordSelection(id);
-    const read = await readArchives(context, archive, { trustDomain, hubRoot: root, hubKeySerial: 0 }, selection);
+    const lastReadSeq = await readArchives(
+      context,
+      archive,
+      { trustDomain, hubRoot: root, hubKeySerial: 0 },
+      selection,
+    );
     const { records, archived = 0 } = await hub.call(routes.listAudit, { query: { order: 'newest', limit: '1' } });
-    const hasGap = selection.legs.length > 0 && read < archived;
-    // All queries end at one record, because the rotation may advance between them.
-    const range = { after: String(Math.max(read, archived)), before: String((records[0]?.seq ?? 0) + 1) };
+    // The rotation began in the given archives, but they end before the hub's own records begin.
+    const hasGap = selection.legs.length > 0 && lastReadSeq < archived;
+    // Limit all queries to the same last record, because the rotation may advance between them.
+    const range = { after: String(Math.max(lastReadSeq, archived)), before: String((records[0]?.seq ?? 0) + 1) };
     await readLiveRecords(hub, id, range, selection);
     const derived = hasGap ? undefined : deriveReport(selection, trustDomain);
     if (derived === undefined) throw whyMissing(isKnown || hasGap, archived);
@@ -46,7 +56,12 @@ export const report: Verb = defineVerb<{ readonly archive?: readonly string[] }>
   },
 });
 
-/** Only the log knows the rotations of a deleted secret, and only the list knows those with archived records. */
+/**
+ * Resolves a rotation id or secret name to the id of the report. `isKnown` is false if the hub knows no such rotation.
+ *
+ * It consults two sources: only the audit log has the rotations of a deleted secret, and only the list of rotations has
+ * those whose records were archived.
+ */
 async function findRotation(hub: HubClient, name: string): Promise<{ readonly id: string; readonly isKnown: boolean }> {
   const query = { target: name, action: 'rotation.started', order: 'newest', limit: '1' } as const;
   const id =
@@ -57,6 +72,7 @@ async function findRotation(hub: HubClient, name: string): Promise<{ readonly id
   return { id: reportIdOf(id ?? name), isKnown: id !== undefined };
 }
 
+/** Returns the error that explains why no report could be built. `archived` is the last archived record's number. */
 function whyMissing(isKnown: boolean, archived: number): RollcallError {
   if (isKnown && archived > 0)
     return new RollcallError('audit_records_archived', { reason: `the archives end with record ${archived}` });
@@ -66,7 +82,10 @@ function whyMissing(isKnown: boolean, archived: number): RollcallError {
   });
 }
 
-/** Returns the number of the last record in the archives. */
+/**
+ * Verifies the archive files, and adds their records to `selection`. Returns the sequence number of the last record, or
+ * 0 if there are no files.
+ */
 async function readArchives(
   context: Context,
   paths: readonly string[],
@@ -82,7 +101,10 @@ async function readArchives(
   return (await verifyAuditExport(last, { trust, after, hosts: [], archives, onRecord })).size;
 }
 
-/** Asks only by target, which has an index. The selection drops what it does not need. */
+/**
+ * Adds the hub's records about the rotation and its secret to `selection`, in the order of the log. Every query filters
+ * by target, because that column has an index. The selection discards the records that it does not need.
+ */
 async function readLiveRecords(
   hub: HubClient,
   id: string,
@@ -97,6 +119,7 @@ async function readLiveRecords(
     return records.length > 0;
   };
   const archivedPasses = selection.legs.map(([start]) => start.target);
+  // Read the records of each pass in order, until a pass has none on the hub or in the archives.
   for (let target = id; (await read({ target })) || archivedPasses.includes(target); ) target = secondPassIdOf(target);
   const secret = (selection.legs[0]?.[0] ?? [...found.values()][0])?.details['secret'];
   if (typeof secret !== 'string') return;

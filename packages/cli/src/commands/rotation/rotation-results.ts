@@ -1,4 +1,8 @@
-/** Code that the rotation commands share: finding a rotation, and reporting its blockers and the impact of a leak. */
+/**
+ * Code that the `rollcall rotation` commands share. It selects the rotation that a command applies to, and extends the
+ * command's result with the rotation's blockers (the problems that keep a phase from finishing), the commands that fix
+ * them, and the impact of a leak.
+ */
 
 import { isDisabling } from '@rollcall/core/auth-methods';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -24,15 +28,17 @@ export const overwriteOption: VerbOptions = {
   description: 'last resort after a restore: overwrite the versions on hosts that are newer than those of the hub',
 };
 
-/** `id` is a rotation id, or a secret name for that secret's newest rotation. */
+/** Fetches a rotation's status from the hub. `id` is a rotation id, or a secret name for its newest rotation. */
 export function readRotation(context: Context, id: string): Promise<RotationStatus> {
   return context.hub().call(routes.showRotation, { params: { id } });
 }
 
 /**
- * Picks the rotation for a read-only command: `id` if given, else the running rotation or rehearsal, else the newest.
- * Returns the secret's name, so that `watch` follows a rotation that supersedes this one. Throws `rotation_ambiguous` if several
- * are running.
+ * Selects the rotation for a read-only command. Returns `id` if it is given. Otherwise selects the running rotation,
+ * else the running rehearsal, else the newest rotation, and returns the name of its secret, so that `watch` also
+ * follows a rotation that supersedes it. Returns `master` if there are no rotations.
+ *
+ * Throws `rotation_ambiguous` if several are running. `verb` is the subcommand to suggest in that error's hint.
  */
 export async function chooseRotation(context: Context, verb: string, id: string | undefined): Promise<string> {
   if (id !== undefined) return id;
@@ -48,8 +54,9 @@ export async function chooseRotation(context: Context, verb: string, id: string 
 }
 
 /**
- * Picks the rotation for a command that changes one: `id` if given, else the only running rotation or rehearsal.
- * Throws `rotation_not_running` or `rotation_ambiguous`.
+ * Selects the rotation for a command that changes one. Returns `id` if it is given, and otherwise the secret name of
+ * the only running rotation or rehearsal. Throws `rotation_not_running` if there is none, and `rotation_ambiguous` if
+ * there are several.
  */
 export async function chooseRunningRotation(context: Context, id: string | undefined): Promise<string> {
   if (id !== undefined) return id;
@@ -72,16 +79,23 @@ export async function withRotationHints<T>(id: string, act: () => Promise<T>): P
   }
 }
 
-/** Adds the rotation's name to the commands in a hint. Without it, a pasted command could act on another rotation. */
+/**
+ * Returns the error with the rotation's name added to the commands in its standard hint. Without the name, a pasted
+ * command could act on another rotation.
+ */
 export function nameRotationInHint(error: RollcallError, id: string): RollcallError {
-  // A hint that was written for this occurrence already has its names.
+  // A hint that was written for this particular failure already contains the names.
   if (error.details['hint'] !== undefined) return error;
   const named = hintOf(error.code, { secret: id });
   if (named === error.row.hint) return error;
   return new RollcallError(error.code, { ...error.details, hint: named }, { cause: error.cause });
 }
 
-/** If `act` fails with exit code 3, adds the rotation's status and blockers to the output. */
+/**
+ * Runs `act` and returns its result. If `act` throws an error whose exit code is 3, returns a failed result that also
+ * shows the rotation's status and blockers. Rethrows other errors, and rethrows that error too if the status cannot be
+ * read.
+ */
 export async function withBlockers(context: Context, id: string, act: () => Promise<Result>): Promise<Result> {
   try {
     return await withRotationHints(id, act);
@@ -92,8 +106,8 @@ export async function withBlockers(context: Context, id: string, act: () => Prom
 }
 
 /**
- * Adds its `remedy` to each blocker and unverified item, and lists the commands that come next in `fixes`, if there are any.
- * `start` is the command that starts the rotation, if none is running.
+ * Returns a plan or status for JSON output, with a `remedy` added to each blocker, unverified item and copy. If there
+ * are commands to run next, lists them in `fixes`. `start` is the command that starts the rotation, if none is running.
  */
 export function withFixes<Answer extends PlanAnswer | RotationStatus>(
   answer: Answer,
@@ -115,7 +129,7 @@ export function withFixes<Answer extends PlanAnswer | RotationStatus>(
   };
 }
 
-/** Adds what an attacker with the leaked secret can still do. */
+/** Returns a result with the status and `text`, followed by what an attacker with the leaked secret can still do. */
 export function withAttacker({ view }: Context, status: RotationStatus, text: readonly string[]): Result {
   // An auth method has no value that could be stolen.
   if (isDisabling(status.rotation.secret)) return { json: status, text };
@@ -125,6 +139,7 @@ export function withAttacker({ view }: Context, status: RotationStatus, text: re
   };
 }
 
+/** Returns the result for a refused command, with the rotation's status. Throws `failure` if there is no status. */
 function blocked(context: Context, failure: RollcallError, status: RotationStatus | undefined): Result {
   if (status === undefined) throw failure;
   const { view } = context;

@@ -25,7 +25,7 @@ const shown = { name: 'any', versions: [] };
 const started = ({ asked }: Transcript) =>
   asked.flatMap(({ route, body }) => (route === 'startRotation' ? [body] : []));
 
-it('rotation start takes several names, and goes on after a refusal', async () => {
+it('rotation start accepts several names, and continues after a refusal', async () => {
   const running = { refusal: { status: 409, code: 'rotation_running' } };
   const startRotation = ({ body }: Asked) => ((body as { secret: string }).secret === 'api' ? running : leaked);
   const answers = { showSecret: shown, startRotation };
@@ -43,7 +43,7 @@ it('rotation start takes several names, and goes on after a refusal', async () =
   });
 });
 
-it('rotation start starts none if one of the names is unknown, or with one value for all', async () => {
+it('rotation start starts no rotation if a name is unknown, or if several secrets share one value file', async () => {
   const showSecret = ({ path }: Asked) =>
     path.endsWith('key') ? { refusal: { status: 404, code: 'secret_unknown' } } : shown;
   const unknown = await transcript(SEVERAL, { answers: { showSecret } });

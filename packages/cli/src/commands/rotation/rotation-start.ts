@@ -1,4 +1,8 @@
-/** `rollcall rotation start`, and what it shares with `rollcall disable`. */
+/**
+ * `rollcall rotation start`, which asks the hub to start or schedule the rotation of one or more secrets. The hub runs
+ * the rotation, and the command does not wait for it. `rollcall disable` shares the options and `startRotation`,
+ * because the hub phases out an auth method with the same phases.
+ */
 
 import { adviseDeclaring, adviseExpiry, adviseFormat } from '@rollcall/core/internal/declaring';
 import { versionRulesOf } from '@rollcall/core/internal/kind-profiles';
@@ -99,7 +103,7 @@ export const start: Verb = defineVerb<CommandOptions>({
       throw usageError('--expires requires --value-file');
     if (others.length > 0) {
       if (options.valueFile !== undefined) throw usageError('--value-file cannot be used with several secrets');
-      // A misspelled name starts none.
+      // Look up every name first, so that no rotation starts if one name is misspelled.
       for (const name of [first, ...others]) await context.hub().call(routes.showSecret, { params: { name } });
     }
     if (options.ask && isDialog(context) && isMeantToFinish(options))
@@ -111,11 +115,15 @@ export const start: Verb = defineVerb<CommandOptions>({
   },
 });
 
-/** After a leak, no question may delay the start. */
+/**
+ * Whether the options ask for a planned rotation that starts now and finishes without an operator. `--ask` applies only
+ * then. In particular, its questions must not delay a rotation after a leak.
+ */
 function isMeantToFinish({ auto, reason, deadline, schedule }: CommandOptions): boolean {
   return auto === 'all' && reason !== 'leak' && (deadline ?? schedule) === undefined;
 }
 
+/** Schedules or starts the rotation of one secret. With `--value-file`, that file supplies the new version. */
 async function startOne(context: Context, secret: string, options: CommandOptions): Promise<Result> {
   const { expires } = options;
   if (options.schedule !== undefined) return scheduleRotations(context, secret, options, start.options);
@@ -130,7 +138,10 @@ async function startOne(context: Context, secret: string, options: CommandOption
   );
 }
 
-/** Probes send the new token to each verifier, and an attacker who was an admin may have added one. */
+/**
+ * Lists the secret's verifier URLs, if it has any, and asks for confirmation. The hub's probes send the new token to
+ * each of these URLs, and an attacker who had admin access may have added one.
+ */
 async function confirmVerifiers(context: Context, secret: string, options: { readonly yes?: boolean }): Promise<void> {
   const { verifiers } = await context.hub().call(routes.listVerifiers, { params: { name: secret } });
   if (verifiers.length === 0) return;
@@ -139,6 +150,11 @@ async function confirmVerifiers(context: Context, secret: string, options: { rea
   await context.confirm(`Start the rotation of ${secret}?`, options);
 }
 
+/**
+ * Starts a rotation, prints its warnings on standard error, and returns its status as the command's result. `send`
+ * makes the request, and a caller overrides it to supply the new value. Throws `usage` for `--deadline` without
+ * `--reason leak`, and passes on the hub's refusals.
+ */
 export async function startRotation(
   context: Context,
   secret: string,
@@ -169,25 +185,32 @@ export async function startRotation(
   return { json: status, text: [...leak, ...superseded, ...formatStarted(status, view)] };
 }
 
+/**
+ * Warns if the hub lacks facts that the operator should declare: the format of a generated value, the expiry date of
+ * the new version, or whether the secret is a key. Never suggests a rollback after a leak.
+ */
 function warnOfUndeclared(
   context: Context,
   { rotation: { secret, reason }, likelyUse, formatRisk, expires }: StartRotationAnswer,
   isGenerated: boolean,
 ): void {
-  const back = `first run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
+  const rollbackAdvice = `first run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
   if (formatRisk !== undefined && isGenerated)
-    warn(context, adviseFormat(secret, formatRisk) + (reason === 'leak' ? '' : ` For this rotation, ${back}`));
+    warn(
+      context,
+      adviseFormat(secret, formatRisk) + (reason === 'leak' ? '' : ` For this rotation, ${rollbackAdvice}`),
+    );
   if (expires === 'unknown') warn(context, `the new version has no expiry date. ${adviseExpiry(secret)}`);
   if (likelyUse === undefined) return;
-  const stop = ` If it is a key, ${back}`;
+  const stop = ` If it is a key, ${rollbackAdvice}`;
   warn(context, adviseDeclaring(secret, likelyUse) + (reason === 'leak' ? '' : stop));
 }
 
-/** Only for an encryption key does a leak start a planned rotation. */
+/** Shown if `--reason leak` starts a planned rotation, which happens only for an encryption key. */
 const LEAKED_KEY =
   'This key encrypts data, so it gets a planned rotation without a deadline. Programs keep the leaked version until the data is re-encrypted. The leaked version can still decrypt backups and stolen copies.';
 
-/** Omits the blockers: right after the start, every host is one. */
+/** Formats a rotation that has just started. Omits the blockers, because at that point every host is a blocker. */
 function formatStarted(status: StartRotationAnswer, view: View): string[] {
   const { rotation, willStop } = status;
   const { secret, terms } = rotation;
@@ -197,7 +220,7 @@ function formatStarted(status: StartRotationAnswer, view: View): string[] {
     view.style.bold(`${titleOf(rotation)}: ${rotation.phase}`),
     ...formatFields(formatIssuerNotes(status, view), view),
     ...(terms?.auto === 'to_disable' && willStop === undefined ? wrap(auto, view.width) : []),
-    // `formatStop` names the items that stop the rotation.
+    // If the rotation will stop, `formatStop` has already listed the items that cause it.
     ...formatUnverifiedCodes(willStop ? [] : judgePhase(status).unverified, secret, view),
     ...formatWarnings(status.unverified, secret, view),
     'To see its progress:',
@@ -206,7 +229,7 @@ function formatStarted(status: StartRotationAnswer, view: View): string[] {
   ];
 }
 
-/** Warns that the new rotation has ended another one, which may have been a mistake. */
+/** Returns a warning if the new rotation has superseded an unfinished one, because that may be a mistake. */
 function formatSuperseded({ rotation, superseded }: StartRotationAnswer, view: View): string[] {
   if (superseded === undefined) return [];
   const what = rotation.secret === 'master' || rotation.reason === 'leak' ? 'rotation' : 'rehearsal';

@@ -1,4 +1,11 @@
-/** `rollcall rotation`: moves a secret to its next version, in phases that end only on evidence. */
+/**
+ * `rollcall rotation`: the commands `plan`, `accept`, `list`, `status`, `watch`, `advance` and `retire`, and the list
+ * of all `rotation` subcommands.
+ *
+ * The hub moves a secret to its next version through the phases accept, switch, observe and disable. A blocker is a
+ * problem that must be fixed before a phase can finish. An unverified item is something that a phase depends on but
+ * that Rollcall cannot observe, so an operator must confirm it or accept its risk.
+ */
 
 import { isDisabling } from '@rollcall/core/auth-methods';
 import { RollcallError } from '@rollcall/core/errors';
@@ -29,7 +36,7 @@ import { unschedule } from './rotation-schedule.ts';
 import { start } from './rotation-start.ts';
 import { followPasses, hasReached, watchRotation } from './watch-rotation.ts';
 
-/** `rollcall rotation plan` and `accept`: what Rollcall can verify about a secret, and what the operator answers for. */
+/** `rollcall rotation plan`: shows what a rotation would depend on, without changing anything. */
 export const plan: Verb = defineVerb<{ readonly batch?: string }>({
   usage: 'plan <secret>',
   summary: 'Show what a rotation would depend on',
@@ -45,6 +52,7 @@ export const plan: Verb = defineVerb<{ readonly batch?: string }>({
   },
 });
 
+/** `rollcall rotation accept`: records or withdraws an operator's acceptance of unverified items. */
 export const accept: Verb = defineVerb<{
   readonly reason: string;
   readonly for?: readonly string[];
@@ -170,15 +178,21 @@ const advance = defineVerb<AdvanceOptions>({
   },
 });
 
-/** Asks if anything is unverified. Returns the phase that the answer is about, so that it never ends a later one. */
+/**
+ * Asks the operator for confirmation if the current phase has unverified items. Returns the phase to send as the
+ * request's `from`, so that the confirmation cannot finish a later phase. Throws `phase_blocked` if the phase has
+ * blockers and might need a confirmation once they clear, and throws like `context.confirm` if the operator does not
+ * confirm.
+ */
 async function confirmAdvance(context: Context, id: string, options: AdvanceOptions): Promise<Phase> {
   const status = await readRotation(context, id);
   const { rotation, blockers } = status;
   const { secret, from, phase } = rotation;
   const expected = options.from ?? phase;
-  // The hub refuses these, with the reason.
+  // In these cases the hub refuses to advance and explains why, so there is nothing to ask.
   if (isRehearsal(rotation) || isEnded(phase) || phase !== expected || rotation.pausedBecause !== null) return expected;
-  // Do not leave this to the hub. The last blocker may clear before the request arrives, and nobody would be asked.
+  // Refuse here instead of leaving it to the hub. The last blocker could clear before the request arrives, and the
+  // phase would then finish without the operator's confirmation.
   if (blockers.length > 0 && (phase === 'observe' || status.unverified !== undefined))
     throw new RollcallError('phase_blocked', { blockers: [...new Set(blockers.map(({ who }) => who))] });
   for (const line of formatUnassigned(secret, status.unassignedHosts, context.view).slice(1)) context.progress(line);

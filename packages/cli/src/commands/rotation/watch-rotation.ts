@@ -1,4 +1,8 @@
-/** Follows a rotation across hub restarts. Redraws in place on a terminal, and otherwise prints one line per change. */
+/**
+ * Polls the hub for a rotation's status and displays its progress, for commands such as `rollcall rotation watch` and
+ * `rehearse`. It tolerates a restart of the hub. On a terminal it redraws the status in place, and otherwise it prints
+ * a line for each change. Progress goes to standard error.
+ */
 
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { isOpenDrop } from '@rollcall/core/internal/risks';
@@ -32,10 +36,19 @@ const WATCH_UNREACHABLE_MS = 60_000;
 
 export interface Watch {
   readonly read: () => Promise<RotationStatus>;
+  /** Whether the watch can finish successfully with this status. */
   readonly isReached: (status: RotationStatus) => boolean;
+  /** How long to watch, or `undefined` for no limit. */
   readonly timeoutMs: number | undefined;
 }
 
+/**
+ * Polls until `watch.isReached` is true, and returns the last status. The result has exit code 3 and the error
+ * `watch_ended` if the rotation ends or the timeout passes first.
+ *
+ * Throws if the first read fails. Later reads are retried while the hub is unavailable, for up to a minute after its
+ * last response. Any other error is thrown immediately.
+ */
 export async function watchRotation(context: Context, watch: Watch): Promise<Result> {
   const { clock } = context.io;
   const startedMs = clock.monotonic();
@@ -62,16 +75,20 @@ export async function watchRotation(context: Context, watch: Watch): Promise<Res
   }
 }
 
-/** Errors that are expected while the hub restarts. */
+/** Whether the error is one that is expected while the hub restarts. */
 function isTransient(error: unknown): error is RollcallError {
   return ['hub_unreachable', 'hub_no_answer', 'unavailable'].some((code) => isRollcallError(error, code as ErrorCode));
 }
 
-/** `until` is one of `phaseOrder`. */
+/**
+ * Whether the rotation is in the phase `until` or a later one. `until` must be in `phaseOrder`. Returns false for
+ * phases outside that order, such as those of a rollback.
+ */
 export function hasReached({ rotation }: RotationStatus, until: Phase): boolean {
   return phaseOrder.includes(rotation.phase) && phaseOrder.indexOf(rotation.phase) >= phaseOrder.indexOf(until);
 }
 
+/** Returns the result of a watch that ends before it has reached its goal. */
 function stopped(context: Context, status: RotationStatus, reason: string): Result {
   return {
     json: status,
@@ -83,6 +100,7 @@ function stopped(context: Context, status: RotationStatus, reason: string): Resu
 
 interface Display {
   status(status: RotationStatus, copies: readonly string[]): Promise<void>;
+  /** Shows that a poll failed with this error code, and will be retried. */
   unanswered(code: string): void;
   /** Clears the live display before the result is printed. */
   end(result: Result): Result;
@@ -112,24 +130,25 @@ function createDisplay(context: Context): Display {
   };
 }
 
+/** Returns the display for a log or pipe, which prints only what has changed since the previous poll. */
 function createPlainDisplay(context: Context): Display {
   const { io, global, progress } = context;
   const style = createStyle(io.stderr, io.env, global);
-  let before = '';
-  let stepBefore = '';
-  let soonerBefore = '';
+  let previousLine = '';
+  let previousStep = '';
+  let previousDeadlineAdvice = '';
   const shown = new Set<string>();
   const advise = async (lines: readonly string[]): Promise<void> => {
     for (const line of await adaptHints(context, lines)) progress(line);
   };
-  const say = (line: string) => {
-    if (line !== before) progress(`${formatClock(encodeTime(io.clock.now()))} ${line}`);
-    before = line;
+  const printIfChanged = (line: string) => {
+    if (line !== previousLine) progress(`${formatClock(encodeTime(io.clock.now()))} ${line}`);
+    previousLine = line;
   };
   return {
     status: async (status, copies) => {
-      say(formatBrief(status));
-      // What needs the operator is printed once in each phase, although its times keep changing.
+      printIfChanged(formatBrief(status));
+      // Print each item that needs an operator once per phase. The key omits its times, which keep changing.
       const { secret, phase } = status.rotation;
       const isNew = ({ code, who, address, userAgent, place, more }: BlockerRow): boolean => {
         const key = JSON.stringify([phase, code, who, address, userAgent, place, more]);
@@ -143,19 +162,20 @@ function createPlainDisplay(context: Context): Display {
       const toDecide = verdict === 'unverified' || unverified.some(isOpenDrop) ? unverified : [];
       const findings = { blockers: [...blocked, ...stuck].filter(isNew), unverified: toDecide.filter(isNew), copies };
       await advise(formatRemedies(findings, secret, view));
-      // The end of the rotation retires these services, so its last status does not name them.
+      // Warn about vanished services now. The hub stops tracking them when the rotation ends, so the final status does
+      // not list them.
       const vanished = accepted.filter(({ code, who }) => code === 'service_vanished' && !shown.has(who));
       for (const { who } of vanished) shown.add(who);
       await advise(formatWarnings(vanished, secret, view));
-      const sooner = formatEarlierDeadline(status.rotation, view);
-      if (sooner.join() !== soonerBefore) await advise(sooner);
-      soonerBefore = sooner.join();
+      const deadlineAdvice = formatEarlierDeadline(status.rotation, view);
+      if (deadlineAdvice.join() !== previousDeadlineAdvice) await advise(deadlineAdvice);
+      previousDeadlineAdvice = deadlineAdvice.join();
       const needsOperator = !isEnded(phase) && !isRehearsal(status.rotation) && outlookOf(status) !== 'automatic';
       const step = needsOperator ? formatOutlook(status, view) : [];
-      if (step.join() !== stepBefore) await advise(step);
-      stepBefore = step.join();
+      if (step.join() !== previousStep) await advise(step);
+      previousStep = step.join();
     },
-    unanswered: (code) => say(`the hub is not responding (${code}); retrying`),
+    unanswered: (code) => printIfChanged(`the hub is not responding (${code}); retrying`),
     end: (result) => result,
   };
 }
@@ -165,22 +185,29 @@ function viewNow({ view, io }: Context): Context['view'] {
 }
 
 /**
- * Reads a rotation for `watch`, which ends with the second leg. It stays with the first if it waits for an earlier
- * phase, or for a leaked version to be refused.
+ * Returns a function that reads the rotation `chosen`, and follows it across the two passes of a database rotation. The
+ * first pass moves programs to a temporary login, and the second moves them back to the original login. The status
+ * field `leg` gives the number of the pass and the id of the other one.
+ *
+ * The function normally moves on to the second pass once that exists. It stays with the first pass if `until` is a
+ * phase before `done`, or after a leak, where the watch waits only until the leaked version is rejected.
  */
 export function followPasses(
   read: (id: string) => Promise<RotationStatus>,
   chosen: string,
   until: Phase,
 ): () => Promise<RotationStatus> {
-  const staysWith = ({ rotation }: RotationStatus): boolean => until !== 'done' || rotation.reason === 'leak';
+  const staysWithFirstPass = ({ rotation }: RotationStatus): boolean => until !== 'done' || rotation.reason === 'leak';
   let target = chosen;
   let last: RotationStatus | undefined;
   return async () => {
     const status = await read(target);
     const { number, other } = status.leg ?? {};
+    // A secret's name resolves to its newest pass, so a watch that must stay with the first pass has to switch back.
     const wantsOther =
-      number === 1 ? !staysWith(status) : last !== undefined && last.rotation.id === other && staysWith(last);
+      number === 1
+        ? !staysWithFirstPass(status)
+        : last !== undefined && last.rotation.id === other && staysWithFirstPass(last);
     if (other !== undefined && wantsOther) {
       target = other;
       last = await read(other);

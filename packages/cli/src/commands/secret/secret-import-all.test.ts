@@ -106,7 +106,7 @@ describe('without a name', () => {
     expect([run.stderr.includes('What is SECRET_KEY for?'), imported(run)]).toEqual([true, []]);
   });
 
-  it('asks nothing about a secret that the hub has, or if the hub refuses a host', async () => {
+  it('asks nothing about a secret that already exists on the hub, or if the hub refuses a host', async () => {
     const text = `SECRET_KEY=${KEY}\n`;
     const exportSetup = { version: 1, secrets: { 'shop-secret-key': {} } } as const;
     const planSetup = { ...plan, mistakes: [{ path: ['secrets', 'shop-secret-key'], text: 'no such host' }] };
@@ -125,7 +125,7 @@ describe('without a name', () => {
     expect([stdout, asked]).toEqual([expect.stringContaining('shop-secret-key:'), []]);
   });
 
-  it('names a variable below a section as before, unless it asks', async () => {
+  it('prefixes a variable with its section only with --ask', async () => {
     const given = { files: { 'web.conf': { text: `[main]\nAPI_TOKEN=${KEY}\n` } }, answers: hub };
     const command = ['secret', 'import', '--env-file', 'web.conf'];
     expect((await transcript(command, given)).stdout).toContain('[API_TOKEN]');
@@ -149,7 +149,7 @@ describe('with a name', () => {
     [{ use: 'encrypts' }, ['rollcall secret scan']],
     [{ use: 'fixed' }, ['rollcall secret scan']],
     [{ use: 'sent', usedBy: ['caller:ci'] }, []],
-  ])('follows %j with %j', async (fields, commands) => {
+  ])('after importing a secret with %j, suggests the commands %j', async (fields, commands) => {
     const answers = { createSecret: { ...row, ...fields } } as Answers;
     expect(await run(['--variable', 'KEY', '--use', fields.use], answers)).toEqual(commands);
   });
@@ -157,7 +157,7 @@ describe('with a name', () => {
   it.each([
     [{}, ["rollcall agent issuer-setup it --env-file 'a b.env' --variable URL  # on db-1"]],
     [{ kind: 'postgres' }, []],
-  ])('follows a login whose issuer has reported %j with %j, and the scan', async (reported, setups) => {
+  ])('after importing a login whose issuer has reported %j, suggests %j and a scan', async (reported, setups) => {
     const answers = { setIssuer: { ...row, issuer: { host: 'db-1', ...reported } } };
     expect(await run(['--variable', 'URL', '--issuer', 'db-1'], answers)).toEqual([...setups, 'rollcall secret scan']);
   });

@@ -1,4 +1,9 @@
-/** `rollcall secret import --env-file --ask`: asks what is open, and imports all secrets at once. */
+/**
+ * `rollcall secret import --env-file FILE --ask`: asks the operator about each secret that was found in a program's
+ * configuration file, and then imports them all in one request. The request is a fleet file, the declarative format of
+ * `rollcall apply`. A database login or API key also needs an issuer, which is the agent that creates its new
+ * credentials.
+ */
 import { type FileProblem, type FleetFile, findNamed } from '@rollcall/core/internal/fleet-file';
 import { countOf } from '@rollcall/core/wording';
 import { routes } from '@rollcall/protocol';
@@ -16,6 +21,13 @@ import { usageError } from '../../usage-error.ts';
 import type { Context, Result } from '../../verb.ts';
 import { pickFirstValues, withoutVariables } from '../fleet/apply-env-file.ts';
 
+/**
+ * Asks about each entry of `proposal` that the hub does not have yet, and imports the chosen entries after a
+ * confirmation. Then offers to set up the issuers that belong on this machine, and returns the next steps as text.
+ *
+ * Throws `usage` before the first question if the hub would refuse the entries, and `not_confirmed` if the operator
+ * declines the import.
+ */
 export async function importAll(
   context: Context,
   proposal: Proposal,
@@ -24,23 +36,26 @@ export async function importAll(
 ): Promise<Result> {
   const { view } = context;
   const { secrets: onHub } = await context.hub().call(routes.exportSetup);
-  // A secret of that name may belong to another application, so nothing about it changes, not even its hosts.
+  // An existing secret of the same name may belong to another application, so it stays unchanged, including its hosts.
   const existing = proposal.entries.filter(({ name }) => findNamed(onHub, name) !== undefined);
-  const open = proposal.entries.filter((one) => !existing.includes(one) && (!one.isLeftOut || one.isDatabaseOpen));
-  await assertApplicable(context, open);
+  // An entry that the proposal leaves out is still offered if the operator can complete it by specifying its database.
+  const candidates = proposal.entries.filter(
+    (one) => !existing.includes(one) && (!one.isLeftOut || one.isDatabaseOpen),
+  );
+  await assertApplicable(context, candidates);
   tell(context, formatFound(proposal, existing, view));
 
-  const needsHosts = issuer === undefined && open.some(({ server }) => server !== undefined);
+  const needsHosts = issuer === undefined && candidates.some(({ server }) => server !== undefined);
   const known: Known = { hosts: needsHosts ? await listHosts(context) : [], issuer, issuers: new Map() };
   const decided: Entry[] = [];
-  for (const entry of open) {
+  for (const entry of candidates) {
     const decision = await askDecision(context, entry, known);
     if (decision !== undefined) decided.push(decide(entry, decision));
   }
   if (decided.length > 0) {
     tell(context, formatDecided(decided, usedBy, view));
     await context.confirm(`Import ${countOf(decided.length, 'secret')}?`, {});
-    await send(context, decided, { envFile, readings });
+    await importEntries(context, decided, { envFile, readings });
   }
   const outcome =
     decided.length > 0 ? `Imported ${countOf(decided.length, 'secret')}, without a schedule.` : 'Nothing was imported.';
@@ -48,8 +63,8 @@ export async function importAll(
   if (decided.length + existing.length === 0) return { json: undefined, text: [] };
 
   const logins = [...(await findUnready(context, existing, onHub)), ...decided.filter(({ secret }) => secret.issuer)];
-  const left = await offerLocalSetup(context, logins, { envFile, readings });
-  const setups = left.map((entry) =>
+  const needingSetup = await offerLocalSetup(context, logins, { envFile, readings });
+  const setups = needingSetup.map((entry) =>
     withoutSource(
       setupFix(entry, envFile),
       existing.some(({ name }) => name === entry.name) ? (findNamed(onHub, entry.name)?.used_by ?? []) : usedBy,
@@ -58,7 +73,7 @@ export async function importAll(
   return { json: undefined, text: ['', ...formatAfterImport(setups, view)] };
 }
 
-/** Finds a misspelled host before the first question. */
+/** Asks the hub for a dry run, and throws `usage` for its first problem, such as a misspelled host. */
 async function assertApplicable(context: Context, entries: readonly Entry[]): Promise<void> {
   const file = withoutVariables(fileOf(entries.map((entry) => ({ ...entry, secret: withoutSchedule(entry) }))));
   const { mistakes, obstacles } = await context.hub().call(routes.planSetup, { body: { file } });
@@ -74,8 +89,8 @@ function withoutSchedule({ secret: { policy: _policy, ...secret } }: Entry): Ent
   return secret;
 }
 
-/** The hub imports all or none. */
-async function send(
+/** Imports the entries with their values from the file. The hub imports either all of them or none. */
+async function importEntries(
   context: Context,
   entries: readonly Entry[],
   source: { readonly envFile: string; readonly readings: Readings },
@@ -92,6 +107,7 @@ function fileOf(entries: readonly Entry[]): FleetFile {
   return { version: 1, secrets: Object.fromEntries(entries.map(({ name, secret }) => [name, secret])) };
 }
 
+/** Formats each problem in the fleet file with the name of its secret and setting. */
 function locate(problems: readonly FileProblem[]): string[] {
   return problems.map(({ path, text }) => `${path.slice(1).join(' ')}: ${text}`);
 }
@@ -104,7 +120,7 @@ async function listHosts(context: Context): Promise<string[]> {
   return hosts.map(({ id }) => id);
 }
 
-/** The logins of an earlier run whose issuer has not reported yet. */
+/** Returns the database logins that the hub already has, but whose issuer has not reported yet. */
 async function findUnready(
   context: Context,
   existing: readonly Entry[],

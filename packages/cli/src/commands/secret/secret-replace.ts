@@ -1,4 +1,8 @@
-/** `rollcall secret import --replace`: takes a mistaken import from its hosts, so that the hub can replace it. */
+/**
+ * `rollcall secret import --replace`: replaces a secret that was imported with a wrong value, if nothing depends on it.
+ * The hub refuses to replace a value that hosts have received, so the command first unassigns the secret from those
+ * hosts, and waits until they have deleted it.
+ */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { nameDependent } from '@rollcall/core/internal/dependents';
 import { limits } from '@rollcall/core/limits';
@@ -11,14 +15,18 @@ export interface ReplaceOptions extends YesOptions {
   readonly replace?: boolean;
 }
 
-/** Sends the import to the hub, with these further fields. */
+/** Sends the import request to the hub, with `fields` added to it. */
 type Send = (fields: { readonly replace?: true }) => Promise<SecretRow>;
 
 const RETRY_MS = 2_000;
 
 /**
- * Imports a secret with `send`. With --replace, the hub exchanges it for the secret of this name in one transaction, if
- * nothing depends on that secret. If the hub refuses, the secret keeps its value and its hosts.
+ * Imports a secret by calling `send`, and returns the stored secret. With `--replace`, asks for confirmation, and then
+ * has the hub replace an existing secret of this name in one transaction. If the hub refuses, the existing secret keeps
+ * its value and its hosts.
+ *
+ * With `--replace`, throws `usage` for the master key, `secret_exists` if programs may depend on the existing value,
+ * and `secret_received` if hosts do not confirm in time that they have deleted that value.
  */
 export async function importOrReplace(
   context: Context,
@@ -40,26 +48,30 @@ export async function importOrReplace(
   const question = `Delete the current value of ${name}, and import this one?`;
   await confirmChange(context, { deleteSecret: name }, options, question);
 
-  // The operator may have taken long to answer.
+  // Check again, because the secret may have come into use while the command waited for the confirmation.
   const secret = await context.hub().call(routes.showSecret, { params });
   assertUnused(secret);
   try {
     return await send({ replace: true });
   } catch (error) {
-    // A hub of 0.6 ignores the field, and so gives no reason.
+    // A hub of version 0.6 ignores the `replace` field, so its refusal has no reason.
     if (isRollcallError(error, 'secret_exists') && error.details['reason'] === undefined)
       throw new RollcallError(error.code, { ...error.details, hint: 'Upgrade the hub to use --replace.' });
-    // The hub checks this last, so it accepts the new value and its options.
+    // The hub checks for `secret_received` last, so that error shows that the new value and its options are valid.
     if (!isRollcallError(error, 'secret_received')) throw error;
   }
   return unassignAndReplace(context, secret, send);
 }
 
+/**
+ * Unassigns the secret from all its participants, and replaces it once the hosts have deleted it. After a failure,
+ * assigns the secret to them again, unless the hub is unreachable.
+ */
 async function unassignAndReplace(context: Context, { name, usedBy = [] }: SecretRow, send: Send): Promise<SecretRow> {
   const change = async (body: ParticipantsBody): Promise<void> => {
     if (usedBy.length > 0) await context.hub().call(routes.changeParticipants, { params: { name }, body });
   };
-  using _held = context.io.machine.holdInterrupts();
+  using _interruptGuard = context.io.machine.holdInterrupts();
   await change({ remove: usedBy });
   try {
     return await replaceWhenDropped(context, name, usedBy, send);
@@ -74,6 +86,7 @@ async function unassignAndReplace(context: Context, { name, usedBy = [] }: Secre
   }
 }
 
+/** Throws `secret_exists` if programs may depend on the secret's current value. */
 function assertUnused(secret: SecretRow): void {
   const reason = findUse(secret);
   if (reason === undefined) return;
@@ -81,7 +94,10 @@ function assertUnused(secret: SecretRow): void {
   throw new RollcallError('secret_exists', { secret: secret.name, reason, hint });
 }
 
-/** Returns why programs may depend on the hub's value. An issuer only manages the value, and revokes nothing when it is deleted. */
+/**
+ * Returns the reason why programs may depend on the secret's current value, or `undefined` if there is none. An issuer
+ * does not count: it only manages the credential, and revokes nothing when the secret is deleted.
+ */
 function findUse({
   versions,
   dependents,
@@ -96,7 +112,10 @@ function findUse({
   return recentCallers.length > 0 ? 'callers have sent its value' : undefined;
 }
 
-/** The hub refuses until each host has confirmed with a heartbeat that it has dropped the secret. */
+/**
+ * Repeats the replacement while the hub answers `secret_received`, which it does until each host has confirmed in a
+ * heartbeat that it has deleted the secret. Throws that error after twice the longest heartbeat interval.
+ */
 async function replaceWhenDropped(
   context: Context,
   name: string,

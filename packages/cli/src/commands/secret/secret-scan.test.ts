@@ -70,7 +70,7 @@ describe('rollcall secret scan', () => {
     ['/etc/caddy/Caddyfile', true],
     ['/etc/cron.d/nginx', false],
     ['/etc/systemd/system/nginx.service.d/token.conf', false],
-  ])('takes a copy in %s for the old check of a proxy: %s', async (place, isCheck) => {
+  ])('decides whether a copy in %s is a proxy’s old token check: %s', async (place, isCheck) => {
     const { stdout } = await scan(answer([{ copies: [{ ...cron, place }] }]));
     expect([stdout.includes('remove the old check'), stdout.includes('service connect')]).toEqual([isCheck, true]);
   });
@@ -84,7 +84,7 @@ describe('rollcall secret scan', () => {
     expect((await scan(found)).stdout.replaceAll(/\s+/g, ' ')).toMatch(finding);
   });
 
-  it('shows what it searched on request, or if that limits the finding', async () => {
+  it('shows what it searched with --verbose, or if that qualifies the result', async () => {
     const covered = { paths: ['/opt'], files: 5, processes: 2, encodings: [...searchedEncodings] };
     const paths = 'Searched 2 processes, and 5 files in:\n  /opt\n';
     const parts = [paths, 'Encodings: plain, json', 'Not every agent searched these encodings: gzip\n'];
@@ -164,7 +164,7 @@ describe('rollcall secret scan', () => {
     [{ gaps: [{ code: 'path_missing', place: '/opt/jbos' }] }, '/opt/jbos is in `scan_paths`, but does not exist.'],
     [{ gaps: [{ code: 'from_the_future' }] }, 'from the future'],
     [{}, 'Upgrade'],
-  ])('never calls a search with %j clean', async (said, text) => {
+  ])('does not report an incomplete search with %j as free of copies', async (said, text) => {
     const { exit, stdout } = await scan(answer([{ ...said, isComplete: false, isTimedOut: false }]));
     expect([exit, stdout]).toEqual([3, expect.stringContaining(text)]);
     expect(stdout).not.toMatch(/No copies|timed out/);

@@ -1,4 +1,8 @@
-/** `rollcall secret scan` and `dismiss`: copies of a shared token that must be replaced before a version is disabled. */
+/**
+ * `rollcall secret scan` and `rollcall secret dismiss`. A scan searches hosts or a local repository for copies of a
+ * secret that Rollcall does not update. A program that reads such a copy fails once the old version is disabled.
+ * Dismissing a copy marks it as unused, so that it no longer blocks rotations.
+ */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { versionRulesOf } from '@rollcall/core/internal/kind-profiles';
@@ -65,6 +69,7 @@ export const dismiss = defineVerb<{ readonly reason: string }>({
   },
 });
 
+/** Has the agents search for one secret, and reports the copies and what the search covered. */
 async function scanHosts(context: Context, name: string, { verbose: isVerbose = false }: ScanOptions): Promise<Result> {
   const [answer] = (await searchHosts(context, [name])) as [ScanAnswer];
   const hasCopies = hasOpenCopies(answer);
@@ -76,6 +81,10 @@ async function scanHosts(context: Context, name: string, { verbose: isVerbose = 
   };
 }
 
+/**
+ * Has the agents search for all shared secrets, and reports the copies by host, with the next commands to run. Throws
+ * `scan_incomplete` if no host has a secret to search for.
+ */
 async function scanAll(context: Context): Promise<Result> {
   const { secrets } = await context.hub().call(routes.listSecrets);
   const names = secrets.map(({ name }) => name).filter((name) => versionRulesOf(name).isShared);
@@ -86,14 +95,15 @@ async function scanAll(context: Context): Promise<Result> {
     });
   const hosts = groupByHost(answers);
   const isComplete = answers.every(isCompleteScan);
-  // The secrets of an application that has been rotated need no rotation because another one is being added.
-  const isNew = (name: string): boolean =>
+  // Suggest a rotation only for a secret that is still on its first version, or that has copies to fix. Adding one
+  // application is no reason to rotate the secrets of the others again.
+  const isNeverRotated = (name: string): boolean =>
     secrets.some(
       (one) => one.name === name && one.versions.every(({ state, version }) => state !== 'current' || version === 1),
     );
   const plans = await readPlans(
     context,
-    answers.filter((one) => isNew(one.secret) || hasOpenCopies(withoutLeaked(one))),
+    answers.filter((one) => isNeverRotated(one.secret) || hasOpenCopies(withoutLeaked(one))),
   );
   const hasCopies = answers.some(hasOpenCopies);
   const { connect, scan: again, start, plan } = listFixes(hosts, answers, plans);
@@ -104,7 +114,10 @@ async function scanAll(context: Context): Promise<Result> {
   };
 }
 
-/** The findings count without a plan, so a failure only leaves that secret out of the last step. */
+/**
+ * Fetches the rotation plan of each secret. If the hub cannot plan a rotation, warns and omits that plan, because the
+ * scan's findings are useful without it.
+ */
 async function readPlans(context: Context, answers: readonly ScanAnswer[]): Promise<PlanAnswer[]> {
   const plans: PlanAnswer[] = [];
   for (const { secret: name } of answers) {
@@ -118,23 +131,30 @@ async function readPlans(context: Context, answers: readonly ScanAnswer[]): Prom
   return plans;
 }
 
+/** Whether a host has a copy that still needs a fix, or has more copies than it could list. */
 function hasOpenCopies(answer: ScanAnswer): boolean {
   return answer.hosts.some(({ copies, more }) => more > 0 || copies.some((copy) => isOpen(copy, answer)));
 }
 
-/** Another rotation does not replace a copy of a leaked version. */
+/** Removes the copies of leaked versions, which another rotation would not replace. */
 function withoutLeaked(answer: ScanAnswer): ScanAnswer {
   const hosts = answer.hosts.map((host) => ({ ...host, copies: host.copies.filter(({ isLeaked }) => !isLeaked) }));
   return { ...answer, hosts };
 }
 
+/** Returns exit code 3 if the scan found copies or was incomplete, with the error to report. */
 function evaluateScan(context: Context, hasCopies: boolean, isComplete: boolean): Pick<Result, 'exit' | 'failure'> {
-  // A person has just read the findings with their next steps.
+  // An operator on a terminal has just read the findings and their next steps, so an error would only repeat them.
   if (hasCopies && isDialog(context)) return { exit: 3 };
   if (hasCopies) return { exit: 3, failure: new RollcallError('copies_found') };
   return isComplete ? {} : { exit: 3, failure: new RollcallError('scan_incomplete') };
 }
 
+/**
+ * Searches a local directory and its git history, using digests of the secret that the hub supplies. Exits 3 with
+ * `copies_found` or `scan_incomplete`. A version in the history counts as a copy only while it is still accepted.
+ * Missing history makes the scan incomplete only with an explicit `--history`.
+ */
 async function scanRepository(
   context: Context,
   name: string,

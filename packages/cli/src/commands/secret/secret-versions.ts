@@ -1,4 +1,9 @@
-/** `rollcall secret enable`, `disable` and `destroy` manage disabled versions. `delete` undoes a mistaken import. */
+/**
+ * `rollcall secret enable`, `disable`, `destroy` and `delete`. A rotation disables the old version of a secret: the
+ * version is rejected, but the hub still stores it. `enable` accepts such a version again for a limited time, `disable`
+ * ends that period early, and `destroy` deletes the version. `delete` removes a whole secret, for example after a
+ * mistaken import.
+ */
 
 import { parseSecretName } from '@rollcall/core/keys';
 import { formatInstant, printable } from '@rollcall/core/wording';
@@ -37,14 +42,14 @@ export const enable = defineVerb<VersionOptions & YesOptions & { readonly for: s
     const secret = parseSecretName(name);
     const body = { version: readVersion(options), forMs: durationOption('--for', options.for) };
     const shown = await context.hub().call(routes.showSecret, { params: { name: secret } });
-    if (find(shown, body.version)?.mayHaveLeaked === true) {
+    if (findVersion(shown, body.version)?.mayHaveLeaked === true) {
       const risk = `version ${body.version} of ${secret} may have leaked. The hub was restored from a backup, and has no record of why hosts moved to a newer version. If the reason was a leak, enabling this version gives the attacker access again.`;
       await confirmRisk(context, risk, options);
     }
     const answer = await withRotationHints(secret, () =>
       context.hub().call(routes.enableVersion, { params: { name: secret }, body }),
     );
-    const until = find(answer, body.version)?.verifyUntil ?? null;
+    const until = findVersion(answer, body.version)?.verifyUntil ?? null;
     if (shown.use === 'encrypts')
       warn(
         context,
@@ -74,7 +79,7 @@ export const disable = defineVerb<VersionOptions & YesOptions>({
     const secret = parseSecretName(name);
     const body = { version: readVersion(options) };
     const shown = await context.hub().call(routes.showSecret, { params: { name: secret } });
-    const isEnabled = find(shown, body.version)?.state === 'enabled';
+    const isEnabled = findVersion(shown, body.version)?.state === 'enabled';
     const senders = isEnabled ? formatSendersOf(shown, body.version, context.view) : [];
     if (senders.length > 0) {
       context.progress(`Version ${body.version} of ${secret} may still be in use. Its callers will be rejected.`);
@@ -91,6 +96,7 @@ export const disable = defineVerb<VersionOptions & YesOptions>({
           `Version ${body.version} of ${secret} is disabled again.`,
           next,
         ]),
+        // `detour` means that programs were moved to the second database login so that this version could be enabled.
         ...(shown.detour === undefined
           ? []
           : [`Programs then return to ${printable(shown.detour.login)}, in a rotation that the hub starts.`]),
@@ -144,6 +150,6 @@ function readVersion({ version }: VersionOptions): number {
   return wholeNumber('--version', version, 1);
 }
 
-function find({ versions }: SecretRow, wanted: number): SecretRow['versions'][number] | undefined {
+function findVersion({ versions }: SecretRow, wanted: number): SecretRow['versions'][number] | undefined {
   return versions.find(({ version }) => version === wanted);
 }

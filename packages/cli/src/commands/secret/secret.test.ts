@@ -80,7 +80,7 @@ describe('rollcall secret import', () => {
       [['--env-file', '/env'], 'PORT, NODE_TOKEN'],
       [['--env-file', '/env', '--variable', 'TOKEN'], 'no variable TOKEN'],
       [['--file', '/env'], 'looks like an environment file'],
-    ])('names the command to run after %j', async (more, reason) => {
+    ])('suggests the next command after an import with %j', async (more, reason) => {
       const { stderr, stdout, exit, asked } = await run(...more);
       expect([exit, asked]).toEqual([2, []]);
       expect(stderr).toContain(reason);

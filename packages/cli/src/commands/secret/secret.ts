@@ -1,4 +1,11 @@
-/** `rollcall secret`: creates, imports and assigns secrets. No command prints a secret's value. */
+/**
+ * `rollcall secret`: the commands that create, import, show and assign secrets on the hub, and the list of all `secret`
+ * subcommands. No command prints a secret's value.
+ *
+ * The name `master` is reserved for the master key, from which hosts' credentials are derived. The code treats other
+ * names as shared tokens: secrets that the hub delivers to their participants, which are hosts, pools or callers
+ * without an agent (`--used-by`). With `--issuer`, an import is a database login or API key, which an agent renews.
+ */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -44,6 +51,7 @@ interface ImportOptions extends CreateOptions, ImportSource, ReplaceOptions, Omi
   readonly info?: readonly string[];
 }
 
+/** Matches the name of an environment variable. */
 const VARIABLE = /^[A-Za-z_]\w{0,63}$/;
 
 const participantsOption = {
@@ -140,7 +148,7 @@ const importSecret = defineVerb<ImportOptions>({
     if (options.ask && !isDialog(context)) throw usageError('--ask requires a terminal', 'Leave out --ask.');
     if (options.ask && name !== undefined && options.issuer !== undefined)
       throw usageError('--ask cannot be combined with both a name and --issuer', 'Leave out the name, or --ask.');
-    if (name === undefined) return propose(context, options);
+    if (name === undefined) return importWithoutName(context, options);
     if (options.issuer !== undefined) return importIssued(context, parseSecretName(name), options);
     if ((options.secretField ?? options.database) !== undefined)
       throw usageError('--secret-field and --database require --issuer');
@@ -218,7 +226,7 @@ const retireDependent: Verb = defineVerb<{ readonly reason: string }>({
     const answer = await context
       .hub()
       .call(routes.retireDependents, { params: { name }, body: { dependents, reason } });
-    const lines = firstOf(answer.retired, (one) => [`  ${printable(nameDependent(one))}`]);
+    const lines = firstOf(answer.retired, (dependent) => [`  ${printable(nameDependent(dependent))}`]);
     const next = answer.retired.some(({ kind }) => kind === 'issuer')
       ? ['To rotate it again, choose another issuer:', `  rollcall secret issuer ${name} HOST`]
       : [];
@@ -251,10 +259,26 @@ export const secretNoun: Noun = {
   ],
 };
 
-async function propose(context: Context, options: ImportOptions): Promise<Result> {
+/**
+ * Runs `secret import` without a name, which finds all secrets in `--env-file`. Throws `usage` if that option is
+ * missing, or if an option that describes a single secret is given.
+ */
+async function importWithoutName(context: Context, options: ImportOptions): Promise<Result> {
   const { envFile, file, literal, variable, store, key, scheme, info, secretField, database, weak } = options;
-  const ofOneSecret = [file, literal, variable, store, key, scheme, info, secretField, database, weak, options.replace];
-  if (envFile === undefined || [...ofOneSecret, ...Object.values(pickDeclaration(options))].some(Boolean))
+  const singleSecretOptions = [
+    file,
+    literal,
+    variable,
+    store,
+    key,
+    scheme,
+    info,
+    secretField,
+    database,
+    weak,
+    options.replace,
+  ];
+  if (envFile === undefined || [...singleSecretOptions, ...Object.values(pickDeclaration(options))].some(Boolean))
     throw usageError(
       'the name of the secret is missing',
       'Put the name after `import`. To import all secrets in a file, pass no options other than --env-file, --ask, --issuer and --used-by.',
@@ -264,6 +288,10 @@ async function propose(context: Context, options: ImportOptions): Promise<Result
   return proposeFleetFile(context, envFile, options);
 }
 
+/**
+ * Creates the secret on the hub, and warns if it looks like a key or if its format is a risk. Throws
+ * `declaration_ignored` if the hub has stored the secret without the options that say what it is for, such as `--use`.
+ */
 async function sendSecret(context: Context, body: CreateSecretBody): Promise<SecretRow> {
   const secret = await withCallerHint(() => context.hub().call(routes.createSecret, { body }));
   // An older hub ignores fields that it does not know.
@@ -280,6 +308,7 @@ function readSecret(context: Context, text: string | undefined): Promise<SecretR
   return context.hub().call(routes.showSecret, { params: { name: parseSecretName(text) } });
 }
 
+/** Adds or removes the participants of a shared token. Throws `usage` for the master key. */
 async function changeParticipants(context: Context, name: string | undefined, body: ParticipantsBody): Promise<Result> {
   const secretName = parseSecretName(name);
   if (secretName === 'master') throw sharedTokensOnly('assign and unassign apply');
@@ -289,6 +318,10 @@ async function changeParticipants(context: Context, name: string | undefined, bo
   return { json: secret, text: formatSecret(secret, context.view) };
 }
 
+/**
+ * Reads the value to import, and returns the request that creates the secret. Throws `usage` if an option does not
+ * apply to this kind of secret.
+ */
 async function readImport(context: Context, name: string, options: ImportOptions): Promise<CreateSecretBody> {
   const scheme = parseScheme(options);
   const { usedBy, weak } = options;
@@ -299,9 +332,10 @@ async function readImport(context: Context, name: string, options: ImportOptions
         throw options.use === 'fixed' ? withEncodingHint(error) : error;
       }),
     );
+    // --variable may also be a key or a line number, which `rollcall run` cannot use as the name of a variable.
     const { variable = '' } = options;
-    const named = VARIABLE.test(variable) && { variable };
-    return { name, value, ...readParticipants(name, usedBy), ...named, ...(weak === true ? { weak } : {}) };
+    const variableField = VARIABLE.test(variable) && { variable };
+    return { name, value, ...readParticipants(name, usedBy), ...variableField, ...(weak === true ? { weak } : {}) };
   }
   if (weak === true)
     throw usageError('--weak applies only to shared tokens', 'A master key must be at least 32 bytes long.');
@@ -310,18 +344,21 @@ async function readImport(context: Context, name: string, options: ImportOptions
   return { name, value, ...noParticipants, ...(scheme === undefined ? {} : { scheme }) };
 }
 
+/** Adds a hint about `--replace` to the `secret_exists` error of a shared token. Returns other errors unchanged. */
 function withReplaceHint(error: unknown, name: string): unknown {
   if (!isRollcallError(error, 'secret_exists') || name === 'master') return error;
   const hint = `To correct a wrong import, add --replace. To give its users a new value, run \`rollcall rotation start ${name}\`.`;
   return new RollcallError(error.code, { ...error.details, hint });
 }
 
+/** Suggests base64 in a `malformed_file` error, unless a space is the cause. Returns other errors unchanged. */
 function withEncodingHint(error: unknown): unknown {
   if (!isRollcallError(error, 'malformed_file') || String(error.details['reason']).includes('a space')) return error;
   const hint = 'A fixed value must also be one line of ASCII text. Import it in base64, and let the program decode it.';
   return new RollcallError(error.code, { ...error.details, hint });
 }
 
+/** Parses `--used-by`, which defaults to all hosts. The master key has no participants, and rejects the option. */
 function readParticipants(
   name: string | undefined,
   usedBy: readonly string[] | undefined,
@@ -335,7 +372,10 @@ function sharedTokensOnly(what: string): Error {
   return usageError(`${what} only to shared tokens`, 'Specify a shared token. The master key needs no assignment.');
 }
 
-/** An unknown host is often a program such as a deploy job, so the hint explains `caller:NAME`. */
+/**
+ * Runs `act`, and adds a hint about `caller:NAME` to a `host_unknown` error that has no hint of its own. An unknown
+ * host is often a program without an agent, such as a deploy job.
+ */
 async function withCallerHint<T>(act: () => Promise<T>): Promise<T> {
   try {
     return await act();
@@ -346,6 +386,10 @@ async function withCallerHint<T>(act: () => Promise<T>): Promise<T> {
   }
 }
 
+/**
+ * Parses `--scheme` and `--info`, which say how hosts derive their keys from an imported master key. Returns
+ * `undefined` without `--scheme`. Throws `usage` if the two options do not fit together.
+ */
 function parseScheme(options: ImportOptions): CreateSecretBody['scheme'] {
   if (options.scheme !== 'hmac-sha256') {
     if (options.info !== undefined)
