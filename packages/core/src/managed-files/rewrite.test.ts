@@ -75,7 +75,7 @@ describe('a login', () => {
     expect(replace(fill(text, weak), weak, appB)).toBe(fill(text, appB));
   });
 
-  it('is made whole if only its user or only its password was written back', () => {
+  it('is repaired if only its user or only its password was reverted', () => {
     for (const text of [`user=app\npassword=${NEW}`, `user=app_b\npassword=${OLD}`])
       expect(replace(text, app, appB, { values: [app, appB] })).toBe(`user=app_b\npassword=${NEW}`);
   });
@@ -153,7 +153,7 @@ describe('a token', () => {
     `<a>pa$s&apos;w/rd%&amp;0123456789ü</a>`,
     'A=https://h/?t=pa%24s%27w%2frd%25%260123456789%C3%BC',
     `Environment="A=pa$s'w/rd%%&0123456789ü"`,
-  ])('gets its spelling back after a rollback: %s', (text) => {
+  ])('regains its original escaping after a rollback: %s', (text) => {
     const copies = findCopies(Buffer.from(text), { values: [odd] });
     const escapes = copies.map((copy) => copy.escapes);
     const earlier = copies.flatMap(({ digests }) => digests);
@@ -175,11 +175,11 @@ describe('a token', () => {
     expect(text).toBe('curl http://h/?t=a%2Bb%2Fc%3D -H X:a+b/c='.replaceAll('%', percent));
   });
 
-  it.each('"\'`$\\;|&<>(){}#%*, \n'.split(''))('cannot bring %j into a file', (mark) => {
+  it.each('"\'`$\\;|&<>(){}#%*, \n'.split(''))('is refused if it would write %j into a file', (mark) => {
     expect(refusal(() => replace(`A=${OLD}`, token(OLD), token(`${NEW}${mark}x`)))).toContain('may need escaping');
   });
 
-  it('may have its marks in another order only within single quotes', () => {
+  it('may have its special characters in another order only within single quotes', () => {
     const from = token(`(${OLD})$`);
     const to = token(`$(${NEW})`);
     expect(refusal(() => replace(`A="${from.secret}"`, from, to))).toContain('may need escaping');

@@ -1,4 +1,11 @@
-/** Accepting keys on first use: which hosts an attacker could impersonate, and which keys would be accepted. */
+/**
+ * Decides which host keys the hub may accept by trust on first use, that is, pin (record as the host's key) without a
+ * join token to vouch for them. The hub uses this for `pin exposure` and `pin accept-first-use on`.
+ *
+ * Each host that lacks a pin and is not evicted falls into one of two groups. It is "eligible" if it has published a
+ * single key for long enough. Otherwise it is "exposed": an attacker who has stolen the host tokens could be the one
+ * who publishes a key for that host. Only the keys of eligible hosts are accepted.
+ */
 
 import { RollcallError } from '../errors.ts';
 import { limits } from '../limits.ts';
@@ -11,12 +18,13 @@ export interface FirstUseHost {
   readonly pin: HeldPin['state'];
   /** Whether the host ever authenticated with a host token or better. */
   readonly everSeen: boolean;
+  /** Whether the host's last heartbeat is recent. */
   readonly fresh: boolean;
   /** The key in its last authenticated heartbeat, if any. */
   readonly publishing: Fingerprint | null;
   /** All usable keys that the host has published, including `publishing`. */
   readonly keys: readonly ObservedKey[];
-  /** Its last authenticated heartbeat without a usable key; `null` if none is known. */
+  /** When the host last sent an authenticated heartbeat without a usable key, or `null` if none is known. */
   readonly withoutKeyAtMs: number | null;
   /** The source address of its last authenticated heartbeat. */
   readonly address: string | null;
@@ -28,11 +36,15 @@ export interface ObservedKey {
 }
 
 export interface ExposurePolicy {
-  /** A host is exposed until its key is this old. The default is `limits.firstUseMinAgeMs`. */
+  /**
+   * A host counts as exposed until the hub has known its key for this long. The default is `limits.firstUseMinAgeMs`.
+   */
   readonly minAgeMs: number;
 }
 
-/** Why an attacker with the host tokens could get, or already have, its own key pinned for the host. */
+/**
+ * Why a host is exposed: an attacker with the host tokens could get its own key pinned for the host, or already has.
+ */
 export type ExposedWhy =
   | 'invited'
   | 'suspended'
@@ -63,8 +75,8 @@ export interface Exposure {
 }
 
 /**
- * Checks the whole registry. Pinned and evicted hosts are neither exposed nor eligible, because first use never applies
- * to them.
+ * Sorts all hosts of the registry into exposed and eligible hosts. Pinned and evicted hosts count as examined, but are
+ * in neither list, because first use never applies to them.
  */
 export function measureExposure(hosts: Iterable<FirstUseHost>, policy: ExposurePolicy, nowMs: number): Exposure {
   const exposed: ExposedHost[] = [];
@@ -72,15 +84,18 @@ export function measureExposure(hosts: Iterable<FirstUseHost>, policy: ExposureP
   let examined = 0;
   for (const host of hosts) {
     examined += 1;
-    const judged = judgeFirstUse(host, policy, nowMs);
-    if (judged === null) continue;
-    if ('why' in judged) exposed.push(judged);
-    else eligible.push(judged);
+    const result = judgeFirstUse(host, policy, nowMs);
+    if (result === null) continue;
+    if ('why' in result) exposed.push(result);
+    else eligible.push(result);
   }
   return { exposed, eligible, examined };
 }
 
-/** Evaluates one host. Returns `null` if first use does not apply to it. */
+/**
+ * Returns the host as eligible, with the key to accept, or as exposed, with the reason in `why`. Returns `null` if the
+ * host is already pinned or is evicted.
+ */
 export function judgeFirstUse(
   host: FirstUseHost,
   policy: ExposurePolicy,
@@ -88,11 +103,11 @@ export function judgeFirstUse(
 ): ExposedHost | EligibleHost | null {
   if (host.pin === 'pinned' || host.status === 'evicted') return null;
   const key = host.keys.find((seen) => seen.fingerprint === host.publishing);
-  const judged = evaluateHost(host, key, policy, nowMs);
-  if (typeof judged === 'object') return judged;
+  const result = evaluateHost(host, key, policy, nowMs);
+  if (typeof result === 'object') return result;
   return {
     id: host.id,
-    why: judged,
+    why: result,
     fingerprint: key?.fingerprint ?? null,
     address: host.address,
     firstSeenAtMs: key?.firstSeenAtMs ?? null,
@@ -111,7 +126,13 @@ export interface FirstUseGrant {
   readonly accepted: readonly EligibleHost[];
 }
 
-/** `pin accept-first-use on`: refused unless the operator accepts at least as many exposed hosts as there are. */
+/**
+ * Decides the request `pin accept-first-use on`. Returns the keys of the eligible hosts, and the time until which the
+ * hub accepts them. Throws:
+ * - `window_out_of_bounds` if that time is not in the future, or is more than `limits.firstUseMaxMs` away.
+ * - `exposure_not_acknowledged` if there are more exposed hosts than the operator has acknowledged.
+ * - `nothing_eligible` if no host is eligible.
+ */
 export function decideFirstUse(exposure: Exposure, request: FirstUseRequest, nowMs: number): FirstUseGrant {
   const { exposedAcknowledged, untilMs } = request;
   if (!(untilMs > nowMs && untilMs <= nowMs + limits.firstUseMaxMs)) {
@@ -127,7 +148,7 @@ export function decideFirstUse(exposure: Exposure, request: FirstUseRequest, now
   return { untilMs, accepted: exposure.eligible };
 }
 
-/** The key to accept for the host, or why the host is exposed. */
+/** Returns the key to accept for the host, or the reason why the host is exposed. `key` is the key it publishes now. */
 function evaluateHost(
   host: FirstUseHost,
   key: ObservedKey | undefined,
@@ -140,10 +161,11 @@ function evaluateHost(
   if (!host.fresh) return 'stale';
   if (host.keys.length > 1) return 'two_keys';
   if (key === undefined) return 'agent_too_old';
-  // An agent that is too old to publish keys, while an attacker publishes one for the same host.
+  // Recent heartbeats both with and without a key may mean that the real agent is too old to publish a key, while an
+  // attacker publishes one for the same host.
   const withoutKeyAtMs = host.withoutKeyAtMs ?? Number.NEGATIVE_INFINITY;
   if (withoutKeyAtMs > key.firstSeenAtMs && !(nowMs - withoutKeyAtMs >= policy.minAgeMs)) return 'agent_too_old';
-  // The negation makes an unreadable time (NaN) too new.
+  // The comparison is negated so that an unreadable time (NaN) counts as too new.
   if (!(nowMs - key.firstSeenAtMs >= policy.minAgeMs)) return 'too_new';
   return { id: host.id, fingerprint: key.fingerprint };
 }

@@ -1,4 +1,10 @@
-/** Decides what happens when a host publishes its key. All cases are rows of one table. */
+/**
+ * Decides what the hub does when a host publishes its public key, in a join request or a heartbeat. The hub encrypts
+ * secrets only to the host's "pin", the key that it has on record, so this decides whom the hub trusts.
+ *
+ * A key becomes the pin in three ways: the host joins with a join token, an operator has approved the key, or trust on
+ * first use is open for that key. Any other key leaves the pin unchanged. The table `rows` lists all cases.
+ */
 
 import assert from 'node:assert/strict';
 import type { AuthMethod } from '../auth-methods/auth-method.ts';
@@ -13,7 +19,7 @@ export type PublishedKey =
   | { readonly state: 'unknown'; readonly fingerprint: Fingerprint }
   | { readonly state: 'valid'; readonly fingerprint: Fingerprint };
 
-/** The strongest *verified* proof with the key. */
+/** The strongest credential that came with the key, and that the hub has verified. */
 export type PublishedWith = AuthMethod | 'join-token';
 
 export interface Publication {
@@ -24,13 +30,17 @@ export interface Publication {
 export interface PublicationPolicy {
   /** End of the first-use window by the hub's clock, or `null` if first use is off. */
   readonly firstUseUntilMs: number | null;
-  /** Hub time. */
+  /** The current time by the hub's clock. */
   readonly nowMs: number;
-  /** The database may be an older copy, so no pinned key may change. */
+  /** Whether the database may be an older copy. While it may, no key is pinned. */
   readonly trustFrozen: boolean;
 }
 
-/** The first matching row of the table decides. */
+/**
+ * Returns the decision for a published key, which the caller applies. `held` is what the hub has stored about the host.
+ * The first matching row of the table decides. Two adjustments follow: nothing is pinned while trust is frozen, and a
+ * key that is known only by its fingerprint is requested from the host before it is stored.
+ */
 export function decidePublication(
   held: HeldPins,
   publication: Publication,
@@ -54,13 +64,13 @@ export function decidePublication(
 
 type Host = 'admitted' | 'refused';
 type Relation = 'nothing' | 'malformed' | 'pin' | 'approved' | 'first-use' | 'other';
-type Then = (held: HeldPins, published: Fingerprint) => PublicationDecision;
+type Decide = (held: HeldPins, published: Fingerprint) => PublicationDecision;
 type Row = readonly [
   host: Host | '*',
   holds: HeldPins['pin']['state'] | '*',
   published: Relation | '*',
   proof: PublishedWith | '*',
-  then: Then,
+  then: Decide,
 ];
 
 // biome-ignore format: a table
@@ -72,17 +82,20 @@ const rows: readonly Row[] = [
   ['admitted', '*',          'nothing',   'join-token',   refuseKey],
   ['admitted', '*',          'malformed', 'join-token',   refuseKey],
   ['admitted', '*',          '*',         'join-token',   pinJoined],
-  ['admitted', 'none',       'nothing',   '*',            noteMissingKey],
+  ['admitted', 'none',       'nothing',   '*',            countMissingKey],
   ['admitted', 'pinned',     'nothing',   '*',            keepPin],
-  ['admitted', '*',          'malformed', '*',            noteUnusableKey],
+  ['admitted', '*',          'malformed', '*',            countUnusableKey],
   ['admitted', '*',          'approved',  '*',            pinApproved],
   ['admitted', 'none',       'first-use', 'host-token',   pinFirstUse],
   ['admitted', 'none',       '*',         '*',            observeKey],
-  ['admitted', 'pinned',     'pin',       '*',            notePin],
+  ['admitted', 'pinned',     'pin',       '*',            recordPinSeen],
   ['admitted', 'pinned',     'other',     '*',            addPending],
 ];
 
-/** Invited and evicted hosts can only join. An attacker with the master key cannot do that. */
+/**
+ * Returns whether the host's status allows the request. An invited or evicted host is admitted only with a join token,
+ * which an attacker cannot derive from the master key. A suspended or banned host is refused.
+ */
 function isAdmitted(held: HeldPins, proof: PublishedWith): boolean {
   switch (held.status) {
     case 'active':
@@ -95,7 +108,7 @@ function isAdmitted(held: HeldPins, proof: PublishedWith): boolean {
   }
 }
 
-/** How the published key relates to the host's record. */
+/** Returns how the published key relates to the keys that the hub has stored for the host. */
 function relationOf(held: HeldPins, key: PublishedKey, policy: PublicationPolicy): Relation {
   if (key.state === 'none') return 'nothing';
   if (key.state === 'malformed') return 'malformed';
@@ -109,7 +122,7 @@ function isFirstUseOpen({ firstUseUntilMs, nowMs }: PublicationPolicy): boolean 
   return firstUseUntilMs !== null && nowMs < firstUseUntilMs;
 }
 
-/** Empty if there is no key. The functions for those rows do not use it. */
+/** Returns the published fingerprint, or an empty string if the key is missing or malformed. */
 function keyOf({ key }: Publication): Fingerprint {
   return 'fingerprint' in key ? key.fingerprint : '';
 }
@@ -132,8 +145,9 @@ function ignoreSharedToken(_held: HeldPins, published: Fingerprint): Publication
 }
 
 /**
- * Joining starts a new incarnation, except for an invited host: `host add` has created its first one. An invited host
- * with a pinned key has joined before, and someone has replayed its old row.
+ * Returns whether a join increases the host's incarnation, the counter that invalidates its earlier credentials. It
+ * does so except for an invited host without a pin, because `host add` has already created that host's first
+ * incarnation. An invited host that has a pin has joined before, and someone has put its old row back.
  */
 export function joinRaisesIncarnation(status: HeldPins['status'] | 'removed', isPinned: boolean): boolean {
   return status !== 'invited' || isPinned;
@@ -166,7 +180,7 @@ function replacementAlert(held: HeldPins, published: Fingerprint): PinAlert | nu
   return { code: 'pin_replaced', expected: held.pin.fingerprint, published };
 }
 
-function noteMissingKey(): PublicationDecision {
+function countMissingKey(): PublicationDecision {
   return { kind: 'kept', counted: 'agent_too_old', answer: { state: 'none' } };
 }
 
@@ -174,11 +188,14 @@ function keepPin(held: HeldPins): PublicationDecision {
   return { kind: 'kept', counted: null, answer: answerWithPin(held, 'pinned') };
 }
 
-function noteUnusableKey(held: HeldPins): PublicationDecision {
+function countUnusableKey(held: HeldPins): PublicationDecision {
   return { kind: 'kept', counted: 'unusable_key', answer: answerWithPin(held, 'unusable') };
 }
 
-/** A key other than the accepted one may come from an attacker who tries to be first, so it raises an alert. */
+/**
+ * Stores the key of a host that has no pin, without trusting it. Raises an alert if first use accepts a different key
+ * for the host, because an attacker may be trying to get its own key pinned first.
+ */
 function observeKey(held: HeldPins, published: Fingerprint): PublicationDecision {
   const other = held.firstUse !== null && held.firstUse !== published;
   return {
@@ -190,11 +207,14 @@ function observeKey(held: HeldPins, published: Fingerprint): PublicationDecision
   };
 }
 
-function notePin(held: HeldPins, published: Fingerprint): PublicationDecision {
+function recordPinSeen(held: HeldPins, published: Fingerprint): PublicationDecision {
   return { kind: 'seen', fingerprint: published, answer: answerWithPin(held, 'pinned') };
 }
 
-/** The number of pending keys is limited, so an attacker cannot fill the database or the log. */
+/**
+ * Stores a key that differs from the pin as pending, and raises an alert if the key is new. The number of pending keys
+ * per host is limited, so that an attacker cannot fill the database or the log.
+ */
 function addPending(held: HeldPins, published: Fingerprint): PublicationDecision {
   assert(held.pin.state === 'pinned');
   const challenges = held.pin.fingerprint;
@@ -212,7 +232,10 @@ function answerWithPin(held: HeldPins, state: PinAnswer['state']): PinAnswer {
   return held.pin.state === 'pinned' ? { state, fingerprint: held.pin.fingerprint } : { state };
 }
 
-/** While trust is frozen, heartbeats are still answered. A join request fails, so that its token can be used later. */
+/**
+ * Replaces a decision that would pin a key, for use while trust is frozen. A heartbeat is still answered. A join
+ * request fails, so that its token can be used later.
+ */
 function withoutPinning(held: HeldPins, decision: PublicationDecision, proof: PublishedWith): PublicationDecision {
   if (decision.kind !== 'pinned') return decision;
   if (proof === 'join-token') return { kind: 'unavailable', because: 'trust_frozen' };
@@ -223,7 +246,7 @@ function withoutPinning(held: HeldPins, decision: PublicationDecision, proof: Pu
   };
 }
 
-/** If the decision would store the key, the hub asks the host for the key first. */
+/** Replaces a decision that would store a key that the hub lacks with an answer that asks the host for that key. */
 function askForMissingKey(held: HeldPins, decision: PublicationDecision): PublicationDecision {
   const storesKey =
     decision.kind === 'pinned' || decision.kind === 'observed' || (decision.kind === 'pending' && decision.isNew);

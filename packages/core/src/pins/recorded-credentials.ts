@@ -1,4 +1,10 @@
-/** The part of the trust record that changes within one incarnation: host keys, random host tokens and auth methods. */
+/**
+ * The part of the trust record that covers host keys, random host tokens and the rules for auth methods. The trust
+ * record is a file outside the hub's database that keeps a restore of an old backup from undoing revocations.
+ *
+ * These credentials can change without an increase of the host's incarnation (the counter that invalidates all its
+ * earlier credentials), so they are recorded individually. `trust-record.ts` covers the rest.
+ */
 import { type AuthMethod, authMethods } from '../auth-methods/auth-method.ts';
 import type { AuthMethodPolicy, AuthMethodRule } from '../auth-methods/policy.ts';
 import { limits } from '../limits.ts';
@@ -9,7 +15,7 @@ export interface RecordedCredentials {
   /** The keyed digests of each host's valid random tokens. */
   readonly hostTokens: ReadonlyMap<string, readonly string[]>;
   readonly revokedHostTokens: ReadonlySet<string>;
-  /** By host id. The empty id is the fleet. */
+  /** The rules for auth methods, by host id. The empty id stands for the whole fleet. */
   readonly policies: ReadonlyMap<string, RecordedPolicy>;
 }
 
@@ -21,10 +27,10 @@ export interface RecordedPin {
   readonly key: string;
 }
 
-/** `null`: an operator has removed the rule. */
+/** The rule for each auth method. `null` means that an operator has removed the rule. */
 type RecordedPolicy = Readonly<Partial<Record<AuthMethod, AuthMethodRule | null>>>;
 
-/** What the database has for the hosts that have changed. A host without an entry stays as recorded. */
+/** The database's current credentials of the hosts that have changed. A host without an entry stays as recorded. */
 export interface CredentialsSeen extends Pick<RecordedCredentials, 'pins' | 'hostTokens'> {
   readonly policies: ReadonlyMap<string, AuthMethodPolicy>;
 }
@@ -36,6 +42,10 @@ export const noCredentials: RecordedCredentials & CredentialsSeen = {
   policies: new Map<string, never>(),
 };
 
+/**
+ * Returns the record updated from the database. A recorded token that is no longer among its host's valid tokens
+ * becomes revoked. An unreadable rule leaves the recorded rule unchanged.
+ */
 export function recordCredentials(record: RecordedCredentials, seen: CredentialsSeen): RecordedCredentials {
   const hostTokens = new Map(record.hostTokens);
   const revokedHostTokens = new Set(record.revokedHostTokens);
@@ -56,7 +66,10 @@ export function recordCredentials(record: RecordedCredentials, seen: Credentials
   return { pins: withNewerPins(record.pins, seen.pins), hostTokens, revokedHostTokens, policies };
 }
 
-/** Keeps the newer keys, and the revoked tokens and denied auth methods of both records. */
+/**
+ * Merges two records. The result has each host's newer key, the revoked tokens and denied auth methods of both records,
+ * and the valid tokens of `record` only.
+ */
 export function mergeCredentials(record: RecordedCredentials, other: RecordedCredentials): RecordedCredentials {
   const policies = new Map(record.policies);
   for (const [scope, rules] of other.policies) {
@@ -67,6 +80,10 @@ export function mergeCredentials(record: RecordedCredentials, other: RecordedCre
   return { pins: withNewerPins(record.pins, other.pins), hostTokens: record.hostTokens, revokedHostTokens, policies };
 }
 
+/**
+ * Returns each host's newer key, compared by incarnation and then by generation. Above `limits.recordedPins`, it drops
+ * the keys that were pinned longest ago.
+ */
 function withNewerPins(pins: RecordedCredentials['pins'], others: RecordedCredentials['pins']) {
   if (others.size === 0) return pins;
   const newest = new Map(pins);
@@ -78,7 +95,10 @@ function withNewerPins(pins: RecordedCredentials['pins'], others: RecordedCreden
   return new Map([...newest].sort(([, a], [, b]) => b.sinceMs - a.sinceMs).slice(0, limits.recordedPins));
 }
 
-/** The key that has replaced this stored one; `undefined` if the stored key is the newest. */
+/**
+ * Returns the recorded key that has replaced the database's key within the same incarnation, or `undefined` if the
+ * record has no such key.
+ */
 export function findNewerPin(
   { pins }: RecordedCredentials,
   host: string,
@@ -89,8 +109,12 @@ export function findNewerPin(
 }
 
 /**
- * The rules of a database that has lost changes. A stored denial always stays. A lost override that allows an auth method
- * comes back, or a denial for the fleet would lock that host out.
+ * Returns the auth method rules that apply to `scope` (a host id, or empty for the fleet) when the database has lost
+ * changes. `stored` contains the database's rules.
+ *
+ * A stored denial or unreadable rule always stays. Otherwise a recorded denial or removal replaces the stored rule. A
+ * recorded rule that allows a method is restored only if the database has no rule for the method. Without that, a
+ * denial for the whole fleet would lock out a host that has lost its override.
  */
 export function restorePolicy(record: RecordedCredentials, scope: string, stored: AuthMethodPolicy): AuthMethodPolicy {
   const recorded = record.policies.get(scope);

@@ -1,6 +1,12 @@
 /**
- * What the hub stores outside its database, so that restoring an older database cannot undo a ban. The record only gets
- * stricter, except when an operator resumes a suspended host, enables a disabled version, or allows an auth method again.
+ * The trust record: what the hub stores outside its database, so that restoring an older database cannot undo an
+ * eviction, a revocation or the disabling of a version. These pure functions update the record, and compare a restored
+ * database with it. The record only becomes stricter, except when an operator resumes a suspended host, enables a
+ * disabled version, or allows an auth method again.
+ *
+ * A host's "incarnation" is a counter whose increase invalidates its earlier credentials. A "report" contains the
+ * rejections of one replica's record, which that replica shares with the others when it finds that the database has
+ * lost changes (see `shared-record.ts` in the hub).
  */
 import type { HostStatus } from './pin.ts';
 import {
@@ -11,18 +17,19 @@ import {
   recordCredentials,
 } from './recorded-credentials.ts';
 
+/** The state of the audit log's Merkle tree at one size. */
 export interface AuditTreeMark {
   readonly size: number;
-  /** The hashes of its perfect subtrees, in base64url. */
+  /** The hashes of the tree's perfect subtrees, in base64url. */
   readonly subtrees: readonly string[];
-  /** While the hub adopts records: the first of them. */
+  /** While the hub is adopting existing audit records into the tree, this identifies the first of those records. */
   readonly adoptsFrom?: number | undefined;
 }
 
 export interface TrustRecord extends RecordedCredentials {
-  /** The number of the latest trust change of the database that this record includes. */
+  /** The number of the database's latest trust change that this record includes. */
   readonly changes: number;
-  /** The database is older than this record, and no operator has accepted it yet. */
+  /** Whether the database is older than this record, and no operator has accepted the restore yet. */
   readonly isBehind: boolean;
   /** The lowest accepted incarnation by host id. Hosts without an entry have no minimum. */
   readonly lowestIncarnations: ReadonlyMap<string, number>;
@@ -32,21 +39,32 @@ export interface TrustRecord extends RecordedCredentials {
   readonly banned?: readonly string[];
   /** Operator tokens by their keyed digest, and the tokens and rules of pools by their id. `revoked` is final. */
   readonly operatorTokens: ReadonlyMap<string, 'valid' | 'revoked'>;
-  /** Dashboard links and sessions that have not expired. They are never part of a report, because a restore ends all. */
+  /**
+   * Dashboard links and sessions that have not expired. No report includes them, because a restore revokes them all.
+   */
   readonly sessions?: readonly RecordedSession[];
-  /** Versions of secrets by the keyed digest of their values. After a restore, a number can get another value. */
+  /**
+   * Versions of secrets, by the keyed digest of their values. The version number is not a safe key, because it can be
+   * reused for another value after a restore.
+   */
   readonly versions: ReadonlyMap<string, RecordedVersion>;
   /** Verifier URLs and assignments that operators have removed. Only `hub accept-restore` uses them. */
   readonly removedGrants?: readonly string[];
-  /** The highest epoch of a trust change. Hosts ignore assignments of an earlier one. Absent in the first epoch. */
+  /**
+   * The highest epoch in which a trust change happened. Hosts ignore assignments of an earlier epoch. Absent in the
+   * first epoch.
+   */
   readonly epoch?: number;
   /** The highest serial of a hub key that was activated. Absent before the first rotation. */
   readonly hubKeySerial?: number;
   /** The newest hub keys that this replica has used, encrypted. They are never part of a report. */
   readonly hubKeys?: { readonly serial: number; readonly ciphertext: string };
-  /** An earlier release wrote the record without credentials, so the hub reads all hosts once. */
+  /** Set if an earlier release wrote the record without credentials. The hub then reads those of all hosts once. */
   readonly lacksCredentials?: boolean;
-  /** The newest audit record at that change. It reveals lost commits even if other replicas have reused their numbers. */
+  /**
+   * The newest audit record at the time of the latest trust change. It reveals lost commits even if other replicas have
+   * reused their numbers.
+   */
   readonly lastAudit?: { readonly seq: number; readonly digest: string } | undefined;
   /** The newest tree of the audit log. The hub signs no tree that does not extend it. */
   readonly auditTree?: AuditTreeMark | undefined;
@@ -59,26 +77,32 @@ export interface TrustRecord extends RecordedCredentials {
 export interface RecordedSession {
   readonly digest: string;
   readonly expiresAtMs: number;
-  /** Final. */
+  /** Whether the link or session has been removed from the database. This is final. */
   readonly hasEnded: boolean;
 }
 
 export interface RecordedVersion {
   readonly secret: string;
   readonly version: number;
-  /** `destroyed` is final. `null`: it is not refused. */
+  /** Why the version is refused, or `null` if it is not. `destroyed` is final. */
   readonly refused: 'disabled' | 'destroyed' | null;
-  /** The end of `secret enable`, or the deadline after a leak. Only an operator moves it later. */
+  /**
+   * When the version stops being accepted: the end of `secret enable`, or the deadline after a leak. Only an operator
+   * can postpone it.
+   */
   readonly expiresAtMs?: number;
-  /** A rotation after a leak has started to replace it or a later version. Final. */
+  /** Set once a rotation after a leak has started to replace this version or a later one. This is final. */
   readonly isLeaked?: true;
-  /** The deadline of a planned rotation. It does not apply by itself, because hosts cannot switch during a restore. */
+  /**
+   * The deadline of a planned rotation. The record does not enforce it, because hosts cannot switch versions while the
+   * hub is being restored. See `findLostDeadline`.
+   */
   readonly plannedDeadlineMs?: number;
   /** The newest version from which a rollback has returned to this one. */
   readonly rolledBackFrom?: number;
 }
 
-/** Changes in the database since the last record. */
+/** What the hub has read from the database since it last updated the record. */
 export interface TrustSeen extends CredentialsSeen {
   readonly changes: number;
   readonly epoch?: number;
@@ -86,9 +110,9 @@ export interface TrustSeen extends CredentialsSeen {
   /** The digests of all operator tokens in the database, changed or not. */
   readonly operatorTokens: readonly string[];
   readonly versions: readonly (RecordedVersion & { readonly digest: string })[];
-  /** The whole list, if it was read. */
+  /** The complete list of removed grants, or `undefined` if the hub did not read it. */
   readonly removedGrants?: readonly string[] | undefined;
-  /** All links and sessions in the database, and the time by which they expire. */
+  /** All dashboard links and sessions in the database, and the current time, which decides which have expired. */
   readonly sessions?: { readonly present: readonly Omit<RecordedSession, 'hasEnded'>[]; readonly nowMs: number };
 }
 
@@ -110,14 +134,17 @@ export const emptyTrustRecord: TrustRecord = {
 };
 
 /**
- * The lowest accepted incarnation. Eviction increases the incarnation itself. Suspension and removal do not, so the
- * current incarnation must be refused too.
+ * Returns the lowest incarnation that the hub may accept for a host with this row. For a suspended or removed host,
+ * that is one above the current incarnation, because only an eviction increases the incarnation in the row.
  */
 export function lowestIncarnation({ status, incarnation }: Omit<RecordedHost, 'id'>): number {
   return status === 'suspended' || status === 'removed' ? incarnation + 1 : incarnation;
 }
 
-/** Each kind also has a row in the hub's `restore/repairs.ts`, which writes it back to a restored database. */
+/**
+ * The kinds of facts in the record. Each also has a row in the hub's `restore/repairs.ts`, which writes the fact back
+ * to a restored database.
+ */
 export type TrustFactKind =
   | 'hosts'
   | 'operators'
@@ -130,9 +157,9 @@ export type TrustFactKind =
 
 /** How one kind of fact enters the record. Both functions return the fields that they change. */
 interface Fact {
-  /** Adds what the database shows. */
+  /** Adds what the hub has read from the database. */
   observe?(record: TrustRecord, seen: TrustSeen): Partial<TrustRecord>;
-  /** Adds the rejections of another record. A fact without it is never part of a report. */
+  /** Adds the rejections of another record. A kind of fact that lacks this function is never part of a report. */
   merge?(record: TrustRecord, other: TrustRecord): Partial<TrustRecord>;
 }
 
@@ -152,7 +179,7 @@ const facts: Record<TrustFactKind, Fact> = {
     },
   },
   operators: {
-    // A token is revoked once it has left the database.
+    // A recorded token that is missing from the database counts as revoked, and stays revoked if it reappears.
     observe({ operatorTokens: before }, seen) {
       const operatorTokens = new Map(before);
       for (const digest of before.keys()) operatorTokens.set(digest, 'revoked');
@@ -195,26 +222,29 @@ const facts: Record<TrustFactKind, Fact> = {
   sessions: {
     observe: (record, { sessions }) => (sessions ? recordSessions(record, sessions.present, sessions.nowMs) : {}),
   },
-  // Not observed: the hub records its keys when it starts to use them.
+  // There is no `observe`, because the hub records its keys when it starts to use them.
   hubKeys: {
     merge: (record, other) => ({ hubKeySerial: Math.max(record.hubKeySerial ?? 1, other.hubKeySerial ?? 1) }),
   },
 };
 
-/** Adds the changes to the record. Everything that it refused before is still refused. */
+/** Returns the record with the database's changes added. Hosts, tokens and versions that it refused stay refused. */
 export function recordTrust(record: TrustRecord, seen: TrustSeen): TrustRecord {
   const next = { ...record, changes: seen.changes };
   for (const fact of Object.values(facts)) Object.assign(next, fact.observe?.(next, seen));
   return next;
 }
 
-/** The result rejects everything that either record rejects. */
+/** Returns `record` with the rejections of `other` added, so that the result rejects everything that either rejects. */
 export function mergeRejections(record: TrustRecord, other: TrustRecord): TrustRecord {
   const next = { ...record };
   for (const fact of Object.values(facts)) Object.assign(next, fact.merge?.(next, other));
   return next;
 }
 
+/**
+ * Raises the lowest accepted incarnation of each host, never lowering it, and updates the suspended and banned hosts.
+ */
 function raiseIncarnations(
   record: TrustRecord,
   hosts: readonly (readonly [id: string, lowest: number, isSuspended: boolean, isBanned: boolean])[],
@@ -225,7 +255,8 @@ function raiseIncarnations(
   for (const [id, lowest, isSuspended, isBanned] of hosts) {
     const before = lowestIncarnations.get(id) ?? 1;
     if (lowest > before) lowestIncarnations.set(id, lowest);
-    // An eviction after a suspension has the same lowest incarnation. An older row must not turn it back.
+    // An eviction after a suspension has the same lowest incarnation. The strict comparison keeps an older row from
+    // turning that eviction back into a suspension.
     if (isSuspended && lowest > before) suspended.add(id);
     if (!isSuspended && lowest >= before) suspended.delete(id);
     if (isBanned && lowest >= before) banned.add(id);
@@ -243,7 +274,7 @@ function laterEpoch(a: Pick<TrustRecord, 'epoch'>, b: Pick<TrustRecord, 'epoch'>
   return epoch > 1 ? { epoch } : {};
 }
 
-/** `later`, with the refusal, the expiry and the leak of `before` if those are stricter. */
+/** Returns `later`, but keeps the refusal, the expiry and the leak mark of `before` where those are stricter. */
 function stricterVersion(before: RecordedVersion | undefined, later: RecordedVersion): RecordedVersion {
   if (before === undefined) return later;
   const refused = before.refused === 'destroyed' ? before.refused : (later.refused ?? before.refused);
@@ -259,14 +290,15 @@ function stricterVersion(before: RecordedVersion | undefined, later: RecordedVer
   };
 }
 
-/** Why the record refuses a version at `nowMs`; `null` if it does not. */
+/** Returns why the record refuses a version at `nowMs`, or `null` if it does not. An expired version is `disabled`. */
 export function refusalAt(version: RecordedVersion | undefined, nowMs: number): RecordedVersion['refused'] {
   return version?.refused ?? (version?.expiresAtMs !== undefined && nowMs >= version.expiresAtMs ? 'disabled' : null);
 }
 
 /**
- * When a version must end, if a restored database would accept it for longer. A planned deadline is postponed to
- * `soonestMs`, as after any other downtime of the hub.
+ * Returns the recorded time at which a version must stop being accepted, if the restored database (`stored`) would
+ * accept it for longer. Returns `undefined` otherwise, and if the version is unrecorded or already refused. A planned
+ * deadline is postponed to at least `soonestMs`, as after any other downtime of the hub.
  */
 export function findLostDeadline(
   recorded: RecordedVersion | undefined,
@@ -279,7 +311,10 @@ export function findLostDeadline(
   return untilMs < (stored.expiresAtMs ?? stored.plannedDeadlineMs ?? never) ? untilMs : undefined;
 }
 
-/** A link or session has ended once it has left the database. It is forgotten when it expires. */
+/**
+ * Returns the record with its dashboard links and sessions updated from those `present` in the database. A recorded
+ * session that is missing there is marked as ended. Expired sessions are dropped.
+ */
 export function recordSessions(
   record: TrustRecord,
   present: readonly Omit<RecordedSession, 'hasEnded'>[],
@@ -293,7 +328,7 @@ export function recordSessions(
   return { ...record, sessions: [...known, ...added.values()].filter(({ expiresAtMs }) => expiresAtMs > nowMs) };
 }
 
-/** Whether the record has a later eviction, removal, suspension or incarnation of the host than this row. */
+/** Returns whether the record contains an eviction, removal, suspension or incarnation that is later than this row. */
 export function isOutdatedHost(record: TrustRecord, host: RecordedHost): boolean {
   const lowest = record.lowestIncarnations.get(host.id) ?? 1;
   // A suspended host’s row keeps its incarnation, but the lowest accepted incarnation is one higher.
@@ -301,7 +336,11 @@ export function isOutdatedHost(record: TrustRecord, host: RecordedHost): boolean
   return host.incarnation + (isSuspended ? 1 : 0) < lowest;
 }
 
-/** What brings a host of a restored database in line with the record; `null`: nothing. */
+/**
+ * Returns the action that makes a host's row in a restored database agree with the record, or `null` if none is needed.
+ * An active host is suspended if the record shows only a suspension of the same incarnation. Other outdated hosts are
+ * evicted. A host that is already evicted is evicted again only to restore its ban.
+ */
 export function decideRestoredHost(
   record: TrustRecord,
   { id, status, incarnation, banned }: RecordedHost,
@@ -314,7 +353,10 @@ export function decideRestoredHost(
   return status === 'active' ? 'suspend' : 'evict';
 }
 
-/** Accepts a disabled version again, and forgets its earlier expiry. */
+/**
+ * Returns the record with a disabled version accepted again, and without that version's earlier expiry. The record is
+ * unchanged if the version is unknown or destroyed.
+ */
 export function recordEnabled(record: TrustRecord, digest: string): TrustRecord {
   const before = record.versions.get(digest);
   if (before === undefined || before.refused === 'destroyed') return record;
@@ -323,7 +365,10 @@ export function recordEnabled(record: TrustRecord, digest: string): TrustRecord 
   return { ...record, versions: new Map(record.versions).set(digest, enabled) };
 }
 
-/** Accepts a suspended host again in its current incarnation. */
+/**
+ * Returns the record with a suspended host accepted again in its current incarnation. The record is unchanged unless
+ * the host's lowest accepted incarnation is exactly one higher, as a suspension leaves it.
+ */
 export function recordResumed(record: TrustRecord, host: string, incarnation: number): TrustRecord {
   if (record.lowestIncarnations.get(host) !== incarnation + 1) return record;
   const suspended = new Set(record.suspended);
