@@ -1,4 +1,11 @@
-/** Probes one verifier on this host for each secret after each new assignment, and keeps the last report of each. */
+/**
+ * Schedules the probes of one verifier on this host, and keeps the latest result of each secret for the heartbeat. A
+ * verifier is a program that checks tokens: the agent's own listener, or a service. A probe is a set of test requests
+ * that shows which versions it accepts, which the hub needs to know before it advances a rotation.
+ *
+ * Each secret is probed after each new assignment (the versions that the hub tells this host to accept and send), and
+ * periodically if `repeat` is set. `probe-plan.ts` decides which tokens to send.
+ */
 
 import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -12,31 +19,33 @@ import { hasPassed, type Probe, type ProbePlan, performProbe, planProbe } from '
 
 /** The agent's listener or a service. */
 export interface ProbedVerifier {
-  /** Returns `undefined` while the verifier is unavailable. */
+  /** Returns the function that sends one token to the verifier, or `undefined` while the verifier is unavailable. */
   readonly ask: () => Probe | undefined;
   /** Probes that are due wait while this returns `false`. Those that an operator asks for do not. */
   readonly isReady?: () => boolean;
-  /** For a probe before `repeat.afterMs`. */
+  /** Allows an extra probe before `repeat.afterMs` has passed, so that a success is reported sooner. */
   readonly early?:
     | {
-        /** Returns `undefined` until the token file is written and its reload has ended. */
+        /** Returns `undefined` until the token file is written and its reload has finished. */
         readonly ask: () => Probe | undefined;
-        /** How long every instance then needs to use the new tokens, if there is evidence for that. */
+        /**
+         * Returns how long every instance then needs to start using the new tokens, or `undefined` if that is unknown.
+         */
         readonly settleMs: () => number | undefined;
       }
     | undefined;
   /** Called when a probe result changes. */
   readonly onReport: () => void;
-  /** Logged when the verifier accepts or refuses the wrong tokens. */
+  /** The error code to log when the verifier accepts or refuses the wrong tokens. */
   readonly failure: ErrorCode;
   /** Log fields that identify the verifier. */
   readonly about?: LogFields;
-  /** For a verifier that reads its tokens itself, and may run as several instances. */
+  /** Settings for periodic probes of a verifier that reads its tokens itself, and may run as several instances. */
   readonly repeat?: {
     readonly everyMs: number;
     /** Delay before the first probe of a new revision. */
     readonly afterMs: number;
-    /** Requests for each token. */
+    /** The number of requests for each token. */
     readonly times: number;
     /** Consecutive probes that must pass after one with mixed results. */
     readonly passes: number;
@@ -48,87 +57,104 @@ const RELOAD_CHECK_MS = 20;
 export type EvaluatedProbe = ProbeReport & { readonly passed: boolean };
 
 export interface Probes {
-  /** Call this whenever the assignments change. */
+  /**
+   * Sets the current assignments, and schedules a probe for each changed one, discarding its earlier report. The master
+   * key and removed secrets are not probed.
+   */
   hold(assignments: ReadonlyMap<string, Assignment>): void;
-  /** Runs the probes that are due, if the verifier is available. */
+  /** Starts the probes that are due in the background, if the verifier is available. */
   start(): void;
   /** The monotonic time of the first probe of a new revision. `Infinity` if every revision has a report. */
   firstDueAtMs(): number;
+  /** Returns the latest result for each secret whose current assignment has one. */
   reports(): readonly EvaluatedProbe[];
-  /** The error if the last probe got no response. */
+  /** Returns the error code if the last probe got no usable response, and otherwise `undefined`. */
   problem(): ErrorCode | undefined;
-  /** What the last probe sent and got, if it failed. */
+  /** Describes what a failed probe sent and received. Returns `undefined` if none has failed. */
   detail(): string | undefined;
-  /** Probes every secret now, without changing the reports for the hub. */
+  /**
+   * Probes every secret now, without changing the reports for the hub. Resolves to an empty list if the verifier is
+   * unavailable, and rejects if a probe gets no usable response.
+   */
   now(
     assignments: ReadonlyMap<string, Assignment>,
     onFailure?: (detail: string) => void,
   ): Promise<readonly EvaluatedProbe[]>;
 }
 
-interface Held {
+interface SecretState {
   readonly assignment: Assignment;
   readonly plan: ProbePlan;
   dueAtMs: number;
   report?: EvaluatedProbe;
   detail?: string | undefined;
-  /** Probes that still have to pass before a report of mixed answers is replaced. */
+  /** How many more probes must pass before a success is reported, after instances gave different answers. */
   passesMissing: number;
 }
 
+/**
+ * Creates the scheduler for one verifier. Call `hold` whenever the assignments change, and `start` to run the probes
+ * that are due.
+ */
 export function createProbes(
   { clock, random, log }: { readonly clock: Clock; readonly random: Random; readonly log: Log },
   { ask, early, isReady, onReport, failure, about, repeat }: ProbedVerifier,
 ): Probes {
   const at = { random, now: () => clock.now() };
-  const held = new Map<string, Held>();
+  const bySecret = new Map<string, SecretState>();
   let isRunning = false;
   let notBeforeMs = Number.NEGATIVE_INFINITY;
   let problem: { readonly code: ErrorCode; readonly detail: string } | undefined;
 
-  const due = () => [...held.values()].filter(({ dueAtMs }) => clock.monotonic() >= dueAtMs);
+  const due = () => [...bySecret.values()].filter(({ dueAtMs }) => clock.monotonic() >= dueAtMs);
   const probe = async (plan: ProbePlan, send: Probe, times = repeat?.times) => {
     const { report, ...found } = await performProbe(plan, send, at, times);
     return { judged: { ...report, passed: hasPassed(plan, report) }, ...found };
   };
 
-  const runOne = async (one: Held, send: Probe): Promise<void> => {
-    const { judged, isMixed, detail } = await probe(one.plan, send);
+  /** Probes one secret, schedules its next probe, and calls `onReport` if the result has changed. */
+  const runOne = async (entry: SecretState, send: Probe): Promise<void> => {
+    const { judged, isMixed, detail } = await probe(entry.plan, send);
     problem = undefined;
     // The assignment may have changed during the probe.
-    if (held.get(judged.secret) !== one) return;
-    one.dueAtMs = Number.POSITIVE_INFINITY;
-    if (repeat !== undefined) one.dueAtMs = clock.monotonic() + (judged.passed ? repeat.everyMs : limits.probeAgainMs);
-    if (isMixed) one.passesMissing = repeat?.passes ?? 0;
-    else if (one.passesMissing > 0) one.passesMissing -= 1;
-    if (judged.passed && one.passesMissing > 0) {
-      one.dueAtMs = clock.monotonic() + limits.probeAgainMs;
+    if (bySecret.get(judged.secret) !== entry) return;
+    entry.dueAtMs = Number.POSITIVE_INFINITY;
+    if (repeat !== undefined)
+      entry.dueAtMs = clock.monotonic() + (judged.passed ? repeat.everyMs : limits.probeAgainMs);
+    if (isMixed) entry.passesMissing = repeat?.passes ?? 0;
+    else if (entry.passesMissing > 0) entry.passesMissing -= 1;
+    if (judged.passed && entry.passesMissing > 0) {
+      entry.dueAtMs = clock.monotonic() + limits.probeAgainMs;
       return;
     }
-    const before = one.report;
-    one.report = judged;
-    one.detail = detail;
+    const before = entry.report;
+    entry.report = judged;
+    entry.detail = detail;
     if (before !== undefined && isSameFinding(before, judged)) return;
     if (!judged.passed)
       log.error(...problemLine(failure, { ...about, of: judged.secret, revision: judged.revision, cause: detail }));
     onReport();
   };
   const run = async (): Promise<void> => {
-    for (const one of due()) {
+    for (const entry of due()) {
       const send = ask();
       if (send === undefined) return;
-      await runOne(one, send);
+      await runOne(entry, send);
     }
   };
 
-  /** The regular probe still follows. Only that one reports a failure, because the program may be reloading. */
-  const probeEarly = async (one: Held, isSwitch: boolean): Promise<void> => {
+  /**
+   * Probes as soon as the token file is reloaded, and reports only a success, because the program may still be
+   * reloading. The regular probe still follows, and reports any failure. `isSwitch` means that only the version to send
+   * has changed.
+   */
+  const probeEarly = async (entry: SecretState, isSwitch: boolean): Promise<void> => {
     const settleMs = early?.settleMs();
     // A switch does not change what the verifier must accept, so it needs no time to settle.
     const waitMs = isSwitch ? 0 : settleMs;
     if (waitMs === undefined) return;
-    const isWanted = () => held.get(one.assignment.secret) === one && one.report === undefined;
-    const untilMs = one.dueAtMs;
+    const isWanted = () => bySecret.get(entry.assignment.secret) === entry && entry.report === undefined;
+    const untilMs = entry.dueAtMs;
     let send: Probe | undefined;
     while (send === undefined) {
       await clock.sleep(RELOAD_CHECK_MS);
@@ -137,11 +163,12 @@ export function createProbes(
     }
     if (waitMs > 0) await clock.sleep(waitMs);
     if (!isWanted()) return;
-    // Instances that reread the file by themselves have no reload that a switch could break in only some of them.
+    // One request per token suffices for instances that reread the file by themselves, because they have no reload that
+    // could fail in only some of them.
     const times = isSwitch && settleMs !== undefined ? 1 : repeat?.times;
-    const { judged } = await probe(one.plan, send, times);
+    const { judged } = await probe(entry.plan, send, times);
     if (!judged.passed || !isWanted()) return;
-    one.report = judged;
+    entry.report = judged;
     onReport();
   };
 
@@ -153,14 +180,14 @@ export function createProbes(
       .catch((error: unknown) => {
         notBeforeMs = clock.monotonic() + limits.probeAgainMs;
         const code = isRollcallError(error) ? error.code : 'internal';
-        const isNews = problem?.code !== code;
-        if (isNews)
+        const isNewProblem = problem?.code !== code;
+        if (isNewProblem)
           log.warn('the agent got no usable response to a probe and retries; see `rollcall agent status`', {
             ...about,
             cause: causeText(error),
           });
         problem = { code, detail: causeText(error) };
-        if (isNews) onReport();
+        if (isNewProblem) onReport();
       })
       .finally(() => {
         isRunning = false;
@@ -172,22 +199,23 @@ export function createProbes(
   return {
     hold(all) {
       const assignments = new Map([...all].filter(([secret, one]) => secret !== MASTER && !isDrop(one)));
-      for (const secret of held.keys()) if (!assignments.has(secret)) held.delete(secret);
+      for (const secret of bySecret.keys()) if (!assignments.has(secret)) bySecret.delete(secret);
       for (const [secret, assignment] of assignments) {
-        const { assignment: before, report } = held.get(secret) ?? {};
+        const { assignment: before, report } = bySecret.get(secret) ?? {};
         if (before === assignment) continue;
         const dueAtMs = repeat === undefined ? Number.NEGATIVE_INFINITY : clock.monotonic() + repeat.afterMs;
-        const one: Held = { assignment, plan: planProbe(before, assignment), dueAtMs, passesMissing: 0 };
-        held.set(secret, one);
+        const entry: SecretState = { assignment, plan: planProbe(before, assignment), dueAtMs, passesMissing: 0 };
+        bySecret.set(secret, entry);
         if (early === undefined || report?.passed !== true) continue;
-        probeEarly(one, before?.send !== assignment.send && hasPassed(one.plan, report)).catch(() => undefined);
+        probeEarly(entry, before?.send !== assignment.send && hasPassed(entry.plan, report)).catch(() => undefined);
       }
     },
     start,
-    firstDueAtMs: () => Math.min(...Array.from(held.values(), ({ report, dueAtMs }) => (report ? Infinity : dueAtMs))),
-    reports: () => [...held.values()].flatMap(({ report }) => report ?? []).slice(0, limits.namedSecrets),
+    firstDueAtMs: () =>
+      Math.min(...Array.from(bySecret.values(), ({ report, dueAtMs }) => (report ? Infinity : dueAtMs))),
+    reports: () => [...bySecret.values()].flatMap(({ report }) => report ?? []).slice(0, limits.namedSecrets),
     problem: () => problem?.code,
-    detail: () => problem?.detail ?? [...held.values()].find(({ detail }) => detail !== undefined)?.detail,
+    detail: () => problem?.detail ?? [...bySecret.values()].find(({ detail }) => detail !== undefined)?.detail,
     async now(assignments, onFailure) {
       const send = ask();
       if (send === undefined) return [];

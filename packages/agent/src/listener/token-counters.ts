@@ -1,6 +1,10 @@
 /**
- * Counts the tokens that a verifier on this host receives, by secret and version, and records the callers. Counts only
- * increase under one counter id. A new id tells the hub that counts may have been lost.
+ * Counts the tokens that a verifier on this host (the agent's listener or a service) receives, by secret and version,
+ * and records the callers. Heartbeats report the counts, from which the hub decides whether an old version has been
+ * unused for the quiet window, and so may be disabled.
+ *
+ * Under one counter id, counts only increase. A new id tells the hub that uses may have been missed, which restarts the
+ * quiet window.
  */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -38,9 +42,12 @@ export interface TokenCounters {
   redactTokensOf(assignments: ReadonlyMap<string, Assignment>): void;
   /** Records a caller's requests, whether accepted or refused for a disabled version. */
   note(tokens: readonly (AcceptedToken | DisabledToken)[], caller: SeenCaller, count?: number): void;
-  /** `room` limits the number of samples across all secrets. */
+  /**
+   * Returns each secret's counts, with samples of the callers that the hub has not received yet. `room` limits the
+   * number of samples across all secrets.
+   */
   reports(room?: number): readonly TokenReport[];
-  /** Marks reports as delivered, so that their callers are not reported again. */
+  /** Marks reports as delivered, so that their callers are reported again only after another request. */
   reported(reports: readonly TokenReport[]): void;
   /** Counts from zero under new ids, so that the quiet window restarts. Keeps the callers. */
   restart(): void;
@@ -49,9 +56,11 @@ export interface TokenCounters {
 }
 
 /**
- * `kept` holds the counts from the previous run; throws if it is malformed. `isNamed` selects the versions whose
- * callers are reported. The default is every version that this host does not send, because only the hub knows which one
- * is being retired. With `clock`, stored callers keep their `time`.
+ * Creates the counters, continuing from `kept`, the result of `encode` in the previous run. Throws if `kept` is
+ * malformed.
+ *
+ * `isNamed` selects the versions whose callers are reported. The default is every version that this host does not send,
+ * because only the hub knows which one is being retired. With `clock`, stored callers keep the times of their requests.
  */
 export function createTokenCounters(
   random: Random,
@@ -62,7 +71,7 @@ export function createTokenCounters(
   const counters = new Map<string, Counter>(kept === undefined ? [] : parseCounters(kept, clock));
   let known: ReadonlyMap<string, Assignment> = new Map();
   let redact: Redact | undefined;
-  /** The last reports, until a count or a caller changes. */
+  /** The cached result of `reports`, until a count or a caller changes. */
   let last: { readonly room: number; readonly reports: readonly TokenReport[] } | undefined;
   const record = (counter: Counter, version: number, caller: SeenCaller, count: number) => {
     redact ??= redactorOf(known);
@@ -154,7 +163,10 @@ export function createTokenCounters(
   };
 }
 
-/** Continues the counts from the previous run, or starts at zero if they are unreadable. */
+/**
+ * Like `createTokenCounters`, but if `kept` is malformed, logs a warning and starts at zero under new ids instead of
+ * throwing.
+ */
 export function continueTokenCounters(
   { random, log, clock }: { readonly random: Random; readonly log: Log; readonly clock?: CallerClock },
   kept: JsonValue | undefined,
@@ -187,8 +199,8 @@ function newCounter(id: string): Counter {
 }
 
 /**
- * Evicts the lowest versions first, but never an accepted one: after a rollback, the retiring version may be the
- * lowest.
+ * Removes counts beyond `limits.countedVersions`, lowest version first. It never removes an accepted version: after a
+ * rollback, the retiring version may be the lowest.
  */
 function forgetOthers({ uses }: Counter, accepted: readonly number[]): void {
   const others = [...uses.keys()].filter((version) => !accepted.includes(version)).sort((a, b) => a - b);

@@ -42,7 +42,7 @@ it('tries only the new login, once, when the hub asks', async () => {
   expect([(await round())?.result, tried]).toEqual(['accepted', ['new']]);
 });
 
-it('reports a refusal without the password, uses the old login once, and heals', async () => {
+it('reports a refusal without the password, uses the old login once, and reports success after a fix', async () => {
   const { round, tried, admitted } = start('old');
   await round();
   expect(await round()).toMatchObject({ result: 'refused', cause: 'no new?with [redacted]' });
@@ -50,7 +50,7 @@ it('reports a refusal without the password, uses the old login once, and heals',
   expect([(await round())?.result, tried]).toEqual(['accepted', ['new', 'old', 'new', 'new']]);
 });
 
-it('reports no refusal if both logins fail, and stops with the phase', async () => {
+it('reports no refusal if both logins fail, and stops when the hub no longer asks', async () => {
   const { round, tried } = start();
   expect((await round())?.result).toBe('untestable');
   await round(false);

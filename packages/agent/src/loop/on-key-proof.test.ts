@@ -135,7 +135,7 @@ describe('a host with an X25519 key', () => {
     expect(pair.disk.hostKeys.map(({ suite }) => suite)).toEqual(['x-wing', 'x25519', 'x25519']);
   });
 
-  it('stores no X-Wing key during a trial, which ends with the effect of the first response', () => {
+  it('stores no X-Wing key during the trial run of an upgrade, which exits after handling the first response', () => {
     const pair = oldPair('x-wing');
     for (let steps = 0; steps < 12 && pair.agent.state.lastAnswer === undefined; steps += 1) pair.step();
     expect(pair.agent.state.lastAnswer?.nextSuite).toBe('x-wing');
@@ -150,7 +150,7 @@ describe('a host with an X25519 key', () => {
     expect(pair.hub.pin.suite).toBe('x25519');
   });
 
-  it('does not return to X25519 when a restored hub has the old pin and names no suite', () => {
+  it('does not return to X25519 when a restored hub has the old pin and specifies no suite', () => {
     const pair = oldPair('x-wing');
     const backup = { ...pair.hub };
     pair.expectSettled(1);
@@ -191,7 +191,7 @@ describe('former keys', () => {
     return pair;
   }
 
-  it('leave both slots when the overlap ends, also after a failed write', () => {
+  it('are erased from both state files when the overlap ends, also after a failed write', () => {
     const pair = rotated();
     pair.hub.eraseFormer = true;
     for (let steps = 0; steps < 5 && pair.agent.effect.type !== 'persist'; steps += 1) pair.step();

@@ -1,4 +1,11 @@
-/** Chooses the places of a file when root connects it. */
+/**
+ * Decides which settings of a file the agent may overwrite, when root connects the file as a managed file (one in which
+ * the agent replaces a secret). A copy is one occurrence of the secret in the file. Each copy receives a verdict:
+ * - `skipped`: root has excluded it with `--skip`.
+ * - `place`: it is an approved location, because nothing about it is doubtful, root has listed it with `--place`, or it
+ *   was approved earlier.
+ * - `undecided`: root must choose.
+ */
 import { isRollcallError } from '@rollcall/core/errors';
 import {
   type Approval,
@@ -18,16 +25,17 @@ export interface Choices {
   /** The names from --place and --skip. */
   readonly place?: readonly string[] | undefined;
   readonly skip?: readonly string[] | undefined;
-  /** From an earlier command. It counts for the other names. */
+  /** The approval from an earlier command. It applies to the names that `place` and `skip` do not list. */
   readonly former?: Approval | undefined;
-  /** The other files of the same program. */
+  /** The contents of the other files of the same program. */
   readonly beside?: readonly Uint8Array[] | undefined;
-  /** By secret. */
+  /** For each secret, the settings that contain the user and the password of a login separately. */
   readonly pairings?: Readonly<Record<string, Pairing>> | undefined;
 }
 
 export interface EvaluatedCopy extends Copy {
   readonly verdict: 'place' | 'skipped' | 'undecided';
+  /** Why this copy may not be a setting for the secret, or `undefined` if there is no such reason. */
   readonly doubt: string | undefined;
 }
 
@@ -36,7 +44,11 @@ export interface Proposal {
   readonly approval: Approval;
 }
 
-/** Throws what the agent would report, except that the file may have no place. */
+/**
+ * Returns each copy in `content` with its verdict, and the approval to store. It writes nothing, but tries the edits,
+ * and throws the error that the agent would later report, such as `managed_file_unsupported` or
+ * `managed_file_ambiguous`. It does not throw `managed_file_no_copy`, so the approval may contain no location.
+ */
 export function approvePlaces(
   path: string,
   content: Uint8Array,
@@ -53,12 +65,13 @@ export function approvePlaces(
     values: held.accept.flatMap(({ version }) => values.get(version) ?? []),
   });
   const present = findCopies(content, { ...sought, hashes });
-  // A disabled key in a list stays there, so it is no part of the place.
+  // A disabled key in a list of keys is left unchanged, so it is not part of the approved location.
   const found = present.map(
     (copy) =>
       accepted.find(({ name, line }) => copy.words.length > 1 && name === copy.name && line === copy.line) ?? copy,
   );
-  // A file without any place has no approval, so this one tells the wrapper what is skipped there.
+  // Include the other files. A file without an approved location has no approval of its own, so this approval tells the
+  // wrapper (`rollcall run`) what is skipped there.
   const all = [...found, ...beside.flatMap((other) => findCopies(other, sought))];
   const skipped = [
     ...new Set([
@@ -71,7 +84,7 @@ export function approvePlaces(
   const kept = coverCopies(present, { skipped: skip, kept: formerKept }, values);
   const surplus = findSurplus(present, { skipped, kept }, values);
   const rest = all.filter(({ name }) => !skipped.includes(name));
-  const judged = found.map((copy): EvaluatedCopy => {
+  const evaluated = found.map((copy): EvaluatedCopy => {
     if (surplus.some(({ name, line }) => name === copy.name && line === copy.line))
       return { ...copy, doubt: 'a new copy has the same name as a skipped copy', verdict: 'undecided' };
     const same = found.filter(({ name }) => name === copy.name);
@@ -83,7 +96,7 @@ export function approvePlaces(
   const isPaired = ({ name }: Copy): boolean =>
     passwords.includes(name) || former?.places.some((one) => one.name === name && one.hasUserElsewhere) === true;
   const copies = [
-    ...judged.map((copy): EvaluatedCopy => (isPaired(copy) ? { ...copy, hasUserElsewhere: true } : copy)),
+    ...evaluated.map((copy): EvaluatedCopy => (isPaired(copy) ? { ...copy, hasUserElsewhere: true } : copy)),
     ...(userNames.length > 0 ? findCopies(content, { ...sought, isUserPlace: (name) => userNames.includes(name) }) : [])
       .filter(({ isUser }) => isUser)
       .map(
@@ -94,7 +107,7 @@ export function approvePlaces(
         }),
       ),
   ];
-  // Sorted, so that moved lines are no reason to restart a unit.
+  // Sort the locations, so that moving lines in the file does not cause a restart of a unit.
   const approval = {
     places: copies
       .filter(({ verdict }) => verdict === 'place')

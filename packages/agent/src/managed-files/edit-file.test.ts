@@ -66,7 +66,7 @@ class Managed {
   }
 }
 
-describe('a place', () => {
+describe('an approved location', () => {
   it.each([
     ['export API_TOKEN="§"', 'API_TOKEN'],
     ['§', 'value'],
@@ -90,7 +90,7 @@ describe('a place', () => {
     expect([file.send(NEW), file.text]).toEqual([undefined, text.replace('§', NEW)]);
   });
 
-  it('is found after lines have moved, and its own has changed', () => {
+  it('is found after lines have moved, and its own line has changed', () => {
     const file = new Managed(`[a]\ntoken=${OLD}\n[b]\ntoken=${OLD}`).connect(OLD, { skip: ['b.token'] });
     file.text = `[b]\ntoken=${OLD}\n[a]\nport=1\ntoken = "${OLD}" # ours`;
     file.send(NEW, OLD);
@@ -107,7 +107,7 @@ describe('a place', () => {
     expect([file.connect().send(NEW), file.text]).toEqual([undefined, text.replaceAll(OLD, NEW)]);
   });
 
-  it('is not a key with the value of a token, unless root names it', () => {
+  it('is not an encryption key with the same value as the token, unless root approves it', () => {
     const text = `API_TOKEN=${OLD}\nENCRYPTION_KEY=${OLD}\n#ENCRYPTION_KEY=${OLD}`;
     const file = new Managed(text).connect();
     expect([file.undecided, file.send(NEW), file.text]).toEqual([
@@ -150,14 +150,14 @@ describe('a place', () => {
     expect([file.send(NEW, OLD), file.text]).toEqual([undefined, `URL=https://a:${NEW}@host/x`]);
   });
 
-  it('takes a quote in base64 only if that has nothing but the credential', () => {
+  it('accepts a value with a quote inside base64 only if the encoded text is just the credential', () => {
     const odd = `${NEW}","admin":"yes`;
     expect(new Managed(`A=${base64(`{"token":"${OLD}"}`)}`).connect().send(odd)).toBe('managed_file_unsupported');
     const bare = new Managed(`A=${base64(OLD)}`).connect();
     expect([bare.send(odd), bare.text]).toEqual([undefined, `A=${base64(odd)}`]);
   });
 
-  it('keeps a length that the file stores', () => {
+  it('rejects a value of another length if the file stores the length', () => {
     const file = new Managed(`a:1:{s:5:"token";s:32:"${OLD}";}`).connect();
     expect([file.send(`${NEW}0`), file.send(NEW)]).toEqual(['managed_file_unsupported', undefined]);
   });
@@ -224,7 +224,7 @@ describe('a list of keys', () => {
   });
 });
 
-describe('a file of 0.5.0', () => {
+describe('a file that release 0.5.0 connected', () => {
   function recorded(text: string, copies: number, ...values: string[]): Managed {
     const earlier = values.map((value) => ({ bytes: value.length, digest: digestOf(value), user: '' }));
     return Object.assign(new Managed(text), {
@@ -232,14 +232,14 @@ describe('a file of 0.5.0', () => {
     });
   }
 
-  it('keeps its places, and follows a new copy', () => {
+  it('keeps its locations, and also updates a new copy', () => {
     const file = recorded(`A=${NEW}\nB=${NEW}`, 2, OLD, NEW);
     expect(file.send(NEW)).toBeUndefined();
     file.text = `A=${NEW}\nC=${OLD}\nMY_TOKEN=${NEW}`;
     expect([file.send(THIRD), file.text]).toEqual([undefined, `A=${THIRD}\nC=${THIRD}\nMY_TOKEN=${THIRD}`]);
   });
 
-  it('does not follow a command that the hub has foreseen', () => {
+  it('does not overwrite a command whose text the hub has sent as a version', () => {
     const file = recorded(`TOKEN=${OLD}`, 1, OLD);
     file.send(COMMAND);
     file.text += `\n@daily root ${COMMAND}`;
@@ -293,7 +293,9 @@ describe('for any file and any values from the hub', () => {
   });
   const literally = (text: string) => text.replaceAll(/[^\w§]/g, '\\$&');
 
-  it('every byte outside the places stays, and no value ends its string', { timeout: 120_000 }, () => {
+  it('every byte outside the approved locations is unchanged, and no value breaks out of its string', {
+    timeout: 120_000,
+  }, () => {
     let writes = 0;
     const property = fc.property(
       fc.shuffledSubarray([...settings], { minLength: 1, maxLength: 4 }),

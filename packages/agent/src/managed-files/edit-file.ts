@@ -1,4 +1,11 @@
-/** Writes each version into the places of a managed file. The hub chooses the values, and must not change anything else with them. */
+/**
+ * Computes, in memory, what a managed file would contain with each accepted version of a secret. A managed file is an
+ * operator's own file, in which the agent may change only certain settings (`places`). A copy is one occurrence of the
+ * secret. A holding is one number that encodes a version, or two versions for a list of keys.
+ *
+ * The hub chooses the values, and must not be able to change anything else in the file through them. So each result is
+ * searched again, and is refused unless everything outside those settings is unchanged.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import {
   type Approval,
@@ -22,7 +29,9 @@ import { type FileAssignment, listOf } from './secondary.ts';
 
 export type { Learned };
 
-/** The file with one holding. */
+/**
+ * The file's content with one holding, the copies in that content, and what the agent must remember if it writes it.
+ */
 export interface Edition {
   readonly content: Buffer;
   readonly copies: readonly Copy[];
@@ -30,16 +39,25 @@ export interface Edition {
 }
 
 export interface Editions extends FoundPlaces {
-  /** For each holding that a program can get now. */
+  /** The edition for each holding that a program can receive now. */
   readonly byHolding: ReadonlyMap<number, Edition>;
-  /** Why one of them is missing, or the blocker. */
+  /**
+   * The `blocker` if there is one, or else the reason why an edition is missing. `undefined` if there is no problem.
+   */
   readonly error: Error | undefined;
 }
 
-/** Configuration management usually has the first value, and a restored backup a recent one. */
+/**
+ * How many of the first and the latest values are remembered, to recognize a reverted file. Configuration management
+ * usually writes back the first value, and a restored backup contains a recent one.
+ */
 const KEPT = { first: 8, last: 56 } as const;
 
-/** Throws if the file has no place left. */
+/**
+ * Returns the file's edition for each accepted holding. A holding that cannot be written safely is left out, and the
+ * reason is returned in `error`. Throws the errors of `findPlaces`, such as `managed_file_no_copy` if no setting with
+ * the secret is left.
+ */
 export function listEditions(
   path: string,
   content: Uint8Array,
@@ -71,6 +89,9 @@ export function listEditions(
   return { ...found, byHolding, error };
 }
 
+/**
+ * Returns the edition with `sought.values`. Throws `managed_file_unsupported` if those values cannot be written safely.
+ */
 function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, sought: Sought): Edition {
   const { values, earlier = [] } = sought;
   const [key, other] = values as [Value, Value?];
@@ -81,7 +102,7 @@ function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, so
   const plain = values.map(({ secret, user }) => ({ bytes: secret.length, digest: digestOf(secret), user }));
   if (values.some((value) => embeds(value, earlier))) refuse('the new version contains an earlier one');
 
-  // The next pass must find exactly what this one writes, or a later version would replace something else.
+  // The next search must find exactly what this edit writes, or a later version would replace something else.
   const after = findCopies(next, { ...sought, earlier: [...earlier, ...plain] }).filter(
     ({ opening }) => !opening || hasEmptied,
   );
@@ -93,7 +114,8 @@ function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, so
     written.some((copy) => copy.words.length !== countKeys(copy))
   )
     refuse('the new version could not be distinguished from the surrounding text');
-  // A file without an approval would follow such a copy.
+  // In a file without an approval, the agent infers the settings from the values. It would start to overwrite any other
+  // setting that already contains the new value.
   const isNew = ({ digest }: Earlier): boolean => earlier.every((one) => one.digest !== digest);
   const stray = inferred && after.find(({ name, digests }) => !names.includes(name) && digests.some(isNew));
   if (stray) refuse(`line ${stray.line} already contains the new version`);
@@ -112,7 +134,10 @@ function spellingOf(copies: readonly Copy[]): Pick<Learned, 'escapes' | 'context
   return { escapes: copies.map(({ escapes }) => escapes), contexts: copies.map(({ context }) => context) };
 }
 
-/** If a tool wrote `OLD` back before `@host`, the version `OLD@host` would make that host a part of the place. */
+/**
+ * Returns whether a new value consists of an earlier value plus text with punctuation. That is unsafe: if a tool wrote
+ * `OLD` back in front of `@host`, the version `OLD@host` would make the host name part of what the agent replaces.
+ */
 function embeds({ secret }: Value, earlier: readonly Earlier[]): boolean {
   const words = [...findEarlier(Buffer.from(`\n${secret}\n`), earlier)];
   const isKnown = words.some(({ from, to }) => from === 0 && to === secret.length);
@@ -132,6 +157,7 @@ function listHoldings(held: FileAssignment): (readonly [version: number, other?:
   ]);
 }
 
+/** Removes duplicates, and keeps only the first and the latest values, as `KEPT` specifies. */
 function remember(words: readonly Earlier[]): Earlier[] {
   const distinct = [...new Map(words.map((word) => [`${word.digest} ${word.user}`, word])).values()];
   return distinct.filter((_, at) => at < KEPT.first || at >= distinct.length - KEPT.last);

@@ -1,4 +1,10 @@
-/** Finds the places in the present content of a managed file, and says what is wrong with them. */
+/**
+ * Finds where the agent must write a secret in the current content of a managed file (an operator's own file), and what
+ * prevents a complete rewrite. `edit-file.ts` calls it before it computes any edit.
+ *
+ * A copy is one occurrence of a current or earlier value of the secret. A place is a setting that the agent may
+ * overwrite. The places come from root's approval, or are inferred from the copies if the file has no approval.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import {
   type Approval,
@@ -28,7 +34,7 @@ export interface FoundPlaces {
   readonly places: readonly Place[];
   /** The copies at those places. */
   readonly copies: readonly Copy[];
-  /** The copies elsewhere that nobody has decided about. */
+  /** The copies in other settings, which root has neither approved nor skipped. */
   readonly undecided: readonly Copy[];
   readonly inferred: Learned['inferred'];
   readonly hashes: Sought['hashes'];
@@ -38,19 +44,24 @@ export interface FoundPlaces {
 }
 
 /** A password with fewer characters may be an ordinary word of the file, such as `postgres`. */
-const UNLIKE_A_WORD = 9;
+const MIN_DISTINCT_LENGTH = 9;
 
-/** Accepted and disabled versions. */
+/** Returns the values of the assignment's accepted and disabled versions, by version number. */
 export function valuesOf(held: Assignment): Map<number, Value> {
   const tokens = readTokens(held, [...held.accept, ...(held.refuse ?? [])]);
   return new Map(tokens.map(([text, { version }]) => [version, valueIn(text)]));
 }
 
+/** Returns the names of the approved settings that contain only the user name of a login. */
 export function listUserPlaces(approval: Approval | undefined): string[] {
   return approval?.places.map(({ name }) => name).filter(namesUser) ?? [];
 }
 
-/** Throws if no place is left. */
+/**
+ * Returns the places, the copies at them, and the undecided copies. Throws `managed_file_unsupported` if the content is
+ * not text. If no place contains the secret any more, throws the blocker, or else `managed_file_no_copy`. Otherwise a
+ * blocker is returned and not thrown: an ambiguous place, a copy that cannot be edited, or a missing approved place.
+ */
 export function findPlaces(
   content: Uint8Array,
   held: FileAssignment,
@@ -62,7 +73,7 @@ export function findPlaces(
   const list = listOf(held);
   const byVersion = valuesOf(held);
   const all = [...byVersion.values()];
-  const had = all.filter(({ secret, user }) =>
+  const seenBefore = all.filter(({ secret, user }) =>
     earlier.some((one) => one.digest === digestOf(secret) && one.user === user),
   );
   const accepted = held.accept.flatMap(({ version }) => byVersion.get(version) ?? []);
@@ -78,10 +89,12 @@ export function findPlaces(
       : inferPlaces(found, learned, isKnown, held.isKey);
     return { places, doubted, ...locate(found, places, isKnown) };
   };
-  // A further version counts only if it fills a place. So a list keeps a disabled key that the agent did not put there.
+  // Search first for the values that the file has contained, then also for the accepted ones, then for all. A wider
+  // search wins only if it fills more places, or the narrower one found nothing. So a list keeps a disabled key that
+  // the agent did not put there.
   const rank = ({ copies, doubted }: ReturnType<typeof attempt>): number =>
     [...copies, ...doubted].filter(({ isComment, isList }) => !isComment && !isList).length;
-  const { places, doubted, copies, lost, ambiguous } = [had, [...had, ...accepted], all]
+  const { places, doubted, copies, lost, ambiguous } = [seenBefore, [...seenBefore, ...accepted], all]
     .map(attempt)
     .reduce((best, next) =>
       rank(next) > rank(best) || best.copies.length + best.ambiguous.length + rank(best) === 0 ? next : best,
@@ -92,7 +105,7 @@ export function findPlaces(
   const blocker =
     problemWith('managed_file_ambiguous', unclear) ??
     findUnreachable(content, { values: all, earlier }) ??
-    // Without an approval, a copy may also leave the file.
+    // Without an approval, a place may disappear from the file, as long as another remains.
     problemWith('managed_file_no_copy', approval || isEmpty ? lost : []);
   if (isEmpty) throw blocker ?? new RollcallError('managed_file_no_copy');
   const decided = new Set([...places.map(({ name }) => name), ...(approval?.skipped ?? [])]);
@@ -118,7 +131,10 @@ function problemWith(
   return names.length === 0 ? undefined : new RollcallError(code, { cause: `at ${names.join(', ')}` });
 }
 
-/** A value shows only how its own marks are written. Earlier values at the same place have shown others. */
+/**
+ * Returns the copies with the escape sequences learned earlier at the same place added. A value shows only how its own
+ * special characters are escaped, and earlier values may have shown others.
+ */
 export function withEscapes(copies: readonly Copy[], { escapes, contexts }: Omit<Learned, 'earlier'>): Copy[] {
   return copies.map((copy) => {
     const same = copies.filter((one) => !one.opening && (contexts === undefined || one.context === copy.context));
@@ -127,9 +143,13 @@ export function withEscapes(copies: readonly Copy[], { escapes, contexts }: Omit
   });
 }
 
-/** The scan leaves a managed file out, so this repeats its search on what cannot be a place. */
+/**
+ * Returns `managed_file_unsupported` if the file contains a copy that the agent cannot edit, such as a compressed one,
+ * and otherwise `undefined`. The host's scan for copies does not report managed files, so this repeats its search on
+ * the text outside the editable copies.
+ */
 function findUnreachable(content: Uint8Array, sought: Sought): RollcallError | undefined {
-  const distinct = sought.values.filter((value) => isDistinct(value, UNLIKE_A_WORD));
+  const distinct = sought.values.filter((value) => isDistinct(value, MIN_DISTINCT_LENGTH));
   const search = createWordSearch(distinct.map(({ secret }) => Buffer.from(secret)));
   let error: RollcallError | undefined;
   visitLayers(mask(content, findCopies(content, sought), ' '), (piece) => {

@@ -78,7 +78,7 @@ describe('a managed file', { timeout: 60_000 }, () => {
   it.each([
     [false, 'file_reverted'],
     [true, undefined],
-  ])('takes an old version for the work of another tool, except after a pause (paused: %s)', async (isPaused, gap) => {
+  ])('treats an old version as the work of another tool, except after a pause (paused: %s)', async (isPaused, gap) => {
     const file = await manage();
     await file.put(sending(2));
     if (isPaused) await file.destination.recordPause?.();
@@ -166,7 +166,7 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect(await checkInMs(sending(1))).toBe(1_000);
   });
 
-  it('follows the wrapped program that started last, until that version ends', async () => {
+  it('follows the wrapped program that started last, until its version is no longer accepted', async () => {
     const file = await manage();
     const after = async (...claims: Parameters<Managed['claim']>) => {
       file.claim(...claims);
@@ -203,7 +203,7 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect([(await restart()).failure, file.read()]).toEqual([undefined, textOf(2)]);
   });
 
-  it('is repaired and named for a day after a tool wrote back a forgotten version', async () => {
+  it('is repaired, and reported as reverted for a day, after a tool wrote back a forgotten version', async () => {
     const file = await manage();
     for (const version of [2, 3]) await file.put(sending(version));
     file.destination = file.start();
@@ -249,7 +249,7 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect((await file.put(sending(2))).state).toBe('unreloaded');
   });
 
-  it('gives the other version of a key to an empty list, and spells an odd key as before', async () => {
+  it('writes the other version of a key into an empty list, and keeps the spelling of a key with special characters', async () => {
     const file = await manage();
     const odd = 'django-insecure-a$b(c#d%e&f0123456789';
     const next = tokenText(2);
@@ -306,7 +306,7 @@ describe('a managed file', { timeout: 60_000 }, () => {
     ]);
   });
 
-  it('with a lost place changes its other places, and restarts, only once their version has ended', async () => {
+  it('with a missing approved location changes the others, and restarts, only once their version is no longer accepted', async () => {
     const file = await manage({ restart_unit: 'app.service' });
     file.write(`PEER=${tokenText(1)}\n${textOf(1)}`);
     file.connect();
@@ -318,7 +318,7 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect((await file.put(sending(2))).problem).toBe('managed_file_no_copy');
   });
 
-  it('proves before the switch, and while its program waits for a turn, that it can be replaced', async () => {
+  it('checks before the switch, and while its program waits for a restart slot, that it can be replaced', async () => {
     const file = await manage();
     file.claim(['reads', 1]);
     const switched = sending(2, 1);
@@ -336,7 +336,7 @@ describe('a managed file', { timeout: 60_000 }, () => {
     ['true', 'replaceable'],
     ['mount --bind env env', 'it is a mount point'],
     ['head -c 64k /dev/zero >fill 2>&-', 'its disk is full'],
-  ])('after `%s` is found out without a write: %s', async (fault, outcome) => {
+  ])('after `%s` is reported as a problem without a write: %s', async (fault, outcome) => {
     const { directory } = await manage();
     const code = `const { withFile } = await import('${new URL('../adapters/managed-files/with-file.ts', import.meta.url).href}');
       const proof = withFile('${directory}/env', (file) => file.assertReplaceable(9));
@@ -399,7 +399,7 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect([isReplaced, file.read()]).toEqual([false, 'edited']);
   });
 
-  it('counts as tracked once git has it', async () => {
+  it('counts as tracked once it is added to git', async () => {
     const { directory: cwd, path } = await manage();
     execFileSync('git', ['init', '-q'], { cwd });
     expect(askGit(path)).toBe('untracked');

@@ -17,6 +17,6 @@ it.each<[Partial<FileFacts>, number]>([
   [{ units: { awaits: [2], isRunning: true } }, 2],
   [{ units: { awaits: [], isRunning: true }, restart: 'now' }, 2],
   [{ units: { awaits: [], isRunning: true }, claims: [{ kind: 'awaits', version: 2, id: 0 }] }, 2],
-])('changes the file of a running unit only in the turn of a program that reads it: %j', (facts, holding) => {
+])('changes the file of a running unit only in the restart slot of a program that reads it: %j', (facts, holding) => {
   expect(holdingAfter(facts)).toBe(holding);
 });

@@ -1,4 +1,9 @@
-/** Opens, reads and replaces a managed file together with the file that contains its secondary token. */
+/**
+ * Opens, reads and replaces a managed file together with its secondary file, for `managed-destination.ts`. The managed
+ * file (the primary) is an operator's own file in which the agent replaces a secret. The secondary is a separate file
+ * from which the server reads a second token that it accepts, so that both versions work during a rotation. A holding
+ * is one number that encodes the versions in the pair.
+ */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Earlier } from '@rollcall/core/internal/managed-files';
 import type { TokenFileConfig } from '@rollcall/protocol';
@@ -27,7 +32,11 @@ interface Ports {
   readonly withFile: <Result>(path: string, use: (file: OpenFile) => Promise<Result>) => Promise<Result>;
 }
 
-/** Opens both files. `use` also runs if the secondary cannot be opened, so that a leaked token still leaves the primary. */
+/**
+ * Opens the primary, and the secondary file if one is configured, and resolves to the result of `use`. Rejects if the
+ * primary cannot be opened. If only the secondary cannot be opened, `use` receives a `managed_file_secondary_unusable`
+ * error in its place, so that a leaked token can still be removed from the primary.
+ */
 export function withFiles<Result>(
   ports: Ports,
   { path, secondary }: TokenFileConfig,
@@ -49,7 +58,10 @@ export function withFiles<Result>(
   });
 }
 
-/** Returns the secondary file, or why the agent must not write it. `earlier` are the values that the pair has contained. */
+/**
+ * Classifies the secondary file: `none` if there is none, `unusable` with the reason why the agent must not write it,
+ * or `usable`. `earlier` describes the values that the two files have contained.
+ */
 export function readSecondaryFile(held: FileAssignment, files: OpenFiles, earlier: readonly Earlier[]): SecondaryFile {
   const { primary, secondary: file } = files;
   const { secondary } = held;
@@ -69,7 +81,10 @@ export function readSecondaryFile(held: FileAssignment, files: OpenFiles, earlie
   };
 }
 
-/** Returns what the secondary adds to the facts of the primary. `left` is the holding that the agent last wrote. */
+/**
+ * Returns what the secondary adds to the input of `planFile`. An unusable secondary becomes a blocker, and counts as
+ * current only for `left`, the holding that the agent last wrote.
+ */
 export function factsOfSecondary(
   secondary: SecondaryFile,
   { blocker, error }: Editions,
@@ -92,7 +107,10 @@ export function listWritten(primary: OpenFile, secondary: SecondaryFile): OpenFi
   return secondary.kind === 'usable' ? [primary, secondary.file] : [primary];
 }
 
-/** Writes the plan into both files. Resolves to false if someone else has changed one of them meanwhile. */
+/**
+ * Writes the plan to the primary, and to the secondary if it is usable. Resolves to `false` if someone else has changed
+ * one of them meanwhile.
+ */
 export function replaceWithSecondary(primary: OpenFile, secondary: SecondaryFile, plan: FilePlan): Promise<boolean> {
   if (secondary.kind !== 'usable') return primary.replace(plan.content);
   return replaceTogether([

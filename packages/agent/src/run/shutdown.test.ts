@@ -34,7 +34,7 @@ async function boot() {
   return { clock, host, reports, announce, heartbeat };
 }
 
-it('hurries a last heartbeat if the agent stops first, and waits only for that', async () => {
+it('triggers a last heartbeat if the agent stops before the programs, and waits only until the hub accepts it', async () => {
   const { host, reports, announce, heartbeat } = await boot();
   host.isStopping = true;
   const news = reports.news();
@@ -44,19 +44,19 @@ it('hurries a last heartbeat if the agent stops first, and waits only for that',
   await announced;
 });
 
-it('gives the reason with the first report of an end, but excuses no earlier failure', async () => {
+it('attributes an exit to the shutdown in its first report, but not a failure from before the shutdown', async () => {
   const { heartbeat } = await boot();
   expect(await heartbeat({ unit: 'failed' })).toBeUndefined();
   expect(await heartbeat({ isStopping: true, wrapped: 'stopped' })).toEqual(['run-1']);
 });
 
-it('says nothing if only the agent stops', async () => {
+it('reports no shutdown if only the agent stops', async () => {
   const { announce, heartbeat } = await boot();
   await announce();
   expect([await heartbeat(), await (await boot()).heartbeat()]).toEqual([undefined, undefined]);
 });
 
-it('stops without the hub, and tells it after the boot until a heartbeat has named the programs', async () => {
+it('stops if the hub is unreachable, and reports the shutdown after the boot until a heartbeat has listed the programs', async () => {
   const { clock, host, announce } = await boot();
   host.isStopping = true;
   const announced = announce();

@@ -1,6 +1,8 @@
 /**
- * Tells the hub which programs end because their machine shuts down. systemd stops them and the agent in any order, so the
- * agent asks whenever a program ends, and when it is stopped itself. What the hub misses, it hears after the next boot.
+ * Tells the hub which programs exit because their machine is shutting down, so that the hub can distinguish that from a
+ * failure. systemd stops the programs and the agent in any order. So the agent checks for a shutdown whenever a program
+ * exits, and when it is stopped itself. It also stores the ids of programs under `rollcall run` (the wrapper), and
+ * reports them after the next boot in case the hub missed them.
  */
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
@@ -19,17 +21,26 @@ export interface ShutdownPorts extends RecordPorts {
 
 export interface Shutdown {
   readonly reports: ReportsPort;
-  /** Await this before each report, so that no end reaches the hub without its reason. */
+  /**
+   * Checks whether the machine is shutting down, if another program has stopped running. Await this before each report,
+   * so that no exit reaches the hub without its reason.
+   */
   readonly explainEnds: () => Promise<void>;
-  /** Call this when the agent is asked to stop, and keep sending heartbeats until it resolves. */
+  /**
+   * If the machine is shutting down, triggers a last heartbeat, and waits until the hub accepts it or `LAST_REPORT_MS`
+   * has passed. Call this when the agent is asked to stop, and keep sending heartbeats until it resolves.
+   */
   readonly announce: () => Promise<void>;
 }
 
-/** An unreachable hub delays a shutdown by this long. */
+/**
+ * How long the agent waits for the hub to accept its last heartbeat. An unreachable hub delays a shutdown by this long.
+ */
 export const LAST_REPORT_MS = 3_000;
 
 const RUNNING: readonly string[] = ['starting', 'up', 'restarting'];
 
+/** Loads the ids stored by the previous run, and returns the hooks that add `shutDown` to heartbeats. */
 export async function watchShutdown(ports: ShutdownPorts): Promise<Shutdown> {
   const record = keepRecord<{ ids: readonly string[] }>(
     ports,
@@ -39,22 +50,28 @@ export async function watchShutdown(ports: ShutdownPorts): Promise<Shutdown> {
   );
   await record.refresh();
   const changed = createWakeup();
-  const heard = new AbortController();
-  /** From an earlier boot, until the hub has them. */
-  let earlier = record.get().ids;
-  /** The programs that this shutdown ends, and whether each has a wrapper. */
+  const lastReportAccepted = new AbortController();
+  /** The ids of programs that an earlier shutdown stopped. Cleared once the hub has received them. */
+  let fromEarlierBoot = record.get().ids;
+  /** The programs that this shutdown stops, and whether each has a wrapper. */
   const ending = new Map<string, boolean>();
-  /** A shutdown must not hide that these had failed or ended before it. */
+  /**
+   * The programs that had failed or exited before the shutdown. They are not attributed to it, which would hide the
+   * failure.
+   */
   let down: ReadonlySet<string> = new Set();
   let isStopping = false;
   let sent: { readonly isWhole: boolean; readonly isLast: boolean } | undefined;
 
   const listPrograms = (): ProgramReport[] => ports.states().flatMap(({ programs = [] }) => programs);
   const listDown = (): string[] => listPrograms().flatMap(({ id, state }) => (RUNNING.includes(state) ? [] : id));
-  /** Between a write and the next look, a run file names no programs. */
+  /**
+   * Returns whether the list of programs is complete. Between a write and the next poll, a token file of `rollcall run`
+   * lists no programs.
+   */
   const isWhole = (): boolean => ports.states().every(({ isRun, programs }) => !isRun || programs !== undefined);
 
-  async function ask(): Promise<void> {
+  async function checkMachineStopping(): Promise<void> {
     if (await ports.isMachineStopping()) isStopping = true;
   }
 
@@ -63,7 +80,7 @@ export async function watchShutdown(ports: ShutdownPorts): Promise<Shutdown> {
       if (isStopping) return;
       const found = listDown();
       isNew = found.some((id) => !down.has(id));
-      if (isNew) await ask();
+      if (isNew) await checkMachineStopping();
       if (!isStopping) down = new Set(down.size === 0 || isWhole() ? found : [...down, ...found]);
     }
   }
@@ -75,29 +92,30 @@ export async function watchShutdown(ports: ShutdownPorts): Promise<Shutdown> {
 
   function take(): HeartbeatReports {
     changed.wake();
-    if (!isStopping && earlier.length === 0) return {};
+    if (!isStopping && fromEarlierBoot.length === 0) return {};
     if (isStopping) recordEnding();
     sent = { isWhole: ports.states().length > 0 && isWhole(), isLast: isStopping };
-    return { shutDown: [...ending.keys(), ...earlier].slice(0, limits.tokenFilesPerHost) };
+    return { shutDown: [...ending.keys(), ...fromEarlierBoot].slice(0, limits.tokenFilesPerHost) };
   }
 
   function taken(): void {
     if (sent?.isWhole !== true) return;
-    earlier = [];
-    if (sent.isLast) heard.abort();
+    fromEarlierBoot = [];
+    if (sent.isLast) lastReportAccepted.abort();
   }
 
   async function announce(): Promise<void> {
     if (!ports.states().some(({ isRun, programs }) => isRun || programs)) return;
-    if (!isStopping) await ask();
+    if (!isStopping) await checkMachineStopping();
     if (isStopping) {
       recordEnding();
       changed.notify();
-      await ports.clock.sleep(LAST_REPORT_MS, heard.signal);
+      await ports.clock.sleep(LAST_REPORT_MS, lastReportAccepted.signal);
     }
-    // The id of a unit or command is in use again after the boot, but a new wrapper has a new id.
+    // Store only wrapped programs. The id of a unit or command is in use again after the boot, but a new wrapper has a
+    // new id.
     const wrapped = [...ending].flatMap(([id, isWrapped]) => (isWrapped ? id : []));
-    await record.update({ ids: [...earlier, ...wrapped].slice(0, limits.tokenFilesPerHost) });
+    await record.update({ ids: [...fromEarlierBoot, ...wrapped].slice(0, limits.tokenFilesPerHost) });
   }
 
   return { reports: { take, taken, news: changed.wait }, explainEnds, announce };

@@ -65,7 +65,7 @@ async function watchDaemon(...managed: { name: string }[]) {
   };
 }
 
-it('lets no wrapper stop its program for a file that cannot be written, and names the cause', async () => {
+it('lets no wrapper stop its program for a file that cannot be written, and reports the cause', async () => {
   const file = { name: 'env', secret: 'api', path: '/env', inPlace: true, isStuck: true, cause: 'its disk is full' };
   const { ofWrapper, ofAgent, runs, poll } = await watchDaemon(file);
   const isManaged = () => ofAgent.get('api')?.some(({ kind }) => kind === 'manages');
@@ -80,7 +80,7 @@ it('lets no wrapper stop its program for a file that cannot be written, and name
   expect(isManaged()).toBe(true);
 });
 
-it('lets a wrapper exit only after it has seen the stop on the run file of each secret', async () => {
+it('lets a wrapper exit only after the agent has seen the stop on the run file of each secret', async () => {
   const { ofWrapper, poll, mayExit } = await watchDaemon();
   ofWrapper.set('db', stopped);
   await poll();
@@ -90,7 +90,7 @@ it('lets a wrapper exit only after it has seen the stop on the run file of each 
   expect(mayExit()).toBe(true);
 });
 
-it('keeps the news of a stop through the heartbeats of a delivery, which name no programs', async () => {
+it('still reports a stop after the heartbeats during a delivery, which list no programs', async () => {
   const { ofWrapper, written, poll, heartbeat } = await watchDaemon();
   ofWrapper.set('api', stopped).set('db', stopped);
   await poll();

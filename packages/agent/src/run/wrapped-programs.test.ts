@@ -13,7 +13,7 @@ it.each<[Grants, boolean]>([
   [{ turns: [], onlyAccepts: [2] }, true],
   // Another process of the token file has the overdue version.
   [{ turns: [], onlyAccepts: [1, 2] }, false],
-])('passes on a turn with %j: %s', (grants, hasTurn) => {
+])('passes on a restart slot with %j: %s', (grants, hasTurn) => {
   const programs = Object.assign(new WrappedPrograms(), { grants });
   programs.read(toProgramClaims(web));
   expect(readAgentAnswer(programs.answer(), 7)).toEqual({ agent: 'current', hasTurn, isNoted: false });
@@ -22,7 +22,7 @@ it.each<[Grants, boolean]>([
   expect(programs.report(1)).toMatchObject({ isWaiting: false, programs: [{ state: 'up', isBehind: false }] });
 });
 
-it('reports an end until a heartbeat has certainly carried it', () => {
+it('reports an exit until the hub has certainly received it', () => {
   const programs = new WrappedPrograms();
   programs.read(toProgramClaims({ ...web, state: 'lost', status: 3 }));
   expect(readAgentAnswer(programs.answer(), 7).isNoted).toBe(true);
@@ -36,7 +36,7 @@ it('reports an end until a heartbeat has certainly carried it', () => {
   expect([programs.report(2).programs, programs.answer().length]).toEqual([[], 1]);
 });
 
-it('keeps a program while its claims change, and notices a wrapper that takes no turns', () => {
+it('keeps a program while its claims change, and notices a wrapper that does not wait for restart slots', () => {
   const programs = new WrappedPrograms();
   programs.read([...toProgramClaims(web), restarts(100)]);
   expect(programs.report(1)).not.toHaveProperty('skipsTurns');

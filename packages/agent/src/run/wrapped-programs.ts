@@ -1,4 +1,11 @@
-/** The daemons of one run file: what their wrappers claim goes to the hub, and the hub's turns go back as claims. */
+/**
+ * Relays between the hub and the daemons that `rollcall run` (the wrapper) has started with one token file.
+ * `watch-runs.ts` keeps one instance for each such file.
+ *
+ * Wrappers describe their programs in claims, which are locks on a run file that encode a message. This class turns
+ * those claims into reports for the hub, and turns the hub's restart slots (permissions to restart, called `turns` in
+ * the protocol) into the agent's own claims.
+ */
 import {
   type Claim,
   fromProgramClaims,
@@ -13,25 +20,41 @@ import type { ProgramReport } from '@rollcall/protocol';
 
 /** What the hub's last response allows. */
 export interface Grants {
-  /** Ids of programs. `ungranted`: an earlier hub grants no turns, and switches one host at a time instead. */
+  /**
+   * The ids of the programs that have a restart slot. `ungranted` means that the hub is an older release, which grants
+   * no slots and switches one host at a time instead. Every program may then restart.
+   */
   readonly turns: readonly string[] | 'ungranted';
-  /** Set after a deadline: the versions that are still accepted. A program with another one needs no turn. */
+  /**
+   * Set after a deadline has passed: the versions that are still accepted. A program that uses another version may
+   * restart without a slot.
+   */
   readonly onlyAccepts?: readonly number[] | undefined;
 }
 
-/** The first heartbeat that the hub accepts after an end may have been sent before it. */
+/**
+ * How many accepted heartbeats must pass before an exited program is forgotten. The first one that the hub accepts
+ * after the exit may have been sent before it.
+ */
 const REPORTS_OF_AN_END = 2;
 
+/** The last known state of each wrapped daemon of one token file. */
 export class WrappedPrograms {
   grants: Grants = { turns: [] };
-  /** The program that may re-encrypt now. */
+  /** The program that may re-encrypt its data now, and the number of the hub's instruction to do so. */
   ordered: { readonly program: string; readonly order: number } | undefined;
   readonly #programs = new Map<number, WrappedProgram>();
-  /** For each program whose wrapper has exited after a last claim: how many heartbeats must still report it. */
+  /** For each program whose wrapper has claimed a final state and exited: how many heartbeats must still report it. */
   readonly #ended = new Map<number, number>();
+  /** The ids of the programs in the latest claims. */
   #present: ReadonlySet<number> = new Set();
+  /** Whether some wrapper restarts its program without waiting for a restart slot. */
   #skipsTurns = false;
 
+  /**
+   * Updates the programs from the current claims. A program that has disappeared is forgotten, unless its exit must
+   * still be reported.
+   */
   read(claims: readonly Claim[]): void {
     const claimed = fromProgramClaims(claims);
     for (const [id, program] of claimed) if (program !== undefined) this.#programs.set(id, program);
@@ -45,7 +68,10 @@ export class WrappedPrograms {
     this.#skipsTurns = wrappers.size > claimed.size;
   }
 
-  /** The claims of the agent. */
+  /**
+   * Returns the claims with which the agent answers: that it tracks this file, which programs may restart (`turn`),
+   * whose exit it has seen (`noted`), and which program may re-encrypt (`order`).
+   */
   answer(): Claim[] {
     const answers = [...this.#programs.values()].flatMap((program): Claim[] => {
       const kind = hasEnded(program.state) ? 'noted' : this.#hasTurn(program) ? 'turn' : undefined;
@@ -57,14 +83,17 @@ export class WrappedPrograms {
     return [{ kind: 'tracks', version: GRANTS_TURNS, id: 0 }, ...answers, ...orders];
   }
 
-  /** `wanted` is the holding that a new process would get. */
+  /**
+   * Returns the reports for the hub. `wanted` is the version that a new process would receive, as encoded by
+   * `holdingOf`. `isWaiting` means that a running or starting program uses another version and has no restart slot yet.
+   */
   report(wanted: number | null): { programs: ProgramReport[]; skipsTurns?: true; isWaiting: boolean } {
     const programs = [...this.#programs.values()]
       .slice(0, limits.programsPerTokenFile)
       .map((program): ProgramReport => {
         const { service, state, handover, budget, restartMs, status, reencryption } = program;
         const isBehind = program.version !== wanted && !hasEnded(state);
-        // From here on, the wrapper may begin at any moment.
+        // Once it has a slot, the wrapper may begin the restart at any moment, so report it as restarting.
         const begins = isBehind && state !== 'failed' && this.#hasTurn(program);
         return {
           ...{ id: idOf(program), service, state: begins ? 'restarting' : state, isBehind, handover, budget },
@@ -79,15 +108,20 @@ export class WrappedPrograms {
     return { programs, isWaiting, ...(this.#skipsTurns && { skipsTurns: true }) };
   }
 
+  /** Returns whether no program is known, running or exited. */
   isEmpty(): boolean {
     return this.#programs.size === 0;
   }
 
+  /** Returns whether the hub may not yet know of some program's exit. */
   hasUnreportedEnd(): boolean {
     return this.#ended.size > 0;
   }
 
-  /** The hub has accepted a heartbeat that named these programs. */
+  /**
+   * Records that the hub has accepted a heartbeat that listed these programs, and forgets exits that were reported
+   * often enough.
+   */
   reported(): void {
     for (const [id, left] of this.#ended) {
       if (left > 1) this.#ended.set(id, left - 1);
@@ -95,6 +129,7 @@ export class WrappedPrograms {
     }
   }
 
+  /** Returns whether the program may restart now. */
   #hasTurn(program: WrappedProgram): boolean {
     const { turns, onlyAccepts } = this.grants;
     const isOverdue = onlyAccepts !== undefined && !holdsOnly(program.version, onlyAccepts);

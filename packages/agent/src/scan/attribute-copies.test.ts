@@ -19,7 +19,7 @@ it.each<[string, Partial<Program> & { reloads?: string; isStale?: boolean }, num
   ['runs under Rollcall for another secret', { kind: 'wrapped', wraps: () => false }, [2]],
   ['has got it as a variable, and has overwritten that', { sourceOf: () => 'environment' }, [2]],
   ['is a job', { daemon: undefined }, []],
-])('judges a reader of a managed file that %s', (_what, { reloads, isStale = true, ...program }, versions) => {
+])('evaluates a reader of a managed file that %s', (_what, { reloads, isStale = true, ...program }, versions) => {
   const request = { tokens, paths: [], excluded: [], managed: [{ path: '/a', secret: 'api', reloads }] };
   const found = findUnconnected(
     [{ secret: 'api', version: 3, place: '/a' }],
@@ -81,7 +81,7 @@ it.each<[Partial<Program>, true | undefined]>([
   [{ kind: 'unit', daemon: undefined }, undefined],
   [{ kind: 'container', addresses: [':80'] }, true],
   [{ kind: 'container' }, undefined],
-])('the container of %j holds accept: %s', (program, holds) => {
+])('the container of %j blocks the accept phase: %s', (program, holds) => {
   const copies = [{ secret: 'api', version: 3, place: '/a' }];
   const [copy] = attributeCopies(copies, [{ ...web, ...program }], { tokens, hasSystemd: true });
   expect(copy?.readers?.[0]?.isUnconnected).toBe(holds);

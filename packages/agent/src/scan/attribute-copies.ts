@@ -1,4 +1,11 @@
-/** Decides which programs use each copy of a token, and how they get it. */
+/**
+ * Decides which programs use each copy of a token that a scan of this host has found, and how they receive it. Such
+ * programs are the copy's readers. `adapters/scan/find-readers.ts` calls these functions after the search.
+ *
+ * A managed file is one in which the agent replaces the secret. A program is connected if the agent reloads or restarts
+ * it after such a change, and wrapped if it runs under `rollcall run`. A daemon that is neither would keep the old
+ * version, so it is marked `isUnconnected`, and blocks a rotation.
+ */
 import { isComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
 import { unitReads } from '@rollcall/protocol/internal/units';
@@ -11,20 +18,27 @@ export type Source = 'environment' | 'arguments' | 'file';
 /** A unit or Compose service, a cron line, or a container or process that belongs to none of them. */
 export interface Program extends Omit<Reader, 'source' | 'secrets' | 'clue' | 'isUnconnected' | 'hasFiles'> {
   readonly kind: 'unit' | 'unwrappable' | 'wrapped' | 'cron' | 'container' | 'process';
-  /** Its first process, if it is a running service of systemd or a supervisor, a running container, or listens. */
+  /**
+   * The id of its first process, if it is a running service of systemd or a supervisor, a running container, or listens
+   * on a port.
+   */
   readonly daemon?: number | undefined;
-  /** `undefined` if nothing shows that the program uses this copy. */
+  /** Returns how the program receives this copy, or `undefined` if nothing shows that it uses the copy. */
   readonly sourceOf: (copy: TokenCopy) => Source | undefined;
   /** For a wrapped unit: whether its wrapper has this secret. */
   readonly wraps?: (secret: string) => boolean;
+  /** Returns the indirect evidence, if the program is only suspected of reading this copy. */
   readonly clueOf?: (copy: TokenCopy) => Clue | undefined;
 }
 
 export interface Setup extends Pick<SearchRequest, 'tokens' | 'managed' | 'units'> {
-  /** Without it, the agent cannot tell daemons from jobs well enough to hold a rotation. */
+  /**
+   * Whether the host runs systemd. Without it, the agent cannot tell daemons from jobs well enough to block a rotation.
+   */
   readonly hasSystemd?: boolean;
 }
 
+/** Returns the copies, each with its `readers`: at most `limits.readersPerCopy` programs, unconnected ones first. */
 export function attributeCopies(copies: readonly TokenCopy[], programs: readonly Program[], setup: Setup): TokenCopy[] {
   const readers = new Map<TokenCopy, Reader[]>(copies.map((copy) => [copy, []]));
   for (const program of programs) {
@@ -49,7 +63,7 @@ export function attributeCopies(copies: readonly TokenCopy[], programs: readonly
       });
     }
   }
-  // The list may be cut, and the hub needs the readers that hold a rotation.
+  // The list may be truncated, and the hub needs the readers that block a rotation.
   const rank = ({ isUnconnected }: Reader): number => (isUnconnected ? 0 : 1);
   return [...readers].map(([copy, all]) => ({
     ...copy,
@@ -57,20 +71,29 @@ export function attributeCopies(copies: readonly TokenCopy[], programs: readonly
   }));
 }
 
-/** A wrapper replaces the variables and arguments of its program, and may give it a template with a hash. */
+/**
+ * Returns whether the program is a daemon that would keep using this copy after a rotation. A wrapper for the same
+ * secret replaces the program's variables and arguments, and may give it a template with a hash, so then only a plain
+ * copy in a file counts.
+ */
 function keepsCopy(program: Program, copy: TokenCopy, source: Source): boolean {
   const { kind, daemon, addresses, wraps, clueOf } = program;
   const { secret, fileKind, hash } = copy;
   if (daemon === undefined || (fileKind ?? 'runtime') !== 'runtime') return false;
-  // It can get the new version only after the switch, and refuses no caller until then. A suspect has no copy that would block later.
+  // A container can receive the new version only after the switch. One that does not listen refuses no caller until
+  // then, so it counts only if it is a suspected reader, which has no copy of its own that would block the rotation
+  // later.
   if (kind === 'container') return addresses !== undefined || clueOf?.(copy) !== undefined;
   return kind !== 'wrapped' || wraps?.(secret) === false || (source === 'file' && hash === undefined);
 }
 
 /**
- * A daemon that has read a managed file keeps that version, unless something restarts or reloads it. So it counts as a copy.
- * So does one whose unit has loaded the file, unless `copies` has its process: a program can overwrite its environment.
- * `isStale`: the file has changed since the process started, which then probably has the oldest accepted version.
+ * Returns an additional copy for each daemon that has read a managed file and that nothing restarts or reloads, because
+ * it keeps that version in memory. This includes a daemon whose unit has loaded the file, since a program can overwrite
+ * its environment and so hide the copy, unless `copies` already lists its process.
+ *
+ * `isStale` tells whether the file has changed since the process started. The process is then assumed to use the oldest
+ * accepted version.
  */
 export function findUnconnected(
   inManagedFiles: readonly TokenCopy[],
@@ -99,8 +122,10 @@ export function findUnconnected(
 }
 
 /**
- * Leaves out the copies that come from a managed file, and have its version: in a process or container that cron or the agent
- * starts again, in the runtime directory of such a unit, or in the map that a command builds. After a switch, they count.
+ * Returns `copies` without those that will be updated automatically. Such a copy has the same version as the managed
+ * file that it comes from, and is in a process or container that cron or the agent starts again, in the runtime
+ * directory of such a unit, or in the map that a reload command builds. A copy of the version to send in a wrapped
+ * unit's runtime directory is also left out. A copy that keeps its old version after the switch is reported.
  */
 export function withoutConnected(
   copies: readonly TokenCopy[],
@@ -129,6 +154,10 @@ export function withoutConnected(
   return copies.filter((copy) => !isFromWrapper(copy) && !inManagedFiles.some((file) => follows(copy, file)));
 }
 
+/**
+ * Returns what the agent reloads when this managed file changes: a unit, `any` for a signal or command, or `undefined`
+ * for nothing.
+ */
 function reloadOf(copy: TokenCopy, { managed = [] }: Setup): string | undefined {
   return managed.find(({ path, secret }) => path === copy.place && secret === copy.secret)?.reloads;
 }
@@ -140,6 +169,7 @@ function restarts(file: TokenCopy, name: string, setup: Setup): boolean {
   return setup.units?.some((one) => one.unit === name && isConnected(one, file)) === true;
 }
 
+/** Returns whether the unit is connected to the file and the secret of this copy. */
 export function isConnected(unit: ConnectedUnit, { place, secret }: TokenCopy): boolean {
   return unitReads(unit, { path: place, secret });
 }

@@ -17,7 +17,7 @@ it.each([
   ['a change time in whole seconds', { ...file, ctimeMs: 1_000_000 }, false],
   ['another file system', { ...file, dev: 30 }, false],
   ['an inode number that is not exact', { ...file, ino: 2 ** 60 }, false],
-])('decides whether the next write shows for %s', (_name, one, shows) => {
+])('decides whether the next write would alter the change time for %s', (_name, one, shows) => {
   expect(showsNextWrite(one, new Set([file.dev]), 1_010_000)).toBe(shows);
 });
 

@@ -1,8 +1,10 @@
 /**
- * Decides which files a search need not read again. A file is **clean** if a search has read all of it, and has found neither a token nor
- * a possible hash of one. Its record has only the device, inode, size and change time, so it reveals nothing about a token or a content.
+ * Decides which files a scan for copies of tokens need not read again. A file is clean if a search has read all of it,
+ * and has found neither a token nor a possible hash of one. Its record contains only the device, inode, size and change
+ * time, so it reveals nothing about a token or the content.
  *
- * A record holds only while any write must give the file another change time. Each rule below excludes one case in which it might not.
+ * A record is valid only if every write gives the file a new change time. Each rule below excludes one case in which a
+ * write might not.
  */
 import { hash } from 'node:crypto';
 import { isHeld, type SearchedToken } from './search.ts';
@@ -14,14 +16,20 @@ export interface FileVersion {
   readonly ctimeMs: number;
 }
 
-/** The numbers in one record, in the order of `FileVersion`. */
+/** How many numbers make up one record. They are in the order of the fields of `FileVersion`. */
 export const RECORD_FIELDS = 4;
 
-/** A write within one tick of the kernel's clock keeps the change time. This is far longer than a tick plus `CLOCK_TOLERANCE_MS`. */
+/**
+ * How old a file's last change must be before it gets a record, because a write within the same tick of the kernel's
+ * clock keeps the change time. This is far longer than a tick plus `CLOCK_TOLERANCE_MS`.
+ */
 export const SETTLED_MS = 5_000;
 const CLOCK_TOLERANCE_MS = 2_000;
 
-/** On others, a server or an image sets the times, a write through a mapping leaves them as they are, or the device is not listed. */
+/**
+ * The file systems whose change times are reliable. On others, a server or an image sets the times, a write through a
+ * memory mapping leaves them unchanged, or the device is not listed in `mountinfo`.
+ */
 const RELIABLE_TYPES = ['ext3', 'ext4', 'xfs'];
 
 /** Returns the numbers of the devices whose change times are reliable, as `stat` reports them. */
@@ -35,7 +43,10 @@ export function listReliableDevices(mountinfo: string): ReadonlySet<number> {
   return new Set(devices);
 }
 
-/** Whether a write after `nowMs` would give the file another change time, provided that nobody has it open for writing yet. */
+/**
+ * Returns whether a write after `nowMs` would give the file a new change time, provided that nobody has it open for
+ * writing yet. `devices` comes from `listReliableDevices`.
+ */
 export function showsNextWrite(
   { dev, ino, ctimeMs }: FileVersion,
   devices: ReadonlySet<number>,
@@ -48,12 +59,16 @@ export function showsNextWrite(
 
 /** What the records of a search depend on. The agent keeps this in its memory, and never beside the records. */
 export interface Conditions {
+  /** The result of `identifyTokens`. */
   readonly tokens: string;
   /** The time of day minus the time since the boot. It falls when the clock is set back. */
   readonly bootedAtMs: number;
 }
 
-/** Returns a text that differs if a search for these tokens could find anything else. Their order and use do not matter. */
+/**
+ * Returns a digest of the search terms, which differs whenever a search could find something else. The order of the
+ * tokens does not matter, nor whether they are sent, accepted or disabled.
+ */
 export function identifyTokens(tokens: readonly SearchedToken[]): string {
   const terms = tokens.map((token) =>
     JSON.stringify(
@@ -63,7 +78,10 @@ export function identifyTokens(tokens: readonly SearchedToken[]): string {
   return hash('sha256', terms.sort().join('\n'));
 }
 
-/** Whether a search may use the records of an earlier one. A clock that was set back can repeat a change time. */
+/**
+ * Returns whether a search may use the records of an earlier one: the tokens must be the same, and the clock must not
+ * have been set back, which could repeat a change time.
+ */
 export function mayReuse(earlier: Conditions, now: Conditions): boolean {
   return earlier.tokens === now.tokens && now.bootedAtMs > earlier.bootedAtMs - CLOCK_TOLERANCE_MS;
 }

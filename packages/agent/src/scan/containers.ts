@@ -1,4 +1,9 @@
-/** Describes the containers of Docker and Podman in the terms of a search. */
+/**
+ * Converts Docker and Podman containers to one common description, so that the scan of this host can search their
+ * settings and mounts for copies of tokens. Docker's data comes from inspecting the container. Podman has no daemon to
+ * ask, so its data comes from `conmon`, the monitor process beside each container, and from the OCI runtime's
+ * `config.json`.
+ */
 import { basename } from 'node:path';
 import {
   type ComposeFiles,
@@ -22,19 +27,20 @@ export interface SeenContainer {
   /** `compose:PROJECT/SERVICE`, `docker:NAME` or `podman:NAME`. */
   readonly place: string;
   readonly image: string;
-  /** Its first process. `undefined` while it is stopped. */
+  /** The id of its first process, or `undefined` while it is stopped. */
   readonly pid: number | undefined;
+  /** The processes that run in it. */
   readonly members: readonly RunningProcess[];
-  /** As `settingsOf` names them. */
+  /** Its configuration, with keys as in `settingsOf`, such as `environment.NAME` and `command.0`. */
   readonly settings: ReadonlyMap<string, string>;
   readonly mounts: readonly ContainerMount[];
   /** Its working directory, inside it. */
   readonly directory: string;
-  /** Only for a Compose service. */
+  /** The files of its Compose project. Absent if it is not a Compose service. */
   readonly project?: ComposeFiles;
   /** Only for a running database server: the text of the scripts that its first start has run. */
   readonly firstScripts?: string;
-  /** The unit of Podman's monitor. */
+  /** The systemd unit in which Podman's monitor runs. */
   readonly unit?: string | undefined;
 }
 
@@ -51,12 +57,18 @@ export interface Monitor {
   readonly bundle: string;
 }
 
-/** `text` is /proc/PID/cgroup. A nested container has several ids. Podman's monitor has one too, but runs outside. */
+/**
+ * Returns the ids of the containers that a process runs in, given the text of its /proc/PID/cgroup. A nested container
+ * has several. The cgroup of Podman's monitor also contains an id, which is ignored because the monitor runs outside.
+ */
 export function containersOfCgroup(text: string): string[] {
   return [...new Set(text.match(/(?<!conmon-|[\da-f])[\da-f]{64}(?![\da-f])/g))];
 }
 
-/** `undefined` for a container of Kubernetes, which no one creates again by hand. */
+/**
+ * Describes a Docker container. Returns `undefined` if it belongs to Kubernetes, because operators do not recreate
+ * those by hand.
+ */
 export function describeDocker(container: Container, processes: readonly RunningProcess[]): SeenContainer | undefined {
   const { Id: id, Name, State, Config, Mounts } = container;
   if (Config.Labels?.['io.kubernetes.pod.uid'] !== undefined) return undefined;
@@ -72,7 +84,10 @@ export function describeDocker(container: Container, processes: readonly Running
   };
 }
 
-/** Podman has no daemon to ask, but runs `conmon` beside each container. CRI-O does too, without an exit command. */
+/**
+ * Returns the container that a `conmon` process of Podman monitors, or `undefined` for any other process. That includes
+ * the monitor of an exec session, and CRI-O's `conmon`, which has no exit command.
+ */
 export function readMonitor({ name: program, args }: RunningProcess): Monitor | undefined {
   const after = (flag: string): string => (args.includes(flag) ? (args[args.indexOf(flag) + 1] ?? '') : '');
   const id = after('-c');
@@ -82,6 +97,10 @@ export function readMonitor({ name: program, args }: RunningProcess): Monitor | 
   return isPodman && /^\w[\w.-]*$/.test(name) && !args.includes('--exec-attach') ? { id, name, bundle } : undefined;
 }
 
+/**
+ * Describes a Podman container, with only those bind mounts that Podman has not created itself. Returns `undefined` if
+ * the container's first process is not running.
+ */
 export function describePodman(
   conmon: RunningProcess,
   { id, name, bundle }: Monitor,
@@ -109,18 +128,27 @@ function membersOf(id: string, processes: readonly RunningProcess[]): RunningPro
   return processes.filter(({ containers }) => containers?.includes(id));
 }
 
-/** The settings below one of these names, such as `command`, as lines. */
+/**
+ * Returns the values of the settings in the given groups, such as `command`, one per line. Without `parts`, returns all
+ * values.
+ */
 export function formatSettings({ settings }: Pick<SeenContainer, 'settings'>, ...parts: string[]): string {
   const chosen = [...settings].filter(([key]) => parts.length === 0 || parts.includes(key.split('.')[0] ?? ''));
   return chosen.map(([, text]) => text).join('\n');
 }
 
-/** Docker's own copy of the settings of one of these containers. Its data folder may be in a searched path. */
+/**
+ * Returns whether the file is Docker's own copy of the settings of one of these containers. Docker's data directory may
+ * be in a searched path.
+ */
 export function isEngineRecord(path: string, containers: readonly SeenContainer[]): boolean {
   return path.endsWith('/config.v2.json') && containers.some(({ id }) => path.includes(`/containers/${id}/`));
 }
 
-/** All copies in a running container have the id of its first process. */
+/**
+ * Returns whether the copy was found in this container. All copies in a running container carry the id of its first
+ * process. Those in a stopped one are matched by `place`.
+ */
 export function isInContainer({ pid, place }: TokenCopy, container: SeenContainer): boolean {
   return pid === container.pid && (pid !== undefined || place === container.place);
 }

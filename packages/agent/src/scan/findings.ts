@@ -1,4 +1,10 @@
-/** Collects what one search finds, on the host and in a cluster. */
+/**
+ * Collects the results of one scan for copies of tokens, on the host or in a Kubernetes cluster. The code that reads
+ * files, processes and stores passes their content to `match`, and records what it found with `note`.
+ *
+ * Copies in managed files are kept apart, because the agent updates those files itself. A leaked version is one that
+ * the host knows only by a fingerprint from the hub.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import { createWordSearch, spellingsOf, visitLayers } from '@rollcall/core/search';
@@ -19,7 +25,7 @@ import {
 
 export interface Findings {
   readonly coverage: Coverage;
-  /** The searched processes and containers as they were then, and the searched files of units and cron. */
+  /** The processes and containers as they were when searched, and the paths of the searched unit and cron files. */
   readonly visited: {
     readonly processes: RunningProcess[];
     readonly containers: SeenContainer[];
@@ -27,27 +33,43 @@ export interface Findings {
   };
   /** The copies in managed files, which are not reported. */
   readonly inManagedFiles: readonly TokenCopy[];
-  /** The option of `visitLayers` that leaves out nothing for which `match` looks. */
+  /**
+   * The length of the shortest token, with which `visitLayers` can skip content that cannot contain one. `undefined` if
+   * skipping is unsafe, because a token is leaked or is not all visible ASCII.
+   */
   readonly shortest: number | undefined;
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
   match(piece: Buffer, found: Set<SearchedToken>): boolean;
+  /**
+   * Reports a copy of each found token at this location, once per location. Copies beyond `limits.copiesPerHost` for
+   * one version are only counted.
+   */
   note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>): void;
+  /** Reports the hashes of tokens, once per version and file, up to `limits.copiesPerHost`. */
   recordHashes(found: readonly FoundHash[]): void;
+  /** Returns what the search covered, and the number of copies that were only counted. */
   totals(isComplete: boolean): Omit<SearchResult, 'copies'>;
 }
 
-/** In any encoding. */
+/** Returns the tokens that occur in `text`, in plain form or in any encoding that `visitLayers` decodes. */
 export function tokensIn(text: string, match: Findings['match']): Set<SearchedToken> {
   const found = new Set<SearchedToken>();
   visitLayers(Buffer.from(text), (piece) => match(piece, found));
   return found;
 }
 
-/** The password of a login may contain any character. Of a leaked version, the host does not know that. */
+/**
+ * Returns whether the token is known to contain only visible ASCII. A login's password may contain any character, and
+ * the characters of a leaked version are unknown.
+ */
 function isVisibleAscii(token: SearchedToken): token is HeldToken {
   return isHeld(token) && /^[!-~]+$/.test(token.text);
 }
 
+/**
+ * Creates the collector for one search for `tokens`. It calls `report` for each copy, with tokens redacted from its
+ * location.
+ */
 export function createFindings(
   tokens: readonly SearchedToken[],
   report: (copy: TokenCopy) => void,
@@ -55,7 +77,7 @@ export function createFindings(
 ): Findings {
   const inManagedFiles: TokenCopy[] = [];
   const coverage = createCoverage(tokens);
-  const noted = new Map<SearchedToken, Set<string>>(tokens.map((token) => [token, new Set()]));
+  const reportedPlaces = new Map<SearchedToken, Set<string>>(tokens.map((token) => [token, new Set()]));
   const tokenOf = new Map<Buffer, SearchedToken>(
     tokens.filter(isHeld).flatMap((token) => spellingsOf(token.text).map((text) => [Buffer.from(text), token])),
   );
@@ -65,7 +87,7 @@ export function createFindings(
   // The agent cannot replace a leaked version in a managed file, so that is a copy like any other.
   const isManaged = (place: string, token: SearchedToken): boolean =>
     isHeld(token) && managed.some(({ path, secret }) => path === place && secret === token.secret);
-  const noteManaged = (copy: TokenCopy): void => {
+  const recordManagedCopy = (copy: TokenCopy): void => {
     const isSame = ({ secret, version, place }: TokenCopy): boolean =>
       secret === copy.secret && version === copy.version && place === copy.place;
     if (!inManagedFiles.some(isSame)) inManagedFiles.push(copy);
@@ -92,10 +114,10 @@ export function createFindings(
           ...(isHeld(token) ? token.isLogin && { isLogin: true } : { isLeaked: true }),
         };
         if (where.pid === undefined && isManaged(where.place, token)) {
-          noteManaged(copy);
+          recordManagedCopy(copy);
           continue;
         }
-        const places = noted.get(token) as Set<string>;
+        const places = reportedPlaces.get(token) as Set<string>;
         // Several symlinks may point to the same file.
         if (places.has(key)) continue;
         places.add(key);
@@ -109,8 +131,9 @@ export function createFindings(
         const { token, place, hash } = same.at(-1) as FoundHash;
         const times = same.reduce((sum, one) => sum + one.times, 0);
         const copy = { secret: token.secret, version: token.version, place: describePlace(place, tokens) };
-        // A hash that the agent does not rewrite shows once the host has switched.
-        if (token.use === 'sent' && isManaged(place, token)) noteManaged(copy);
+        // Only a hash of the version to send counts as managed. A hash that the agent does not rewrite is therefore
+        // reported once the host has switched.
+        if (token.use === 'sent' && isManaged(place, token)) recordManagedCopy(copy);
         else report({ ...copy, hash, ...(times > 1 && { times }) });
       }
     },

@@ -1,4 +1,10 @@
-/** Finds bcrypt, apr1 and SHA-256 hashes of tokens, within the limits that keep a hub from testing guesses of a password. */
+/**
+ * Finds bcrypt, apr1 and SHA-256 hashes of tokens in the files that a scan of this host reads, such as an htpasswd file
+ * that would keep accepting an old version.
+ *
+ * The hub chooses the tokens, so a compromised hub could use this search to test guesses of a password. The search
+ * therefore skips the system's password files, and has a budget for comparisons with salted hashes.
+ */
 import { hash } from 'node:crypto';
 import {
   APR1,
@@ -19,23 +25,37 @@ export interface FoundHash {
   readonly token: HeldToken;
   readonly place: string;
   readonly hash: HashKind;
-  /** How often the file has it. */
+  /** How many times the hash occurs in the file. */
   readonly times: number;
 }
 
 export interface HashSearch {
-  /** Returns false only if the content would add no hash at any place, because a file can be moved or have several names. */
+  /**
+   * Searches the content of the file at `place`: SHA-256 digests immediately, while salted hashes are queued for
+   * `finish`. Returns `false` only if this content would yield no hash under any path, so that it may be remembered as
+   * clean. The path must not matter, because a file can be moved or have several names.
+   */
   add(place: string, content: Buffer): boolean;
-  /** Makes the slow comparisons. `unchecked` counts the salted hashes for which the budget did not suffice. */
+  /**
+   * Makes the slow comparisons with salted hashes, and returns all hashes found. `unchecked` counts the salted hashes
+   * that were skipped because the budget ran out or `isOver` returned true.
+   */
   finish(isOver: () => boolean): { readonly found: readonly FoundHash[]; readonly unchecked: number };
 }
 
-/** The examples in libraries would use up the budget. */
+/** Directories of installed libraries, which are skipped because their example hashes would use up the budget. */
 const LIBRARY = /\/(?:site-packages|dist-packages|gems|vendor|pkg\/mod)\//;
-/** Token files and records of stores have digests. They may belong to another agent on this machine. */
+/**
+ * Rollcall's own token files and records of stores, which contain digests and are skipped. They may belong to another
+ * agent on this machine.
+ */
 const OWN_PATH = /\/\.[^/]*\.rollcall-/;
 const OWN_CONTENT = /^\s*\{"record":|"disabled":\s*\[\s*\{\s*"version"/;
 
+/**
+ * Creates the hash search for one scan. It ignores database logins, and leaked versions, whose value the host does not
+ * have.
+ */
 export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
   const tokens = all.filter(isHeld).filter(({ text, isLogin }) => !isLogin && isHashable({ secret: text, user: '' }));
   const byDigest = new Map(tokens.flatMap((token) => digestsOf(token.text).map((digest) => [digest, token])));
@@ -44,7 +64,7 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
   const salted = new Map<string, Map<string, number>>();
   let dropped = 0;
 
-  const keep = (text: string, place: string, times: number): void => {
+  const queueSalted = (text: string, place: string, times: number): void => {
     if (!salted.has(text) && salted.size >= limits.bcryptComparisons) dropped += 1;
     else salted.set(text, (salted.get(text) ?? new Map<string, number>()).set(place, times));
   };
@@ -57,8 +77,8 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
       const text = content.toString('latin1');
       const normalize = ([spelled, cost]: RegExpExecArray): string =>
         `$2a$${cost}$${spelled.slice(spelled.lastIndexOf('$') + 1)}`;
-      for (const [one, { length }] of Map.groupBy(text.matchAll(BCRYPT), normalize)) keep(one, place, length);
-      for (const [one, { length }] of Map.groupBy(text.match(APR1) ?? [], String)) keep(one, place, length);
+      for (const [one, { length }] of Map.groupBy(text.matchAll(BCRYPT), normalize)) queueSalted(one, place, length);
+      for (const [one, { length }] of Map.groupBy(text.match(APR1) ?? [], String)) queueSalted(one, place, length);
       const digests = (mayHaveDigest && text.match(SHA256)) || [];
       const hashed = digests.flatMap((digest) => byDigest.get(digest) ?? []);
       if (hashed.length === 0 || OWN_CONTENT.test(text)) return text.search(BCRYPT) >= 0 || text.search(APR1) >= 0;
@@ -80,7 +100,10 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
 const HEX = Uint8Array.from({ length: 256 }, (_, byte) => Number(/[\da-f]/i.test(String.fromCharCode(byte))));
 const SHA256_DIGITS = 64;
 
-/** Whether the content has as many hex digits in a row as a digest. It tests the last one first, and so skips most other text. */
+/**
+ * Returns whether the content has 64 hex digits in a row. It tests each window from its end, and so skips most other
+ * text.
+ */
 function hasLongHex(content: Buffer): boolean {
   for (let from = 0; from + SHA256_DIGITS <= content.length; ) {
     let at = from + SHA256_DIGITS - 1;
@@ -95,18 +118,19 @@ function digestsOf(text: string): string[] {
   return [hash('sha256', text), hash('sha256', text).toUpperCase()];
 }
 
+/** Hashes each token with the salt of each queued hash, as far as the budget allows, and returns the matches. */
 function compareSalted(
   tokens: readonly HeldToken[],
   salted: ReadonlyMap<string, ReadonlyMap<string, number>>,
   isOver: () => boolean,
 ): ReturnType<HashSearch['finish']> {
   const found: FoundHash[] = [];
-  const open = new Map(salted);
+  const unmatched = new Map(salted);
   const unchecked = new Set<string>();
   let budget: number = limits.bcryptComparisons;
-  // A rotation is about to end the outgoing versions, so they come first.
+  // Test the outgoing versions first, because a rotation is about to disable them.
   for (const token of ['outgoing', 'sent', 'disabled'].flatMap((use) => tokens.filter((one) => one.use === use))) {
-    for (const [text, places] of open) {
+    for (const [text, places] of unmatched) {
       const price = priceOfHash(text);
       if (price > budget || isOver()) {
         unchecked.add(text);
@@ -115,7 +139,7 @@ function compareSalted(
       budget -= price;
       if (renewHash(text, token.text, hashSync) !== text) continue;
       found.push(...[...places].map(([place, times]) => ({ token, place, hash: kindOfHash(text), times })));
-      open.delete(text);
+      unmatched.delete(text);
     }
   }
   return { found, unchecked: unchecked.size };

@@ -1,4 +1,8 @@
-/** Reads what systemd units and cron lines start. It knows just the usual forms. */
+/**
+ * Parses systemd units and cron files (the launchers) to learn which commands they start, and which files and variables
+ * those receive. The scan of this host uses that to find the programs that use a copy of a token. The parsers recognize
+ * only the usual forms.
+ */
 import { basename } from 'node:path';
 import {
   type Account,
@@ -22,19 +26,20 @@ export interface Launcher {
 
 export interface UnitFile extends Launcher {
   readonly environmentFiles: readonly string[];
-  /** The file from which a generator, such as Podman's Quadlet, has made it. */
+  /** The file from which a generator, such as Podman's Quadlet, created the unit. */
   readonly source: string | undefined;
   /** The files, folders and patterns from which systemd copies its credentials. */
   readonly credentials: readonly string[];
   /** The directories for its configuration and state. */
   readonly places: readonly string[];
-  /** What systemd fills or empties at each start. */
+  /** The directories that systemd fills or empties at each start. */
   readonly runtimeDirectories: readonly string[];
   /** The arguments of its commands, and its variables as NAME=VALUE. */
   readonly args: readonly string[];
   readonly variables: readonly string[];
   readonly startsAsRoot: boolean;
   readonly isJob: boolean;
+  /** Whether the unit could run under `rollcall run`. Always false for a user unit. */
   readonly canBeWrapped: boolean;
 }
 
@@ -48,15 +53,20 @@ const UNIT_FILE = /\/systemd\/(?:system|generator(?:\.late)?)\/([^/]+\.service)(
 const CRONTAB = /\/(?:crontab|cron\.d\/[\w-]+|spool\/cron\/(?:crontabs\/)?[^/]+)$/;
 const CRON_SCRIPT = /\/cron\.(?:hourly|daily|weekly|monthly)\/[\w-]+$/;
 
+/** Returns the system service that this unit file or drop-in belongs to, or `undefined` for any other path. */
 export function unitOfFile(path: string): string | undefined {
   return UNIT_FILE.exec(path)?.[1];
 }
 
+/** Returns whether the path is a crontab, or a script in a directory such as `cron.daily`. */
 export function isCronFile(path: string): boolean {
   return CRONTAB.test(path) || CRON_SCRIPT.test(path);
 }
 
-/** `text` is /proc/PID/cgroup. The units of a user's own systemd do not count. */
+/**
+ * Returns the system service of a process, given the text of its /proc/PID/cgroup. Returns `undefined` if it has none,
+ * or runs under a user's own systemd.
+ */
 export function unitOfCgroup(text: string): string | undefined {
   return /^\d+:(?:name=systemd)?:(?:\/[^/\n]+\.slice)+\/(?!user@)([^/\n]+\.service)(?:\/|$)/m.exec(text)?.[1];
 }
@@ -70,20 +80,26 @@ export function userUnitOfCgroup(text: string, findAccount: (uid: string) => Acc
   return group && owner && formatUserUnit(owner, group.name);
 }
 
-/** Whatever may be a path, except in comments and as the target of `>`. */
+/** Returns the words that may be paths, except those in comment lines and the targets of `>` redirections. */
 export function wordsIn(text: string): string[] {
   return text.replaceAll(/^[ \t]*#.*|>+[ \t]*\S+/gm, '').match(/[\p{L}\d_./][\p{L}\d_./@+-]*/gu) ?? [];
 }
 
+/** Returns whether the words contain a `rollcall run` command. */
 export function isWrapped(words: readonly string[]): boolean {
   return words.some((word, at) => basename(word).startsWith('rollcall') && words[at + 1] === 'run');
 }
 
-/** The settings that the rules for units ask about. They take them as `systemctl show` would print them. */
+/**
+ * The text and boolean settings that `isJob` and `findWrapperObstacle` read, in the form that `systemctl show` prints.
+ */
 const TEXTS = ['Type', 'Restart', 'RootDirectory', 'RootImage'];
 const SWITCHES = ['RemainAfterExit', 'DynamicUser', 'MemoryDenyWriteExecute'];
 
-/** `texts` has the unit file, and then its drop-ins. For a user unit, `name` is its local name, and `owner` its user. */
+/**
+ * Parses a service. `texts` contains the unit file, followed by its drop-ins. `hasTimer` says whether a timer triggers
+ * it. For a user unit, `name` is its local name, and `owner` is its user.
+ */
 export function parseUnit(name: string, texts: readonly string[], hasTimer = false, owner?: Account): UnitFile {
   const instance = /@(.*)\.service$/.exec(name)?.[1] ?? '';
   const tops = specifiersOf(owner);
@@ -123,11 +139,15 @@ function splitWords(text: string): string[] {
   return (text.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replaceAll(/["']/g, ''));
 }
 
-/** As NAME=VALUE. */
+/** Returns the variables in the text of an environment file as NAME=VALUE, without quotes. */
 export function parseVariables(environmentFile: string): string[] {
   return (environmentFile.match(/^[ \t]*\w+=.*/gm) ?? []).map((line) => splitWords(line).join(' '));
 }
 
+/**
+ * Returns the scheduled lines of a crontab. A script in a directory such as `cron.daily` yields one line that runs the
+ * script.
+ */
 export function parseCronFile(path: string, content: string): CronLine[] {
   if (CRON_SCRIPT.test(path)) return [{ line: 1, text: path, words: [path], directory: undefined }];
   return content.split('\n').flatMap((text, at) => {

@@ -1,4 +1,10 @@
-/** Scans this host when the hub requests it. The hub chooses no paths, and only tokens and their fingerprints as search terms. */
+/**
+ * Runs a scan of this host when a heartbeat response requests one, and keeps the result for later heartbeats. A scan
+ * searches files and processes for copies of secrets, which a rotation would otherwise break.
+ *
+ * Only one requested scan runs at a time, with a pause after each. The hub cannot choose the paths, and its only search
+ * terms are this host's tokens and the fingerprints of leaked versions.
+ */
 
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { secretOf } from '@rollcall/core/issuers';
@@ -14,13 +20,17 @@ import { readLeakedTokens } from './leaked-tokens.ts';
 import type { HeldToken, Search, SearchedPlaces, SearchedToken, TokenCopy } from './search.ts';
 
 export interface Scans {
-  /** `asked` is the scan id in the hub's last response, or `undefined` if no scan is requested. `leaked` is from the same response. */
+  /**
+   * Starts a scan in the background if the hub has requested one newer than the last result, unless one is running or
+   * the pause has not passed. `asked` is the scan id in the hub's last response, or `undefined` if no scan is
+   * requested. `leaked` contains the fingerprints from the same response.
+   */
   hold(asked: number | undefined, assignments: ReadonlyMap<string, Assignment>, leaked?: unknown): void;
-  /** For root on this host. The hub does not get the result. */
+  /** Searches immediately, for a command that root runs on this host. The result is not sent to the hub. */
   now(assignments: ReadonlyMap<string, Assignment>): Promise<AnswerOf<typeof routes.agentSearch>>;
-  /** The last finished scan. */
+  /** Returns the result of the last successful scan, or `undefined` if there is none. */
   report(): ScanReport | undefined;
-  /** Hurries a heartbeat when a scan has finished, or the pause before a requested one. */
+  /** Triggers an early heartbeat when a scan has finished, or when the pause before a requested scan has passed. */
   readonly reports: ReportsPort;
 }
 
@@ -34,17 +44,23 @@ interface ScanPorts {
 const ATTEMPTS = 3;
 const MIN_PAUSE_MS = 1_000;
 
-/** `signal` aborts when the agent stops. */
+/**
+ * Creates the scan scheduler. `signal` aborts when the agent stops. A requested scan that fails is logged, and runs
+ * again when the hub repeats its request.
+ */
 export function createScans({ clock, log, search, places }: ScanPorts, signal: AbortSignal): Scans {
   let last: ScanReport | undefined;
   let isRunning = false;
   let lastTokens = '';
-  /** The earliest time of the next search, for the same tokens and for others. */
+  /** The earliest monotonic time of the next search, for the same tokens as the last one and for other tokens. */
   let nextAtMs = { same: 0, other: 0 };
   let isWaiting = false;
   const finished = createWakeup();
 
-  /** A file that was connected during a search is no copy, so the search starts again. */
+  /**
+   * Searches, and starts again if copies were found and the managed files or connected units changed meanwhile, up to
+   * `ATTEMPTS` searches. A file that the agent has just begun to manage must not be reported as a copy.
+   */
   const searchSettled = async (tokens: readonly SearchedToken[]) => {
     for (let attempt = 1; ; attempt += 1) {
       const searched = await places();
@@ -88,15 +104,19 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
         log.error('the agent could not search for copies of tokens; check scan_paths', { cause: causeOf(error) });
     }
     isRunning = false;
-    // An operator who fixes a file can check it again at once. The longer pause limits how fast a hub can send guesses as tokens.
+    // The pause for the same tokens is short, so that an operator who fixes a file can check it again at once. The
+    // longer pause for other tokens limits how fast a compromised hub can test guesses by sending them as tokens.
     const endedAtMs = clock.monotonic();
     const pauseMs = Math.min(limits.scanPauseMs, MIN_PAUSE_MS + 2 * (endedAtMs - startedAtMs));
     nextAtMs = { same: endedAtMs + MIN_PAUSE_MS, other: Math.max(nextAtMs.other, endedAtMs + pauseMs) };
     lastTokens = identifyTokens(tokens);
   };
 
-  /** The response to that heartbeat repeats the request, which would otherwise wait for a regular one. */
-  const hurryHeartbeatIn = async (ms: number): Promise<void> => {
+  /**
+   * Triggers a heartbeat after `ms`. Its response repeats the scan request, which would otherwise wait for a regular
+   * heartbeat.
+   */
+  const triggerHeartbeatIn = async (ms: number): Promise<void> => {
     if (isWaiting) return;
     isWaiting = true;
     await clock.sleep(ms, signal);
@@ -111,7 +131,7 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
       const held = tokensOf(assignments);
       const tokens = [...held, ...readLeakedTokens(leaked, held)];
       const pauseMs = (identifyTokens(tokens) === lastTokens ? nextAtMs.same : nextAtMs.other) - clock.monotonic();
-      void (pauseMs > 0 ? hurryHeartbeatIn(pauseMs) : run(asked, tokens));
+      void (pauseMs > 0 ? triggerHeartbeatIn(pauseMs) : run(asked, tokens));
     },
     async now(assignments) {
       const { copies, isComplete, more } = await search({ ...(await places()), tokens: tokensOf(assignments) }, signal);
@@ -126,12 +146,19 @@ function connectedIn({ excluded, managed, units }: SearchedPlaces): string {
   return JSON.stringify([excluded, managed, units]);
 }
 
+/**
+ * Returns the list of the report that a finding belongs in. A suspect is a daemon that only indirect evidence links to
+ * a managed file.
+ */
 function listOf({ hash, readers: [reader] = [] }: TokenCopy): 'copies' | 'hashes' | 'suspects' {
   if (hash !== undefined) return 'hashes';
   return reader?.file !== undefined && reader.clue !== undefined ? 'suspects' : 'copies';
 }
 
-/** Includes disabled versions, because programs with a copy of one are refused. */
+/**
+ * Returns the search terms: each version in the assignments whose value is text, and only the password of a login.
+ * Disabled versions are included, because programs with a copy of one are refused.
+ */
 export function tokensOf(assignments: ReadonlyMap<string, Assignment>): readonly HeldToken[] {
   return [...assignments.values()].flatMap(({ secret, accept, refuse = [], send }) =>
     [...accept, ...refuse].flatMap(({ version, value }) => {

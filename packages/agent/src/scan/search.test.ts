@@ -42,11 +42,14 @@ describe('the report', () => {
   const pay = { secret: 'pay', version: 1, place: '/etc/cron.d/pay' };
   const next = copies.map((copy) => ({ ...copy, version: 2 }));
 
-  it.each([32_768, 400])('keeps a copy of each version in %i bytes, and names the versions that it cut', (bytes) => {
-    const fitted = fitReport({ ...report, copies: [...copies, next[0] as typeof pay, pay] }, bytes);
-    expect(fitted.copies).toEqual(expect.arrayContaining([copies[0], next[0], pay]));
-    expect(fitted.moreOf).toEqual([fleet]);
-  });
+  it.each([32_768, 400])(
+    'keeps a copy of each version in %i bytes, and lists the versions whose copies it truncated',
+    (bytes) => {
+      const fitted = fitReport({ ...report, copies: [...copies, next[0] as typeof pay, pay] }, bytes);
+      expect(fitted.copies).toEqual(expect.arrayContaining([copies[0], next[0], pay]));
+      expect(fitted.moreOf).toEqual([fleet]);
+    },
+  );
 
   it('lists all copies of the first version if only later ones are too many', () => {
     const fitted = fitReport({ ...report, copies: [...copies.slice(0, 60), ...next] }, 32_768);
@@ -54,17 +57,17 @@ describe('the report', () => {
     expect(fitted.moreOf).toEqual([{ ...fleet, version: 2 }]);
   });
 
-  it('names a version of which the search has listed only some copies', () => {
+  it('lists a version of which the search has listed only some copies', () => {
     const full = { ...report, copies: copies.slice(0, limits.copiesPerHost) };
     expect(fitReport(full, 32_768).moreOf).toEqual([fleet]);
     expect(fitReport({ ...full, more: 0 }, 32_768)).toEqual({ ...full, more: 0 });
   });
 
-  it('names no versions if their list does not fit', () => {
+  it('lists no versions if their list does not fit', () => {
     expect(fitReport(report, 0)).not.toHaveProperty('moreOf');
   });
 
-  it('drops skipped places before copies, and still counts them', () => {
+  it('drops skipped locations before copies, and still counts them', () => {
     const skipped = [{ place: '/root', reason: 'unreadable' as const }];
     const full = { ...report, copies: copies.slice(0, 3), more: 0, unread: 1, skipped };
     const bytes = JSON.stringify(full).length;

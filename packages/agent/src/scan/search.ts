@@ -1,4 +1,8 @@
-/** Request and result of a search for copies of tokens. */
+/**
+ * Defines the request and the result of a scan, the agent's search for copies of tokens in files, processes and secret
+ * stores. It also prepares the result for the hub: `describePlace` removes tokens from the names of locations, and
+ * `fitReport` shrinks the report to fit into a heartbeat. The search of the host is in `adapters/scan/search-host.ts`.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import { type CoverageGap, keepFairly } from '@rollcall/core/rotation';
@@ -6,7 +10,7 @@ import { createRedactor, visitLayers } from '@rollcall/core/search';
 import type { ScanReport } from '@rollcall/protocol';
 import { createLeakSearch, type LeakedToken } from './leaked-tokens.ts';
 
-/** How many of those each version of a token gets before any version gets more. */
+/** In a truncated report, how many copies each version of a token keeps before any version keeps more. */
 const COPIES_PER_VERSION = 4;
 
 export interface SearchRequest extends SearchedPlaces {
@@ -15,13 +19,16 @@ export interface SearchRequest extends SearchedPlaces {
 
 export interface SearchedPlaces {
   readonly paths: readonly string[];
-  /** No operator chose the paths, so they need not exist, and network mounts among them are not searched. */
+  /** Whether `paths` are the defaults. They then need not exist, and network mounts among them are not searched. */
   readonly isDefault?: boolean;
   /** A number selects that process and its descendants. The default is `all`. */
   readonly processes?: 'all' | 'none' | number | undefined;
   /** Path prefixes of the agent's own files. */
   readonly excluded: readonly string[];
-  /** Managed files by real path. The agent keeps that secret current there, and reports what it cannot replace. */
+  /**
+   * The managed files, by real path. The agent keeps their secret current, and reports separately what it cannot
+   * replace.
+   */
   readonly managed?: readonly ManagedFile[];
   readonly units?: readonly ConnectedUnit[];
   readonly cluster?: SearchedCluster;
@@ -39,7 +46,7 @@ export interface ManagedFile {
 export interface ConnectedUnit {
   readonly unit: string;
   readonly files: readonly string[];
-  /** Those of their secrets for which it does so. Without this, all. */
+  /** The secrets in those files whose change causes a restart. If absent, all do. */
   readonly secrets?: readonly string[];
 }
 
@@ -53,11 +60,11 @@ export interface SearchedStore {
 
 export interface SearchedCluster {
   readonly namespaces: readonly string[];
-  /** The Secrets that the agent writes, by URI, with the keys that its configuration names. */
+  /** The Kubernetes Secrets that the agent writes, by URI, with the keys that its configuration lists. */
   readonly ownSecrets: Readonly<Record<string, readonly string[]>>;
 }
 
-/** Where programs and jobs are configured, and where people keep notes. */
+/** The paths that are searched by default: where programs and jobs are configured, and where people keep notes. */
 export const defaultScanPaths: readonly string[] = [
   '/etc',
   '/var/spool/cron',
@@ -77,7 +84,7 @@ export interface HeldToken {
   readonly secret: string;
   readonly version: number;
   readonly text: string;
-  /** `text` is the password of a credential with several fields. */
+  /** Whether `text` is the password of a credential with several fields. */
   readonly isLogin?: boolean;
   /** `outgoing`: accepted, but the host sends another version. */
   readonly use: 'sent' | 'outgoing' | 'disabled';
@@ -102,7 +109,10 @@ export function describePlace(text: string, tokens: readonly SearchedToken[]): s
   return [...characters.slice(0, half), '…', ...characters.slice(-half)].join('');
 }
 
-/** A search names many places, and preparing for 1,000 tokens takes far longer than redacting one. */
+/**
+ * Caches the redactor for each list of tokens. A search describes many locations, and preparing for 1,000 tokens takes
+ * far longer than redacting one location.
+ */
 const redactors = new WeakMap<object, (text: string) => string>();
 
 function redactorOf(tokens: readonly SearchedToken[]): (text: string) => string {
@@ -111,7 +121,10 @@ function redactorOf(tokens: readonly SearchedToken[]): (text: string) => string 
   return redact;
 }
 
-/** A leaked token may still work somewhere, so the hub must not get it back in the name of a file. */
+/**
+ * Returns a function that redacts all tokens, including leaked ones. A leaked token may still work somewhere, so it
+ * must not reach the hub in the name of a file.
+ */
 function createPlaceRedactor(tokens: readonly SearchedToken[]): (text: string) => string {
   const redactHeld = createRedactor(tokens.filter(isHeld).map(({ text }) => text));
   const leaked = tokens.filter((token) => token.use === 'leaked');
@@ -127,7 +140,11 @@ function createPlaceRedactor(tokens: readonly SearchedToken[]): (text: string) =
   };
 }
 
-/** Truncates the report to `maxBytes`. Each version keeps a few copies, and the first copies get the remaining room. */
+/**
+ * Returns the report, truncated to fit into `maxBytes` as JSON. The details of the coverage may use half of that. If
+ * the report is still too large, it drops advice (see `withLessAdvice`), then skipped locations, and then copies. Each
+ * version keeps a few copies, and the first copies get the remaining room. Omitted copies are counted in `more`.
+ */
 export function fitReport(whole: ScanReport, maxBytes: number): ScanReport {
   const report = fitCoverage(whole, maxBytes / 2);
   let { skipped } = report;
@@ -146,7 +163,11 @@ export function fitReport(whole: ScanReport, maxBytes: number): ScanReport {
   return { ...(isTooLarge() ? smallest : fitted), skipped };
 }
 
-/** Advice must not take the room of evidence. Of the readers that hold a rotation, each copy keeps one. */
+/**
+ * Returns the report with less advice, so that advice does not displace copies, or `undefined` if none is left to drop.
+ * It first drops the readers (the programs that use a copy), except for one per copy that blocks a rotation. Later
+ * calls drop one hash, and then one suspect, but never the last suspect.
+ */
 function withLessAdvice(report: ScanReport): ScanReport | undefined {
   const { copies, hashes = [], suspects = [] } = report;
   if (copies.some(({ readers }) => readers && (readers.length !== 1 || !readers[0]?.isUnconnected))) {
@@ -160,7 +181,10 @@ function withLessAdvice(report: ScanReport): ScanReport | undefined {
   return suspects.length > 1 ? { ...report, suspects: suspects.slice(0, -1) } : undefined;
 }
 
-/** Keeps at most `room` entries. The last one counts the gaps that do not fit, so a list never becomes empty. */
+/**
+ * Truncates a list of coverage gaps (what the search could not read) to `room` entries. The last entry counts the gaps
+ * that do not fit, so a list never becomes empty.
+ */
 export function keepGaps(gaps: readonly CoverageGap[], room: number): CoverageGap[] {
   if (gaps.length <= room) return [...gaps];
   const count = gaps.slice(room - 1).reduce((sum, gap) => sum + (gap.count ?? 1), 0);
@@ -173,6 +197,7 @@ function fitCoverage(report: ScanReport, maxBytes: number): ScanReport {
   return { ...report, covered: { ...covered, paths: [] }, gaps: keepGaps(gaps, 1) };
 }
 
+/** Keeps at most `room` copies, adds the rest to `more`, and lists the affected versions in `moreOf`. */
 function keepCopies(report: ScanReport, room: number): ScanReport {
   const keyOf = ({ secret, version }: TokenCopy) => `${secret} ${version}`;
   const copies = [...keepFairly(report.copies, room, keyOf, COPIES_PER_VERSION)];

@@ -32,7 +32,7 @@ function checking(changes: Partial<CheckView> = {}) {
 const refused = { status: 401, version: '', host: '', body: '{"error":"node token invalid"}' };
 
 describe('a check', () => {
-  it('names the version of an accepted token, and counts the caller', async () => {
+  it('returns the version of an accepted token, and counts the caller', async () => {
     const { noted, check } = checking();
     const headers = { 'x-node-token': tokenText(2), 'User-Agent': 'cron/1', 'X-Real-IP': '10.0.4.7' };
     const body = '{"secret":"api","version":2,"host":null}';
@@ -44,7 +44,7 @@ describe('a check', () => {
     expect(noted).toEqual(['2 10.0.4.7 cron/1 null', '3 10.0.4.8  null']);
   });
 
-  it('refuses a disabled token like any other, and names its caller', async () => {
+  it('refuses a disabled token like any other, and records its caller', async () => {
     const { noted, check } = checking();
     expect(await check({ 'X-Node-Token': tokenText(1), 'User-Agent': 'cron/1' })).toEqual(refused);
     expect(await check({ 'X-Node-Token': `${tokenText(2)}x` })).toEqual(refused);
@@ -67,7 +67,7 @@ describe('a check', () => {
       expect(await check({ Authorization })).toEqual(refused);
   });
 
-  it('reads a query parameter if it has one value, and notes nothing of the URL', async () => {
+  it('reads a query parameter if it has one value, and records nothing from the URL', async () => {
     const { check, noted } = checking({ queryParameter: 'key' });
     const url = `/nodes?a=1&key=${tokenText(2)}`;
     expect(await check({ 'X-Original-URI': url })).toMatchObject({ status: 200, version: '2' });
@@ -90,7 +90,7 @@ describe('a check', () => {
     expect(await check(HOST)).toMatchObject({ status: 200, version: '', host: 'web-7' });
   });
 
-  it('names a host only if the hub has verified it', async () => {
+  it('returns a host only if the hub has verified it', async () => {
     const { check } = checking();
     expect(await check(HOST)).toMatchObject({ status: 200, version: '', host: 'web-7' });
     expect(await check({ ...HOST, 'X-Node-Token': tokenText(2) })).toMatchObject({ version: '2', host: 'web-7' });

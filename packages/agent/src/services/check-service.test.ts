@@ -471,7 +471,7 @@ describe('a failed check', () => {
     expect([await host.wait(HOUR_MS), host.status()?.passed]).toEqual(['1 2 !random 1', true]);
   });
 
-  it('does not take an outage for the rejection of the old version', async () => {
+  it('does not mistake an outage for the rejection of the old version', async () => {
     const host = createHost(FILE_WITH_SECONDARY);
     await host.enterEach(ACCEPT, SWITCH);
     host.server.isDown = true;

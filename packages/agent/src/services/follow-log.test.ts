@@ -313,7 +313,7 @@ it('ignores a directory that is named like a rotated log', async () => {
   expect(lines).toEqual(all());
 });
 
-it('dates the lines that had to wait for a rotated log', async () => {
+it('records when lines appeared if reading them had to wait for a rotated log', async () => {
   const startMs = Date.now();
   const times: (number | undefined)[] = [];
   let nowMs = startMs;
