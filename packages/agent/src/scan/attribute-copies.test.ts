@@ -81,7 +81,7 @@ it.each<[Partial<Program>, true | undefined]>([
   [{ kind: 'unit', daemon: undefined }, undefined],
   [{ kind: 'container', addresses: [':80'] }, true],
   [{ kind: 'container' }, undefined],
-])('the container of %j blocks the accept phase: %s', (program, holds) => {
+])('marks the reader %j as unconnected: %s', (program, holds) => {
   const copies = [{ secret: 'api', version: 3, place: '/a' }];
   const [copy] = attributeCopies(copies, [{ ...web, ...program }], { tokens, hasSystemd: true });
   expect(copy?.readers?.[0]?.isUnconnected).toBe(holds);

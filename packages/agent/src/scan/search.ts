@@ -38,7 +38,10 @@ export interface SearchedPlaces {
 export interface ManagedFile {
   readonly path: string;
   readonly secret: string;
-  /** What the agent reloads or restarts after a change: a unit, or `any` for a signal or command, which may reach any reader. */
+  /**
+   * What the agent reloads or restarts after a change: a unit, or `any` for a signal or command, which may reach any
+   * program that reads the file.
+   */
   readonly reloads?: string | undefined;
 }
 

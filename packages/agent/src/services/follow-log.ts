@@ -85,7 +85,8 @@ export function createLogFollower(files: LogFiles, options: FollowOptions): LogF
   /** Moves to the file that contains the position `at`. Returns `false` if no file does. */
   const resume = async (at: LogPosition, live: LogFile | undefined, rotated: readonly LogFile[]): Promise<boolean> => {
     const found = await findPosition(live === undefined ? rotated : [...rotated, live], at);
-    // A new file can get the id of one that was compressed and deleted, and an empty log has no mark to tell them apart.
+    // A new file can reuse the id of one that was compressed and deleted, and an empty log has no mark to tell them
+    // apart.
     if (at.offset === 0 && found !== undefined && rotated.length > 0) onGap('perhaps lost');
     const isIdReliable = file !== undefined || (found !== undefined && found.isCompressed !== true);
     if (isIdReliable && live?.id === at.file && found !== live) onTruncated?.();
