@@ -1,4 +1,8 @@
-/** `rollcall apply` and `rollcall export`: the setup of a hub as one file. */
+/**
+ * `rollcall apply` and `rollcall export`. A fleet file declares the hub's setup: its secrets, policies, assignments,
+ * pools, identities and operators. It contains no secret values, so `apply` reads the values of new secrets from
+ * `--import` and `--env-file`. `export` prints the hub's current setup in the same format.
+ */
 import { join } from 'node:path';
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -82,7 +86,10 @@ export const exportVerb: Verb = defineVerb<{ readonly schema?: boolean }>({
   },
 });
 
-/** Of a directory, reads the YAML and JSON files at its top. Together they have the limit of one file. */
+/**
+ * Reads one fleet file, or the YAML and JSON files directly in a directory, except hidden files and schemas. The files
+ * of a directory together must fit the size limit of one file. Throws `usage` if the directory has none.
+ */
 async function readSources(context: Context, path: string): Promise<ConfigSource[]> {
   const { files, configFiles } = context.io;
   const isDirectory = async (file: string): Promise<boolean> =>
@@ -109,6 +116,11 @@ async function readSources(context: Context, path: string): Promise<ConfigSource
   );
 }
 
+/**
+ * Asks the hub to plan the changes, reads the values of new secrets, and applies the file. With `--dry-run`, only
+ * prints the plan, and exits 3 if the hub differs. Asks for confirmation before `--prune` removes anything. Throws
+ * `fleet_file_invalid` if the hub finds mistakes in the file.
+ */
 async function apply(context: Context, read: ReadFleetFile, options: ApplyOptions): Promise<Result> {
   const { locate } = read;
   const file = withoutVariables(read.file);
@@ -136,12 +148,13 @@ async function apply(context: Context, read: ReadFleetFile, options: ApplyOption
   );
   for (const [name, path] of imports) if (isNew(plan, name)) values.push(await readValue(context, file, name, path));
   const willBeRefused = obstacles.length + needsValue.length > 0;
-  const asks = prune && removals !== undefined && !options.yes;
-  if (asks && !willBeRefused) {
+  const needsConfirmation = prune && removals !== undefined && !options.yes;
+  if (needsConfirmation && !willBeRefused) {
     context.io.stderr.write(`${formatPlan(plan, view).join('\n')}\n`);
     await context.confirm('Apply these changes?', options);
   }
-  const confirmed = removals !== undefined && !(asks && willBeRefused) && { removals };
+  // If the question was skipped because a refusal is expected, do not tell the hub that the removals are confirmed.
+  const confirmed = removals !== undefined && !(needsConfirmation && willBeRefused) && { removals };
   const body = {
     file,
     prune,
@@ -153,7 +166,10 @@ async function apply(context: Context, read: ReadFleetFile, options: ApplyOption
   return { json: { ...json, ...applied }, notes, text: formatApplied({ ...applied, dependents }, view) };
 }
 
-/** The error does not repeat the argument, which may be the value itself. */
+/**
+ * Parses `--import SECRET=FILE` into a map from secret to file. Throws `usage` for a malformed argument, or a secret
+ * that is undeclared or repeated. The error does not quote the argument, which may be a secret value typed by mistake.
+ */
 function parseImports(given: readonly string[], { secrets }: FleetFile): Map<string, string> {
   const imports = new Map<string, string>();
   for (const text of given) {
@@ -168,15 +184,20 @@ function parseImports(given: readonly string[], { secrets }: FleetFile): Map<str
   return imports;
 }
 
-/** A whole secret or pool that the file omits may belong to another file. An extra setting of a declared one is drift. */
+/**
+ * Whether the file declares the secret, pool or other entry that the path belongs to. An extra setting on a declared
+ * entry counts as drift. An entry that the file omits entirely does not, because it may belong to another file.
+ */
 function isDeclared(file: FleetFile, [section, name = '']: readonly string[]): boolean {
   return Object.hasOwn(file[section as Exclude<keyof FleetFile, 'version'>] ?? {}, name);
 }
 
+/** Whether the plan creates this secret. */
 function isNew({ changes }: SetupPlan, secret: string): boolean {
   return changes.some(({ action, path }) => action === 'add' && path.join(' ') === `secrets ${secret}`);
 }
 
+/** Reads the first value of a new secret from `given`, which is `FILE` or `FILE#VARIABLE`. */
 async function readValue(context: Context, { secrets }: FleetFile, secret: string, given: string): Promise<FirstValue> {
   const [, envFile = '', variable] = /^(.+)#([A-Za-z_]\w{0,63}(?:,[A-Za-z_]\w{0,63})*)$/s.exec(given) ?? [];
   const source = variable === undefined ? { file: given } : { envFile, variable };
@@ -190,17 +211,19 @@ async function readValue(context: Context, { secrets }: FleetFile, secret: strin
     return { secret, value, ...(variable !== undefined && secret !== 'master' && { variable }) };
   } catch (error) {
     if (!isRollcallError(error) || error.code === 'credential_ambiguous') throw error;
-    // The path may be a value that was typed in its place, and the hint names flags of `secret import`.
+    // Drop the path from the error, because it may be a secret value typed by mistake. Replace the hint, which refers
+    // to the flags of `secret import`.
     const { file: _file, ...details } = error.details;
     const hint = `Pass \`--import ${secret}=FILE\` for a file with only the value, or \`--import ${secret}=FILE#VARIABLE\` for an environment file.`;
     throw new RollcallError(error.code, { ...details, hint });
   }
 }
 
+/** Adds the file and line to each problem in an error from the hub. Returns errors without `paths` unchanged. */
 function withLines(error: unknown, { locate }: ReadFleetFile): unknown {
   if (!isRollcallError(error)) return error;
   const { paths, problems = [] } = error.details as Partial<Record<'paths' | 'problems', readonly string[]>>;
   if (paths === undefined) return error;
-  const placed = problems.map((text, at) => ({ text, path: paths[at]?.split('\t') ?? [] }));
-  return new RollcallError(error.code, { problems: locate(placed) });
+  const problemsWithPaths = problems.map((text, at) => ({ text, path: paths[at]?.split('\t') ?? [] }));
+  return new RollcallError(error.code, { problems: locate(problemsWithPaths) });
 }

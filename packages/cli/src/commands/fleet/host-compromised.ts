@@ -1,4 +1,10 @@
-/** `rollcall host compromised`. */
+/**
+ * `rollcall host compromised`: asks the hub to lock out a host and rotate the secrets that it had. The hub keeps a
+ * checklist for the incident, which includes other hosts that an operator must either trust or evict.
+ *
+ * The command first sends the request as a dry run, shows the result, asks for confirmation if anything would change,
+ * and then sends the real request. Repeating the command continues the same incident.
+ */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseHostId } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
@@ -61,13 +67,15 @@ export const compromised: Verb = defineVerb<Options>({
     const send = (dryRun: boolean): Promise<CompromiseAnswer> =>
       context.hub().call(routes.containHost, { params: { host }, body: { ...body, dryRun } });
     let plan = await send(true);
-    // Released scripts report a second intrusion like the first, and nobody reads that it has locked out nothing.
+    // Treat --yes as --again once the earlier incident is finished. Existing scripts report a second intrusion with the
+    // same command as the first, and nobody would notice that it had locked nothing out.
     if (options.yes === true && isFinished(plan) && trust.length + evict.length + done.length === 0) {
       body.again = true;
       plan = await send(true);
     }
     if (others !== undefined) {
-      // By name, so that a host that joins during the question is not covered.
+      // List the undecided hosts by name, so that the decision does not cover a host that joins during the
+      // confirmation.
       body[others] = [...body[others], ...listUndecided(plan).map(({ name }) => name)];
       plan = await send(true);
     }
@@ -82,21 +90,25 @@ export const compromised: Verb = defineVerb<Options>({
       else await confirmChange(context, { hosts }, options, 'Continue?');
     }
     const answer = await send(false);
-    const isHeldUp = answer.items.some(
+    const needsOperator = answer.items.some(
       ({ kind, state }) => state === 'waiting' || (state === 'open' && (kind === 'secret' || kind === 'host')),
     );
-    // A script that reports a second intrusion must not take this for a lockout.
-    const exit = isHeldUp || answer.mayMeanNewMachine === true ? 3 : 0;
+    // Also exit 3 if the host has rejoined and was not locked out again. A script that reports a second intrusion must
+    // not mistake that result for a lockout.
+    const exit = needsOperator || answer.mayMeanNewMachine === true ? 3 : 0;
     return { json: answer, text: formatCompromise(answer, false, context.view), exit };
   },
 });
 
-/** Whether the host has rejoined, and its earlier report has nothing left to continue. */
+/** Whether the host has rejoined since the earlier report, and every item on that report's checklist is done. */
 function isFinished({ isSpared, items }: CompromiseAnswer): boolean {
   return isSpared === true && items.every(({ state }) => state === 'done');
 }
 
-/** A hub from before 0.6 ignores `again`, and takes a request with decisions as part of the earlier report. */
+/**
+ * Throws `usage` if the dry run shows that the hub has ignored `again`. A hub older than 0.6 does not know that field,
+ * and treats a request with decisions as part of the earlier report.
+ */
 function assertReportsAgain({ host, isSpared, hasRejoined, changes }: CompromiseAnswer): void {
   if (isSpared !== undefined || hasRejoined === true || changes.evicted.includes(host)) return;
   throw new RollcallError('usage', {
@@ -105,7 +117,10 @@ function assertReportsAgain({ host, isSpared, hasRejoined, changes }: Compromise
   });
 }
 
-/** Probes send each new token to the verifiers, and one of them may run on the compromised host. */
+/**
+ * Lists the verifier URLs of the secrets that are still to be rotated, for the operator to review. The hub's probes
+ * send each new token to these URLs, and one of them may be on the compromised host.
+ */
 async function formatVerifiers(context: Context, { items }: CompromiseAnswer): Promise<string[]> {
   const lines: string[] = [];
   for (const { kind, name, state } of items) {
@@ -114,7 +129,7 @@ async function formatVerifiers(context: Context, { items }: CompromiseAnswer): P
       const { verifiers } = await context.hub().call(routes.listVerifiers, { params: { name } });
       lines.push(...verifiers.flatMap((verifier) => formatVerifierToReview(name, verifier)));
     } catch (error) {
-      // A damaged secret must not keep the intruder inside.
+      // A secret that the hub cannot read must not prevent the lockout.
       if (!isRollcallError(error)) throw error;
       lines.push(`  the verifier URLs of ${name}, which the hub cannot list (${error.code})`);
     }

@@ -1,4 +1,7 @@
-/** `rollcall host import`: adds a list of hosts atomically, and reports the outcome of each row. */
+/**
+ * `rollcall host import`: reads a list of hosts from a file, adds them to the hub's registry, and reports the outcome
+ * of each row. The hub adds either all hosts or none. The parsers for the file formats are in `host-formats`.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { decodeLossyText, whyNotText } from '@rollcall/core/text';
@@ -20,6 +23,7 @@ interface ImportOptions {
   readonly existing?: boolean;
 }
 
+/** The hub's result for one host. `place` is the location of that host in the file, such as its line. */
 type ReportedRow = ImportHostsAnswer['rows'][number] & { readonly place: string };
 
 export const importHosts = defineVerb<ImportOptions>({
@@ -44,15 +48,15 @@ export const importHosts = defineVerb<ImportOptions>({
       hosts: hosts.map(({ place: _place, ...host }) => ({ ...host, ...(existing ? { existing } : {}) })),
     };
     const answer = await context.hub().call(routes.importHosts, { body });
-    const rows = withPlaces(answer, hosts);
+    const rows = withLocations(answer, hosts);
     const result = { json: { ...answer, rows }, text: formatImport({ ...answer, rows }, existing, context.view) };
     if (answer.refused === 0) return result;
     return { ...result, failure: new RollcallError('import_refused', { refused: answer.refused }) };
   },
 });
 
-/** The hub returns the rows in request order. */
-function withPlaces({ rows }: ImportHostsAnswer, hosts: readonly HostInFile[]): ReportedRow[] {
+/** Adds each host's location in the file to its result. The hub returns the rows in request order. */
+function withLocations({ rows }: ImportHostsAnswer, hosts: readonly HostInFile[]): ReportedRow[] {
   return rows.map((row, at) => ({ ...row, place: hosts[at]?.place ?? '' }));
 }
 
@@ -71,7 +75,7 @@ function formatImport(
     { title: 'OUTCOME' },
     { title: 'REASON', elastic: 12 },
   ];
-  return [...formatTable(columns, rows, view.width), '', ...verdict(answer, existing, view)];
+  return [...formatTable(columns, rows, view.width), '', ...formatConclusion(answer, existing, view)];
 }
 
 function outcomeCell({ outcome }: ReportedRow, { style }: View): Cell {
@@ -79,7 +83,7 @@ function outcomeCell({ outcome }: ReportedRow, { style }: View): Cell {
   return { text: outcome.replace('_', ' '), paint: outcome === 'added' ? style.good : style.dim };
 }
 
-function verdict(
+function formatConclusion(
   { added, refused, rows }: { readonly added: number; readonly refused: number; readonly rows: readonly unknown[] },
   existing: boolean,
   view: View,
@@ -92,7 +96,10 @@ function verdict(
   return [`${countOf(added, 'host')} added.`, ...wrap(next, view.width)];
 }
 
-/** Recognizes the format by the content. `note` learns which parts are ignored. Throws `host_file_invalid` with all errors. */
+/**
+ * Parses a list of hosts, detecting its format from the content: JSON, YAML, CSV, or one host per line as in an INI
+ * inventory. Calls `note` for the parts that it ignores. Throws `host_file_invalid` with all the errors in the file.
+ */
 export function parseHostFile(bytes: Uint8Array, note: (text: string) => void = () => undefined): HostInFile[] {
   // A list that was copied from a ticket may still have its Markdown fences.
   const text = decodeLossyText(bytes)?.replaceAll(/^```\w*$/gm, '');

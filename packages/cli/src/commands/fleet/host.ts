@@ -1,4 +1,11 @@
-/** `rollcall host`: the registry. */
+/**
+ * `rollcall host`: the commands that add, inspect, suspend and remove hosts in the hub's registry, and the list of all
+ * `host` subcommands.
+ *
+ * A host's agent registers once with a join token, and the hub then pins (records) the host's public key. A host
+ * without an agent authenticates with a host token instead. Commands print a new token on standard output and their
+ * explanations on standard error, so that the token can be redirected to a file.
+ */
 
 import { parseHostId } from '@rollcall/core/keys';
 import { type AddHostAnswer, type AddHostBody, type HostChangeAnswer, routes } from '@rollcall/protocol';
@@ -240,10 +247,12 @@ export const hostNoun: Noun = {
   ],
 };
 
+/** Whether the locked-out host had certificates, in which case the command reports on their revocation. */
 function hadCertificate({ certificatesUntil }: HostChangeAnswer): boolean {
   return certificatesUntil !== undefined;
 }
 
+/** Returns the output of `host add`: a join token, a host token, or the instructions for an existing host. */
 function showAdded(answer: AddHostAnswer, { token: isHostToken }: AddHostBody, view: View): Shown {
   const { host, token } = answer;
   if (token === undefined) return { text: formatExisting(answer, view) };
@@ -263,6 +272,7 @@ function showSingleJoinToken(answer: AddHostAnswer, view: View, command?: string
   return showJoinToken(answer, `${answer.host} can join once with this token.`, view, [], command);
 }
 
+/** Explains how to start the agent on a host that was added with `--existing`, which needs no token. */
 function formatExisting(answer: AddHostAnswer, view: View): string[] {
   return [
     `Added ${view.style.bold(answer.host)} as an active host (incarnation ${answer.incarnation}, no pinned key).`,

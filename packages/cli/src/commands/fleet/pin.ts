@@ -1,4 +1,8 @@
-/** `rollcall pin`: inspects and changes the pinned host keys. */
+/**
+ * `rollcall pin`: inspects and changes pins. A pin is the hub's record of a host's public key, to which the hub
+ * encrypts that host's secrets. With trust on first use, the hub pins the key that a host presents without a join token
+ * to vouch for it. An operator can confirm such a key afterwards, or approve a replacement, by its fingerprint.
+ */
 import { parseHostId } from '@rollcall/core/keys';
 import { type PinChangeAnswer, routes } from '@rollcall/protocol';
 import { readPages } from '../../hub/read-pages.ts';
@@ -131,7 +135,10 @@ export const pinNoun: Noun = {
   verbs: [list, show, exposure, acceptFirstUse, approve, confirm, reject, rotate],
 };
 
-/** The hub validates this too. Checking here catches a copy-and-paste error before the confirmation prompt. */
+/**
+ * Returns the text if it is 64 lowercase hex digits, and otherwise throws `usage`. The hub validates it too, but
+ * checking here catches a copy-and-paste error before the confirmation prompt.
+ */
 function parseFingerprint(text: string): string {
   if (/^[0-9a-f]{64}$/.test(text)) return text;
   const reason = /^[0-9A-Fa-f]{64}$/.test(text)
@@ -140,6 +147,7 @@ function parseFingerprint(text: string): string {
   throw usageError(reason, 'Copy the full fingerprint from `rollcall agent status` on the host.');
 }
 
+/** Builds the request of `pin accept-first-use`. Throws `usage` if the options do not fit `on` or `off`. */
 async function firstUseBody(
   mode: string | undefined,
   { until, exposed }: FirstUseOptions,

@@ -1,4 +1,8 @@
-/** The flags of `pool add` and `pool set` that say which JWTs may join. */
+/**
+ * The flags of `rollcall pool add` and `pool set` that define a pool's JWT rule. A pool is a named group of hosts. Its
+ * rule lets a host join with a JWT from its platform, such as Kubernetes, if the JWT has the required issuer, audience
+ * and claims. `--issuer` here is the issuer of those JWTs.
+ */
 import { type Platform, platforms, presets } from '@rollcall/core/jwt';
 import { limits } from '@rollcall/core/limits';
 import { JWKS_MAX_BYTES, type JwtRule } from '@rollcall/protocol';
@@ -35,7 +39,12 @@ export const jwtOptions: readonly VerbOptions[] = [
   { flags: '--issuer-ca-file <file>', description: 'CA certificates to trust when fetching the issuer’s public keys' },
 ];
 
-/** Returns `undefined` without any of these flags. A flag changes only its part of `current`. */
+/**
+ * Returns the JWT rule that results from applying the flags to `current`, the pool's existing rule, or `undefined` if
+ * none of the flags is given. Each flag changes only its own part of the rule, except that a different `--platform`
+ * starts from that platform's preset. Throws `usage` if the rule has no issuer, or if a flag is malformed or does not
+ * apply to the platform.
+ */
 export async function readJwtRule(
   context: Pick<Context, 'io'>,
   options: JwtOptions,
@@ -57,21 +66,25 @@ export async function readJwtRule(
     throw usageError('the JWT rule needs an issuer', 'Pass --issuer with the `iss` claim of the JWTs.');
   if (platform !== 'kubernetes' && (serviceAccount !== undefined || perNode === true))
     throw usageError('--service-account and --per-node need --platform kubernetes');
-  const chosen = instanceClaim ?? (perNode === true ? ['node', 'node_uid'] : undefined);
+  const givenInstanceClaims = instanceClaim ?? (perNode === true ? ['node', 'node_uid'] : undefined);
   return {
     ...kept,
     ...(platform === undefined ? {} : { platform }),
     issuer,
     ...(audience === undefined ? {} : { audience }),
     claims: mergeClaims(kept.claims ?? [], [...(claim ?? []), ...subjectOf(serviceAccount)]),
-    instanceClaims: [...(chosen ?? kept.instanceClaims ?? preset?.instanceClaims ?? ['sub'])],
-    // The keys of one issuer must not stay valid for another.
+    instanceClaims: [...(givenInstanceClaims ?? kept.instanceClaims ?? preset?.instanceClaims ?? ['sub'])],
+    // Keep the source of public keys only for the same issuer, so that one issuer's keys never validate another's JWTs.
     ...(await readKeySource(context, options, issuer === current?.issuer ? current : {})),
   };
 }
 
 type KeySource = Pick<JwtRule, 'jwks' | 'jwksUrl' | 'issuerCa'>;
 
+/**
+ * Returns where the hub gets the issuer's public keys. `--jwks-file` discards the current URL and CA certificates, and
+ * `--jwks-url` or `--issuer-ca-file` discards the currently stored keys.
+ */
 async function readKeySource(
   context: Pick<Context, 'io'>,
   options: JwtOptions,
@@ -93,18 +106,22 @@ async function readKeySource(
   };
 }
 
+/** Converts `--service-account` to the equivalent `--claim` argument for `sub`. */
 function subjectOf(serviceAccount: string | undefined): string[] {
   if (serviceAccount === undefined) return [];
   if (!/^[^:/\s]+[:/][^:/\s]+$/.test(serviceAccount)) throw usageError('--service-account must be NAMESPACE:NAME');
   return [`sub=system:serviceaccount:${serviceAccount.replace('/', ':')}`];
 }
 
-/** A repeated name allows several values. `NAME-` removes a claim, as in `kubectl label`. */
+/**
+ * Applies `--claim` arguments to the current claims. `NAME=VALUE` replaces the values of that claim, and repeating a
+ * name allows several values. `NAME-` removes the claim, as in `kubectl label`.
+ */
 function mergeClaims(current: JwtRule['claims'], given: readonly string[]): JwtRule['claims'] {
   const changed = new Map<string, string[]>();
   for (const text of given) {
     const [, claim, value] = /^([^=]+)(?:=(.+)|-)$/s.exec(text) ?? [];
-    // An empty value is usually an unset shell variable.
+    // An empty value is rejected too, because it usually comes from an unset shell variable.
     if (claim === undefined) throw usageError('--claim must be NAME=VALUE, or NAME- to remove a claim');
     changed.set(claim, value === undefined ? [] : [...(changed.get(claim) ?? []), value]);
   }

@@ -1,4 +1,8 @@
-/** `rollcall pool`: groups of hosts with a rule for joining. */
+/**
+ * `rollcall pool`: creates, changes and removes pools. A pool is a named group of hosts, which join with the pool's
+ * token or with a platform JWT that matches its rule. In an ephemeral pool (`--expire-after`), the hub removes hosts
+ * that stop sending heartbeats.
+ */
 import { expandHostPattern, isPoolPattern } from '@rollcall/core/keys';
 import { countOf, formatInstant } from '@rollcall/core/wording';
 import { type JwtRule, type PoolSettings, routes } from '@rollcall/protocol';
@@ -176,18 +180,27 @@ export const poolNoun: Noun = {
   verbs: [add, list, show, set, withTokenOut(token), expire, remove],
 };
 
-/** Also accepts `pool:NAME`, as other commands print it. */
+/**
+ * Parses a pool name, with or without the prefix `pool:` that other commands print. Throws `usage` if it is invalid.
+ */
 export function poolName(text = ''): string {
   const name = /^(?:pool:)?([a-z0-9-]{1,64})$/.exec(text)?.[1];
   if (name === undefined) throw usageError('a pool name must be 1 to 64 lowercase letters, digits or hyphens');
   return name;
 }
 
+/**
+ * If hosts join or leave the pool, lists the programs that would lose a token, and asks on a terminal if there are any.
+ */
 async function confirmMove(context: Context, pool: string, settings: PoolSettings, options: YesOptions): Promise<void> {
   const { addHosts: add = [], removeHosts: remove = [] } = settings;
   if (add.length + remove.length > 0) await confirmChange(context, { moveHosts: { pool, add, remove } }, options);
 }
 
+/**
+ * Converts the options to a request that contains only the settings that were given. `rule` is the pool's current JWT
+ * rule. Throws `usage` for an invalid option.
+ */
 async function settingsOf(context: Context, options: PoolOptions, rule?: JwtRule | null): Promise<PoolSettings> {
   const { hosts, maxHosts, expireAfter, addHosts, removeHosts, revokeTokens, removeJwtRule } = options;
   if (hosts !== undefined && !isPoolPattern(hosts))

@@ -1,4 +1,8 @@
-/** `rollcall release`: sign a release offline, give it to the hub, and roll it out to agents. */
+/**
+ * `rollcall release`: upgrades agents through the hub. An operator creates a release key (`keygen`), signs an
+ * executable offline (`sign`), uploads it to the hub (`add`), and asks agents to install it (`rollout`). Hosts verify a
+ * release with the public key, and the hub never has the private key.
+ */
 
 import { dirname, join } from 'node:path';
 import { constants, zstdCompressSync } from 'node:zlib';
@@ -139,6 +143,7 @@ function formatRollout(wanted: RolloutBody | null, view: View): string[] {
   );
 }
 
+/** Formats the rollout, the uploaded releases, the hosts grouped by version, and their upgrade problems. */
 function formatStatus({ rollout: wanted, releases, hosts }: ReleaseStatus, view: View): string[] {
   const names = (group: typeof hosts) => formatNames(group.map(({ host }) => host).sort());
   const versions = [...Map.groupBy(hosts, ({ version }) => version ?? 'never seen')]

@@ -1,4 +1,10 @@
-/** `rollcall hub backup` and `rollcall hub restore`. They find the hub's data by the same settings as `hub start`. */
+/**
+ * `rollcall hub backup` and `rollcall hub restore`. They access the hub's database directly, and locate it with the
+ * same settings as `hub start`.
+ *
+ * A restore can recover changes made after the backup from the checkpoint, the hub's automatic copy of its database. It
+ * learns what was lost from the trust record, a file outside the database that records changes such as evictions.
+ */
 import { countOf, formatClock } from '@rollcall/core/wording';
 import { hubConfigTable, readHubConfig } from '@rollcall/protocol';
 import { readSettings, type SettingOptions, settingOptions } from '../../config/config-source.ts';
@@ -10,6 +16,7 @@ import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
 
 const { dir, kekFile, database, databasePasswordFile, trustRecord } = hubConfigTable;
+/** The flags that locate the hub's data directory, key-encryption key, database and trust record. */
 export const storageOptions = settingOptions({ dir, kekFile, database, databasePasswordFile, trustRecord });
 
 export const backup: Verb = defineVerb<SettingOptions>({
@@ -75,6 +82,10 @@ export const restore: Verb = defineVerb<SettingOptions>({
   },
 });
 
+/**
+ * Returns the hub's settings from flags, the environment and its configuration file. Throws `usage` if they specify no
+ * data directory.
+ */
 export async function readStorage(context: Context, options: SettingOptions) {
   const config = await readSettings(context, await withHubConfig(context.io, options), readHubConfig);
   if (config.dir === undefined) throw usageError('the data directory is required', 'Use --config FILE or --dir DIR.');
@@ -88,6 +99,7 @@ const whyUnused = {
   not_newer: 'it is not newer than the backup. The hub writes a checkpoint up to a minute after each change',
 } as const;
 
+/** Lists the changes that were recovered from the checkpoint, or says why the checkpoint was not used. */
 function formatRecovered({ checkpointAt, unusedCheckpoint: unused, recovered }: Restored, view: View): string[] {
   if (unused)
     return wrap(`The checkpoint ${unused.file} was not used, because ${whyUnused[unused.because]}.`, view.width);
@@ -101,6 +113,7 @@ function formatRecovered({ checkpointAt, unusedCheckpoint: unused, recovered }: 
   ];
 }
 
+/** Returns a warning for each kind of data that the restore has lost. `lost` is null without a usable trust record. */
 function listLosses({ lost, lostAuditRecords }: Restored): string[] {
   const losses = lostAuditRecords === 0 ? [] : [`The audit log is missing ${countOf(lostAuditRecords, 'record')}.`];
   const advice =

@@ -54,7 +54,7 @@ it('finds the database, but never sends its password to another one', async () =
   expect(calls[2]).toEqual({ dir: '/srv/hub', database: 'postgres://u@other/d' });
 });
 
-it('leaves the operator’s configuration alone, and does not start against it', async () => {
+it('does not change an existing configuration, and does not start a hub that contradicts it', async () => {
   const { calls, files, run } = machineWith({ [CONFIG]: { text: PACKAGED } });
   expect((await run('hub init --trust-record /t --start')).stderr).toContain('trust_record: must be');
   expect(calls).toEqual([]);

@@ -1,4 +1,10 @@
-/** `rollcall hub init`: creates a hub, records its settings for later commands, and can start it. */
+/**
+ * `rollcall hub init`: creates a hub's database and keys. If needed, it records their locations in a configuration file
+ * so that later commands find them, but it never changes an existing file. With `--start`, it also starts the hub.
+ *
+ * The key-encryption key (`kekFile`) encrypts the secrets in the database. The root key certifies the hub's signing
+ * key, and the operator must move it offline.
+ */
 
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -23,8 +29,10 @@ import { assertRoot, hasOwnConfig, renderConfig } from '../../setup/own-config.t
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
 
+/** How long `--start` waits for the hub to answer. */
 const START_MS = 60_000;
-const recorded = ['dir', ...storageSettings] as const;
+/** The settings that this command writes to the configuration file. */
+const recordedSettings = ['dir', ...storageSettings] as const;
 
 type InitResult = Awaited<ReturnType<HubPackage['initHub']>>;
 type Storage = { readonly dir: string } & { readonly [Name in (typeof storageSettings)[number]]?: string | undefined };
@@ -77,26 +85,29 @@ export const init: Verb = defineVerb<InitOptions>({
   run: async (context, _args, options) => {
     const { io, view } = context;
     const { listen, trustDomain, start = false } = options;
-    const named = namedHubDir(io, options);
-    const storage = chooseStorage(named, options);
+    const namedDir = namedHubDir(io, options);
+    const storage = chooseStorage(namedDir, options);
     const isStandard = storage.dir === DEFAULT_HUB_DIR && storage.kekFile === DEFAULT_KEK_FILE;
-    const file = isStandard || named === undefined ? DEFAULT_HUB_CONFIG : configBeside(storage.dir);
+    const file = isStandard || namedDir === undefined ? DEFAULT_HUB_CONFIG : configBeside(storage.dir);
     const hub = await loadHub(io);
-    if (named === undefined) {
+    if (namedDir === undefined) {
       assertRoot(io, '--dir');
-      // Otherwise it would be created as a private directory for the key. Other users read token files there.
+      // Create the configuration directory first. Writing the key would create it as a private directory, but other
+      // users need to read token files in it.
       await io.configFiles.makeDirectory(dirname(file));
     }
     const problems = await compareWithFile(context, file, storage);
     if (start && problems !== undefined && problems.length > 0) throw new RollcallError('config_invalid', { problems });
-    const rootKeyFile = options.rootKeyFile ?? defaultRootKeyFile(named ?? storage.dir, io);
+    const rootKeyFile = options.rootKeyFile ?? defaultRootKeyFile(namedDir ?? storage.dir, io);
     const created = await hub.initHub({ ...storage, listen, trustDomain, rootKeyFile, kms: options.kms });
 
-    // From here on, every result must say where the keys are.
-    const isNeeded = start || problems !== undefined || storageSettings.some((name) => storage[name] !== undefined);
-    const config = isNeeded && (await record(io, file, storage, problems)) ? file : undefined;
+    // The keys exist now, so every result from here on, including a failure, must say where they are.
+    const needsConfigFile =
+      start || problems !== undefined || storageSettings.some((name) => storage[name] !== undefined);
+    const config = needsConfigFile && (await recordSettings(io, file, storage, problems)) ? file : undefined;
+    // The flags with which `hub start` finds the configuration file.
     const found = config === DEFAULT_HUB_CONFIG ? [] : ['--dir', storage.dir];
-    // With --kek-file, `hub start` ignores a file that describes another hub.
+    // If the existing file describes another hub, suggest --kek-file, which makes `hub start` ignore that file.
     const kekFile = problems === undefined ? storage.kekFile : (storage.kekFile ?? created.kekFile);
     const flags = config === undefined ? flagsOf({ ...storage, kekFile }) : found;
     if (config === undefined && problems !== undefined)
@@ -106,7 +117,7 @@ export const init: Verb = defineVerb<InitOptions>({
     const command = hasUnit
       ? 'systemctl enable --now rollcall-hub'
       : ['rollcall hub start', ...flags.map(shellWord)].join(' ');
-    // Variables would override the file, so the flags repeat it.
+    // Environment variables would override the configuration file, so repeat its settings as flags.
     const place = {
       dir: storage.dir,
       flags: [...flagsOf(storage), ...(config === undefined ? [] : ['--config', config])],
@@ -127,16 +138,16 @@ export const init: Verb = defineVerb<InitOptions>({
   },
 });
 
-/** With absolute paths, because the hub may start in another directory. */
-function chooseStorage(named: string | undefined, options: InitOptions): Storage {
+/** Returns the locations of the hub's data. Paths are absolute, because the hub may start in another directory. */
+function chooseStorage(namedDir: string | undefined, options: InitOptions): Storage {
   const { database, databasePasswordFile } = readHubConfig(
     undefined,
     {},
     { database: options.database, 'database-password-file': options.databasePasswordFile },
   );
   const absolute = (path: string | undefined): string | undefined => path && resolve(path);
-  const dir = resolve(named ?? DEFAULT_HUB_DIR);
-  const isForUnit = named === undefined || (dir === DEFAULT_HUB_DIR && options.start === true);
+  const dir = resolve(namedDir ?? DEFAULT_HUB_DIR);
+  const isForUnit = namedDir === undefined || (dir === DEFAULT_HUB_DIR && options.start === true);
   return {
     dir,
     kekFile: absolute(options.kekFile) ?? (isForUnit ? DEFAULT_KEK_FILE : undefined),
@@ -147,8 +158,10 @@ function chooseStorage(named: string | undefined, options: InitOptions): Storage
 }
 
 /**
- * The hub's default is next to the data directory. That is unsafe in a working directory, which people archive and
- * share. The timestamp keeps hubs with the same directory name apart.
+ * Returns where to write the root key, or `undefined` for the hub's default, which is next to the data directory. That
+ * default is unsafe in a working directory, which people archive and share. So if `dir` is relative, or directly in the
+ * working directory, the key goes to the user's state directory. The timestamp separates hubs whose directories have
+ * the same name. Throws `usage` if the user's state directory is unknown.
  */
 function defaultRootKeyFile(dir: string, { env, clock }: Io): string | undefined {
   if (isAbsolute(dir) && dirname(dir) !== resolve()) return undefined;
@@ -157,12 +170,17 @@ function defaultRootKeyFile(dir: string, { env, clock }: Io): string | undefined
   return join(state, 'rollcall', `${basename(resolve(dir))}-${clock.now()}.root-key`);
 }
 
-/** Why the file does not describe this hub, or `undefined` if there is no file. */
+/**
+ * Returns the reasons why the configuration file does not describe this hub, which is an empty list if it does. Returns
+ * `undefined` if there is no such file.
+ */
 async function compareWithFile(context: Context, file: string, storage: Storage): Promise<string[] | undefined> {
   try {
     if (!(await hasOwnConfig(context.io, file))) return undefined;
     const settings = readHubConfig(await readConfigSource(context, file), {}, {});
-    const differing = recorded.filter((name) => settings[name] !== storage[name]).map((name) => hubConfigTable[name]);
+    const differing = recordedSettings
+      .filter((name) => settings[name] !== storage[name])
+      .map((name) => hubConfigTable[name]);
     return differing.map((row) => `${file}: ${row.key}: must be the same as --${flagName(row)}`);
   } catch (error) {
     if (!isRollcallError(error)) throw error;
@@ -170,8 +188,11 @@ async function compareWithFile(context: Context, file: string, storage: Storage)
   }
 }
 
-/** Returns whether the file describes the hub. If not, as in a read-only directory, the hub needs flags instead. */
-async function record(
+/**
+ * Writes the configuration file unless it exists, and returns whether the file now describes the hub. If it does not,
+ * for example in a read-only directory, the hub must be started with flags. `problems` comes from `compareWithFile`.
+ */
+async function recordSettings(
   io: Io,
   file: string,
   storage: Storage,
@@ -179,7 +200,7 @@ async function record(
 ): Promise<boolean> {
   // An existing file is never changed.
   if (problems !== undefined) return problems.length === 0;
-  const settings = Object.fromEntries(recorded.map((name) => [hubConfigTable[name].key, storage[name]]));
+  const settings = Object.fromEntries(recordedSettings.map((name) => [hubConfigTable[name].key, storage[name]]));
   return io.configFiles.put({ path: file, text: renderConfig(settings) }).then(
     () => true,
     () => false,
@@ -187,12 +208,16 @@ async function record(
 }
 
 function flagsOf(storage: Storage): string[] {
-  return recorded.flatMap((name) => {
+  return recordedSettings.flatMap((name) => {
     const value = storage[name];
     return value === undefined ? [] : [`--${flagName(hubConfigTable[name])}`, value];
   });
 }
 
+/**
+ * Starts the hub and waits until it answers. Returns a `start_failed` error instead of throwing it, so that the caller
+ * can still print where the keys are. `command` is the command to suggest for another attempt.
+ */
 async function startHub(
   context: Context,
   place: DaemonPlace,

@@ -1,4 +1,8 @@
-/** `rollcall hub`: creates, runs and inspects a hub. */
+/**
+ * `rollcall hub`: the commands `start`, `status`, `readiness`, `accept-time` and `accept-restore`, and the list of all
+ * `hub` subcommands. The hub is the Rollcall server. `start` runs it in this process, and the others send requests to a
+ * running hub. An operator uses the two `accept` commands to confirm a jump of the hub's clock or a restored database.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { formatClock, formatInstant } from '@rollcall/core/wording';
@@ -139,7 +143,7 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
       'To remove a verifier or an assignment, answer no and remove it first.',
       'Accept this database? This makes the changes above, stops any rollout, turns off trust on first use, and revokes all join tokens, unused key approvals and the credentials of hosts’ earlier incarnations.',
     ].join('\n');
-    // Without a terminal, nobody sees the question.
+    // Without a terminal the question is not shown, so print the differences before the confirmation fails.
     if (yes !== true && !context.io.stdin.isTerminal) for (const line of differences) context.progress(line);
     await context.confirm(question, yes === undefined ? {} : { yes });
     const answer = await client.call(routes.acceptRestore);
@@ -184,7 +188,7 @@ function formatStatus(answer: HubStatusAnswer, view: View): string[] {
       check.name,
       check.ok ? check.detail : '',
     ],
-    // The table would shorten the cause and the fix.
+    // A failed check's detail goes below its row, because the table would truncate the cause and the fix.
     below: check.ok ? [] : wrap(check.detail, view.width - 2).map((line) => `  ${line}`),
   }));
   return [

@@ -1,4 +1,11 @@
-/** `rollcall authority`: replace the intermediate or the root, without bringing the root's key to the hub. */
+/**
+ * `rollcall authority`: shows and replaces Rollcall's certificate authority, which is an intermediate that signs
+ * certificates, and its offline CA root. The root's key never has to be on the hub, because a replacement has three
+ * steps:
+ * 1. `request` creates the next intermediate's key on the hub or in a KMS, and prints a signing request.
+ * 2. `sign` signs the request offline, with the existing root or a new one, and prints the certificate chain.
+ * 3. `rotate` gives the chain to the hub, and starts the rotation.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -116,6 +123,10 @@ const sign = defineVerb<SignOptions>({
   },
 });
 
+/**
+ * Returns the contents of the `--root` file, or the trust domain for `--new-root`. Throws `usage` unless the options
+ * select exactly one of them.
+ */
 async function readRootSource(context: Context, { root, newRoot, trustDomain }: SignOptions) {
   if (root === undefined && newRoot !== undefined) {
     if (trustDomain !== undefined) return { trustDomain };
@@ -137,7 +148,7 @@ const rotate = defineVerb<StartOptions>({
   options: [reasonOption, excludeOption, deadlineOption, autoOption],
   run: async (context, [path = ''], options) => {
     const text = await readPem(context, path);
-    // An operator may pass a key file by mistake. Only certificates leave this machine.
+    // Send only the certificates, because an operator may pass a file with a private key by mistake.
     const chain = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
     if (chain.length !== 2) throw new RollcallError('authority_chain_invalid', { reason: 'not_two_certificates' });
     return startRotation(context, AUTHORITY, options, ({ secret: _secret, ...terms }) =>

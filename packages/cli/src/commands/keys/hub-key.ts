@@ -1,4 +1,10 @@
-/** `rollcall hub-key`: rotates the hub's signing key and TLS key. */
+/**
+ * `rollcall hub-key`: rotates the key with which the hub signs its messages, together with its TLS key. Hosts trust a
+ * signing key only if the hub root, an offline key, has certified it. A rotation therefore has three steps:
+ * 1. `request` creates the pending keys, and the hub announces them to the hosts.
+ * 2. `sign` certifies the pending signing key with the hub root, offline.
+ * 3. `rotate` gives that signature to the hub, which switches to the new keys.
+ */
 
 import { decodeBase64url, decodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -53,7 +59,7 @@ const sign = defineVerb<{ readonly rootKeyFile: string; readonly serial?: string
     },
   ],
   run: async (context, [hex = ''], options) => {
-    // A counter would repeat a serial after the hub's database was restored.
+    // The default serial is the time, because a counter would repeat a serial after the hub's database was restored.
     const { rootKeyFile: file, serial = String(Math.floor(context.io.clock.now() / 1_000)) } = options;
     if (!/^[1-9]\d{0,14}$/.test(serial)) throw usageError('--serial must be a positive integer');
     const publicKey = decodeHex(hex);
@@ -91,6 +97,10 @@ export const hubKeyNoun: Noun = {
   verbs: [show, request, sign, rotate],
 };
 
+/**
+ * Reads the private hub root key from a file, or from standard input for `-`. Throws `malformed_file` if the content is
+ * not such a key.
+ */
 export async function readHubRootKey(context: Context, file: string): Promise<HubRoot> {
   const seed = decodeBase64url((await readSecretText(context, file)).trim());
   if (seed?.length !== KEY_BYTES)

@@ -32,7 +32,7 @@ it.each([
   expect(stderr).not.toContain('again');
 });
 
-it('asks for the status first and then a new export, and fails in the other order', async () => {
+it('advises saving the host status before the export, and fails if the status is newer', async () => {
   const alone = await verify({ statusFiles: [] });
   expect(alone.stdout.replaceAll(/\s+/g, ' ')).toMatch(/first save .*agent status.* Then export again/);
   const changes = { checkpoint: sign(2) };

@@ -1,4 +1,11 @@
-/** The commands of `rollcall audit` that prove that the log is unchanged, and that reset the hosts after a restore. */
+/**
+ * The `rollcall audit` commands that prove that the audit log is unchanged: `checkpoint`, `export` and `verify`. The
+ * log is a hash tree, and an audit checkpoint is the hub's signature over its current size and root hash. Hosts keep
+ * checkpoints, and raise an alarm if the log later contradicts them.
+ *
+ * A restore from a backup can lose records, which also raises that alarm. `sign-reset` and `reset` clear it with an
+ * audit reset, a statement signed with the offline hub root key that lets hosts accept the changed log.
+ */
 
 import {
   type AuditAlarm,
@@ -33,6 +40,7 @@ import { type Context, defineVerb } from '../../verb.ts';
 import { readHubRootKey, rootKeyOption } from '../keys/hub-key.ts';
 import { archive } from './audit-archive.ts';
 
+/** The audit checkpoint and alarm from a host's `rollcall agent status --json`. */
 interface HostStatus extends HostCheckpoint {
   readonly alarm: AuditAlarm | undefined;
 }
@@ -111,11 +119,13 @@ const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly
       archives,
       onRecord,
     });
-    // A hub that has returned to the true log matches again, but the host has seen otherwise.
+    // Fail on a host's alarm even though the export matches. The hub may have shown that host a different log, and then
+    // returned to the true one.
     for (const { host, alarm } of hosts) {
       if (alarm !== undefined) throw new RollcallError(`audit_log_${alarm}`, { host });
     }
     const verified = saved && verifyReport(saved, { trustDomain: trust.trustDomain, size });
+    // The last record that any host's checkpoint covers.
     const witnessed = hosts.reduce((most, host) => Math.max(most, host.size), 0);
     const byHosts =
       hosts.length === 0
@@ -139,11 +149,12 @@ const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly
   },
 });
 
+/** Summarizes a verified rotation report, and says if the log has newer records of that rotation. */
 function describeReport({ report, later }: VerifiedReport): string[] {
   const newer = `${countOf(later.length, 'newer record')} of this rotation (${[...new Set(later)].join(', ')})`;
   return [
     `The report of ${report.secret} (${report.rotation}) matches the log up to record ${report.lastRecord}.`,
-    ...report.legs.map((leg) => `${describePass(leg)}.`),
+    ...report.legs.map((pass) => `${describePass(pass)}.`),
     ...(later.length === 0 ? [] : [`The report is outdated: the log has ${newer}. Ask for a new report.`]),
   ];
 }
@@ -180,6 +191,9 @@ const reset = defineVerb({
 
 export const auditTreeVerbs = [checkpoint, exportLog, archive, verify, signReset, reset];
 
+/**
+ * Reads the hub's public root key from `--hub-root-file` or `ROLLCALL_HUB_ROOT_FILE`. Throws `usage` without either.
+ */
 async function readTrust(context: Context): Promise<AuditTrust> {
   const path = context.global.hubRootFile ?? context.io.env['ROLLCALL_HUB_ROOT_FILE'];
   if (path === undefined) throw usageError('no hub-root file specified', 'Pass --hub-root-file FILE.');
@@ -187,16 +201,20 @@ async function readTrust(context: Context): Promise<AuditTrust> {
   return { trustDomain, hubRoot: root, hubKeySerial: serial ?? 0 };
 }
 
+/**
+ * Reads a saved agent status, and verifies the signature of its audit checkpoint. Throws `audit_checkpoint_invalid` if
+ * the file contains no valid checkpoint of this hub.
+ */
 async function readHostStatus(context: Context, file: string, trust: AuditTrust): Promise<HostStatus> {
   const text = await readPlainText(context, file, limits.configFileMaxBytes);
   try {
     const { host, skewMs, audit } = decode.anyObject(parseJson(text), 'status');
     const { checkpoint: signed, checkedAt, alarm } = decode.anyObject(audit, 'audit');
     return {
-      // A host may have been offline since before a rotation of the hub's keys.
+      // Accept any serial of the hub key, because a host may have been offline since before that key was rotated.
       ...verifyAuditCheckpoint(signed, { ...trust, hubKeySerial: 0 }),
       host: parseHostId(host),
-      // Records are dated by the hub's clock.
+      // Convert the host's time to the hub's clock, which dates the records.
       checkedAtMs: typeof checkedAt === 'string' ? Date.parse(checkedAt) - Number(skewMs ?? 0) : undefined,
       alarm: decode.field('reason', decode.ifOneOf(auditAlarms))(alarm ?? {}, 'alarm'),
     };

@@ -1,4 +1,7 @@
-/** `rollcall audit`: reads the audit log. */
+/**
+ * `rollcall audit list`, which filters and prints the records of the hub's audit log, and the list of all `audit`
+ * subcommands. The commands that export and verify the log are in `audit-tree.ts`.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import { describeOutcome, fingerprintStart, formatClock } from '@rollcall/core/wording';
@@ -79,7 +82,10 @@ async function readFilter(context: Context, options: ListOptions): Promise<Filte
   };
 }
 
-/** Reads page by page to keep responses small. With `--last N`, keeps only N records in memory. */
+/**
+ * Returns up to `limit` matching records after the sequence number `after`, oldest first. Reads page by page to keep
+ * responses small. With `last`, returns only that many of the newest records, and discards older ones as it reads.
+ */
 async function readRecords(
   context: Context,
   filter: Filter,
@@ -105,7 +111,7 @@ async function readRecords(
 function formatRecords(records: readonly AuditRecord[], view: View): string[] {
   if (records.length === 0) return ['No audit records found.'];
   const rows = records.map((record) => {
-    // The evidence of a phase can fill pages. `rotation report` and --json show it.
+    // Omit the evidence of a rotation phase, which can fill pages. `rotation report` and --json show it.
     const { evidence: _evidence, ...shown } = record.details;
     const details = Object.entries(shown).map(([name, value]) => `${name}=${detailText(value)}`);
     return {
@@ -129,11 +135,14 @@ function formatRecords(records: readonly AuditRecord[], view: View): string[] {
     { title: 'OUTCOME', elastic: 6 },
   ];
   const table = formatTable(columns, rows, view.width);
-  const hasDeclared = records.some((record) => !record.actor.verified);
-  return hasDeclared ? [...table, view.style.dim('? = self-reported name, not verified')] : table;
+  const hasUnverifiedActor = records.some((record) => !record.actor.verified);
+  return hasUnverifiedActor ? [...table, view.style.dim('? = self-reported name, not verified')] : table;
 }
 
-/** Truncates fingerprints, as `pin list` does, so that approving a key requires reading it on the host. */
+/**
+ * Formats one value of a record's details. Truncates fingerprints, as `pin list` does, so that an operator who approves
+ * a key has to read its fingerprint on the host.
+ */
 function detailText(value: unknown): string {
   if (typeof value !== 'string') return JSON.stringify(value);
   return /^[0-9a-f]{64}$/.test(value) ? fingerprintStart(value) : value;

@@ -144,7 +144,7 @@ describe('rollcall doctor', () => {
     ['log_level: info\n', []],
     ['heartbeat: 5s\n', []],
     ['token_files:\n  - { name: Web, path: web, secret: fleet }\n', ['token_files.name', 'token_files.path']],
-  ])('judges the file %j by the rules of its daemon', async (text, keys) => {
+  ])('validates the file %j as the hub or agent configuration that it is', async (text, keys) => {
     const { json } = await transcript(['doctor', '--config', '/any.yaml', '--json'], {
       ...setup(),
       files: { '/any.yaml': { text } },

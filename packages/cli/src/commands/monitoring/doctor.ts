@@ -1,4 +1,8 @@
-/** `rollcall doctor`: diagnoses a local hub or agent, and suggests a command to fix each finding. */
+/**
+ * `rollcall doctor`: diagnoses a hub or agent on this machine, and suggests a command to fix each finding. It changes
+ * nothing. This file selects what to examine, validates the configuration file, and formats the results. The hub and
+ * agent packages examine their own files, and `doctor/host-conditions.ts` examines the host's settings.
+ */
 
 import { resolve } from 'node:path';
 import { isRollcallError } from '@rollcall/core/errors';
@@ -52,6 +56,7 @@ interface Targets {
   readonly findings: readonly Finding[];
 }
 
+/** The results for one set of options: the settings that they resolve to, and what the examinations found. */
 interface Diagnosis {
   readonly options: DoctorOptions;
   readonly targets: Targets;
@@ -78,14 +83,14 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
   run: async (context, _args, flags) => {
     const found: Diagnosis[] = [];
     for (const options of await chooseParts(context, flags)) found.push(await diagnose(context, options));
-    const ofHost = found.some(isSystemWide) ? await examineHost(context.io) : [];
+    const hostFindings = found.some(isSystemWide) ? await examineHost(context.io) : [];
     const diagnoses = found.map((each) => ({
       ...each,
-      examined: each.examined.map((part) => ({ ...part, findings: withoutRepeats(part.findings, ofHost) })),
+      examined: each.examined.map((part) => ({ ...part, findings: withoutRepeats(part.findings, hostFindings) })),
     }));
     const examined = diagnoses.flatMap((each) => each.examined);
     const findings = [
-      ...ofHost,
+      ...hostFindings,
       ...diagnoses.flatMap((each) => [each.targets, ...each.examined]).flatMap((each) => each.findings),
     ];
     return {
@@ -98,18 +103,25 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
           ...(platforms && { platforms }),
         })),
       },
-      text: [...formatHost(ofHost, context.view), ...diagnoses.flatMap((each) => formatDiagnosis(each, context.view))],
+      text: [
+        ...formatHost(hostFindings, context.view),
+        ...diagnoses.flatMap((each) => formatDiagnosis(each, context.view)),
+      ],
       exit: findings.length === 0 ? 0 : 3,
     };
   },
 });
 
-/** Returns the options of each examination: those that the user has given, or else those of the installed hub and agent. */
+/**
+ * Returns the options for each diagnosis: those from flags or environment variables, or else one set for each hub and
+ * agent that is installed on this host. Throws `usage` if there is nothing to check.
+ */
 async function chooseParts(context: Context, flags: DoctorOptions): Promise<DoctorOptions[]> {
   const given = flagsOrVariables(context, flags);
   if (given.dir !== undefined) return [await withDefaultConfig(context, await withHubConfig(context.io, given))];
   if (given.state !== undefined || given.config !== undefined) return [given];
-  // With --database, the password from the default configuration could go to another server.
+  // Do not use the installed configuration if any storage option was given. With --database, its password could be sent
+  // to another server.
   const installed = Object.keys(given).some((name) => name in VARIABLES) ? [] : await findInstalledParts(context.io);
   if (installed.length > 0) return installed;
   throw usageError('nothing to check', 'Pass --dir DIR for a hub, --state DIR for an agent, or --config FILE.');
@@ -127,7 +139,9 @@ async function diagnose(context: Context, options: DoctorOptions): Promise<Diagn
   return { options, targets, examined };
 }
 
-/** Returns whether the part is the one that the package's units run, so that the conditions of the host concern it. */
+/**
+ * Whether the hub or agent uses the default paths of the packaged systemd units, so that the host's settings affect it.
+ */
 function isSystemWide({ options, targets }: Diagnosis): boolean {
   const paths = [options.config, targets.hub.dir, targets.agent.stateDir].flatMap((path) => path ?? []);
   const defaults = [DEFAULT_HUB_CONFIG, DEFAULT_AGENT_CONFIG, DEFAULT_HUB_DIR, DEFAULT_STATE_DIR];
@@ -142,7 +156,10 @@ const VARIABLES = {
   state: 'ROLLCALL_STATE',
 } as const;
 
-/** Never mixes the two, or a password could go to another server. */
+/**
+ * Returns the flags if any of them selects a target, and otherwise the options from environment variables. It never
+ * mixes the two, because a database password could then be sent to another server.
+ */
 function flagsOrVariables({ io: { env } }: Context, flags: DoctorOptions): DoctorOptions {
   if (['config', ...Object.keys(VARIABLES)].some((option) => option in flags)) return flags;
   return Object.fromEntries(
@@ -150,7 +167,10 @@ function flagsOrVariables({ io: { env } }: Context, flags: DoctorOptions): Docto
   );
 }
 
-/** Adds the default configuration file if it describes the hub in --dir. Only that file knows the key and database. */
+/**
+ * Adds the default configuration file if it describes the hub in `--dir`, because only that file says where the hub's
+ * key and database are.
+ */
 async function withDefaultConfig(context: Context, options: DoctorOptions): Promise<DoctorOptions> {
   const { dir, config, database } = options;
   // With --database, the password from the file could go to another server.
@@ -158,6 +178,10 @@ async function withDefaultConfig(context: Context, options: DoctorOptions): Prom
   return (await isDefaultConfigFor(context.io, dir)) ? { ...options, config: DEFAULT_HUB_CONFIG } : options;
 }
 
+/**
+ * Resolves the options and the configuration file to the settings of a hub and an agent. Errors in the file become
+ * findings instead of exceptions.
+ */
 async function readTargets(context: Context, options: DoctorOptions): Promise<Targets> {
   const { dir, kekFile, database, databasePasswordFile, state, config: file } = options;
   const hubFlags = { dir, 'kek-file': kekFile, database, 'database-password-file': databasePasswordFile };
@@ -178,18 +202,23 @@ async function readTargets(context: Context, options: DoctorOptions): Promise<Ta
   const asHub = attempt(() => ({ hub: readHubConfig(source, env, hubFlags) }));
   const dropIns = await readDropIns(context, file);
   const asAgent = attempt(() => ({ agent: readAgentConfig(source, env, { state }, dropIns) }));
-  const leanToAgent =
+  // The file does not say whether it is for a hub or an agent. Prefer the reading without errors, then the one that
+  // recognizes more keys, then the agent if --state was given, and otherwise the hub.
+  const agentPreference =
     Number(asAgent.findings.length === 0) - Number(asHub.findings.length === 0) ||
     countKeys(agentConfigTable, source) - countKeys(hubConfigTable, source) ||
     Number(state !== undefined);
-  return leanToAgent > 0 ? asAgent : asHub;
+  return agentPreference > 0 ? asAgent : asHub;
 }
 
-/** Shows whom an invalid file was meant for. */
+/**
+ * Counts the table's keys that appear in the file, which indicates whether an invalid file is for a hub or an agent.
+ */
 function countKeys(table: ConfigTable, { text }: ConfigSource): number {
   return Object.values(table).filter(({ key }) => new RegExp(`(?:^|")${key}"? *:`, 'm').test(text)).length;
 }
 
+/** Converts a configuration error to a finding whose remedy opens the file in an editor, at the line if known. */
 function toFinding(source: ConfigSource, text: string): Finding {
   const [, file = source.file, line] = /^(.*?):(\d+): /.exec(text) ?? [];
   const remedy = `\${EDITOR:-vi}${line === undefined ? '' : ` +${line}`} ${shellWord(file)}`;
@@ -256,7 +285,10 @@ function formatFinding({ code, about, text, remedy }: Finding, view: View): stri
   ];
 }
 
-/** What `rollcall doctor` could and could not try on each platform. Faults appear as findings instead. */
+/**
+ * Lists, for each external system such as a KMS or store, which tests passed and which could not be run. Failed tests
+ * appear as findings instead.
+ */
 function formatPlatforms(checks: readonly PlatformCheck[], view: View): string[] {
   const shown = checks.filter(({ result }) => result === 'passed' || result === 'unchecked');
   return [...Map.groupBy(shown, ({ platform }) => platform)].flatMap(([platform, own]) => {

@@ -1,4 +1,8 @@
-/** `rollcall status`: the hub, its running rotations and the local agent on one page. */
+/**
+ * `rollcall status`: summarizes the hub, its hosts, rotations and secrets, and the local agent on one page. Each
+ * subject is a section with a state, and the worst state determines the exit code. A section that cannot be read shows
+ * its error without hiding the others.
+ */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { evaluateExpiry } from '@rollcall/core/internal/declaring';
@@ -30,7 +34,10 @@ interface StatusOptions {
 }
 
 interface Section {
-  /** A `warning` does not change the exit code. */
+  /**
+   * `error` makes the command exit 1, and otherwise `attention` makes it exit 3. The other states, including `warning`,
+   * do not change the exit code. `absent` means that this machine has no such hub or agent.
+   */
   readonly state: 'ok' | 'warning' | 'attention' | 'error' | 'absent';
   readonly json?: object;
   readonly lines: readonly Cell[];
@@ -62,13 +69,13 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
       ? { hosts: await readHosts(hubContext).catch(failed), rotations: await readRotations(hubContext).catch(failed) }
       : {};
     // A damaged secret needs attention, but does not mean that the hub cannot be queried.
-    const unlisted = (error: unknown): Record<string, Section> => ({
+    const secretsErrorSection = (error: unknown): Record<string, Section> => ({
       issuers: { ...failed(error), state: 'attention' },
     });
-    const secrets = isHubUp ? await readSecrets(hubContext).catch(unlisted) : {};
+    const secrets = isHubUp ? await readSecrets(hubContext).catch(secretsErrorSection) : {};
     const sections = Object.entries<Section>({ hub, ...fleet, ...secrets, agent });
     const states = sections.map(([, { state }]) => state);
-    // In a pod, "not found" would read as if the other pod were missing.
+    // Omit absent sections in a pod, where "not found" would suggest that the other component's pod is missing.
     const isInPod = Boolean(context.io.env['ROLLCALL_HUB_POD'] || context.io.env['ROLLCALL_AGENT_POD']);
     const fields = sections
       .filter(([, section]) => !isInPod || section !== ABSENT)
@@ -90,7 +97,7 @@ async function readHub({ hub, view }: Context): Promise<Section> {
   ];
   const summary = `running on ${status.fleetAddress}, version ${status.version}, ${countOf(examined, 'host')}`;
   const { state, lines } = withProblems(summary, problems, view);
-  // Every replica is behind for a moment after each change, so only silence needs attention.
+  // Every replica lags for a moment after each change, so only an unresponsive replica needs attention.
   const isAnySilent = status.replicas?.some((replica) => replica.state === 'silent') === true;
   return {
     json: { ...status, hosts: examined, pendingPins },
@@ -104,16 +111,23 @@ async function readHub({ hub, view }: Context): Promise<Section> {
   };
 }
 
-/** Most hosts run no hub, so a missing default socket is not an error. A missing hub that the user named is one. */
+/**
+ * Whether the error only means that this machine runs no hub: the default socket does not exist, and the operator
+ * specified no hub. A missing hub that the operator specified is an error.
+ */
 function isHubAbsent(error: unknown, { global, io }: Context, { dir }: StatusOptions): boolean {
-  // The image sets the variable, also for an agent.
+  // The container image always sets ROLLCALL_HUB, so the variable does not count in an agent's pod.
   const isNamed = Boolean(dir ?? global.hub ?? (!io.env['ROLLCALL_AGENT_POD'] && io.env['ROLLCALL_HUB']));
   return !isNamed && isRollcallError(error, 'hub_unreachable') && error.details['system'] === 'ENOENT';
 }
 
+/** How many hosts to list for each reason. */
 const HOSTS_NAMED = 3;
 
-/** The hosts that need attention, as in the dashboard. Most fleets have offline hosts, so those do not change the exit code. */
+/**
+ * Lists the hosts that need attention, by reason, as the dashboard does. Hosts that are only offline (`stale`) do not
+ * change the exit code, because most fleets have some.
+ */
 async function readHosts({ hub, view }: Context): Promise<Section> {
   const { attention } = (await hub().call(routes.fleet, { query: { limit: '0' } })).totals;
   const reasons = attentionReasons.filter((reason) => attention[reason] !== undefined);
@@ -146,6 +160,7 @@ async function readRotations(context: Context): Promise<Section> {
   };
 }
 
+/** Returns the sections about secrets, by section name. Omits those that have nothing to report. */
 async function readSecrets({ hub, view }: Context): Promise<Record<string, Section>> {
   const { secrets } = await hub().call(routes.listSecrets);
   const issuers = describeIssuers(secrets, view);
@@ -168,6 +183,7 @@ async function readSecrets({ hub, view }: Context): Promise<Record<string, Secti
   };
 }
 
+/** Lists the secrets with an expiry warning. Only a secret that has already expired changes the exit code. */
 function describeExpiries(secrets: readonly SecretRow[], { nowMs, style }: View): { expiry?: Section } {
   const keys = secrets.flatMap((row) => {
     const found = evaluateExpiry(row.name, row, nowMs);
@@ -178,6 +194,7 @@ function describeExpiries(secrets: readonly SecretRow[], { nowMs, style }: View)
   return { expiry: { state, json: { keys }, lines: firstOf(keys, ({ text }) => [{ text, paint: style.warn }], 0) } };
 }
 
+/** Lists the old versions that an operator must still revoke in another system. */
 function describeOldValues(secrets: readonly SecretRow[], { style }: View): { revoke?: Section } {
   const versions = secrets.flatMap(({ name, oldValues }) =>
     describeUnrevoked(name, oldValues).map((reminder) => ({ secret: name, ...reminder })),
@@ -187,7 +204,10 @@ function describeOldValues(secrets: readonly SecretRow[], { style }: View): { re
   return { revoke: { state: 'warning', json: { versions }, lines } };
 }
 
-/** A deployment or a scale-in must not fail a script that checks the status. */
+/**
+ * Lists the faults of the services and stores that depend on secrets. Only a service that answers wrongly changes the
+ * exit code, because a deployment or a scale-in must not fail a script that checks the status.
+ */
 function describeFaults(faults: NonNullable<SecretRow['faults']>, { style }: View): Section {
   const { urgent = [], other = [] } = Object.groupBy(faults, ({ fault }) =>
     isWrongAnswer(fault) ? 'urgent' : 'other',
@@ -204,11 +224,15 @@ function describeFaults(faults: NonNullable<SecretRow['faults']>, { style }: Vie
   };
 }
 
-/** This changes no exit code, because operators may choose to keep such a token. */
+/**
+ * Formats the warnings about inner tokens, the fixed tokens that proxies send to their services, with the fix. They do
+ * not change the exit code, because operators may choose to keep such a token.
+ */
 function warnOfInnerTokens(facts: readonly string[], { style }: View): Cell[] {
   return facts.length === 0 ? [] : [...facts.map((text) => ({ text, paint: style.warn })), innerTokenFix];
 }
 
+/** Lists the issuers, the agents that manage database logins and API keys. Returns `undefined` if there are none. */
 function describeIssuers(secrets: readonly SecretRow[], view: View): Section | undefined {
   const issuers = secrets.flatMap((secret) => {
     const refused = summarizeRefused(secret, view);
@@ -216,7 +240,7 @@ function describeIssuers(secrets: readonly SecretRow[], view: View): Section | u
   });
   if (issuers.length === 0) return undefined;
   return {
-    // Anyone who can reach a database can be refused there, so a refusal does not change the exit code.
+    // Anyone who can reach a database can cause a refused login, so refusals do not change the exit code.
     state: issuers.some(({ problem }) => problem !== undefined) ? 'attention' : 'ok',
     json: { issuers },
     lines: issuers.flatMap((issuer) => [
@@ -226,7 +250,10 @@ function describeIssuers(secrets: readonly SecretRow[], view: View): Section | u
   };
 }
 
-/** Anyone with an old token can be refused, so this changes no exit code. Issuers list their own callers. */
+/**
+ * Lists the secrets with recently refused callers, except those that `describeIssuers` covers. Returns `undefined` if
+ * there are none. Anyone with an old token can cause a refusal, so this does not change the exit code.
+ */
 function describeCallers(secrets: readonly SecretRow[], view: View): Section | undefined {
   const refused = secrets.flatMap((secret) => {
     const text = secret.issuer === undefined ? summarizeRefused(secret, view) : undefined;
@@ -237,11 +264,14 @@ function describeCallers(secrets: readonly SecretRow[], view: View): Section | u
   return { state: 'warning', json: { refused }, lines };
 }
 
+/**
+ * Reads the local agent's status. Returns `ABSENT` if no state directory was specified and the machine has no agent.
+ */
 async function readAgent({ io, view }: Context, options: StatusOptions): Promise<Section> {
   const named = namedStateDir(io, options);
   const isMissing = (error: unknown) => (error as NodeJS.ErrnoException).code === 'ENOENT';
   if (!named && (await io.files.stat(DEFAULT_STATE_DIR).then(() => false, isMissing))) return ABSENT;
-  // The image has that directory in every container.
+  // The container image includes the default state directory, so its presence means nothing in a hub's pod.
   if (!named && io.env['ROLLCALL_HUB_POD']) return ABSENT;
   const status = await (await loadAgent(io)).readAgentStatus(named ?? DEFAULT_STATE_DIR);
   const problems = status.problems.map(({ code, hint }) => `${code}: ${hint}`);
@@ -260,7 +290,7 @@ function withProblems(summary: string, problems: readonly string[], { style }: V
   return { state: 'attention', lines: [summary, ...problems.map((text) => ({ text, paint: style.warn }))] };
 }
 
-/** An error in one section must not hide the others, but an invalid command line stops the command. */
+/** Converts an error to a section, so that it does not hide the other sections. Rethrows a `usage` error. */
 function errorSection(error: unknown, { style }: View): Section {
   if (isRollcallError(error, 'usage')) throw error;
   const failure = describeFailure(error);
