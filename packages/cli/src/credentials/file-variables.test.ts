@@ -42,7 +42,7 @@ const fill = (text: string, user = 'shop', password = PASSWORD, key = KEY): stri
 describe.each(Object.entries(applications))('%s', (path, template) => {
   const text = fill(template);
 
-  it('has one login and one key, which managed files replace in that file', async () => {
+  it('yields one login and one key, and the agent can replace both in the file', async () => {
     const { listed } = await readFileVariables(path, utf8(text));
     const { entries } = propose({ name: 'shop', variables: listed, usedBy: ['all'], isConfig: true });
     const [login = '', key = ''] = entries

@@ -111,7 +111,7 @@ it.each([
   ['a.conf', `requirepass ${V}\n${'<!--\n/*\n'.repeat(20_000)}${' '.repeat(400_000)}x`, '1'],
   ['a.php', `<?php $token = '${V}';\n$a = 'x';\n${'$a = trim($a);\n'.repeat(60)}`, 'TOKEN'],
   ['a.properties', `a=b\r\ntoken : ${V.slice(0, 9)}\\\r\n  ${V.slice(9)}\r\n`, 'TOKEN'],
-])('reads an awkward %s in time', async (path, text, selector) => {
+])('reads a %s that is expensive to parse without timing out', async (path, text, selector) => {
   expect((await run(path, text, ['it', '--variable', selector])).value).toBe(V);
 });
 

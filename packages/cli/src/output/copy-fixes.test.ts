@@ -101,7 +101,7 @@ it.each<[object | undefined, RegExp, boolean | undefined]>([
   [bare, /run `docker restart web`/, undefined],
   [{ ...bare, name: 'podman:--all' }, /run `podman restart NAME`/, undefined],
   [{ ...bare, source: 'environment' }, /--env-file/, undefined],
-])('explains the step, and says whether it needs a person: %j', (reader, text, needsPerson) => {
+])('explains the step, and says whether it needs an operator: %j', (reader, text, needsPerson) => {
   const copies = [{ secret: 'api', version: 1, place: '/a', readers: reader ? [reader] : [] }];
   const step = listSteps({ secret: 'api' }, copies as Parameters<typeof listSteps>[1]).at(-1);
   expect([step?.text, step?.fix && step.fix.needsPerson === true]).toEqual([expect.stringMatching(text), needsPerson]);

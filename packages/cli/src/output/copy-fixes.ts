@@ -1,4 +1,9 @@
-/** Gives each finding on a host its next step. None removes a token from a file, because a program may read it. */
+/**
+ * Chooses the next step for each copy of a secret that `rollcall secret scan` found on one host. A "copy" is an
+ * occurrence of the secret in a file or process, and its "readers" are the programs that appear to use it. The usual
+ * step is to connect the program, so that the agent keeps its copy up to date. No step tells the operator to delete the
+ * token from a file, because a program may still read it.
+ */
 import { type Fix, shellWord } from '@rollcall/core/internal/fixes';
 import { isComposeUnit, parseContainerPlace, systemctlWords } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
@@ -8,19 +13,22 @@ import { fixOf, type Target } from '../connect/find/target.ts';
 
 type Secret = Pick<ScanAnswer, 'secret' | 'isToken'>;
 
+/** One instruction for the operator. */
 export interface Step {
   readonly text: string;
+  /** The Rollcall command to run. */
   readonly fix?: Fix;
-  /** The command of another tool. */
+  /** A shell command to run, if the step uses another tool. */
   readonly shell?: string;
 }
 
+/** A copy, paired with one program that reads it. */
 interface Use {
   readonly copy: Copy;
   readonly reader: Reader;
 }
 
-/** The copies of one program. */
+/** All uses by one program. There is at least one. */
 type Uses = readonly [Use, ...Use[]];
 
 const CONNECT = 'Connect each program as root, on a terminal.';
@@ -42,29 +50,37 @@ const BY_FILE_KIND: ReadonlyMap<string, string> = new Map([
   ['cache', 'Connect the source of the cache, with a --reload-command that clears the cache. Then dismiss the cache.'],
 ]);
 
+/**
+ * Returns the steps for the copies on one host: first for the programs and files that `service connect` can handle,
+ * then for other programs, for files without a known reader, and for the remaining copies. The same step can occur more
+ * than once.
+ */
 export function listSteps(secret: Secret, copies: readonly Copy[]): Step[] {
   const { programs, unread, others } = groupFindings(copies);
   const uses = copies.flatMap((copy) => readersOf(copy).map((reader): Use => ({ copy, reader })));
   const usesOf = ({ unit }: Target): Use[] => uses.filter(({ reader }) => reader.name === unit && isUnit(reader));
-  // The command of a unit also connects the files of its variables, without naming them.
+  // Connecting a unit also connects the files that set its variables, although the command does not list them.
   const connected = programs.flatMap((one) => [...one.paths, ...usesOf(one).map(({ copy }) => pathOf(copy))]);
-  const rest = others.filter((copy) => isText(copy) && !copy.mayBeData && readersOf(copy).length > 0);
-  const files = [...new Set(rest.flatMap((copy) => pathOf(copy) ?? []))].filter(
+  const textCopiesInUse = others.filter((copy) => isText(copy) && !copy.mayBeData && readersOf(copy).length > 0);
+  const files = [...new Set(textCopiesInUse.flatMap((copy) => pathOf(copy) ?? []))].filter(
     (path) => isExact(path) && !connected.includes(path),
   );
-  const outside = uses.filter(
-    ({ copy, reader }) => rest.includes(copy) && !(hasExactPath(copy) && (isUnit(reader) || reader.kind === 'cron')),
+  const unhandledUses = uses.filter(
+    ({ copy, reader }) =>
+      textCopiesInUse.includes(copy) && !(hasExactPath(copy) && (isUnit(reader) || reader.kind === 'cron')),
   );
-  const ofOutside = [...Map.groupBy(outside, ({ reader }) => `${reader.name} ${reader.pid}`).values()];
+  const unhandledByReader = [...Map.groupBy(unhandledUses, ({ reader }) => `${reader.name} ${reader.pid}`).values()];
   const hasOwnStep = (path: string): boolean =>
-    outside.some(({ copy, reader }) => pathOf(copy) === path && (isUnitKind(reader) || reader.kind === 'wrapped'));
+    unhandledUses.some(
+      ({ copy, reader }) => pathOf(copy) === path && (isUnitKind(reader) || reader.kind === 'wrapped'),
+    );
   const ports = new Set(uses.flatMap(({ reader }) => reader.addresses ?? []).map(portOf));
   return [
     ...programs.map((program) => stepOfProgram(secret, program, usesOf(program))),
     ...files.flatMap((path) => (hasOwnStep(path) ? [] : { text: CONNECT, fix: connect(path) })),
-    ...ofOutside.map((same) => stepOfOther(secret, same as [Use, ...Use[]], ports)),
-    ...unread.map((file) => ({ text: UNREAD, fix: forPerson(fixOf(file)) })),
-    ...others.filter((copy) => !rest.includes(copy)).map(stepOfFile),
+    ...unhandledByReader.map((same) => stepOfOther(secret, same as [Use, ...Use[]], ports)),
+    ...unread.map((file) => ({ text: UNREAD, fix: forOperator(fixOf(file)) })),
+    ...others.filter((copy) => !textCopiesInUse.includes(copy)).map(stepOfFile),
     ...(uses.some(({ copy, reader }) => reader.kind === 'cron' && copy.pid !== undefined)
       ? [{ text: 'A running cron job keeps its token. Wait until the job has finished.' }]
       : []),
@@ -74,6 +90,7 @@ export function listSteps(secret: Secret, copies: readonly Copy[]): Step[] {
   ];
 }
 
+/** Returns the step for a unit, Compose service or file that `service connect` can handle. */
 function stepOfProgram(secret: Secret, program: Target, uses: readonly Use[]): Step {
   const [first] = uses;
   if (first !== undefined && !isComposeUnit(first.reader.name) && first.reader.canMovePort === undefined)
@@ -81,20 +98,23 @@ function stepOfProgram(secret: Secret, program: Target, uses: readonly Use[]): S
   if (uses.some(({ reader }) => reader.isAttached))
     return {
       text: `\`docker compose up\` runs this project in the foreground. ${DETACH} Then connect each service.`,
-      fix: forPerson(fixOf(program)),
+      fix: forOperator(fixOf(program)),
     };
   const isInImage = uses.every(({ copy, reader }) => reader.source === 'file' && pathOf(copy) === undefined);
   if (isComposeUnit(program.unit ?? '') && isInImage)
     return {
       text: 'If the secret comes from the image, first move it into a variable or a mounted file.',
-      fix: forPerson(fixOf(program)),
+      fix: forOperator(fixOf(program)),
     };
-  // Only on a terminal does the command find out whether a server checks the token.
+  // The command detects whether a server checks the token only when it runs on a terminal.
   const mayCheck = uses.some((use) => portFlagOf(secret, use) === '--listen');
-  return { text: CONNECT, fix: mayCheck ? forPerson(fixOf(program)) : fixOf(program) };
+  return { text: CONNECT, fix: mayCheck ? forOperator(fixOf(program)) : fixOf(program) };
 }
 
-/** Before 0.6, `service connect` wraps every unit, refuses those that it cannot wrap, and looks for no check. */
+/**
+ * Returns the step for a unit on a host with an agent older than 0.6. That version of `service connect` runs every unit
+ * under `rollcall run`, refuses units that it cannot wrap, and does not detect whether a server checks the token.
+ */
 function stepOfOlderHost(secret: Secret, program: Target, uses: Uses): Step {
   const [{ reader, copy }] = uses;
   const mayCheck = portFlagOf(secret, uses[0]) === '--listen';
@@ -108,29 +128,31 @@ function stepOfOlderHost(secret: Secret, program: Target, uses: Uses): Step {
         : 'Move the token into an EnvironmentFile, and connect that.',
       ...(mayCheck ? ['If the program checks the token, upgrade the agent instead, and scan again.'] : []),
     ].join(' ');
-    return { text, fix: mayCheck || paths.length === 0 ? forPerson(fix) : fix };
+    return { text, fix: mayCheck || paths.length === 0 ? forOperator(fix) : fix };
   }
   if (!mayCheck) return { text: CONNECT, fix: fixOf(program) };
-  // --listen checks the first secret, and --secret leaves out those that it does not name.
+  // `--listen` checks the first secret, so this one comes first. `--secret` excludes unlisted secrets, so list them
+  // all.
   const named = (reader.secrets ?? []).filter((name) => /^\w/.test(name));
   const flags = { listen: [addressOf(reader)], secret: named.length > 1 ? [...new Set([copy.secret, ...named])] : [] };
   return {
     text: 'This agent is too old to find out whether the server checks the token. If the server does not check it, leave out --listen.',
-    fix: forPerson(fixOf({ ...program, flags })),
+    fix: forOperator(fixOf({ ...program, flags })),
   };
 }
 
+/** Returns the step for a reader for which no complete `service connect` command can be suggested. */
 function stepOfOther(secret: Secret, uses: Uses, ports: Set<number>): Step {
   const [{ reader }] = uses;
   if (reader.kind === 'container') return stepOfContainer(uses);
   if (reader.kind === 'wrapped') return stepOfWrapped(uses);
-  if (reader.kind === 'cron') return { text: UNPRINTABLE, fix: forPerson(connect('FILE')) };
+  if (reader.kind === 'cron') return { text: UNPRINTABLE, fix: forOperator(connect('FILE')) };
   if (!isUnitKind(reader)) return stepOfProcess(secret, uses, ports);
-  // The command finds the files of a Compose project itself.
+  // The command finds the files of a Compose project itself, so they are not listed.
   const [placeholder, files] = isComposeUnit(reader.name)
     ? ['compose:PROJECT/SERVICE', []]
     : ['UNIT', listOpened(uses)];
-  return { text: UNPRINTABLE, fix: forPerson(connect(isUnit(reader) ? reader.name : placeholder, ...files)) };
+  return { text: UNPRINTABLE, fix: forOperator(connect(isUnit(reader) ? reader.name : placeholder, ...files)) };
 }
 
 function stepOfWrapped(uses: Uses): Step {
@@ -169,7 +191,10 @@ function stepOfContainer(uses: Uses): Step {
 const BEHIND_BALANCER =
   'If a load balancer can try another instance, leave the process on its current address, and replace --hold and --to with --restart.';
 
-/** `ports` are those in use on the host. This adds the one that it proposes. */
+/**
+ * Returns a `rollcall run` command for a process that is not a unit or container. `ports` contains the ports in use on
+ * the host, and this function adds the port that it proposes.
+ */
 function stepOfProcess(secret: Secret, uses: Uses, ports: Set<number>): Step {
   const [{ reader }] = uses;
   const flag = portFlagOf(secret, uses[0]);
@@ -183,38 +208,52 @@ function stepOfProcess(secret: Secret, uses: Uses, ports: Set<number>): Step {
   ].join(' ');
   const args = [
     ...['--secret', secret.secret, ...listOpened(uses).flatMap((file) => ['--file', file])],
-    ...(flag ? [flag, addressOf(reader), '--to', takeInnerAddress(reader, ports)] : ['--restart']),
+    ...(flag ? [flag, addressOf(reader), '--to', reserveInnerAddress(reader, ports)] : ['--restart']),
   ];
-  return { text, fix: forPerson({ command: 'run', args: [...args, '--', 'PROGRAM'] }) };
+  return { text, fix: forOperator({ command: 'run', args: [...args, '--', 'PROGRAM'] }) };
 }
 
+/** Returns the step for a file that may be data, is not plain text, or has a name that cannot be printed. */
 function stepOfFile(copy: Copy): Step {
   const { fileKind, place, readers = [] } = copy;
   if (copy.mayBeData && hasExactPath(copy))
-    return { text: MAY_BE_DATA, fix: forPerson(fixOf({ unit: readers.find(isUnit)?.name, paths: [place] })) };
-  if (fileKind === undefined) return { text: UNPRINTABLE, fix: forPerson(connect('FILE')) };
+    return { text: MAY_BE_DATA, fix: forOperator(fixOf({ unit: readers.find(isUnit)?.name, paths: [place] })) };
+  if (fileKind === undefined) return { text: UNPRINTABLE, fix: forOperator(connect('FILE')) };
   return { text: BY_FILE_KIND.get(fileKind) ?? IF_BINARY };
 }
 
-/** An agent before 0.5 names no readers, and of a process only the ports. */
+/**
+ * Returns the readers of a copy. Agents older than 0.5 report no readers, so for a process this builds one from its
+ * ports.
+ */
 function readersOf({ readers = [], place, pid, ports = [] }: Copy): readonly Reader[] {
   if (readers.length > 0 || pid === undefined) return readers;
   return [{ kind: 'process', name: place, pid, source: 'unknown', addresses: ports.map((port) => `unknown:${port}`) }];
 }
 
+/**
+ * Returns the flag for the reader's port: `--listen` if its requests may carry the token, `--hold` if it only needs its
+ * requests held during a restart, and `undefined` if it listens on no port.
+ */
 function portFlagOf({ isToken = true }: Secret, { copy, reader }: Use): '--listen' | '--hold' | undefined {
   if (!reader.addresses?.length) return undefined;
   return isToken && !copy.isLogin ? '--listen' : '--hold';
 }
 
-/** With several ports, only the operator knows which one takes requests. */
+/**
+ * Returns the reader's listening address, or the placeholder `ADDRESS` if it is unknown. With several ports, only the
+ * operator knows which one receives the requests.
+ */
 function addressOf({ addresses = [] }: Reader): string {
   const [address = ''] = [...addresses].sort((a, b) => Number(b.startsWith(':')) - Number(a.startsWith(':')));
   return new Set(addresses.map(portOf)).size === 1 && /^[\da-f.:[\]]+$/.test(address) ? address : 'ADDRESS';
 }
 
-/** 18080 for 8080. It is below the ports that the kernel gives to outgoing connections. */
-function takeInnerAddress({ addresses = [] }: Reader, ports: Set<number>): string {
+/**
+ * Picks an unused loopback address for the process to move to, such as port 18080 for 8080, and adds the port to
+ * `ports`. The port is below the range that the kernel uses for outgoing connections.
+ */
+function reserveInnerAddress({ addresses = [] }: Reader, ports: Set<number>): string {
   let port = 10_000 + (portOf(addresses[0] ?? '') % 10_000);
   while (ports.has(port)) port += 1;
   ports.add(port);
@@ -225,7 +264,9 @@ function portOf(address: string): number {
   return Number(/:(\d{1,5})$/.exec(address)?.[1] ?? 0);
 }
 
-/** The files that the program opens itself. */
+/**
+ * Returns the files that the program opens itself, with the placeholder `FILE` for a path that the scan has altered.
+ */
 function listOpened(uses: readonly Use[]): string[] {
   const paths = uses.flatMap(({ copy, reader }) => (reader.source === 'file' && pathOf(copy)) || []);
   return [...new Set(paths.map((path) => (isExact(path) ? path : 'FILE')))].sort();
@@ -247,11 +288,15 @@ function connect(...args: readonly string[]): Fix {
   return { command: 'service connect', args };
 }
 
-function forPerson(fix: Fix): Fix {
+/** Marks a command as one that a script must not run, because it needs a terminal, a decision or an edit. */
+function forOperator(fix: Fix): Fix {
   return { ...fix, needsPerson: true };
 }
 
-/** Hosts choose these names. One that could pass for a flag, or end a quoted command, becomes a placeholder. */
+/**
+ * Returns the name quoted for a shell, or the placeholder if it is unsafe. Hosts choose these names, so one could look
+ * like a flag, or contain a backtick that closes a quoted command.
+ */
 function wordOf(text: string, form: RegExp, placeholder: string): string {
   return isExact(text) && form.test(text) && !text.includes('`') ? shellWord(text) : placeholder;
 }

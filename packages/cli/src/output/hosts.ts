@@ -1,4 +1,8 @@
-/** Formats the output of `host list` and `host show`. */
+/**
+ * Formats the output of `rollcall host list` and `rollcall host show`. Without `--verbose`, Rollcall's own credentials
+ * are shown only if they need attention. These are the "pin" (the hub's record of a host's public key) and the master
+ * key, which counts as "untouched" until its first rotation.
+ */
 
 import { withoutFileProblems } from '@rollcall/core/internal/faults';
 import { citeCommand, formatCommand } from '@rollcall/core/internal/fixes';
@@ -12,6 +16,7 @@ import { formatReverted } from './old-versions.ts';
 import { formatFields, indented, type View, wrap } from './page.ts';
 import { type Cell, formatTable } from './table.ts';
 
+/** Returns the table of `host list`, followed by the number of hosts and how many are online. */
 export function formatHosts(hosts: readonly HostRow[], view: View, isVerbose = false): string[] {
   if (hosts.length === 0) return ['No hosts are registered. Add one: rollcall host add web-1'];
   const { style } = view;
@@ -40,6 +45,9 @@ export function formatHosts(hosts: readonly HostRow[], view: View, isVerbose = f
   return [...formatTable(columns, rows, view.width), style.dim(`${countOf(hosts.length, 'host')}, ${fresh} online`)];
 }
 
+/**
+ * Returns the output of `host show`: the host's fields, the versions that it should accept and send, and its problems.
+ */
 export function formatHost(answer: ShowHostAnswer, view: View, isVerbose = false): string[] {
   const { host } = answer;
   const showsAll = isVerbose || hasPinProblem(host);
@@ -117,13 +125,14 @@ export function formatHost(answer: ShowHostAnswer, view: View, isVerbose = false
   ];
 }
 
+/** Formats the entries as `name=value`, separated by commas. */
 export function formatPairs(values: Readonly<Record<string, string | number>> = {}): string {
   return Object.entries(values)
     .map(([name, value]) => `${name}=${value}`)
     .join(', ');
 }
 
-/** Older hubs omit these fields. */
+/** Returns the fields about the host's reported capacity and its limits. Older hubs send none of them. */
 function inventoryFields({ inventory, ceilings }: Partial<HostRow>): [string, Cell][] {
   return Object.entries({
     capacity: formatPairs(inventory?.capacity),
@@ -133,7 +142,7 @@ function inventoryFields({ inventory, ceilings }: Partial<HostRow>): [string, Ce
   }).filter(([, text]) => text !== '');
 }
 
-/** For mTLS, adds how long the certificate is still valid. */
+/** Returns the auth method. For mTLS, adds how long the certificate is still valid. */
 function authMethodText({ authMethod, certificateExpiresAt: end }: HostRow, { nowMs }: View): string {
   if (authMethod !== 'mtls' || end === null) return authMethod ?? '-';
   const leftMs = Date.parse(end) - nowMs;
@@ -163,6 +172,7 @@ function joinTokenFields({ joinToken }: ShowHostAnswer, { nowMs }: View): [strin
   ];
 }
 
+/** Explains how to recover a host whose heartbeats the hub rejects. */
 function formatRejected({ id, authFailing }: HostRow, view: View): string[] {
   if (!authFailing) return [];
   return [
@@ -175,7 +185,10 @@ function formatRejected({ id, authFailing }: HostRow, view: View): string[] {
   ];
 }
 
-/** Reports corrupt database rows, with the commands that repair them. */
+/**
+ * Reports that the host's rows in these database tables are corrupt, with the commands that repair them. Returns no
+ * lines if `tables` is empty.
+ */
 export function formatUnreadable(host: string, tables: readonly string[], view: View): string[] {
   if (tables.length === 0) return [];
   return [
@@ -208,7 +221,10 @@ function formatAssignments(answer: ShowHostAnswer, view: View): string[] {
   return [...formatTable(columns, rows, view.width), ...unconfirmed.map(view.style.bad)];
 }
 
-/** Tokens that were unassigned from the host. Until it has deleted them, an attacker on the host can use them. */
+/**
+ * Warns about secrets that were unassigned from the host, but whose deletion it has not confirmed. Until the host
+ * deletes them, an attacker on the host can use them.
+ */
 function formatReleased({ released = [] }: ShowHostAnswer, view: View): string[] {
   return released.flatMap(({ secret, wanted, acked }) => {
     const revision = `${wanted.epoch}.${wanted.revision}`;
@@ -233,11 +249,13 @@ function pinCell(host: HostRow, { style }: View): Cell {
   return suite === 'x25519' ? { text: `${trustSource} (x25519)`, paint: style.warn } : trustSource;
 }
 
+/** Returns the cell for a host key's algorithm, styled as a warning unless it is post-quantum. */
 export function suiteCell(suite: string | undefined, { style }: View): Cell {
   if (suite === 'x-wing') return 'x-wing (post-quantum)';
   return { text: `${suite ?? 'x25519'} (not post-quantum)`, paint: style.warn };
 }
 
+/** Lists the version of each secret that the host has been seen to use. */
 function provenText(host: HostRow): string {
   const proven = Object.entries(host.proven).map(([secret, { version }]) => `${secret} ${version}`);
   return proven.length === 0 ? '-' : proven.join(', ');

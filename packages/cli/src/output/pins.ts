@@ -1,6 +1,8 @@
 /**
- * Formats pins and pending key changes. A new key's fingerprint is truncated, so that the operator has to read it on
- * the host before approving it.
+ * Formats the output of the `rollcall pin` commands. A pin is the hub's record of the public key to which it encrypts a
+ * host's secrets. A pending change is a different key that claims to belong to the host, and awaits an operator's
+ * decision. The new key's fingerprint is truncated, so that the operator has to read it on the host before approving
+ * it.
  */
 import { countOf, fingerprintStart, formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { ListPinsAnswer, PendingPin, ShowPinAnswer } from '@rollcall/protocol';
@@ -8,6 +10,9 @@ import { formatUnreadable, suiteCell } from './hosts.ts';
 import { formatFields, type View, wrap } from './page.ts';
 import type { Cell } from './table.ts';
 
+/**
+ * Lists the pending key changes of all hosts with advice on deciding them, and the hosts whose key records are corrupt.
+ */
 export function formatPendingPins({ pending, unreadable }: ListPinsAnswer, view: View): string[] {
   const damaged = unreadable.flatMap((host) => formatUnreadable(printable(host), ['host_keys'], view));
   if (pending.length === 0)
@@ -16,11 +21,12 @@ export function formatPendingPins({ pending, unreadable }: ListPinsAnswer, view:
     view.style.warn(`${countOf(pending.length, 'pending change')}. The hub still encrypts secrets to the pinned key.`),
     ...pending.flatMap((change) => ['', view.style.bold(printable(change.host)), ...formatPending(change, view)]),
     '',
-    ...adviceOn('HOST', view),
+    ...formatDecisionAdvice('HOST', view),
     ...damaged,
   ];
 }
 
+/** Formats one host's pin, along with any pending changes, freeze, recovery request or corrupt records. */
 export function formatPin(answer: ShowPinAnswer, view: View): string[] {
   const { pin } = answer;
   const host = printable(answer.host);
@@ -44,7 +50,7 @@ export function formatPin(answer: ShowPinAnswer, view: View): string[] {
     view.style.bold(host),
     ...formatFields(fields, view),
     ...answer.pending.flatMap((change) => ['', view.style.warn('pending'), ...formatPending(change, view)]),
-    ...(answer.pending.length === 0 ? [] : ['', ...adviceOn(host, view)]),
+    ...(answer.pending.length === 0 ? [] : ['', ...formatDecisionAdvice(host, view)]),
     ...(answer.frozen === true ? formatFrozen(host, view) : []),
     ...formatRecovery(host, answer, view),
     ...formatUnreadable(host, answer.unreadable, view),
@@ -54,10 +60,10 @@ export function formatPin(answer: ShowPinAnswer, view: View): string[] {
 function formatFrozen(host: string, view: View): string[] {
   const text =
     'The key is frozen: a machine authenticated with this key but sent an outdated counter, which means that the host’s disk was copied or restored.';
-  return ['', ...wrap(text, view.width).map(view.style.bad), ...adviceOnCopy(host, ' --unfreeze')];
+  return ['', ...wrap(text, view.width).map(view.style.bad), ...formatCopiedDiskAdvice(host, ' --unfreeze')];
 }
 
-function adviceOnCopy(host: string, flags = ''): string[] {
+function formatCopiedDiskAdvice(host: string, flags = ''): string[] {
   return [
     'If you restored the host, or have deleted all copies of its disk:',
     `  rollcall pin rotate ${host}${flags}`,
@@ -73,13 +79,18 @@ const approvalReasons: Readonly<Record<string, string>> = {
   copied_disk: 'the key is frozen',
 };
 
+/** Describes a host's request to recover its credentials that awaits approval, and says whether approving is safe. */
 function formatRecovery(host: string, { recovery, frozen }: ShowPinAnswer, view: View): string[] {
   if (recovery === undefined) return [];
   const { from, since, because } = recovery;
   const asked = `${from} asked to recover ${formatAge(since, view.nowMs)}`;
   if (recovery.otherMachine === true) {
     const warning = `${asked} with the host key and an expired token, but another machine sends heartbeats as ${host}. The disk was probably copied. Do not approve the recovery.`;
-    return ['', ...wrap(printable(warning), view.width).map(view.style.bad), ...(frozen ? [] : adviceOnCopy(host))];
+    return [
+      '',
+      ...wrap(printable(warning), view.width).map(view.style.bad),
+      ...(frozen ? [] : formatCopiedDiskAdvice(host)),
+    ];
   }
   const text = `${asked}. This needs approval because ${approvalReasons[because] ?? because}.`;
   return [
@@ -90,14 +101,17 @@ function formatRecovery(host: string, { recovery, frozen }: ShowPinAnswer, view:
   ];
 }
 
+/**
+ * Formats a pending change, with the evidence that helps to distinguish a reinstalled host from a clone or an attacker.
+ */
 function formatPending({ pinned, new: claimed, firstSeenAt, lastSeenAt, evidence }: PendingPin, view: View): string[] {
   const age = (time: string | null) => formatAge(time, view.nowMs);
-  const silent = evidence.pinnedKeyStillPublishing
+  const pinnedKeyActivity = evidence.pinnedKeyStillPublishing
     ? {
         text: `still publishing, last ${age(evidence.pinnedKeyLastSeenAt)} (possibly two machines)`,
         paint: view.style.bad,
       }
-    : `silent, last seen ${age(evidence.pinnedKeyLastSeenAt)}`;
+    : `pinnedKeyActivity, last seen ${age(evidence.pinnedKeyLastSeenAt)}`;
   return formatFields(
     [
       ['pinned', pinned],
@@ -106,7 +120,7 @@ function formatPending({ pinned, new: claimed, firstSeenAt, lastSeenAt, evidence
         'new seen',
         `first ${age(firstSeenAt)}, last ${age(lastSeenAt)}, ${countOf(evidence.heartbeatsWithNewKey, 'heartbeat')}`,
       ],
-      ['pinned key', silent],
+      ['pinned key', pinnedKeyActivity],
       [
         'instances',
         evidence.instancesAlternate
@@ -123,7 +137,7 @@ function formatPending({ pinned, new: claimed, firstSeenAt, lastSeenAt, evidence
   );
 }
 
-function adviceOn(host: string, view: View): string[] {
+function formatDecisionAdvice(host: string, view: View): string[] {
   return [
     ...wrap(
       'The new key belongs to a reinstalled host or to an attacker. To find out, run `rollcall agent status` on the host and compare the fingerprints.',

@@ -1,4 +1,7 @@
-/** Formats problems: the affected names, the cause, and the remedy. */
+/**
+ * Formats the problems that commands report about a secret, such as those that block a rotation. Each problem is shown
+ * as the affected hosts or services, followed by its cause and its remedy.
+ */
 import { withPathOf } from '@rollcall/core/internal/dependents';
 import type { Fix } from '@rollcall/core/internal/fixes';
 import { describeProblem, fillFacts, isServiceName } from '@rollcall/core/internal/remedies';
@@ -6,15 +9,15 @@ import { type Problem as KnownProblem, nameOf } from '@rollcall/core/wording';
 import { firstOf, formatNames, indented, type View } from './page.ts';
 
 export interface Problem extends KnownProblem {
-  /** Replaces the cause and the remedy, if the hub supplies the explanation. */
+  /** The hub's own explanation, if it sent one. It replaces the cause and the remedy. */
   readonly text?: string;
-  /** The command that starts the rotation, if none is running. Only that command can then exclude a host. */
+  /** The command that starts the rotation, if none is running. A remedy that excludes a host then uses this command. */
   readonly start?: Fix;
-  /** Follows the names. */
+  /** Text to show in parentheses after the names. */
   readonly label?: string;
 }
 
-/** Groups identical problems, and prints each one once below the affected names. */
+/** Groups problems that differ only in their names, and returns each explanation once, below all affected names. */
 export function formatProblems(problems: readonly Problem[], secret: string, view: View): string[] {
   const groups = Map.groupBy(problems, (problem) =>
     explain({ ...problem, names: anonymize(problem) }, secret, view).join('\n'),
@@ -39,7 +42,7 @@ function anonymize({ names }: Problem): string[] {
   return [names.some(isServiceName) ? 'HOST/NAME' : 'HOST'];
 }
 
-/** Continues a long command before its last flag, as a shell allows. */
+/** Breaks a command that is too wide before its last flag, using a shell line continuation. */
 function fold(line: string, { width }: View): string[] {
   const [, start, end] = (line.length > width && /^( *`rollcall [^`]*) (--[^`']*`\S*)$/.exec(line)) || [];
   return start === undefined ? [line] : [`${start} \\`, `      ${end}`];

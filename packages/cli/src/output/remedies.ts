@@ -1,4 +1,8 @@
-/** Lists blockers and unverified items under one heading for each kind of remedy: to fix, to decide, and to wait for. */
+/**
+ * Lists what keeps a rotation from advancing under three headings: "To fix", "To decide" and "Waiting for". A "blocker"
+ * is a problem that must be resolved before a phase can finish. An "unverified" item is something that the phase
+ * depends on but Rollcall cannot observe, and that an operator can accept as a risk.
+ */
 import { withPathOf } from '@rollcall/core/internal/dependents';
 import { type Fix, formatCommand } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
@@ -13,11 +17,11 @@ import { formatProblems, type Problem } from './problems.ts';
 export interface Findings {
   readonly blockers?: readonly BlockerRow[];
   readonly unverified?: readonly UnverifiedRow[];
-  /** Lines that replace the blockers about copies. */
+  /** Preformatted lines to show instead of the blockers about copies of the secret that a scan found. */
   readonly copies?: readonly string[];
   /** The command that starts the rotation, if none is running. */
   readonly start?: Fix | undefined;
-  /** Explains each blocker that needs only time, instead of summarizing them. */
+  /** Whether to explain each blocker that only requires waiting, instead of summarizing them. */
   readonly isVerbose?: boolean;
 }
 
@@ -58,7 +62,10 @@ function kindOf(row: BlockerRow): Remedy['kind'] {
   return adviceOf({ ...row, names: [row.who] })[1].kind;
 }
 
-/** Lists blockers before unverified items. All copies stand together, at the rank of the most unusual one. */
+/**
+ * Lists blockers before unverified items. If there is a list of copies, it replaces all `copy_found` groups, at the
+ * position of the first.
+ */
 function formatFindings(
   { blockers = [], unverified = [], copies = [], start }: Findings,
   secret: string,
@@ -69,12 +76,12 @@ function formatFindings(
     ...groupBlockers(unverified).map((group) => ({ ...group, label: `unverified: ${group.code}` })),
   ];
   const isCopy = ({ code }: Problem): boolean => code === 'copy_found';
-  const rank = groups.findIndex(isCopy);
+  const firstCopyIndex = groups.findIndex(isCopy);
   const hasListOfCopies = copies.length > 0 || blockers.some(({ others }) => others !== undefined);
-  if (rank < 0 || !hasListOfCopies) return formatProblems(groups, secret, view);
-  const later = groups.slice(rank).filter((group) => !isCopy(group));
+  if (firstCopyIndex < 0 || !hasListOfCopies) return formatProblems(groups, secret, view);
+  const later = groups.slice(firstCopyIndex).filter((group) => !isCopy(group));
   return [
-    ...formatProblems(groups.slice(0, rank), secret, view),
+    ...formatProblems(groups.slice(0, firstCopyIndex), secret, view),
     ...(copies.length > 0 ? copies : formatCopies(groups.filter(isCopy), secret, view)),
     ...formatProblems(later, secret, view),
   ];
@@ -82,14 +89,17 @@ function formatFindings(
 
 const SCOPES_IN_COMMAND = 5;
 
-/** Their own advice ends these items, while an acceptance would keep them listed. */
-const retirable: ReadonlySet<string> = new Set(['service_vanished', 'store_orphaned', 'dependents_forgotten']);
+/**
+ * Codes for which accepting the risk is not suggested. Their own advice removes the item, whereas an accepted item
+ * stays listed.
+ */
+const codesWithOwnRemedy: ReadonlySet<string> = new Set(['service_vanished', 'store_orphaned', 'dependents_forgotten']);
 
 /** Returns the commands that accept a risk instead of removing it. They are not wrapped, so that they can be copied. */
 function formatAcceptCommands({ blockers = [], unverified = [] }: Findings, secret: string, view: View): string[] {
   // A caller that was seen with the old version needs a check in each rotation, so accepting it is not suggested.
   const acceptable = unverified.filter(
-    ({ code, address, until }) => (address ?? until) === undefined && !retirable.has(code),
+    ({ code, address, until }) => (address ?? until) === undefined && !codesWithOwnRemedy.has(code),
   );
   const accept = (code: string, ...scope: readonly string[]): string =>
     `    ${printable(formatCommand('rotation accept', secret, code, ...scope, '--reason', 'TEXT'))}`;

@@ -1,4 +1,10 @@
-/** Formats a rotation's progress, blockers and next step. */
+/**
+ * Formats the status of a rotation for the `rollcall rotation` commands and `rollcall status`: as a summary, a full
+ * page, a single line, a progress bar or a table row.
+ * A rotation replaces version `from` of a secret with version `to` through the phases accept, switch, observe and
+ * disable. The hub also models two other things as rotations: a rehearsal, which always rolls back, and the "disabling"
+ * of an auth method for the fleet, which has no versions.
+ */
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
 import { withPathOf } from '@rollcall/core/internal/dependents';
@@ -39,14 +45,17 @@ import { type Detail, formatVerdict } from './verdict.ts';
 /** The phases of a rotation in order, without those of a rollback. */
 export const phaseOrder: readonly Phase[] = phasesFrom('planned');
 
-/** An unknown phase, from a newer hub, counts as running. */
+/** Returns whether the phase is final. An unknown phase, from a newer hub, counts as still running. */
 export function isEnded(phase: Phase): boolean {
   return Object.hasOwn(phases, phase) && phases[phase].next === null;
 }
 
 type Field = readonly [string, Cell];
 
-/** One sentence, then what the operator must do. */
+/**
+ * Returns the short status: a headline, the most important fields, and what the operator must do. `copies` are
+ * preformatted lines about the copies that a scan found.
+ */
 export function formatSummary(
   status: RotationStatus,
   view: View,
@@ -61,7 +70,10 @@ export function formatSummary(
   return formatPage(status, fields, view, { ...detail, copies });
 }
 
-/** Adds the progress and the evidence. `isVerbose` also lists everything that needs only time. */
+/**
+ * Returns the full status, which adds the progress and the evidence to the summary. `isVerbose` also explains each item
+ * that only requires waiting.
+ */
 export function formatRotation(
   status: RotationStatus,
   view: View,
@@ -128,9 +140,13 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
   ];
 }
 
-/** A closer deadline passes before the operator can enter a command. */
+/** A deadline that is closer than this will pass before the operator can type a command. */
 const TIME_TO_TYPE_MS = 5_000;
 
+/**
+ * Returns the advice on disabling a leaked version immediately. Returns no lines unless a rotation after a leak is in
+ * the observe phase, or if its deadline is about to pass anyway.
+ */
 export function formatEarlierDeadline(rotation: RotationRow, view: View): readonly string[] {
   const deadline = rotation.terms?.deadline ?? null;
   const isDue = deadline !== null && Date.parse(deadline) - view.nowMs < TIME_TO_TYPE_MS;
@@ -138,7 +154,7 @@ export function formatEarlierDeadline(rotation: RotationRow, view: View): readon
   return advice === undefined ? [] : wrap(advice, view.width);
 }
 
-/** A hub before 0.7.0 does not say whether a rotation is verified. */
+/** Returns whether the rotation's result is verified, and the reasons if not. Hubs before 0.7.0 do not report this. */
 function verificationFields({ verification }: RotationStatus, { style }: View): Field[] {
   if (verification === undefined) return [];
   if (verification.verified) return [['result', 'verified']];
@@ -161,7 +177,7 @@ function reportField(rotation: RotationRow): Field[] {
   return [['report', `\`rollcall rotation report ${rotation.id} > report.html\``]];
 }
 
-/** The hub offers this only if it would allow the rollback. */
+/** Returns the command that undoes a finished rotation, if the hub reports that it would allow the rollback. */
 function undoField({ rotation, actions }: RotationStatus): Field[] {
   if (rotation.phase !== 'done' || actions?.rollBack !== true) return [];
   return [['to undo', citeCommand('rotation rollback', printable(rotation.secret), '--reason', 'TEXT')]];
@@ -169,7 +185,10 @@ function undoField({ rotation, actions }: RotationStatus): Field[] {
 
 const ROLLBACK_PHASES: readonly Phase[] = ['reverting', 'withdrawing', 'rolled_back'];
 
-/** The counts of progress measure the way to the new version, so they would mislead during a rollback. */
+/**
+ * Returns whether the rotation is running toward the new version. Progress counts are shown only then, because they
+ * would mislead during a rollback.
+ */
 function isAdvancing(phase: Phase): boolean {
   return !isEnded(phase) && !ROLLBACK_PHASES.includes(phase);
 }
@@ -183,15 +202,16 @@ function headlineOf(status: RotationStatus): string {
   return `${titleOf(rotation)}: ${rotation.phase} ${state}${switched}.`;
 }
 
+/** Returns the field that says whether, and until when, the old version or auth method is accepted. */
 function windowField(status: RotationStatus, view: View): Field {
   return [isDisabling(status.rotation) ? 'auth method' : 'old version', formatWindow(status, view)];
 }
 
-/** The agent does not repeat a check by itself. */
+/** Extra advice for a pause caused by a check command, because the agent does not repeat a check by itself. */
 const CHECK_AGAIN =
   '. After you have fixed the server, run `rollcall service check` on that host. If you need to know the new value to fix the server, roll back this rotation, and start a new one with --value-file.';
 
-/** Who is left behind, and why the rotation is paused. */
+/** Returns the fields for hosts that are locked out or excluded, and for why the rotation is paused. */
 function formatExceptions(status: RotationStatus, view: View): Field[] {
   const { excluded, pausedBecause, secret } = status.rotation;
   const fields = formatCutOff(status, view);
@@ -209,7 +229,10 @@ function formatExceptions(status: RotationStatus, view: View): Field[] {
   ];
 }
 
-/** Only agents use the master key and auth methods, so other programs are not at risk in those rotations. */
+/**
+ * Returns a warning that the programs on an excluded host may use an outdated token when the host comes back online.
+ * Returns no lines if no host is excluded, or for the master key and auth methods, which only agents use.
+ */
 export function formatReturnWarning({ rotation }: Pick<RotationStatus, 'rotation'>, { style, width }: View): string[] {
   if (rotation.excluded.length === 0 || rotation.secret === 'master' || isDisabling(rotation)) return [];
   const warning =
@@ -217,7 +240,10 @@ export function formatReturnWarning({ rotation }: Pick<RotationStatus, 'rotation
   return ['', ...wrap(warning, width).map(style.warn)];
 }
 
-/** A bare "done" would hide that hosts missed the deadline, or that hosts may still accept an old version. */
+/**
+ * Returns the phase, with the number of hosts that missed the deadline or may still accept an old version. A bare
+ * "done" would hide both.
+ */
 function resultOf({ rotation, cutOff, unconfirmed = [] }: RotationStatus): string {
   const open = isEnded(rotation.phase) ? new Set(unconfirmed.flatMap(({ hosts }) => hosts)).size : 0;
   const phase = `${printable(rotation.phase)}${open === 0 ? '' : `, ${countOf(open, 'host')} unconfirmed`}`;
@@ -237,13 +263,14 @@ function formatCutOff({ rotation, cutOff, wouldCutOff }: RotationStatus, { style
   ];
 }
 
-/** Disabling an auth method involves no versions. */
+/** Returns the rotation's title, such as `api-token 1 → 2`. The disabling of an auth method has no versions to show. */
 export function titleOf(rotation: RotationRow): string {
   const { secret, from, to } = rotation;
   if (isDisabling(rotation)) return `disabling ${printable(secret)}`;
   return `${isRehearsal(rotation) ? 'rehearsal of ' : ''}${printable(secret)} ${from} → ${to}`;
 }
 
+/** Returns whether this "rotation" disables an auth method, rather than replacing a secret. */
 export function isDisabling({ secret }: RotationRow): boolean {
   return disablings.includes(secret);
 }
@@ -267,6 +294,7 @@ function formatPause(because: NonNullable<RotationRow['pausedBecause']>): string
   return 'reason' in because ? because.reason : `${because.host} rejected its delivery (${because.problem})`;
 }
 
+/** Returns a table with one row per rotation, or a hint if there are none. */
 export function formatRotations(rotations: readonly RotationRow[], view: View): string[] {
   if (rotations.length === 0) return ['No rotations yet. Start one: rollcall rotation start SECRET'];
   const rows = rotations.map((rotation) => ({
@@ -292,16 +320,16 @@ export function formatRotations(rotations: readonly RotationRow[], view: View): 
   return formatTable(columns, rows, view.width);
 }
 
-/** One line for a log or a pipe. */
+/** Returns the status as one line, for a log or a pipe. */
 export function formatBrief(status: RotationStatus): string {
   const { rotation, progress, cutOff } = status;
   const { phase } = rotation;
-  // Without nouns, so that the line fits 80 columns after a time.
+  // The counts omit their nouns, so that the line fits in 80 columns after a timestamp.
   const summary =
     phase === 'accept' ? `${progress.accepting} accept both` : `${progress.proven} of ${progress.total} switched`;
   const { verdict, unverified } = judgePhase(status);
   const canEnd = verdict === 'proven' || (verdict === 'unverified' && unverified.length === 0);
-  // A key has no probes to count.
+  // Signing and encryption keys are not probed, so their accept phase has nothing to count.
   const counts = isAdvancing(phase) && !(phase === 'accept' && !chooseProfile(status).isSent) ? `, ${summary}` : '';
   const running = isEnded(phase) ? '' : `${counts}, ${canEnd ? 'can end' : verdict}`;
   const paused = rotation.pausedBecause === null ? '' : ', paused';
@@ -316,13 +344,14 @@ function phasesFrom(phase: Phase): Phase[] {
 
 const rehearsalOrder: readonly Phase[] = ['accept', 'switch', 'observe', ...phasesFrom('reverting')];
 
+/** Returns the sequence of phases with the current one in brackets. A phase outside that sequence is shown alone. */
 function formatPhase(rotation: RotationRow): string {
   const { phase } = rotation;
   const order = isRehearsal(rotation) ? rehearsalOrder : phaseOrder;
   return order.includes(phase) ? order.map((each) => (each === phase ? `[${each}]` : each)).join(' → ') : `[${phase}]`;
 }
 
-/** What ends the old version if there is no deadline. */
+/** Describes until when the old version is accepted, for a rotation without a deadline. */
 function describeEnd({ rotation, use }: RotationStatus): string {
   if (rotation.secret === AUTHORITY) return 'is trusted until the disable phase';
   return `is accepted until ${chooseProfile({ use }).words.acceptedUntil}`;
@@ -334,6 +363,7 @@ const OLD_VALUE_WORDS: Readonly<Record<OldValue['state'], string>> = {
   revoked: 'is revoked',
 };
 
+/** Describes whether, and until when, the old version still works. The first case that applies wins. */
 function formatWindow(status: RotationStatus, view: View): string {
   const { rotation, verifyUntil, ahead, oldRevoked, issuer } = status;
   if (oldRevoked === true && isOldAccepted(rotation)) return `${rotation.from} is no longer accepted by the hub`;
@@ -363,13 +393,14 @@ function formatWindow(status: RotationStatus, view: View): string {
   return `${rotation.from} ${isOver ? 'expired at' : 'is accepted until'} ${formatInstant(verifyUntil, view.nowMs)}`;
 }
 
+/** Describes until when an auth method that is being disabled is still accepted. */
 function formatAcceptance(rotation: RotationRow, until: string | null, view: View): string {
   if (!isOldAccepted(rotation)) return 'denied for the fleet';
   if (until === null) return 'accepted until callers stop using it';
   return `accepted until ${formatClock(until)} (${formatAge(until, view.nowMs)})`;
 }
 
-/** In an unknown phase, assume that the old version is still accepted. */
+/** Returns whether the old version is accepted in the current phase. For an unknown phase, assumes that it is. */
 function isOldAccepted({ phase }: RotationRow): boolean {
   return !Object.hasOwn(phases, phase) || phases[phase].verifierAccepts.includes('old');
 }
@@ -378,13 +409,16 @@ const BAR_CELLS = 32;
 const forward: readonly Phase[] = ['accept', 'switch', 'observe', 'disable'];
 const back: readonly Phase[] = ['reverting', 'withdrawing'];
 
-/** Each phase has an equal share. Only the switch has a measure of its own: the hosts seen with the new version. */
+/**
+ * Returns a line with a progress bar, or no lines before the accept phase or after the rotation has finished. Each
+ * phase fills an equal share. Only the switch phase shows partial progress, by the hosts seen with the new version.
+ */
 export function formatProgressBar({ rotation, progress }: RotationStatus): string[] {
   const { phase } = rotation;
   const order = isRehearsal(rotation) ? [...forward.slice(0, -1), ...back] : back.includes(phase) ? back : forward;
-  const ended = order.indexOf(phase);
-  if (ended < 0) return [];
+  const completedPhases = order.indexOf(phase);
+  if (completedPhases < 0) return [];
   const part = phase === 'switch' && progress.total > 0 ? progress.proven / progress.total : 0;
-  const filled = '#'.repeat(Math.floor((BAR_CELLS * (ended + part)) / order.length));
-  return [`[${filled.padEnd(BAR_CELLS, '-')}] ${phase}, phase ${ended + 1} of ${order.length}`];
+  const filled = '#'.repeat(Math.floor((BAR_CELLS * (completedPhases + part)) / order.length));
+  return [`[${filled.padEnd(BAR_CELLS, '-')}] ${phase}, phase ${completedPhases + 1} of ${order.length}`];
 }

@@ -1,4 +1,8 @@
-/** Formats a scan of all secrets by program, with one command for each host. */
+/**
+ * Formats `rollcall secret scan` for all secrets at once. In a scan, the agents search their hosts' files and processes
+ * for copies of a secret. This view groups the copies by program, and suggests one `service connect` command for each
+ * host, followed by the command that starts the rotations.
+ */
 
 import { type Fix, formatFix } from '@rollcall/core/internal/fixes';
 import { findProfileNamed, type KindProfile } from '@rollcall/core/internal/kind-profiles';
@@ -16,6 +20,10 @@ export interface HostFindings extends Findings {
   readonly host: string;
 }
 
+/**
+ * Returns, sorted by host, the copies that still need action, grouped into programs, files without a known reader, and
+ * others. Hosts without such copies are omitted.
+ */
 export function groupByHost(answers: readonly ScanAnswer[]): HostFindings[] {
   const found = answers.flatMap((answer) =>
     answer.hosts.flatMap(({ host, copies, hashes = [], suspects = [] }) =>
@@ -27,22 +35,33 @@ export function groupByHost(answers: readonly ScanAnswer[]): HostFindings[] {
   return [...Map.groupBy(found, ({ host }) => host)]
     .sort(([a], [b]) => a.localeCompare(b, 'en'))
     .map(([host, copies]) => {
-      // `service connect` cannot replace a leaked version, so only the scan of that secret has its steps.
+      // `service connect` cannot replace a leaked version, so these go under `others`. The scan of the single secret
+      // shows their steps.
       const findings = groupFindings(copies.filter(({ isLeaked }) => !isLeaked));
       return { host, ...findings, others: [...copies.filter(({ isLeaked }) => isLeaked), ...findings.others] };
     });
 }
 
-/** These sources need no person for the next value. */
+/** The sources that can create a secret's next value without an operator. */
 const AUTOMATIC: ReadonlySet<KindProfile['source'] | undefined> = new Set(['hub', 'issuer']);
 const ISSUER_UNREADY: ReadonlySet<string> = new Set(['issuer_gone', 'issuer_silent', 'issuer_problem']);
 
-/** Connecting programs clears other blockers, but none of these. A rotation would harm a key that is not declared. */
+/**
+ * Returns whether to suggest starting the rotation. Other blockers are ignored, because connecting the programs clears
+ * them. `likelyUse` marks a secret that looks like an undeclared key, which a rotation could break.
+ */
 function canStart({ refusal, likelyUse, blockers }: PlanAnswer): boolean {
   return refusal === undefined && likelyUse === undefined && !blockers.some(({ code }) => ISSUER_UNREADY.has(code));
 }
 
-/** `unread` is for those files that a person knows to be in use. `plan` shows why `start` lacks a secret. */
+/**
+ * Returns the commands to suggest, by purpose:
+ * - `connect` connects the programs on each host.
+ * - `unread` connects each file without a known reader, for use if the operator knows that the file is read.
+ * - `scan` shows the details of secrets with other copies or an incomplete search.
+ * - `start` starts all rotations that are ready.
+ * - `plan` shows why a secret is missing from `start`.
+ */
 export function listFixes(
   hosts: readonly HostFindings[],
   answers: readonly ScanAnswer[],
@@ -58,7 +77,7 @@ export function listFixes(
     ...answers.filter((one) => !isCompleteScan(one)).map(({ secret }) => secret),
   ]);
   return {
-    // Without names, the command needs a terminal.
+    // Without arguments, the command is interactive and needs a terminal.
     connect: hosts.flatMap(({ host, programs }) =>
       programs.length > 0 ? { host, command: 'service connect', args: [], needsPerson: true } : [],
     ),
@@ -69,6 +88,7 @@ export function listFixes(
   };
 }
 
+/** Returns the whole output: the findings as tables, followed by the next steps. */
 export function formatScanOfAll(
   hosts: readonly HostFindings[],
   answers: readonly ScanAnswer[],
@@ -166,7 +186,7 @@ function formatRows(title: string, rows: readonly Row[], view: View): string[] {
   return rows.length === 0 ? [] : formatTable(columns, cells, view.width);
 }
 
-/** Each command once, for all hosts that need it. */
+/** Lists each command once, under the names of all hosts that need it. */
 function formatByHost(lead: string, fixes: readonly Fix[], view: View): string[] {
   const commands = [...Map.groupBy(fixes, formatFix)].map(([line, same]) => ({
     line,

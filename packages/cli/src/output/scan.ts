@@ -1,4 +1,8 @@
-/** Formats the copies of a shared token that a scan found, with a fix for each. */
+/**
+ * Formats `rollcall secret scan` for one secret. In a scan, the agents search their hosts' files and processes for
+ * "copies" of the secret, which a rotation would leave outdated. The output lists each copy, the steps that fix it, and
+ * what could not be searched. An operator can "dismiss" a copy that nothing uses.
+ */
 
 import { citeCommand, type Fix, formatCommand, formatFix } from '@rollcall/core/internal/fixes';
 import { describeUnconnectedCallers } from '@rollcall/core/internal/plan-wording';
@@ -18,7 +22,10 @@ import { type Cell, formatTable } from './table.ts';
 type Host = ScanAnswer['hosts'][number];
 type Copy = Host['copies'][number];
 
-/** Whether the operator has to replace or dismiss this copy. */
+/**
+ * Returns whether the operator still has to replace or dismiss this copy. That is not the case if it is dismissed, is
+ * an inner token (the fixed token between a proxy and its service), or contains the version that stays in use.
+ */
 export function isOpen(
   { version, dismissed, innerOf }: Copy,
   { stayingVersion }: Pick<ScanAnswer, 'stayingVersion'>,
@@ -26,11 +33,15 @@ export function isOpen(
   return dismissed === null && innerOf === undefined && version !== stayingVersion;
 }
 
+/** Returns whether there is at least one host, and every host was searched without gaps. */
 export function isCompleteScan({ hosts }: ScanAnswer): boolean {
   return hosts.length > 0 && hosts.every(isSearched);
 }
 
-/** An older hub calls every search complete that did not time out, even one that never ran. */
+/**
+ * Returns whether the host's search is complete. `isComplete` is not enough, because an older hub sets it for every
+ * search that did not time out, even one that never ran.
+ */
 function isSearched(host: Host): boolean {
   return host.searchedAt !== null && !host.isPending && host.more === 0 && findScanGap(host) === null;
 }
@@ -39,6 +50,7 @@ function hasTimedOut({ isTimedOut, isComplete }: Host): boolean {
   return isTimedOut ?? !isComplete;
 }
 
+/** Returns the whole output: a headline, the table of copies, the steps to fix them, and the gaps in the search. */
 export function formatScan(answer: ScanAnswer, view: View): string[] {
   const { secret, hosts } = answer;
   const found = hosts.flatMap(({ host, copies, hashes = [], suspects = [] }) =>
@@ -47,7 +59,12 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   const sorted = [...found.filter((one) => one.isOpen), ...found.filter((one) => !one.isOpen)];
   const rows = sorted.flatMap(({ host, copy, isOpen: mustChange }) => [
     {
-      cells: [host, `${copy.version}${copy.isLeaked ? ' (leaked)' : ''}`, fixOf(copy, mustChange, view), placeOf(copy)],
+      cells: [
+        host,
+        `${copy.version}${copy.isLeaked ? ' (leaked)' : ''}`,
+        fixCellOf(copy, mustChange, view),
+        describeLocation(copy),
+      ],
     },
     ...(mustChange ? describeReaders(copy) : []).map((text) => ({ cells: ['', '', '', text] })),
   ]);
@@ -59,7 +76,8 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     { title: 'LOCATION' },
   ];
   const open = sorted.filter((one) => one.isOpen);
-  // A running process probably uses its copy, so the example names neither one nor a file with a reader or a hash.
+  // The example for `secret dismiss` must be a copy that is probably unused, so it is never a process, a hash, or a
+  // file with a reader.
   const { leaked = [], others = [] } = Object.groupBy(open, ({ copy }) => (copy.isLeaked ? 'leaked' : 'others'));
   const file = others.find(
     ({ copy }) => (copy.pid ?? copy.hash) === undefined && (copy.fileKind ?? 'log') === 'log' && !copy.readers?.length,
@@ -128,6 +146,7 @@ function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy
   return `No copies of ${secret} to fix on ${countOf(hosts.length, 'searched host')}${isNarrowed ? ', but not all processes were searched' : ''}.`;
 }
 
+/** Returns the steps for the open copies on each host, except for copies in stores and of leaked versions. */
 function listStepsByHost(answer: ScanAnswer): (Step & { readonly host: string })[] {
   const { secret, hosts } = answer;
   return hosts.flatMap(({ host, copies, hashes = [], suspects = [] }) => {
@@ -139,12 +158,15 @@ function listStepsByHost(answer: ScanAnswer): (Step & { readonly host: string })
   });
 }
 
-/** The commands of Rollcall that the scan prints for the copies on hosts. */
+/** Returns the Rollcall commands among the steps that the scan prints, each with the host to run it on. */
 export function listScanFixes(answer: ScanAnswer): Fix[] {
   return listStepsByHost(answer).flatMap(({ host, fix }) => (fix ? { host, ...fix } : []));
 }
 
-/** Never suggests pasting the new version: services may not accept it yet, and a daemon would refuse the old one. */
+/**
+ * Formats the steps, grouped by their text. They never suggest pasting in the new version, because services may not
+ * accept it yet, and a daemon with the new version would refuse the old one.
+ */
 function formatSteps(answer: ScanAnswer, copies: readonly Copy[], view: View): string[] {
   const inStore =
     'To replace a copy in a secret store or in Kubernetes, point the programs that read it at a key that an agent writes, restart them, and then remove the copy. In a workload, replace the value with a secretKeyRef. See docs/guides/secret-stores.md.';
@@ -161,7 +183,7 @@ function formatSteps(answer: ScanAnswer, copies: readonly Copy[], view: View): s
   ];
 }
 
-/** Each command once, for all hosts that need it. */
+/** Lists each command once, under the names of all hosts that need it. */
 function formatCommands(steps: readonly (Step & { readonly host: string })[], view: View): string[] {
   const byLine = Map.groupBy(steps, ({ fix, shell = '' }) => (fix ? formatFix(fix) : shell));
   const hostsOf = (line: string): string => formatNames([...new Set(byLine.get(line)?.map(({ host }) => host))]);
@@ -189,11 +211,14 @@ function formatHelmRevisions(secret: string, found: readonly { host: string; cop
   return [...ofDeployed, ...indented(text, view, 0), ...earlier.map(dismiss)];
 }
 
+/** Returns whether the copy is in a secret manager or in Kubernetes, in which case its location is a URI. */
 export function isInStore({ pid, place }: Pick<Copy, 'pid' | 'place'>): boolean {
   return pid === undefined && /^[a-z-]+:\/\//.test(place);
 }
 
-/** Agents report only the path, so this goes by the usual names. */
+/**
+ * Matches the usual names of proxy configuration files. Agents report only the path, so nothing better is available.
+ */
 const PROXY_FILE = /\/(?:nginx|openresty|haproxy|caddy)(?:\/.*)?\.(?:conf|cfg|caddy)$|\/nginx\/sites-|\/Caddyfile$/;
 
 function isInProxy(copy: Copy): boolean {
@@ -207,7 +232,10 @@ function formatGaps({ secret, hosts }: ScanAnswer, view: View): string[] {
   return problems.length === 0 ? [] : ['', 'Gaps in the search:', ...formatProblems(problems, secret, view)];
 }
 
-/** An agent can search only for a token that it has. */
+/**
+ * Returns a note that this many hosts were not searched because the secret is not assigned to them, or no lines for
+ * `undefined`. An agent can search only for a token that it has.
+ */
 export function formatUnassigned(secret: string, hosts: number | undefined, view: View): string[] {
   if (hosts === undefined) return [];
   const name = printable(secret);
@@ -215,7 +243,7 @@ export function formatUnassigned(secret: string, hosts: number | undefined, view
   return ['', ...indented(note, view, 0), `  ${formatCommand('secret assign', name, 'HOST')}`];
 }
 
-function placeOf({ place, pid, ports = [], hash, fileKind, readers: [own] = [] }: Copy): string {
+function describeLocation({ place, pid, ports = [], hash, fileKind, readers: [own] = [] }: Copy): string {
   if (fileKind !== undefined) return `${place} (${fileKind})`;
   const inside = parseContainerPlace(place);
   if (inside !== undefined && pid === undefined) return `${place} (settings, stopped)`;
@@ -239,7 +267,7 @@ function describeReaders(copy: Copy): string[] {
   });
 }
 
-function fixOf({ place, pid, readers, dismissed, innerOf }: Copy, mustChange: boolean, { style }: View): Cell {
+function fixCellOf({ place, pid, readers, dismissed, innerOf }: Copy, mustChange: boolean, { style }: View): Cell {
   const inside = parseContainerPlace(place);
   const isSetting = inside !== undefined && inside.path === undefined && readers?.[0]?.source !== 'file';
   const fix = isSetting ? 'recreate' : pid === undefined ? 'replace' : 'restart';
@@ -248,7 +276,7 @@ function fixOf({ place, pid, readers, dismissed, innerOf }: Copy, mustChange: bo
   return dismissed === null ? 'none' : 'dismissed';
 }
 
-/** Lists the gaps in the scan. */
+/** Returns one note for each reason why hosts were not fully searched, with the names of those hosts. */
 function notesOn(hosts: ScanAnswer['hosts']): string[] {
   const named = (matches: (host: ScanAnswer['hosts'][number]) => boolean) =>
     formatNames(hosts.filter(matches).map(({ host }) => host));
@@ -269,14 +297,20 @@ function notesOn(hosts: ScanAnswer['hosts']): string[] {
   return notes.filter(([names]) => names !== '').map(([names, text]) => `${text} ${names}`);
 }
 
-/** Agents list protected processes last. They block nothing, and every agent that is not root has some. */
+/**
+ * Returns whether the host skipped only processes that it may not read. Agents list these last, so checking the first
+ * entry is enough. They do not block a rotation, and every agent that is not root has some.
+ */
 function skippedOnlyProcesses({ skipped }: ScanAnswer['hosts'][number]): boolean {
   return skipped[0]?.reason === 'protected_process';
 }
 
 const SHOWN_HOSTS = 5;
 
-/** Most hosts skip something, so only a few are shown, starting with those that block a rotation. */
+/**
+ * Lists what the hosts skipped. Most hosts skip something, so only a few are shown, starting with those that block a
+ * rotation.
+ */
 function formatSkipped({ secret, hosts }: ScanAnswer, view: View): string[] {
   const affected = hosts.filter((host) => host.unread > 0 && !skippedOnlyProcesses(host));
   if (affected.length === 0) return [];

@@ -1,4 +1,8 @@
-/** Secrets and their versions, without values. */
+/**
+ * Formats secrets and their versions for the `rollcall secret` commands. It never prints a secret's value. A "disabled"
+ * version is rejected but still stored, and an "enabled" one is an old version that an operator has temporarily made
+ * valid again.
+ */
 
 import { describeDamaged, describeDeclaration } from '@rollcall/core/internal/declaring';
 import { isUnhealthy } from '@rollcall/core/internal/dependents';
@@ -19,6 +23,7 @@ import { type Cell, type Column, formatTable } from './table.ts';
 
 type VersionRow = SecretRow['versions'][number];
 
+/** Returns the details of one secret: its versions, what depends on it, its callers, and any warnings. */
 export function formatSecret(secret: SecretRow, view: View): string[] {
   const current = secret.versions.find(({ state }) => state === 'current');
   const previous = secret.versions.find(({ state }) => state === 'previous');
@@ -38,7 +43,8 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
       ? [['weak', { text: 'short enough to be guessed', paint: view.style.warn }] as [string, Cell]]
       : []),
   ];
-  // The issuer and stores have their own lines, but those of a store lack the next step.
+  // The issuer and the stores have their own sections. An unhealthy store is listed here too, because its own section
+  // does not give the next step.
   const dependents = (secret.dependents ?? []).filter(
     (row) => row.kind !== 'issuer' && (row.kind !== 'store' || isUnhealthy(row)),
   );
@@ -74,7 +80,10 @@ function formatRevoked(version: number): string {
   return `version ${version}, no longer accepted by the hub`;
 }
 
-/** Empty if nothing is known to send this enabled version. */
+/**
+ * Lists the token files and recent callers that may still send this re-enabled version. Returns no lines if none are
+ * known.
+ */
 export function formatSendersOf(secret: SecretRow, version: number, view: View): string[] {
   const callers = secret.recentCallers?.filter((caller) => caller.version === version);
   return [...formatOutdatedFiles(secret, view), ...formatRecentCallers(callers, view)];
@@ -116,13 +125,14 @@ function formatRecentCallers(recentCallers: SecretRow['recentCallers'] = [], vie
   return ['', ...formatTable(columns, rows, view.width), ...(more > 0 ? [`… and ${more} more (see --json)`] : [])];
 }
 
-/** How long the version stays in its state. */
+/** Returns the UNTIL cell, which says how long the version stays in its state. */
 function formatUntil({ state, verifyUntil, destroyAt, revoked }: VersionRow, view: View): string {
   if (revoked === true) return 'revoked';
   if (destroyAt !== undefined) return formatAge(destroyAt, view.nowMs);
   return verifyUntil === null || state === 'destroyed' ? '-' : formatInstant(verifyUntil, view.nowMs);
 }
 
+/** Returns the field for a version that is disabled or has been enabled again, and no field for other states. */
 function formatDisabled(
   { detour }: SecretRow,
   { version, state, verifyUntil, destroyAt, revoked }: VersionRow,
@@ -139,12 +149,17 @@ function formatDisabled(
   return [['disabled', `version ${version}, will be destroyed at ${formatInstant(destroyAt, view.nowMs)}`]];
 }
 
+/**
+ * Describes a re-enabled database password. Programs first move temporarily to a second login (`detour` in the API), so
+ * that the original login can have its old password again.
+ */
 function describeDetour({ login, waitsFor }: NonNullable<SecretRow['detour']>, until: string): string {
   if (waitsFor === undefined)
     return `${until}. Programs temporarily use a second login, and then move back to ${login}`;
   return `not accepted yet. It will be accepted for ${formatSpan(waitsFor.forMs)} once programs have moved from ${login} to a second login. See ${citeCommand('rotation status', waitsFor.rotation)}`;
 }
 
+/** Returns a table with one row per version of each secret, or a hint if there are no secrets. */
 export function formatSecrets(secrets: readonly SecretRow[], view: View): string[] {
   if (secrets.length === 0)
     return ['No secrets yet. Import your fleet’s token:', '  rollcall secret import NAME --file FILE --format keep'];
@@ -154,6 +169,7 @@ export function formatSecrets(secrets: readonly SecretRow[], view: View): string
   return formatTable(versionColumns, rows, view.width);
 }
 
+/** Returns the cells of one version, in the order of `versionColumns`. */
 export function versionCells(name: string, row: VersionRow, view: View): Cell[] {
   return [
     name,
@@ -174,7 +190,10 @@ export const versionColumns: readonly Column[] = [
   { title: 'UNTIL' },
 ];
 
-/** The stores of a shared token. Versions are never shortened, because consumers pin them. */
+/**
+ * Lists the external stores to which agents write the secret. A store's version id is never truncated, because
+ * consumers pin it.
+ */
 function formatStores({ stores = [] }: SecretRow, view: View): string[] {
   if (stores.length === 0) return [];
   const lines = stores

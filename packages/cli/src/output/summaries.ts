@@ -1,4 +1,7 @@
-/** The output of `secret list`. */
+/**
+ * Formats `rollcall secret list`, which summarizes each secret: its kind, owner and age, its next rotation, and whether
+ * it could rotate now. A terminal shows one row per secret, and a pipe receives one line per version.
+ */
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import {
   countUnplanned,
@@ -22,7 +25,10 @@ const columns: readonly Column[] = [
 const WIDE_COLUMNS = 120;
 const READINESS: Column = { title: 'ROTATION NOW' };
 
-/** For a terminal. In a narrow one, the last column moves below its row. */
+/**
+ * Returns the table for a terminal, with warnings below each row. In a narrow terminal, the last column also moves
+ * below its row.
+ */
 export function formatSummaries(summaries: readonly SecretSummary[], view: View): string[] {
   const isWide = view.width >= WIDE_COLUMNS;
   const rows = summaries.map((summary) => {
@@ -47,7 +53,10 @@ export function formatSummaries(summaries: readonly SecretSummary[], view: View)
   return [...table, ...(countUnplanned(summaries) > 0 ? wrap(hint, view.width) : [])];
 }
 
-/** For a pipe. Scripts expect one line for each version and no others, so the summary extends the current version's line. */
+/**
+ * Returns the table for a pipe. Scripts expect exactly one line for each version, so the summary is appended to the
+ * line of the current version.
+ */
 export function formatExtendedVersions(
   secrets: readonly SecretRow[],
   summaries: readonly SecretSummary[],
@@ -88,7 +97,10 @@ function cellsOf(summary: SecretSummary, view: View): Cell[] {
   return [kind, summary.owner ?? '-', age + limit, next];
 }
 
-/** Shows the first reason. The status of the rotation has the others, and the next steps. */
+/**
+ * Returns a warning if the last rotation was not verified. It gives only the first reason, and refers to
+ * `rotation status` for the others and the next steps.
+ */
 function describeUnverified({ verification }: SecretSummary): string[] {
   if (verification === undefined || verification.verified) return [];
   const { reasons, rotation } = verification;
@@ -112,7 +124,7 @@ function warningsOf(summary: SecretSummary): string[] {
   ];
 }
 
-/** A line in a pipe cannot wrap, so it only says where the details are. */
+/** Returns the ATTENTION cell. A line in a pipe cannot wrap, so the cell only says where to find the details. */
 function formatAttention(summary: SecretSummary): string {
   const { overdue, needs } = summary;
   const obstacle = describeObstacle(summary);

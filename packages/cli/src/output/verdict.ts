@@ -1,4 +1,9 @@
-/** Formats what an operator must do about a phase, what has been accepted, and the next step. */
+/**
+ * Formats the hub's verdict on the current phase of a rotation: what an operator must do, which risks have been
+ * accepted, and the next step. A "blocker" must be resolved before the phase can finish. An "unverified" item is
+ * something that Rollcall cannot observe. It stops the rotation unless an operator accepts it or the hub treats it as a
+ * warning.
+ */
 import { withPathOf } from '@rollcall/core/internal/dependents';
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
@@ -17,13 +22,15 @@ import { formatRemedies } from './remedies.ts';
 import type { Cell } from './table.ts';
 
 export interface Detail {
+  /** Whether to explain each blocker that only requires waiting. */
   readonly isVerbose?: boolean;
-  /** Only names what is unverified. */
+  /** Whether to list unverified items only by their codes. */
   readonly isBrief?: boolean;
-  /** Lines that replace the blockers about copies. */
+  /** Preformatted lines to show instead of the blockers about copies of the secret that a scan found. */
   readonly copies?: readonly string[];
 }
 
+/** Returns the blockers and unverified items with their remedies, followed by the warnings and the accepted risks. */
 export function formatVerdict(
   status: RotationStatus,
   page: View,
@@ -33,8 +40,11 @@ export function formatVerdict(
   const { secret } = status.rotation;
   const { blocked, unverified, accepted: passed } = judgePhase(status);
   const accepted = passed.filter(({ isWarning }) => isWarning !== true);
-  const named = new Set(blocked.map(callerOf));
-  const others = unverified.filter((item) => item.code !== 'caller_not_switched' || !named.has(callerOf(item)));
+  // A caller that already appears in a blocker is not listed again as unverified.
+  const blockedCallers = new Set(blocked.map(callerOf));
+  const others = unverified.filter(
+    (item) => item.code !== 'caller_not_switched' || !blockedCallers.has(callerOf(item)),
+  );
   const decisions = [...Map.groupBy(accepted, (item) => `${item.code} ${item.accepted?.at}`).values()].flatMap(
     (same) =>
       same[0]?.accepted === undefined
@@ -50,12 +60,15 @@ export function formatVerdict(
     ...(isBrief ? formatUnverifiedCodes(others, secret, view) : []),
     ...formatWarnings(passed, secret, view),
     ...formatAcceptances(decisions, view),
-    // An accepted address and user agent can hide a new job, so its old uses stay visible.
+    // A new job can share an accepted address and user agent, so their uses of the old version stay visible.
     ...formatProblems(groupBlockers(accepted.filter(({ address }) => address !== undefined)), secret, view),
   ];
 }
 
-/** `plan` and `status` explain the codes. A caller that was seen with the old version is named, because the next step would cut it off. */
+/**
+ * Lists unverified items only by their codes, with a reference to `rotation status`. A caller that was seen with the
+ * old version is shown in full, because the next step would cut it off.
+ */
 export function formatUnverifiedCodes(items: readonly UnverifiedRow[], secret: string, view: View): string[] {
   const codes = listCodes(items.filter(({ address }) => address === undefined));
   const explain = formatFix({ command: 'rotation status', args: [secret] });
@@ -69,7 +82,7 @@ function listCodes(items: readonly UnverifiedRow[]): string {
   return [...new Set(items.map(({ code }) => code))].join(', ');
 }
 
-/** Shows those of the items that the hub lets pass without an operator's decision. */
+/** Formats those items that the hub treats as warnings, and so lets pass without an operator's decision. */
 export function formatWarnings(items: readonly UnverifiedRow[] | undefined, secret: string, view: View): string[] {
   const warnings = items?.filter(({ isWarning }) => isWarning) ?? [];
   if (warnings.length === 0) return [];
@@ -83,11 +96,12 @@ export function formatWarnings(items: readonly UnverifiedRow[] | undefined, secr
   ];
 }
 
-/** For the status of a hub. */
+/** Returns the warnings for `rollcall status` about checks that the hub is set to only warn about. */
 export function formatWarnOnly(status: HubStatusAnswer, { style }: View): Cell[] {
   return lenienceOf(status).map((text) => ({ text, paint: style.warn }));
 }
 
+/** An operator's acceptance of an unverified item. */
 interface Decision {
   readonly code: string;
   readonly who: readonly string[];
@@ -96,6 +110,7 @@ interface Decision {
   readonly reason: string;
 }
 
+/** Lists the accepted risks, with who accepted each and why. Returns no lines if there are none. */
 export function formatAcceptances(decisions: readonly Decision[], view: View): string[] {
   if (decisions.length === 0) return [];
   const format = ({ code, who, inAdvance, by, reason }: Decision) =>
@@ -110,11 +125,14 @@ export function formatAcceptances(decisions: readonly Decision[], view: View): s
 const SELF_REPORTED =
   'The hub waits for you or for a deadline, because agents ran some of the probes and the hub cannot verify their reports.';
 
-/** For a rotation that has just started. */
+/**
+ * For a rotation that has just started, warns where it will stop for an operator despite `--auto`. Returns no lines if
+ * the hub predicts no stop.
+ */
 export function formatStop({ willStop, rotation }: StartRotationAnswer, { width }: View): string[] {
   if (willStop === undefined) return [];
   const codes = listCodes(willStop.unverified);
-  // The status has only the items of the present phase.
+  // `rotation status` shows only the items of the current phase, and `rotation plan` also shows later ones.
   const explain = formatFix({
     command: willStop.phase === rotation.phase ? 'rotation status' : 'rotation plan',
     args: [rotation.secret],
@@ -130,23 +148,26 @@ export function formatStop({ willStop, rotation }: StartRotationAnswer, { width 
 const AWAITING =
   'You only need to wait for these callers. `rollcall rotation advance` would skip the wait, without proof that this is safe.';
 
-/** For a running rotation. The command gets a separate, unwrapped line so that it can be copied. */
+/**
+ * Returns how a running rotation continues: by itself, after waiting, or through `rotation advance`. Returns no lines
+ * if it cannot continue now. The command is on its own unwrapped line, so that it can be copied.
+ */
 export function formatNextStep(status: RotationStatus, { style, width, nowMs }: View): string[] {
   const { rotation, advancesAutomatically } = status;
   const outlook = outlookOf(status);
   if (outlook === 'automatic') return [style.good('The hub continues by itself.')];
   if (outlook === 'awaiting') return wrap(AWAITING, width);
-  const isOpen = outlook === 'unverified' || outlook === 'publishing';
-  if (!isOpen && outlook !== 'ready') return [];
+  const isUnproven = outlook === 'unverified' || outlook === 'publishing';
+  if (!isUnproven && outlook !== 'ready') return [];
   const keyKnownAt = status.unverified?.find(({ code }) => code === 'jwt_key_recent')?.until;
   const next = rotation.terms?.auto === 'off' ? 'Wait' : 'The hub waits';
-  const isHeldBack = !isOpen && advancesAutomatically === false && rotation.terms?.auto === 'all';
+  const isHeldBack = !isUnproven && advancesAutomatically === false && rotation.terms?.auto === 'all';
   return [
     ...(isHeldBack ? wrap(SELF_REPORTED, width) : []),
     ...(keyKnownAt === undefined
       ? []
       : wrap(`${next} for verifiers to fetch the new JWT key, until ${formatInstant(keyKnownAt, nowMs)}.`, width)),
-    isOpen ? style.warn('To continue without proof:') : style.good('Continue:'),
+    isUnproven ? style.warn('To continue without proof:') : style.good('Continue:'),
     `  rollcall rotation advance ${printable(rotation.secret)} --from ${printable(rotation.phase)}`,
   ];
 }

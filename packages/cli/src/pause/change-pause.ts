@@ -1,4 +1,8 @@
-/** Pauses and resumes a program: changes its markers, and waits until a running agent follows them. The hub has no part in it. */
+/**
+ * Pauses and resumes the agent's work on one connected program on this host, so that the agent does not update its
+ * files, reload it or restart it. A pause is recorded as marker files. These functions write or delete the markers, and
+ * then reload the agent if it is running. The hub is not involved.
+ */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { fileIdOf } from '@rollcall/core/internal/managed-files';
 import type { AgentStatusAnswer } from '@rollcall/protocol';
@@ -13,6 +17,7 @@ import { configuredOf, readPauses, resolveName } from './read-pauses.ts';
 
 export interface PauseChange {
   readonly name: string;
+  /** Whether any marker was written or deleted. */
   readonly changed: boolean;
   readonly files: readonly string[];
   readonly units: readonly string[];
@@ -22,12 +27,17 @@ export interface PauseChange {
 export type Paused = PauseChange & Pick<Program, 'withFront'>;
 
 const POLL_MS = 200;
-/** A reload and a run of a check each have 30 seconds by default. */
+/**
+ * How long to wait for the agent to finish its current work. A reload and a check each time out after 30 seconds by
+ * default.
+ */
 const FINISH_MS = 45_000;
 
 /**
- * Pauses the program, and resolves once the agent has finished all work on it. Throws `pause_unknown`, `pause_unsupported` or
- * `pause_agent_too_old` without a change. After any other error, the markers stay, so that the next start of the agent follows them.
+ * Pauses the program, and resolves once the agent has finished all work on it, or immediately if the agent is stopped.
+ * Throws `pause_unknown`, `pause_unsupported` or `pause_agent_too_old` without changing anything. Throws
+ * `pause_unconfirmed` if the agent is still busy after `FINISH_MS`. Once written, the markers stay after any error, so
+ * that the agent honors them when it next starts.
  */
 export async function pauseProgram(context: Context, setup: AgentSetup, given: string): Promise<Paused> {
   const { io } = context;
@@ -74,7 +84,7 @@ export async function resumeProgram(context: Context, setup: AgentSetup, given: 
   const checkKeys = new Set(programs.flatMap((one) => one.checkKeys));
   const removed = [...files, ...checkKeys].map(markerOf).filter((marker) => markers.has(marker));
   for (const marker of removed) await context.io.configFiles.remove(marker);
-  // Also if nothing was removed, because an earlier command may have been interrupted here.
+  // Reload even if no marker was removed, because an earlier command may have been interrupted at this point.
   const isAgentRunning = await reloadIfRunning(context, setup);
   const units = [...new Set(programs.flatMap((one) => one.units))];
   return { name: program.name, files, units, changed: removed.length > 0, isAgentRunning };
@@ -98,15 +108,17 @@ function describe(program: Program): Pick<Paused, 'name' | 'files' | 'units' | '
   return { name: program.name, files: pathsOf(program), units: program.units, withFront: program.withFront };
 }
 
+/** Returns the agent's status, or `undefined` if it is not running. */
 async function askAgent({ io }: Context, { stateDir }: AgentSetup): Promise<AgentStatusAnswer | undefined> {
   return (await loadAgent(io)).readAgentStatus(stateDir).catch(ignoreStopped);
 }
 
+/** Makes the agent reload its configuration. Returns `false` if it is not running. */
 async function reloadIfRunning({ io }: Context, { stateDir }: AgentSetup): Promise<boolean> {
   return (await (await loadAgent(io)).reloadAgent(stateDir).catch(ignoreStopped)) !== undefined;
 }
 
-/** Ignores the error of a stopped agent, and throws any other. An agent that did not answer may still be working. */
+/** Ignores the error of a stopped agent, and throws any other. An agent that did not respond may still be working. */
 function ignoreStopped(error: unknown): undefined {
   if (isRollcallError(error, 'agent_not_running')) return undefined;
   throw error;

@@ -1,10 +1,16 @@
-/** Decides which token files, units and checks a pause covers. */
+/**
+ * Decides which token files (files to which the agent writes a secret), systemd units and check commands belong to the
+ * program that an operator pauses or resumes.
+ * Each token file has "links": strings such as `unit nginx.service` that identify the file itself, the units that read
+ * it, and how it is reloaded. The program consists of everything that is reachable through common links.
+ */
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type CheckConfig, pauseKeysOf } from '@rollcall/protocol/internal/checks';
 import { secondaryFileOf } from '@rollcall/protocol/internal/managed-files';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import { isFileArgument, unitIdOf } from '../connect/records/unit-names.ts';
 
+/** The relevant parts of the agent's configuration. */
 export interface Configured {
   readonly tokenFiles: readonly TokenFileConfig[];
   readonly units: readonly UnitConfig[];
@@ -16,14 +22,14 @@ export interface Program {
   readonly name: string;
   readonly tokenFiles: readonly TokenFileConfig[];
   readonly units: readonly string[];
-  /** Those of the units that have a front. */
+  /** The units that have a front, which is a proxy that holds their requests during a restart. */
   readonly withFront: readonly string[];
   readonly checks: readonly string[];
-  /** Stand for the paths of those checks that have no token file. */
+  /** The keys under which checks without a token file are paused, in place of a file's path. */
   readonly checkKeys: readonly string[];
 }
 
-/** Every file that needs no reload has this command, so it identifies no program. */
+/** Matches the reload command of every file that needs no reload. It must not link those files to one program. */
 const NO_RELOAD = /^(?:\/usr)?\/bin\/true$/;
 
 /**
@@ -41,7 +47,8 @@ export function findProgram(name: string, configured: Configured): Program | und
       reached.add(other);
   const tokenFiles = linked.filter(({ links }) => links.some((link) => reached.has(link))).map(({ file }) => file);
   const checks = configured.checks.filter(
-    (check) => tokenFiles.some((file) => isOf(check, file)) || (hasNoFile(check) && reached.has(`unit ${check.unit}`)),
+    (check) =>
+      tokenFiles.some((file) => checkUsesFile(check, file)) || (hasNoFile(check) && reached.has(`unit ${check.unit}`)),
   );
   return {
     name: start.name,
@@ -53,6 +60,10 @@ export function findProgram(name: string, configured: Configured): Program | und
   };
 }
 
+/**
+ * Resolves a file, service or unit name to its canonical name and first link. Returns `undefined` if it is not
+ * connected.
+ */
 function findStart(name: string, configured: Configured): { name: string; link: string } | undefined {
   const { tokenFiles } = configured;
   if (isFileArgument(name)) {
@@ -63,17 +74,17 @@ function findStart(name: string, configured: Configured): { name: string; link: 
   const isUnit =
     tokenFiles.some((file) => linksOf(file, configured).includes(`unit ${unit}`)) ||
     configured.checks.some((check) => hasNoFile(check) && check.unit === unit);
-  // A service from `service add` may have the name of a unit, and so does the token file of a unit's front.
+  // A service from `service add` can have the same name as a unit, and so can the token file of a unit's front.
   const service = tokenFiles.find((one) => one.name === name && (one.run === undefined || !isUnit));
   if (service !== undefined) return { name, link: `file ${service.path}` };
   return isUnit ? { name: unit, link: `unit ${unit}` } : undefined;
 }
 
-/** Two token files with a common link belong to the same program. */
+/** Returns the links of a token file. Two token files with a common link belong to the same program. */
 function linksOf(file: TokenFileConfig, { units, checks }: Configured): string[] {
   const readers = [
     ...units.filter(({ files }) => files.includes(file.path)),
-    ...checks.filter((check) => isOf(check, file)),
+    ...checks.filter((check) => checkUsesFile(check, file)),
   ];
   return [`file ${file.path}`, ...readers.flatMap(({ unit }) => (unit ? `unit ${unit}` : [])), ...linksOfReload(file)];
 }
@@ -97,6 +108,7 @@ function hasNoFile({ tokenFiles }: CheckConfig): boolean {
   return tokenFiles.length === 0;
 }
 
-function isOf({ tokenFiles, secret }: CheckConfig, file: TokenFileConfig): boolean {
+/** Returns whether the check refers to this token file, by its path or by its name and secret. */
+function checkUsesFile({ tokenFiles, secret }: CheckConfig, file: TokenFileConfig): boolean {
   return tokenFiles.includes(file.path) || (tokenFiles.includes(file.name) && secret === file.secret);
 }

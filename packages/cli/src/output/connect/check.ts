@@ -1,4 +1,10 @@
-/** What `service connect` says about a check, a secondary and a usage metric, before and after. */
+/**
+ * Formats the parts of the plan and result of `rollcall service connect` that concern a server's check command, which
+ * is the operator's own command for testing whether the server accepts a value.
+ * They also cover the "secondary" (the file or setting from which the server reads a second accepted token), the
+ * "trial" (a test of the secondary with a random token), and the usage metric that shows whether callers still send
+ * that token.
+ */
 
 import { formatFix } from '@rollcall/core/internal/fixes';
 import { formatSecondary } from '@rollcall/core/internal/managed-files';
@@ -21,7 +27,10 @@ const WRONG_VALUES =
 const DEADLINE_RESTART =
   'If the server still accepts the old version after a deadline, such as the deadline after a leak, Rollcall restarts it once.';
 
-/** Adds the check to the description of the program. */
+/**
+ * Returns the program's plan with the lines about the check appended. If a trial is planned, also replaces the
+ * confirmation question.
+ */
 export function withCheck(plan: Plan, check: CheckPlan, program: Description, view: View): Description {
   const { entry, trial, subject } = check;
   const { secret, healthOnly, usageMetric, metricsUrl } = entry.config;
@@ -47,6 +56,7 @@ export function withCheck(plan: Plan, check: CheckPlan, program: Description, vi
   };
 }
 
+/** Explains how rotations use the secondary, and how the trial will test it. */
 function describeTrial(plan: Plan, unit: string | undefined, trial: SecondaryTrial): string[] {
   const name = unit ?? 'the server';
   const { secondary, trialPath, path } = trial;
@@ -77,7 +87,7 @@ function describeTrial(plan: Plan, unit: string | undefined, trial: SecondaryTri
   ];
 }
 
-/** Returns the results of the proof, and the warnings that remain. */
+/** Returns the lines that report the trial's results, and any warnings. Both are empty if the plan has no check. */
 export function describeCheckOutcome(
   plan: Plan,
   trial: TrialResult | undefined,
@@ -119,15 +129,19 @@ export function describeCheckOutcome(
   };
 }
 
+/** Returns the other secrets that the unit reads, and for which it is not connected. */
 function listOtherSecrets({ subject }: CheckPlan, checked: string): string[] {
   const all = subject.otherSources.flatMap(({ secrets }) => secrets);
   return [...new Set(all)].filter((secret) => secret !== checked && !subject.connection?.secrets.includes(secret));
 }
 
-/** Returns the command that repeats an operator's answers in a script, as for the other hosts of the service. */
+/**
+ * Returns the lines with a command that repeats the operator's answers without prompts, for a script or for the
+ * service's other hosts. Returns no lines unless the target has a check command or a TLS key.
+ */
 export function describeScriptCommand({ request: { target, options } }: Plan): string[] {
   if ((target.flags?.check ?? target.flags?.tlsKey) === undefined) return [];
-  // One server needs its set command on only one host.
+  // A set command changes the server itself, so only one host needs it.
   const where = target.flags?.setCommand === undefined ? 'On other hosts' : 'In a script';
   return [
     `${where}, use this command, which asks no questions:`,
@@ -135,7 +149,9 @@ export function describeScriptCommand({ request: { target, options } }: Plan): s
   ];
 }
 
-/** Says which processes a restart of the unit kills, if it has any besides its main one. */
+/**
+ * Returns a line that counts the unit's other processes, which each restart kills. Returns no lines if there are none.
+ */
 export function describeKilledChildren(names: readonly string[]): string[] {
   const counts = [...Map.groupBy(names, String)].map(([name, { length }]) =>
     length > 1 ? `${name} (${length})` : name,

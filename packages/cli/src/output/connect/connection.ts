@@ -1,4 +1,9 @@
-/** The plan and the result of `service connect` for one program, as text and as JSON. */
+/**
+ * Formats the plan and the result of `rollcall service connect` for one program, as text and as JSON. Connecting lets
+ * the agent replace the secret in the program's own files ("managed files") and reload or restart the program.
+ * A plan has one of four kinds: `files` (managed files only), `plain` (a systemd unit), `wrapper` (a unit that runs
+ * under `rollcall run`) and `compose` (a Docker Compose service). Neighboring files provide the text for each kind.
+ */
 
 import { formatSecondary } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
@@ -19,6 +24,7 @@ import { type Description, wrapAll } from './parts.ts';
 import { describePlainOutcome, describePlainPlan } from './plain.ts';
 import { describeLimits, describeMovesBack, describeWrapperOutcome, describeWrapperPlan } from './wrapper.ts';
 
+/** Returns the lines that describe the planned changes, and the question to confirm them, if one is needed. */
 export function describePlan(plan: Plan, view: View): Description {
   const { lines, question } = describeProgram(plan, view);
   const program = { lines: [...lines, ...describeLeftOut(plan, view)], question };
@@ -32,6 +38,9 @@ function describeProgram(plan: Plan, view: View): Description {
   return plan.kind === 'compose' ? describeComposePlan(plan, view) : describePlainPlan(plan, view);
 }
 
+/**
+ * Explains each file that contains a secret but is not connected because it may be data, and how to connect it anyway.
+ */
 function describeLeftOut(plan: Plan, view: View): string[] {
   if (plan.kind === 'files') return [];
   return (plan.leftOut ?? []).flatMap((path) => [
@@ -45,7 +54,9 @@ function describeLeftOut(plan: Plan, view: View): string[] {
   ]);
 }
 
-/** Without `hasRestarted`, it says what the plan expects. */
+/**
+ * Returns the `--json` form of a plan or its result. Without `hasRestarted`, `restarted` reports what the plan expects.
+ */
 export function planJson(plan: Plan, hasRestarted?: boolean): object {
   const changed = changesAnything(plan);
   const files = plan.files.map(({ path, secrets, copies }) => ({ path, secrets, copies }));
@@ -79,6 +90,7 @@ function checkJson({ entry: { config }, secondary }: CheckPlan): object {
   };
 }
 
+/** Returns the command's result after a unit was connected: its state, any warnings, and the command that undoes it. */
 export function describeConnected(connected: Connected, view: View): Result {
   const { plan, hasRestarted } = connected;
   const { id } = plan.unit;
@@ -104,6 +116,7 @@ export function describeConnected(connected: Connected, view: View): Result {
   };
 }
 
+/** Returns the result lines for a `files` plan, with the command that undoes it for the unit or for each file. */
 export function describeConnectedFiles({ files, request }: Plan<FilesPlan>): string[] {
   const { unit } = request.target;
   if (unit !== undefined)
@@ -111,7 +124,10 @@ export function describeConnectedFiles({ files, request }: Plan<FilesPlan>): str
   return files.flatMap(({ path }) => [`Connected ${printable(path)}.`, formatUndo(path, request.options)]);
 }
 
-/** `fact` says how a program that is not connected uses a managed file, and `args` name it in the command. */
+/**
+ * Returns the advice to also connect a program that uses a managed file. `fact` says how the program uses the file, and
+ * `args` are the arguments for the suggested `service connect` command.
+ */
 export function adviseConnecting(fact: string, args: readonly string[], choice: AgentChoice): string[] {
   return [
     printable(`${fact}, and would keep the old version. Connect it too:`),

@@ -1,4 +1,8 @@
-/** What `service connect` says about a unit without a wrapper, before and after. */
+/**
+ * Formats the plan and the result of `rollcall service connect` for a "plain" systemd unit, which runs unchanged rather
+ * than under the `rollcall run` wrapper. The agent replaces the secret in the unit's own files and restarts it. The
+ * unit can have a front, which is a proxy that holds its requests during a restart.
+ */
 
 import { describeTiedUnits } from '@rollcall/core/internal/plan-wording';
 import { isJob } from '@rollcall/core/internal/units';
@@ -19,6 +23,10 @@ import { describeBypass, describeFront } from './front.ts';
 import { describeManagedFile } from './managed-file.ts';
 import { type Description, type Report, wrapAll } from './parts.ts';
 
+/**
+ * Returns the lines that describe the planned changes. Includes a confirmation question only if the plan involves a
+ * restart or a front.
+ */
 export function describePlainPlan(plan: PlainPlan, view: View): Description {
   const { unit, front, lines, restart } = plan;
   return {
@@ -31,6 +39,7 @@ export function describePlainPlan(plan: PlainPlan, view: View): Description {
   };
 }
 
+/** Returns the unit's state after connecting, the files that it was seen to open, and any warnings. */
 export function describePlainOutcome(plan: PlainPlan, connected: Connected): Report {
   const { unit, options } = plan;
   const { hasRestarted, isRunning, isSpared, openers } = connected;
@@ -53,7 +62,7 @@ function describeListLine({ path, variable, secret }: ListLine): string {
   return printable(`Add ${variable} to ${path}, for the other version of ${secret}.`);
 }
 
-/** Returns the line of a plan about --drain, if the unit has it. */
+/** Returns the plan's line about the `--drain` command, or no lines if the unit has none. */
 export function describeDrain({ to }: Pick<PlainPlan, 'to'>): string[] {
   const { drain, drainTimeoutMs = DEFAULT_DRAIN_COMMAND_TIMEOUT_MS } = configOf(to);
   if (drain === undefined) return [];
@@ -62,6 +71,7 @@ export function describeDrain({ to }: Pick<PlainPlan, 'to'>): string[] {
 
 function formatPlainPlan(plan: PlainPlan): string[] {
   const { unit, from, to, files, restart, mayProbe, options, killedChildren = [], tiedUnits = [] } = plan;
+  // A reload is suggested as an alternative only if the unit supports it, and nothing in the plan depends on a restart.
   const mayReload =
     !hasFront(to) &&
     options.drain === undefined &&
@@ -95,6 +105,10 @@ function formatPlainPlan(plan: PlainPlan): string[] {
   ];
 }
 
+/**
+ * Reports which of the watched files the unit opened when it restarted. Warns about each other file, because it may
+ * belong to a different program.
+ */
 function describeOpeners(
   { unit: { id }, watched, restart }: PlainPlan,
   openers: Openers | undefined,
