@@ -1,6 +1,7 @@
 /**
- * Lists the situations that people should know about now. They are read from the stored state, so a crash loses none.
- * `announce.ts` decides when a notice becomes an event.
+ * Lists the notices for the webhook job. A notice describes a situation that operators should know about now, such as a
+ * blocked rotation or an expiring secret. Each round of the job derives the notices from the stored state, so a crash
+ * loses none. `announce.ts` decides when a notice becomes an event, which is the message that the hub sends.
  */
 
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
@@ -33,11 +34,17 @@ import { listOldValues } from '../../secrets/versions/old-values.ts';
 import { listIssuerStates } from '../health/issuer-states.ts';
 import { nameSymptoms } from './name-symptoms.ts';
 
-/** Has a `key`, `causes` or both, by which later rounds recognize a situation that was already announced. */
+/**
+ * A situation to announce. It has a `key`, `causes` or both, by which later rounds recognize that the situation was
+ * already announced.
+ */
 export interface Notice {
-  /** The same as long as the situation lasts. */
+  /** Identifies the situation, and stays the same as long as the situation lasts. */
   readonly key?: string;
-  /** Faults that get time to heal. Notices that share a cause become one event. */
+  /**
+   * The underlying faults, each with the time that it may last before it is announced. Notices that share a cause
+   * become one event.
+   */
   readonly causes?: readonly Cause[];
   readonly type:
     | 'rotation.needs_operator'
@@ -49,14 +56,18 @@ export interface Notice {
     | 'webhook.test';
   readonly text: string;
   readonly data: Readonly<Record<string, unknown>>;
-  /** The situation may clear by itself, such as a probe that fails during a restart. */
+  /**
+   * Whether the situation may clear by itself, such as a probe that fails during a restart. If so, the notice is
+   * announced only after it has lasted for a few heartbeats.
+   */
   readonly mayClear?: boolean;
-  /** All that a rotation waits for, also beyond the items in `data`. */
+  /** The names of everything that the rotation waits for, including items that `data` omits for length. */
   readonly waitsFor?: readonly string[];
 }
 
 type Deps = Using<'evidence' | 'replicas'>;
 
+/** The maximum length of a list in a notice's `data`. */
 export const LISTED_ITEMS = 20;
 const NAMES_IN_TEXT = 5;
 /** A caller that has not been refused for this long needs no reminder. */
@@ -69,7 +80,10 @@ const situations: Readonly<Record<Attention['reason'], string>> = {
   ready: 'is waiting for an operator to advance it',
 };
 
-/** Leaves out what ended before `sinceMs`. */
+/**
+ * Returns the notices for all current situations. Omits rotations that finished before `sinceMs`, and rotations whose
+ * rows are damaged.
+ */
 export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]> {
   const rows = await hub.db
     .selectFrom('rotations')
@@ -81,8 +95,8 @@ export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]>
   const ids = new Set(rows.map(({ id }) => id));
   for (const row of rows) {
     // The hub's checks report damaged rows.
-    const found = await awaitOrUnreadable(describeRotation(hub, row, ids.has(secondPassIdOf(row.id))));
-    if (found !== 'unreadable') notices.push(...found);
+    const rotationNotices = await awaitOrUnreadable(describeRotation(hub, row, ids.has(secondPassIdOf(row.id))));
+    if (rotationNotices !== 'unreadable') notices.push(...rotationNotices);
   }
   const issuers = await describeIssuers(hub);
   return [
@@ -96,7 +110,11 @@ export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]>
   ];
 }
 
-/** `hasSecondPass`: this is the first leg of a database rotation, and the second leg has started. */
+/**
+ * Returns the notices for one rotation, or none for a rehearsal (a trial rotation). `hasSecondPass` means that this is
+ * the first pass of a database rotation, which moves programs to a temporary login, and that the second pass, which
+ * moves them back, has started.
+ */
 async function describeRotation(
   hub: Deps,
   listed: { readonly id: string; readonly phase: string },
@@ -107,12 +125,13 @@ async function describeRotation(
   const cutOff = describeCutOff(rotation, await readCutOff(hub, hub.db, rotation));
   if (isRunning(rotation))
     return [...cutOff, ...describeFailedCutover(hub, rotation), ...(await describeNeeds(hub, rotation))];
-  // It has ended since it was listed, so only the next round knows whether a second leg follows.
+  // The rotation finished after it was listed, so only the next round knows whether a second pass follows.
   if (rotation.phase !== listed.phase) return cutOff;
-  // Its first end may have been announced already, under the usual key.
+  // The rotation finished and was then rolled back. The first result may have been announced under the usual key.
   if (rotation.phase === 'rolled_back' && (await wasReopened(hub, rotation)))
     return [{ ...describeEnd(rotation, false), key: `${rotation.id} ended again` }];
-  // The second leg announces the end. After a leak the first leg does too, because it disables the leaked version.
+  // The second pass announces the completion. After a leak the first pass does too, because it disables the leaked
+  // version.
   if (hasSecondPass && rotation.reason !== 'leak') return cutOff;
   const end = describeEnd(rotation, hasSecondPass);
   return [
@@ -121,6 +140,7 @@ async function describeRotation(
   ];
 }
 
+/** Returns a notice about the hosts that still used the old version at the deadline, if there are any. */
 function describeCutOff(rotation: Rotation, hosts: readonly string[]): Notice[] {
   if (hosts.length === 0) return [];
   const text = `${titleOf(rotation)} reached its deadline and cut off ${toNames(hosts)}. ${seeStatus(rotation)}`;
@@ -129,7 +149,10 @@ function describeCutOff(rotation: Rotation, hosts: readonly string[]): Notice[] 
   return [{ key: `${rotation.id} cut_off`, type: 'rotation.caller_refused', text, data }];
 }
 
-/** Requests have probably failed, and the rollback may not finish for days, so this does not wait for its end. */
+/**
+ * Returns a notice if the rotation's cutover (the switch of all hosts at one moment) failed. The notice does not wait
+ * for the rollback, because requests have probably failed, and the rollback may not finish for days.
+ */
 function describeFailedCutover({ secrets }: Deps, rotation: Rotation): Notice[] {
   const cutover = secrets.cutovers().get(rotation.secret);
   if (cutover?.rotation !== rotation.id || cutover.failure === undefined) return [];
@@ -151,7 +174,10 @@ function describeEnd(rotation: Rotation, hasSecondPass: boolean): Notice {
   return { key: `${rotation.id} ended`, type: 'rotation.ended', text, data: dataOf(rotation) };
 }
 
-/** The text has only the first reason, because a chat message must stay short. */
+/**
+ * Adds to the notice of a completed rotation whether the rotation is verified. The text contains only the first reason
+ * why it is not, because a chat message must stay short.
+ */
 function withVerification(secret: string, end: Notice, gaps: readonly VerificationGap[]): Notice {
   const [first] = describeVerification(secret, gaps, (word) => toNames([word])).reasons;
   const result = first === undefined ? 'It is verified.' : `It is not verified. ${first.text}`;
@@ -159,14 +185,15 @@ function withVerification(secret: string, end: Notice, gaps: readonly Verificati
   return { ...end, text: `${end.text} ${result}`, data: { ...end.data, verification } };
 }
 
-/** One reason why a running rotation needs a person. */
+/** One reason why a running rotation needs an operator. */
 interface Need extends Pick<Notice, 'key' | 'causes' | 'mayClear' | 'waitsFor'> {
   readonly reason: Attention['reason'];
   readonly items: readonly Symptom[];
-  /** Replaces the usual words for the reason. */
+  /** Replaces the default wording for `reason` from `situations`. */
   readonly situation?: string;
 }
 
+/** Returns a notice for each reason why a running rotation needs an operator. */
 async function describeNeeds(hub: Deps, rotation: Rotation): Promise<Notice[]> {
   const { secret } = rotation;
   const issuer = await awaitOrUnreadable(findIssuer(hub, hub.db, secret));
@@ -198,18 +225,23 @@ function listNeeds(hub: Deps, view: ObservedRotation, issuerHost: string | undef
   return attention === null ? [] : [toUrgentNeed(view.rotation, attention)];
 }
 
-/** Only the faults of an unattended secret get time to heal, and not after a leak or before a deadline. */
+/**
+ * Returns whether the hub waits for the secret's faults to clear before it sends an alert. It waits only if the policy
+ * is unattended, and never while a rotation runs because of a leak or with a deadline.
+ */
 function givesTimeToHeal(hub: Deps, secret: string): boolean {
   const run = hub.secrets.rotation(secret);
   const isUrgent = run !== undefined && isRunning(run) && (run.reason === 'leak' || run.terms.deadlineMs !== null);
   return policyOf(hub, secret).unattended === true && !isUrgent;
 }
 
+/** Builds the need for a fault that is announced without the waiting time of an unattended policy. */
 function toUrgentNeed({ id, phase, pausedBecause }: Rotation, { reason, items }: Attention): Need {
   const need = { reason, items, waitsFor: items.map(({ who }) => who) };
   const hasReturnedHosts = pausedBecause !== null && 'refusedBy' in pausedBecause;
   if (!hasReturnedHosts) return { ...need, key: `${id} ${phase} ${reason}`, mayClear: reason !== 'ready' };
-  // Requests may have failed, so this lacks `mayClear`. The causes keep the same fault from being announced again.
+  // Requests may have failed, so this need omits `mayClear` and is announced at once. The causes prevent a second
+  // announcement of the same fault.
   const service = pausedBecause.refusedBy?.split('/').at(-1);
   return {
     ...need,
@@ -240,7 +272,10 @@ function describeNeed(rotation: Rotation, need: Need, issuerHost: string | undef
   };
 }
 
-/** A notice lists a blocker that needs only time after it has lasted far too long, so its remedy is that of a stuck one. */
+/**
+ * Converts a symptom to a finding that is marked as stuck. A blocker that normally clears with time appears in a notice
+ * only after it has lasted far too long, so it needs the remedy for a stuck blocker.
+ */
 function toFinding({ atMs, untilMs, ...item }: Symptom, { phaseStartedAtMs }: Rotation): Finding {
   return {
     ...item,
@@ -264,6 +299,7 @@ function dataOf({ secret, id, phase, from, to }: Rotation): RotationData {
   return { secret, rotation: id, phase, from, to };
 }
 
+/** Returns a notice for each secret version for which a caller was refused in the last hour. */
 async function describeRefused({ db, refused, clock }: Deps): Promise<Notice[]> {
   const versions = await db.selectFrom('refused_callers').select(['secret', 'version']).execute();
   return versions.flatMap(({ secret, version }): Notice[] => {
@@ -282,7 +318,10 @@ async function describeRefused({ db, refused, clock }: Deps): Promise<Notice[]> 
   });
 }
 
-/** Schedules that are overdue, unless one of the `others` will announce the fault that delays them. */
+/**
+ * Returns a notice for each overdue scheduled rotation, unless one of the `others` will announce the fault that delays
+ * it.
+ */
 async function describeOverdue(hub: Deps, others: readonly Notice[]): Promise<Notice[]> {
   const willBeAnnounced = ({ causes = [] }: Notice): boolean => causes.some(({ afterMs }) => afterMs < Infinity);
   const explained = new Set(others.filter(willBeAnnounced).map(({ data }) => data['secret']));
@@ -311,6 +350,7 @@ function describeExpiries({ secrets, clock }: Deps): Notice[] {
   });
 }
 
+/** Returns a notice for each replaced value that an operator still has to revoke. */
 async function describeOldValues(hub: Deps): Promise<Notice[]> {
   return (await listOldValues(hub, hub.db)).flatMap(([secret, values]) =>
     describeUnrevoked(secret, values).map(
@@ -324,6 +364,7 @@ async function describeOldValues(hub: Deps): Promise<Notice[]> {
   );
 }
 
+/** Returns a notice for each compromised host whose checklist has items that an operator must handle. */
 async function describeCompromises(hub: Deps): Promise<Notice[]> {
   const rows = await awaitOrUnreadable(listOpenCompromises(hub));
   return (rows === 'unreadable' ? [] : rows).flatMap(({ host, reportedAt, items: all }): Notice[] => {
@@ -343,10 +384,11 @@ const issuerSituations = {
   unknown_credentials: 'has working credentials that the hub does not know',
 } as const;
 
+/** Returns notices about faulty issuers. An issuer is the agent component that creates a secret's credentials. */
 async function describeIssuers(hub: Deps): Promise<Notice[]> {
   const notices: Notice[] = [];
   for (const [secret, { host = 'hub', fault, unknownCredentials }] of await listIssuerStates(hub)) {
-    // A rotation that waits for its value already announces the fault as its blocker.
+    // A rotation that waits for the issuer to create the new value already announces the fault as its blocker.
     const isAnnounced = awaitsValue(hub.secrets.rotation(secret));
     if (fault !== null && !isAnnounced) notices.push(describeIssuer(hub, secret, host, fault));
     if (unknownCredentials) notices.push(describeIssuer(hub, secret, host, 'unknown_credentials'));
@@ -354,7 +396,7 @@ async function describeIssuers(hub: Deps): Promise<Notice[]> {
   return notices;
 }
 
-/** Leaves out the issuer's own words, which could contain markup. */
+/** Returns the notice for one issuer fault. Omits the issuer's own error text, which could contain markup. */
 function describeIssuer(hub: Deps, secret: string, who: string, code: keyof typeof issuerSituations): Notice {
   const healingMs = HEALING_HEARTBEATS * hub.settings.heartbeatMs;
   const identity: Pick<Notice, 'key' | 'causes'> = givesTimeToHeal(hub, secret)
@@ -369,7 +411,10 @@ function describeIssuer(hub: Deps, secret: string, who: string, code: keyof type
   };
 }
 
-/** Hosts choose some of these names. A code span without special characters cannot become a link or a mention. */
+/**
+ * Formats names for a chat message: the first five distinct names, and a count of the rest. Hosts choose some of these
+ * names, so each is put in a code span with special characters replaced, where it cannot become a link or a mention.
+ */
 export function toNames(names: readonly string[]): string {
   const distinct = [...new Set(names)];
   const shown = distinct.slice(0, NAMES_IN_TEXT).map((name) => `\`${name.replaceAll(/[^\w .:/()-]|\/\//g, '?')}\``);

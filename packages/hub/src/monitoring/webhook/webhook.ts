@@ -1,4 +1,9 @@
-/** The job that delivers each event at least once. Only the holder of the job lease sends. */
+/**
+ * The background job that delivers each notification event to the webhook receivers at least once. Each round rereads
+ * the webhook's configuration files, adds new events to the outbox (the stored queue of undelivered events), and starts
+ * a delivery for each idle receiver. A receiver belongs to an owner, which is a team, or is the default receiver. Only
+ * the leader among the hub's replicas delivers events.
+ */
 
 import { doubtFormat, queueOf, type Receiver, summarizeAnswer } from '@rollcall/core/internal/webhook';
 import { limits } from '@rollcall/core/limits';
@@ -13,11 +18,16 @@ import { createSender, type Sender } from './sender.ts';
 import type { TestWebhook } from './test-webhook.ts';
 
 export interface Webhook {
-  /** Starts deliveries without waiting for them, so a receiver that hangs delays no other. Returns the next delay. */
+  /**
+   * Runs one round, and returns the delay until the next one in milliseconds. It does not wait for the deliveries that
+   * it starts, so a receiver that hangs delays no other. Throws if an earlier delivery hit a database error.
+   */
   round(): Promise<number>;
-  /** Resolves when the running deliveries have ended. */
+  /** Resolves when the running deliveries have finished. */
   settled(): Promise<void>;
+  /** Returns the hub's self-check for the webhook, which warns of failing receivers and configuration problems. */
   checks(): HubCheck[];
+  /** Sends a test event, and resumes deliveries to each receiver that accepts it. */
   readonly test: TestWebhook;
 }
 
@@ -25,6 +35,7 @@ type Owner = Receiver['owner'];
 
 const FAILURES_IN_HINT = 3;
 
+/** Creates the webhook job. `port` reads the configuration and sends the requests, and `signal` aborts them. */
 export function createWebhook(
   hub: Using<'evidence' | 'keys' | 'replicas'>,
   port: WebhookPort,
@@ -33,12 +44,12 @@ export function createWebhook(
   const fillOutbox = createFillOutbox(hub, port.dashboardUrl);
   const senders = new Map<Owner, Sender>();
   const running = new Map<Owner, Promise<unknown>>();
-  /** Errors of the database during deliveries. The next round reports them. */
+  /** Database errors that occurred during deliveries. The next round throws the first one. */
   const errors: unknown[] = [];
   let problems: readonly string[] = [];
 
-  /** A changed line gets a new sender, which has no backoff. */
-  const keepSenders = (receivers: readonly Receiver[]): void => {
+  /** Keeps one sender for each receiver. A receiver whose configuration changed gets a new sender, without backoff. */
+  const syncSenders = (receivers: readonly Receiver[]): void => {
     const lines = new Set(receivers.map((receiver) => JSON.stringify(receiver)));
     for (const [owner, sender] of senders) {
       if (lines.has(JSON.stringify(sender.receiver))) continue;
@@ -53,7 +64,8 @@ export function createWebhook(
   };
 
   const startDeliveries = async (fence: Fence, receivers: readonly Receiver[]): Promise<void> => {
-    // Chosen before the outbox is read: a delivery that ends in between would otherwise be repeated.
+    // Find the idle receivers before reading the outbox. A delivery that finishes in between would otherwise be
+    // repeated.
     const idle = receivers.filter(({ owner }) => !running.has(owner));
     const pending = await fillOutbox(fence, receivers, (owner) => senders.get(owner)?.failure() !== undefined);
     for (const receiver of idle) {
@@ -77,12 +89,12 @@ export function createWebhook(
           { problem },
         );
       problems = found;
-      keepSenders(fence === undefined ? [] : file.receivers);
+      syncSenders(fence === undefined ? [] : file.receivers);
       const earlier = errors.splice(0);
       if (fence !== undefined && hub.registry.isLoaded && hub.trust.problem === null)
         await startDeliveries(fence, file.receivers);
       if (earlier.length > 0) throw earlier[0];
-      // A round visits every host of a running rotation, so it pauses one more millisecond for each.
+      // A round visits every host of a running rotation, so the delay grows by one millisecond for each host.
       return Math.min(limits.storePollMs, hub.settings.heartbeatMs) + hub.registry.size;
     },
     async settled() {

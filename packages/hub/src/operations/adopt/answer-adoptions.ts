@@ -1,6 +1,11 @@
 /**
- * Tells an agent which of its annotated Secrets may have their secret. It asks with every heartbeat, so a withdrawn
- * permission reaches it no later than the next version.
+ * Handles the `adoptions` field of a heartbeat. To adopt a Kubernetes Secret is to take over the value that it already
+ * contains, and to keep it updated from then on. The agent lists the Secrets that are annotated for Rollcall, and the
+ * hub answers for each whether it may receive the requested secret, according to the secret's `adopt_from` setting. An
+ * entry can include an offer, which contains the Secret's current tokens in encrypted form.
+ *
+ * The agent asks with every heartbeat, so it learns of a withdrawn permission no later than it receives the next
+ * version.
  */
 
 import { isRollcallError } from '@rollcall/core/errors';
@@ -38,13 +43,24 @@ type Deps = Using<'evidence' | 'replicas'> & Pick<Hub, 'hubKey'>;
 type Question = NonNullable<HeartbeatBody['adoptions']>[number];
 type Answer = NonNullable<HeartbeatAnswer['adoptions']>['stores'][number];
 
-/** Teams choose their annotations, and must not be able to fill the audit log. */
+/**
+ * The most refusals that are audited per host and day. Teams choose their annotations, and must not be able to fill the
+ * audit log.
+ */
 const REFUSALS_PER_DAY = 100;
 const DAY_MS = 86_400_000;
-/** Keeps the response small. Beyond it, a store gets only the phase, and beyond twice as much no note. */
+/**
+ * Limits the size of all notes in one response. Past this size, each store gets only its first note, which is the
+ * rotation phase. Past twice this size, it gets none.
+ */
 const ALL_NOTES_CHARACTERS = 100_000;
+/** The refusals that were audited for each host in its current 24-hour period. */
 const audited = new WeakMap<HostTrust, { readonly sinceMs: number; readonly keys: Set<string> }>();
 
+/**
+ * Returns the `adoptions` field of the heartbeat response, or an empty string if the agent asked nothing. Failures are
+ * logged and do not fail the heartbeat.
+ */
 export function answerAdoptions(hub: Deps, heartbeat: RecordedHeartbeat): Part {
   if (heartbeat.body.adoptions === undefined) return '';
   return answerAll(hub, heartbeat, heartbeat.body.adoptions)
@@ -60,14 +76,14 @@ async function answerAll(
   const { entry } = heartbeat.sender;
   const member = await findMember(hub.db, hub.vault, entry.id);
   const pool = member?.state === 'member' ? member.pool : null;
-  const judge = await readPermissions(hub, entry.id, pool);
+  const verdictOf = await readPermissions(hub, entry.id, pool);
   const writers = pool === null ? [entry.id] : [entry.id, POOL_PREFIX + pool];
   const stores: Answer[] = [];
   let offers = 0;
   let needsKey = false;
   for (const question of questions) {
     const { secret, uri, offer, wantsKey } = question;
-    const answer: Answer = { secret, uri, verdict: judge(question) };
+    const answer: Answer = { secret, uri, verdict: verdictOf(question) };
     stores.push(answer);
     if (!heartbeat.isFollowed || !mayReceiveSecrets(entry) || answer.verdict === 'undecided') continue;
     try {
@@ -77,7 +93,7 @@ async function answerAll(
         Object.assign(answer, await readNotes(hub, question, writers));
       } else if (offers < OFFERS_PER_HEARTBEAT) {
         offers += 1;
-        const outcome = await takeOffer(hub, heartbeat, question, offer);
+        const outcome = await acceptOffer(hub, heartbeat, question, offer);
         needsKey ||= outcome === undefined;
         Object.assign(answer, outcome);
       }
@@ -88,6 +104,7 @@ async function answerAll(
   return { stores: fitNotes(stores), ...(needsKey && { request: await sealKey(hub, entry) }) };
 }
 
+/** Returns the status notes for one Secret: the progress of the secret's rotation, and recently refused callers. */
 async function readNotes(hub: Deps, { secret, uri }: Question, writers: readonly string[]): Promise<Partial<Answer>> {
   const times = { nowMs: hub.clock.now(), heartbeatMs: hub.settings.heartbeatMs };
   const progress = await readProgress(hub, secret);
@@ -98,6 +115,7 @@ async function readNotes(hub: Deps, { secret, uri }: Question, writers: readonly
   return notes.length === 0 ? {} : { notes };
 }
 
+/** Drops notes as needed to respect `ALL_NOTES_CHARACTERS`. */
 function fitNotes(answers: readonly Answer[]): Answer[] {
   let used = 0;
   return answers.map(({ notes: all, ...answer }) => {
@@ -108,13 +126,19 @@ function fitNotes(answers: readonly Answer[]): Answer[] {
   });
 }
 
-/** The verdict does not reveal whether a forbidden secret exists. */
+/**
+ * Reads the permissions, and returns a function that gives the verdict for one Secret:
+ * - `allowed`: the Secret may receive the secret.
+ * - `empty`: the Secret is permitted, and the secret has no value until a Secret is adopted.
+ * - `forbidden`: the Secret or the host is not permitted. This does not reveal whether the secret exists.
+ * - `undecided`: the hub cannot rely on its stored permission at the moment.
+ */
 async function readPermissions(
   { db, vault, trust }: Deps,
   host: string,
   pool: string | null,
 ): Promise<(question: Question) => Answer['verdict']> {
-  // In this order, an adoption between two of the reads makes nothing look forbidden.
+  // With this order of reads, a concurrent adoption cannot make a permitted Secret appear forbidden.
   const all = new Map(await permissions.list(db, vault));
   const existing = new Set(await listSecretNames(db));
   const assigned = new Set(await listTokensOf(db, vault, host));
@@ -123,9 +147,9 @@ async function readPermissions(
     if (permission === 'unreadable') return 'undecided';
     const { from, waiting } = permission;
     if (trust.problem !== null) {
-      // A restored database may lack a permission, or have one that was withdrawn.
-      const left = from.filter((one) => !trust.record.removedGrants?.includes(adoptionGrant(secret, one)));
-      return allowsUri(from, uri) && !allowsUri(left, uri) ? 'forbidden' : 'undecided';
+      // A restored database may lack a permission, or contain one that was withdrawn.
+      const notWithdrawn = from.filter((one) => !trust.record.removedGrants?.includes(adoptionGrant(secret, one)));
+      return allowsUri(from, uri) && !allowsUri(notWithdrawn, uri) ? 'forbidden' : 'undecided';
     }
     if (!allowsUri(from, uri)) return 'forbidden';
     if (existing.has(secret)) return assigned.has(secret) ? 'allowed' : 'forbidden';
@@ -135,8 +159,11 @@ async function readPermissions(
   };
 }
 
-/** `undefined` unless the offer proves the host key. */
-async function takeOffer(
+/**
+ * Adopts the tokens in an offer, and returns a receipt or a refusal code. Returns `undefined` if the offer cannot be
+ * opened with the key that the hub sends to this host, because the offer then does not prove the host key.
+ */
+async function acceptOffer(
   hub: Deps,
   heartbeat: RecordedHeartbeat,
   question: Question,
@@ -146,24 +173,26 @@ async function takeOffer(
   try {
     const tokens = openOffer(question, offer, key);
     if (tokens === undefined) return undefined;
-    const { isOutdated } = await expectingStore(hub, heartbeat.sender.entry, question, () =>
+    const { isOutdated } = await adoptAndExpectStore(hub, heartbeat.sender.entry, question, () =>
       adoptStore(hub, question, tokens, actorOf(heartbeat)),
     );
     return { verdict: 'allowed', receipt: sealReceipt(offer, key, hub.random), ...(isOutdated && { isOutdated }) };
   } catch (error) {
     if (!isRollcallError(error) || error.row.status >= 500) throw error;
     await auditRefusal(hub, heartbeat, question, error.code);
-    // Without the details, which may name another team's secret.
+    // Omit the error's details, which may mention another team's secret.
     return { refusal: error.code };
   }
 }
 
+/** Encrypts to the host key the key with which the agent must encrypt its offers. */
 async function sealKey(hub: Deps, entry: HostTrust): Promise<JsonObject | undefined> {
   const recipient = await readRecipient(hub, entry);
   const { hubKey, random } = hub;
   return recipient && sealOfferKey(entry.id, deriveReplyKey(hub, entry, 'adoptions'), { recipient, hubKey, random });
 }
 
+/** Audits a refusal, unless the same one was audited in the host's current period or the daily limit is reached. */
 async function auditRefusal(
   hub: Deps,
   heartbeat: RecordedHeartbeat,
@@ -191,10 +220,11 @@ function actorOf({ sender: { entry, authMethod } }: RecordedHeartbeat): Actor {
 }
 
 /**
- * The agent's last report lacks a Secret that is being adopted, so a rotation would not wait for its verifiers. The hub
- * therefore adds the store as unwritten. If the next report lacks it too, it becomes a store without an agent.
+ * Runs `adopt`, and adds the Secret to the agent's stored report as a store that is not written yet. The agent's last
+ * report does not list a Secret that is being adopted, so a rotation would otherwise not wait for the programs that
+ * check tokens with it. If the next report omits the Secret too, it counts as a store without an agent.
  */
-async function expectingStore<Result>(
+async function adoptAndExpectStore<Result>(
   hub: Using<'evidence'>,
   entry: HostTrust,
   { secret, uri }: OfferedStore,
@@ -209,7 +239,8 @@ async function expectingStore<Result>(
     const others = report.tokenFiles.filter((one) => one.secret !== secret || one.store?.uri !== uri);
     return reports.write(id, incarnation, { ...report, tokenFiles: isExpected ? [...others, file] : others });
   };
-  // A rotation can start as soon as a new secret exists. For an existing one, a refused offer must leave no dependent.
+  // A rotation can start as soon as a new secret exists, so its store is added first. For an existing secret, the store
+  // is added afterwards, because a refused offer must not leave a dependent behind.
   const isNew = !secrets.tokens().includes(secret);
   if (isNew) await expect(true);
   const result = await adopt().catch(async (error: unknown) => {

@@ -1,4 +1,8 @@
-/** Compares a fleet file with the hub. Only reads, so a viewer can ask for it. */
+/**
+ * Computes the plan for `rollcall apply`: the changes that would make the hub match a fleet file, which declares the
+ * hub's setup. A plan also lists mistakes (errors in the file) and obstacles (conditions on the hub that prevent a
+ * change now, such as a running rotation). Planning only reads, so the viewer role may request it.
+ */
 
 import {
   type Change,
@@ -40,10 +44,16 @@ import { resolveFile } from './resolve-file.ts';
 import { findStranded } from './waiting-secrets.ts';
 
 export interface Plan extends Difference, Pick<SetupPlan, 'mistakes' | 'obstacles' | 'needsValue'> {
+  /** The setup that the file declares. */
   readonly wanted: FleetFile;
+  /** The hub's current setup. */
   readonly present: HubSetup;
 }
 
+/**
+ * Returns the plan as the operator sees it, including the dependents (services, stores and issuers) that its changes
+ * would cut off from a secret. An operator with a limited token sees only the dependents of their own secrets.
+ */
 export async function planSetup(hub: Using<'evidence' | 'pools'>, body: PlanBody, actor: Operator): Promise<SetupPlan> {
   const plan = await readSnapshot(hub.db, (tx) => makePlan(hub, tx, body, actor));
   const { mistakes, obstacles, needsValue } = plan;
@@ -54,10 +64,15 @@ export async function planSetup(hub: Using<'evidence' | 'pools'>, body: PlanBody
   return { ...showPlan(plan), mistakes, obstacles, needsValue, dependents, ...(removals && { removals }) };
 }
 
+/** Describes the plan's changes for display, and the entries that are kept although the file omits them. */
 export function showPlan({ changes, kept, present }: Plan): Pick<SetupPlan, 'changes' | 'kept'> {
   return { changes: describeChanges(changes, present), kept: describeChanges(kept, present) };
 }
 
+/**
+ * Compares the file with the hub in `tx`, and returns the plan. A plan with mistakes contains no changes. Throws
+ * `store_unreadable` if a row of the current setup is damaged.
+ */
 export async function makePlan(hub: Caches, tx: Tx, { file, prune = false }: PlanBody, actor: Operator): Promise<Plan> {
   const present = await readSetup(hub, tx, actor.scope);
   const refused = { wanted: file, present, changes: [], kept: [], obstacles: [], needsValue: [] };
@@ -100,7 +115,10 @@ export async function makePlan(hub: Caches, tx: Tx, { file, prune = false }: Pla
   return { wanted, present, changes, kept: difference.kept, mistakes, obstacles, needsValue };
 }
 
-/** The answer is the same whether or not the thing exists. */
+/**
+ * Returns a mistake for each part of the file that a limited operator token does not cover. The result does not reveal
+ * whether the pool or secret exists.
+ */
 function findOutOfScope(file: FleetFile, scope: OperatorScope | undefined): FileProblem[] {
   if (scope === undefined) return [];
   const sections = ['hosts', 'identities', 'names', 'operators']
@@ -117,11 +135,14 @@ function findOutOfScope(file: FleetFile, scope: OperatorScope | undefined): File
   }));
 }
 
-/** Only an import with an issuer splits a URL into the fields that the issuer needs. */
+/**
+ * Returns an obstacle if the change adds an issuer to a secret whose value is a PostgreSQL URL stored as plain text.
+ * Only an import with an issuer splits a URL into the fields that the issuer needs.
+ */
 async function findPlainLogin({ vault }: Caches, tx: Tx, change: Change): Promise<FileProblem[]> {
   const { name } = change;
   const current = (await listVersions(tx, vault, name)).find(({ state }) => state === 'current');
-  // Any other URL may be one word on purpose, for an issuer that is a command.
+  // Any other URL may be stored as a single string on purpose, for an issuer that is a command.
   if (current === undefined || !/^postgres(?:ql)?:\/\//.test(textOf(current) ?? '')) return [];
   const holders = (await listParticipants(tx, vault, name)).map(showParticipant).join(' ');
   const unassign = holders === '' ? '' : `\`rollcall secret unassign ${name} ${holders}\` and `;
@@ -135,7 +156,10 @@ async function listRotating({ vault }: Caches, tx: Tx, { secrets = {} }: FleetFi
   return rotating;
 }
 
-/** What the single commands would warn of, except what keeps its token through another change of the plan. */
+/**
+ * Returns the dependents that the equivalent individual commands would warn about, except those that keep their token
+ * through another change in the plan.
+ */
 async function listCutOff(hub: Using<'evidence' | 'pools'>, { changes, present }: Plan): Promise<DependentRow[]> {
   const willHave = foreseeHolders(present, changes);
   const cutting = changes.filter(
@@ -153,6 +177,7 @@ async function listCutOff(hub: Using<'evidence' | 'pools'>, { changes, present }
   return [...rows.values()];
 }
 
+/** Returns the preview requests for a group of changes with the same kind, name and action. */
 function previewsOf(group: readonly [Change, ...Change[]]): PreviewBody[] {
   const [{ kind, name, action, value }] = group;
   const keys = group.map(({ key }) => key);

@@ -1,9 +1,15 @@
-/** Turns the refusal of a single command into a problem at a place in the fleet file. */
+/**
+ * Error handling for `rollcall apply`, which reuses the code of the individual commands. Converts their errors to
+ * problems, each with a location in the fleet file, and reports all problems in one error.
+ */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { FileProblem } from '@rollcall/core/internal/fleet-file';
 import { namedHint } from '../../http/named-hint.ts';
 
-/** Returns no problem if `check` passes. A failure of the hub is thrown again. */
+/**
+ * Runs `check`, and returns its refusal as a problem at `path`, or an empty list if it passes. Rethrows errors that the
+ * file did not cause: server errors, `unauthenticated`, and anything that is not a `RollcallError`.
+ */
 export async function problemsOf(path: string[], check: () => unknown): Promise<FileProblem[]> {
   try {
     await check();
@@ -20,7 +26,10 @@ export async function problemsOf(path: string[], check: () => unknown): Promise<
   }
 }
 
-/** `paths` lets the command line add the lines. No part of a path contains a tab. */
+/**
+ * Throws `code` if there are any problems. The CLI uses the error's `paths` to add line numbers. The parts of a path
+ * are joined with tabs, which no part contains.
+ */
 export function assertNone(code: 'fleet_file_invalid' | 'apply_refused', problems: readonly FileProblem[]): void {
   if (problems.length === 0) return;
   throw new RollcallError(code, {

@@ -1,4 +1,7 @@
-/** Reads what operators have set up, in the form of a fleet file. */
+/**
+ * Reads the hub's current setup (pools, secrets, hosts, identities, names and operators) in the form of a fleet file,
+ * the declarative file that `rollcall apply` applies. The result is exported, or compared with a file to make a plan.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import {
@@ -36,13 +39,17 @@ import { readPolicy } from '../schedule/policies.ts';
 
 type ShowVerifier = (row: VerifierRow) => VerifierRow;
 
+/** Returns the setup as a fleet file, with verifier URLs redacted. Includes the master key only if it has a policy. */
 export async function exportSetup(hub: Basics, scope: OperatorScope | undefined): Promise<FleetFile> {
   const { file } = await readSnapshot(hub.db, (tx) => readSetup(hub, tx, scope, redactVerifier));
   const secrets = Object.entries(file.secrets ?? {}).filter(([name, { policy }]) => name !== MASTER || policy);
   return { ...file, secrets: Object.fromEntries(secrets) };
 }
 
-/** A limited operator gets only their pools and secrets. Throws `store_unreadable`, because a damaged row is not absent. */
+/**
+ * Returns the hub's setup. With a `scope`, returns only the pools and secrets that the limited operator may manage.
+ * `show` can redact each verifier. Throws `store_unreadable` for a damaged row, which must not be treated as absent.
+ */
 export async function readSetup(
   hub: Basics,
   tx: Tx,
@@ -52,11 +59,14 @@ export async function readSetup(
   const { vault } = hub;
   const pools = [...(await listPools(tx, vault))]
     .filter(([name]) => scope?.pools.includes(name) ?? true)
-    .map(([name, pool]) => withValidCredentials(hub.trust, intact(pool, 'pools', name)));
-  const members = [...(await findMembers(tx, vault, everyHost))].map(([id, row]) => intact(row, 'pool_members', id));
+    .map(([name, pool]) => withValidCredentials(hub.trust, requireReadable(pool, 'pools', name)));
+  const members = [...(await findMembers(tx, vault, everyHost))].map(([id, row]) =>
+    requireReadable(row, 'pool_members', id),
+  );
   const hosts = await readHosts(hub, tx, members);
-  // Only a host that an operator has put into its pool lacks both the incarnation and the digest of a join.
-  const placed = members.filter(
+  // Find the hosts that an operator added to a pool. Only their rows have neither an incarnation nor the digest of a
+  // join.
+  const addedByOperator = members.filter(
     ({ host, state, incarnation, joined_by }) =>
       state === 'member' && (incarnation ?? joined_by) === null && hosts.has(host),
   );
@@ -66,14 +76,14 @@ export async function readSetup(
   const waiting: string[] = [];
   for (const [name, row] of await permissions.list(tx, vault)) {
     if (scope?.secrets.includes(name) === false) continue;
-    const permission = intact(row, 'meta', `adoption ${name}`);
+    const permission = requireReadable(row, 'meta', `adoption ${name}`);
     if (!secrets.has(name)) waiting.push(name);
     const declared = secrets.get(name) ?? showDeclared(permission.waiting?.declared ?? {}, show);
     secrets.set(name, { adopt_from: [...permission.from], ...declared });
   }
   const poolDefaults = snakeKeys(defaultSettings);
   const own = {
-    pools: Object.fromEntries(pools.map((pool) => [pool.name, declarePool(pool, placed)])),
+    pools: Object.fromEntries(pools.map((pool) => [pool.name, declarePool(pool, addedByOperator)])),
     secrets: Object.fromEntries(secrets),
   };
   if (scope !== undefined)
@@ -86,7 +96,10 @@ export async function readSetup(
 
   const names = [...(await readGrantedNames(tx, vault))].map(
     ([holder, rows]) =>
-      [holder, rows.map((row) => intact(row.isIntact ? row : 'unreadable', 'granted_names', holder).name)] as const,
+      [
+        holder,
+        rows.map((row) => requireReadable(row.isIntact ? row : 'unreadable', 'granted_names', holder).name),
+      ] as const,
   );
   const operators = (await listOperators(tx, vault)).map(
     (one) => [one.name, { role: one.role, ...one.scope }] as const,
@@ -105,21 +118,21 @@ export async function readSetup(
   return { file: { version: 1, hosts: ids.sort(), ...sections }, hosts, poolDefaults, waiting };
 }
 
-function intact<Row extends object>(found: Readable<Row>, table: string, row: string): Row {
+function requireReadable<Row extends object>(found: Readable<Row>, table: string, row: string): Row {
   if (found === 'unreadable') throw new RollcallError('store_unreadable', { table, row });
   return found;
 }
 
 async function readHosts({ vault }: Basics, tx: Tx, members: readonly Member[]): Promise<Map<string, KnownHost>> {
   const poolOf = new Map(members.filter(({ state }) => state === 'member').map(({ host, pool }) => [host, pool]));
-  // These rows need no MAC check, because they can only postpone a change.
+  // These rows need no integrity (MAC) check, because a forged row can only postpone a change.
   const pins = await tx.selectFrom('host_keys').select('host').where('state', '=', 'pinned').execute();
   const pinned = new Set(pins.map(({ host }) => host));
   const hosts = new Map<string, KnownHost>();
   for (const { host, pool, state } of members)
     if (state !== 'member' && pinned.has(host)) hosts.set(host, { status: 'away', pool, identities: [] });
   for (const row of await listRegistry(tx, vault)) {
-    const host = intact(row.status === 'unreadable' ? row.status : row, 'hosts', row.id);
+    const host = requireReadable(row.status === 'unreadable' ? row.status : row, 'hosts', row.id);
     hosts.set(host.id, { status: host.status, pool: poolOf.get(host.id), identities: identitiesOf(host) });
   }
   return hosts;
@@ -127,9 +140,9 @@ async function readHosts({ vault }: Basics, tx: Tx, members: readonly Member[]):
 
 function declarePool(
   { name, hosts, maxHosts, expireAfterMs, vanishedHosts, jwt }: Pool,
-  placed: readonly Member[],
+  addedByOperator: readonly Member[],
 ): DeclaredPool {
-  const members = placed.filter(({ pool }) => pool === name).map(({ host }) => host);
+  const members = addedByOperator.filter(({ pool }) => pool === name).map(({ host }) => host);
   return {
     hosts,
     max_hosts: maxHosts,
@@ -160,6 +173,7 @@ async function readDeclaredSecret(hub: Basics, tx: Tx, name: string, show: ShowV
   };
 }
 
+/** Applies `show` to the verifier URLs of a declared secret. */
 function showDeclared(secret: DeclaredSecret, show: ShowVerifier): DeclaredSecret {
   const verifiers = Object.entries(secret.verifiers ?? {}).map(
     ([name, verifier]) => [name, { ...verifier, url: show({ name, header: '', ...verifier }).url }] as const,
@@ -167,7 +181,10 @@ function showDeclared(secret: DeclaredSecret, show: ShowVerifier): DeclaredSecre
   return { ...secret, ...(verifiers.length > 0 && { verifiers: Object.fromEntries(verifiers) }) };
 }
 
-/** The row of a member repeats the identities of its pool. */
+/**
+ * Returns the pools and hosts to which each service identity is assigned. A member's row repeats the identities of its
+ * pool, so those are listed only for the pool.
+ */
 function declareIdentities(pools: readonly Pool[], hosts: HubSetup['hosts']): Record<string, string[]> {
   const ofPool = new Map<string | undefined, readonly string[]>(
     pools.map(({ name, identities }) => [name, identities]),

@@ -1,4 +1,8 @@
-/** Translates changes into the writes of the single commands, in an order in which each finds what it needs. */
+/**
+ * Translates the changes of a `rollcall apply` plan into steps. Each step performs the same database writes as an
+ * individual command, and carries that command's route so that the same permissions apply. `apply-setup.ts` runs all
+ * steps in one transaction. They are ordered so that everything a step refers to already exists.
+ */
 
 import { type Declaration, pickDeclaration } from '@rollcall/core/internal/declaring';
 import {
@@ -44,14 +48,16 @@ import { writePolicy } from '../schedule/policies.ts';
 import type { Plan } from './plan-setup.ts';
 
 interface Write {
-  /** The request of the single command. Its role and its rule for limited operators apply. */
+  /** The route of the equivalent command. Its required role and its rule for limited operators apply to the step. */
   readonly route: Route;
   readonly body?: object;
   write(): Promise<unknown>;
 }
 
 export interface Step extends Write {
+  /** The name of the secret, pool or other entry that the step changes. Empty for the step that adds hosts. */
   readonly name: string;
+  /** The location in the fleet file at which a problem with this step is reported. */
   readonly path: string[];
 }
 
@@ -60,13 +66,16 @@ interface Work {
   readonly tx: Tx;
   readonly actor: Actor;
   readonly plan: Plan;
-  /** Secrets without a value. Their changes need the usual roles, but take effect at the adoption. */
+  /**
+   * Secrets that have no value until a Kubernetes Secret is adopted. Their changes require the usual roles, but take
+   * effect only at the adoption.
+   */
   readonly waiting: ReadonlySet<string>;
-  /** First values by secret, in base64url. */
+  /** The initial value of each imported secret, in base64url. */
   readonly values: ReadonlyMap<string, { readonly value: string; readonly variable?: string; readonly weak?: boolean }>;
 }
 
-/** The changes of one phase below one name. */
+/** The changes that one phase selects for one name, such as all new assignments of one secret. */
 interface Group {
   readonly name: string;
   readonly keys: string[];
@@ -74,6 +83,7 @@ interface Group {
 }
 
 type Select = (change: Change) => boolean;
+/** One stage of the apply order, unrelated to the phases of a rotation: a filter for changes, and their translation. */
 type Phase = readonly [select: (change: Change, plan: Plan) => boolean, translate: (work: Work, group: Group) => Write];
 
 const any =
@@ -89,7 +99,10 @@ const removed =
   (change) =>
     change.kind === kind && change.action === 'remove';
 
-/** Secrets come first, because a host would create a random master key. Assignments are added before any is removed. */
+/**
+ * The order of the writes. Secrets come first, because adding a host creates a random master key if none exists.
+ * Assignments are added before any is removed.
+ */
 const phases: readonly Phase[] = [
   [added('secret'), addSecret],
   [(change, plan) => any('declaration')(change) && !excludesSchedule(change, plan), setDeclaration],
@@ -127,9 +140,11 @@ const phases: readonly Phase[] = [
   ],
 ];
 
+/** Returns the steps for the plan, in the order in which they must run. Nothing is written until `write` is called. */
 export function listSteps(work: Work): Step[] {
   const { hub, tx, actor, plan } = work;
-  // A deletion that waits still needs its role, because its other removals happen now.
+  // A deletion that must wait for hosts to drop the secret writes nothing. It still requires the role for deleting,
+  // because the related removals happen now.
   const deletion: Phase = [
     removed('secret'),
     (_, { name, changes: [{ waitsFor }] }) => ({
@@ -161,7 +176,10 @@ function stepsOf(work: Work, [select, translate]: Phase, all: readonly Change[])
   });
 }
 
-/** A host loses an identity together with its pool, even if the file also gives it to that host by name. */
+/**
+ * Returns the identity assignments that must be written again after the other steps. A host loses an identity when it
+ * leaves its pool or the pool loses the identity, even if the file also assigns the identity to the host directly.
+ */
 function listEndangeredIdentities({ wanted, present, changes }: Plan): Change[] {
   const moved = new Set(changes.filter(any('member')).map(({ key }) => key));
   const reduced = new Set(changes.filter(removed('identity')).map(({ name }) => name));
@@ -174,7 +192,11 @@ function listEndangeredIdentities({ wanted, present, changes }: Plan): Change[] 
   );
 }
 
-/** A new pool or secret loses the operators of its predecessor, even if the file gives it to the same ones. */
+/**
+ * Returns the operators whose limits must be written again after the other steps. Creating a pool or secret removes its
+ * name from all operators' limits, so that it does not inherit access from an earlier one with the same name. That
+ * happens even if the file grants it to the same operators.
+ */
 function listEndangeredLimits({ wanted: { operators = {} }, changes }: Plan): Change[] {
   const changed = new Set(changes.map(idOf));
   return listEntries({ version: 1, operators })
@@ -200,13 +222,19 @@ function declarationOf({ wanted }: Plan, name: string): Declaration {
   return pickDeclaration(findNamed(wanted.secrets, name) ?? {});
 }
 
-/** Such a declaration must follow the removal of a schedule. Any other must precede a new schedule. */
+/**
+ * Returns whether the secret's declaration rules out scheduled rotations. Such a declaration must be written after the
+ * schedule is removed. Any other declaration must be written before a new schedule.
+ */
 function excludesSchedule({ name }: Change, plan: Plan): boolean {
   const { use, expires = 'none' } = declarationOf(plan, name);
   return chooseProfile({ use, isFromVendor: expires !== 'none' }).unsupported.schedule !== undefined;
 }
 
-/** It lets a team choose the first value and read later ones, so it needs the role of an import. */
+/**
+ * Changes a secret's `adopt_from` list. This requires the same role as an import, because it lets a team choose the
+ * first value and read later ones.
+ */
 function allowAdoption({ hub, tx, actor }: Work, { name, changes }: Group): Write {
   const uris = {
     added: changes.filter(added('adoption')).map(({ key }) => key),
@@ -214,7 +242,8 @@ function allowAdoption({ hub, tx, actor }: Work, { name, changes }: Group): Writ
   };
   return {
     route: routes.createSecret,
-    // A secret without a value begins and ends with its permission.
+    // A secret without a value exists only through its permission, so this change can create or delete it. In both
+    // cases its name must be removed from the operators' limits.
     async write() {
       await releaseName(hub, tx, name, actor);
       await changePermission(hub, tx, name, uris, actor);
@@ -314,7 +343,7 @@ function unassignIdentity({ hub, tx, actor }: Work, { name, keys }: Group): Writ
     async write() {
       const holders: string[] = [];
       for (const holder of keys) {
-        // A host keeps what it now has through its pool.
+        // A host keeps an identity that it now has through its pool.
         const member = await findMember(tx, hub.vault, holder);
         if (!member || !(await readPool(tx, hub.vault, member.pool)).identities.includes(identity))
           holders.push(holder);
@@ -324,7 +353,10 @@ function unassignIdentity({ hub, tx, actor }: Work, { name, keys }: Group): Writ
   };
 }
 
-/** The token of a new operator is discarded, so that no log has it. `operator rotate-token` creates the first usable one. */
+/**
+ * Adds, changes or removes an operator. The token of a new operator is discarded, so that it appears in no log.
+ * `operator rotate-token` creates the first usable token.
+ */
 function setOperator(
   { hub, tx, actor }: Work,
   { name, changes: [{ action, value, revokesToken = false }] }: Group,
