@@ -1,6 +1,6 @@
 /**
- * Interfaces to the outside: clock, randomness, files, log and network. Programs create the real ones in `main.ts`;
- * tests and the simulator pass their own.
+ * The interfaces through which Rollcall's code reaches the outside world: clock, randomness, files, log and network.
+ * Each program creates the real implementations in its `main.ts`. Tests and the simulator pass their own.
  */
 
 /** All times and durations are in milliseconds. */
@@ -37,9 +37,9 @@ export interface WritableFile {
   close(): Promise<void>;
 }
 
-/** Files. Errors carry the system's `code` (`ENOENT`, `EACCES`, `ENOSPC`, …). */
+/** Access to the file system. Errors carry the system's `code`, such as `ENOENT`, `EACCES` or `ENOSPC`. */
 export interface Files {
-  /** At most `maxBytes`; a larger file is an error with code `EFBIG`. */
+  /** Reads a whole file. Rejects with the code `EFBIG` if the file is larger than `maxBytes`. */
   read(path: string, maxBytes: number): Promise<Uint8Array>;
   stat(path: string): Promise<FileStat>;
   list(path: string): Promise<readonly string[]>;
@@ -51,7 +51,7 @@ export interface Files {
   syncDirectory(path: string): Promise<void>;
 }
 
-/** Fields must never contain a secret. */
+/** A structured log. The fields must never contain a secret. */
 export interface Log {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
@@ -63,11 +63,11 @@ export type LogFields = Readonly<Record<string, string | number | boolean | null
 
 /** How the server is authenticated before anything is sent. Digests are SHA-256 of a SubjectPublicKeyInfo. */
 export type PeerTrust =
-  /** Only for a request without a credential, whose response is signed. */
+  /** Any server is accepted. This is only for a request that carries no credential, and whose response is signed. */
   | { readonly kind: 'anyone' }
   /** First contact: the server must have one of the TLS keys that the operator gave to the host. */
   | { readonly kind: 'spki'; readonly spki: readonly Uint8Array[] }
-  /** Afterward: the key, the SAN and the chain must match. The dates do not matter. */
+  /** After first contact: the key, the subject alternative name and the chain must match. Dates are ignored. */
   | {
       readonly kind: 'chain';
       readonly trustDomain: string;
@@ -85,8 +85,9 @@ export interface TransportRequest {
   /** Shared tokens, each sent in a separate `X-Node-Token` header. */
   readonly tokens?: readonly string[];
   readonly body?: Uint8Array;
-  /** Replaces the body of a heartbeat on a connection where the hub has confirmed this digest. */
+  /** Sent instead of a heartbeat's body if the hub has already confirmed this digest on the same connection. */
   readonly report?: { readonly digest: string; readonly seq: number; readonly sentAt: string };
+  /** How to authenticate the server. */
   readonly judge: PeerTrust;
   /** The client certificate to present in the TLS handshake. */
   readonly certificate?: TlsIdentity | undefined;
@@ -107,8 +108,8 @@ export interface TransportAnswer {
 }
 
 /**
- * Requests to the hub. Rejects with `hub_unreachable`, `hub_timeout`, `hub_untrusted` or `hub_answer_unusable`, but not
- * for an HTTP status. Never follows redirects.
+ * Sends requests to the hub. A request rejects with `hub_unreachable`, `hub_timeout`, `hub_untrusted` or
+ * `hub_answer_unusable`. It resolves for any HTTP status, and never follows redirects.
  */
 export interface Transport {
   request(request: TransportRequest, signal?: AbortSignal): Promise<TransportAnswer>;

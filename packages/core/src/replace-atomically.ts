@@ -1,38 +1,49 @@
-/** Replaces a file, for the agent, the hub and the command line. Errors are those of the system. */
+/**
+ * Replaces a file atomically, by writing a temporary file and renaming it. The agent, the hub and the command line all
+ * use this. Errors from the operating system are passed on unchanged.
+ */
 import type { Files, WritableFile } from './ports.ts';
 
-/** The part of `Files` that writes. `File` can offer more to `prepare`, such as a descriptor. */
+/**
+ * The operations of `Files` that a replacement needs. `File` may offer more to `prepare`, such as a file descriptor.
+ */
 export interface FileWrites<File extends WritableFile = WritableFile>
   extends Pick<Files, 'rename' | 'remove' | 'syncDirectory'> {
   create(path: string, mode: number): Promise<File>;
 }
 
 export interface Replacement<File extends WritableFile = WritableFile> {
-  /** On the file system of `path`. The default is `path` with `.tmp`. */
+  /** The temporary file's path, which must be on the same file system as `path`. The default is `path` plus `.tmp`. */
   readonly temporary?: string;
   /** The mode with which the temporary file is created. The default is 0o600. */
   readonly mode?: number;
-  /** With `file`, a power loss may bring back the old file. With `nothing`, it may also leave an incomplete one. */
+  /**
+   * What to flush to disk. The default is `file and directory`. With `file`, a power loss may bring back the old file.
+   * With `nothing`, it may also leave an incomplete file.
+   */
   readonly sync?: 'file and directory' | 'file' | 'nothing';
-  /** Gets the open temporary file with all its content, to set its owner, mode and attributes. */
+  /** Called with the open temporary file after all content is written, to set its owner, mode and attributes. */
   readonly prepare?: (file: File) => Promise<void>;
-  /** Gets the path of the closed temporary file. If it resolves to `false`, `path` stays as it is. */
+  /** Called with the path of the closed temporary file. If it resolves to `false`, `path` is not replaced. */
   readonly beforeRename?: (temporary: string) => Promise<unknown>;
   /** Runs last, for example to read the file back. */
   readonly afterRename?: () => Promise<void>;
-  /** A failure leaves the temporary file to the next write. */
+  /** If set, a failure leaves the temporary file in place, and the next write removes it. */
   readonly keepsLeftover?: boolean;
 }
 
 type Content = Uint8Array | AsyncIterable<Uint8Array>;
 
 /**
- * Creates or replaces `path`, and resolves to whether it did. A reader sees the old file or the complete new one, with its
- * final owner and mode. By default, that also holds after a power loss, and the new file is on disk when this resolves.
+ * Creates or replaces `path`. Resolves to `true`, or to `false` if `beforeRename` declined. A reader sees either the
+ * old file or the complete new file, with its final owner and mode. By default, that is also true after a power loss,
+ * and the new file is on disk when this resolves.
  *
- * It creates a temporary file, writes, prepares and syncs it, renames it to `path`, and syncs the directory. It follows
- * no link at either name. A failure removes the temporary file. Only after a failure of the directory's sync or of
- * `afterRename` does `path` have the new file. Calls with the same temporary name must not overlap.
+ * It creates a temporary file, writes, prepares and syncs it, renames it to `path`, and syncs the directory. It does
+ * not follow a symbolic link at either name. Calls with the same temporary name must not overlap.
+ *
+ * On failure, it removes the temporary file (unless `keepsLeftover` is set) and rethrows the error. `path` is then
+ * unchanged, unless the failure came from the directory's sync or from `afterRename`.
  */
 export async function replaceAtomically<File extends WritableFile>(
   files: FileWrites<File>,
@@ -58,7 +69,7 @@ export async function replaceAtomically<File extends WritableFile>(
   }
 }
 
-/** Writes everything to a new file, and syncs it. Closes it, also after a failure. */
+/** Writes all content to a new file, calls `prepare`, and syncs the file. Closes the file even after a failure. */
 export async function fill<File extends WritableFile>(
   file: File,
   content: Content,
@@ -77,7 +88,7 @@ export async function fill<File extends WritableFile>(
   await file.close();
 }
 
-/** Removes a leftover instead of opening it, because it could be a link or be open in another process. */
+/** Creates the file. A leftover file is removed instead of reused, because it could be a link or be open elsewhere. */
 async function createAnew<File extends WritableFile>(
   files: FileWrites<File>,
   path: string,

@@ -24,13 +24,13 @@ function mapOf(...lists: MapItem[][]): MapNode[] {
 
 const placesOf = (items: MapItem[]): string[] => mapOf(items).map(({ place }) => place);
 
-it('merges a pool always, and other hosts from three on', () => {
+it('always merges the hosts of a pool, and merges other hosts if there are at least three', () => {
   expect(placesOf(many(2))).toEqual(['web-0', 'web-1']);
   expect(placesOf(many(3))).toEqual(['3 hosts']);
   expect(placesOf(many(4, (at) => ({ group: `pool ${at % 2}` })))).toEqual(['2 hosts · pool 0', '2 hosts · pool 1']);
 });
 
-it('keeps a node while its members switch', () => {
+it('keeps the same node while its members switch versions', () => {
   const [before] = mapOf(many(10));
   expect(mapOf(many(10, (at) => ({ versions: [at < 3 ? 2 : 1] })))).toEqual([
     {
@@ -43,7 +43,7 @@ it('keeps a node while its members switch', () => {
   ]);
 });
 
-it('shows the one that differs alone, with its callers', () => {
+it('gives the only failing service its own node, and links its callers to it', () => {
   const services = many(10_000, (at) =>
     at === 7_777 ? { state: 'bad', note: 'Fails' } : at < 50 ? { state: 'unseen', note: 'Offline' } : {},
   );
@@ -59,13 +59,13 @@ it('gives two equal items on one host different ids', () => {
   expect(new Set(mapOf(many(2, () => ({ place: 'web-1' }))).map(({ id }) => id)).size).toBe(2);
 });
 
-it('counts what does not fit, and keeps the problem', () => {
+it('summarizes the nodes that do not fit, and keeps the node with a problem', () => {
   const nodes = mapOf(many(500, (at) => ({ name: `api-${at}`, ...(at === 99 && { state: 'warn', note: 'Old' }) })));
   expect(nodes).toHaveLength(NODES_PER_COLUMN);
   expect(nodes.slice(-2)).toMatchObject([{ name: 'api-99' }, { name: '489 more', state: 'ordinary' }]);
 });
 
-it('says so if even the problems do not fit, and keeps the rarest', () => {
+it('counts the problems that do not fit, and keeps the rarest problem visible', () => {
   const nodes = mapOf(
     many(301, (at) => ({ name: at === 300 ? 'rare' : `api-${at % 100}`, state: 'warn', note: 'Old' })),
   );

@@ -1,11 +1,18 @@
-/** Turns any number of items into a bounded graph in which the unusual ones stand alone. */
+/**
+ * Builds the nodes of a secret's map, the graph of everything that sends, checks or stores the secret. Similar items
+ * share a node and unusual items get their own, so the graph stays small for a fleet of any size.
+ *
+ * The input is a `Census`. In it, a "family" contains the items of one kind, group and name, and a "cohort" contains
+ * the items of a family that differ only in their host or address.
+ */
 import { type Census, type Cohort, cohortOf, FEW } from './census.ts';
 import { columnOf, type MapColumn, type MapItem, type MapNode, mapColumns, mapKinds, mapStates } from './model.ts';
 
 export const NODES_PER_COLUMN = 12;
-/** A column grows up to this size for nodes that need a person. */
+/** A column may grow to this size to show nodes that need an operator's attention. */
 export const MOST_NODES_PER_COLUMN = 30;
 
+/** A node before its counts and its edges are computed. */
 interface Draft extends Pick<MapNode, 'id' | 'column' | 'kind' | 'name' | 'place' | 'host' | 'state' | 'note'> {
   readonly cohorts: readonly Cohort[];
 }
@@ -25,7 +32,10 @@ const UNKNOWN_CALLERS: MapItem = {
   note: 'Not every use is reported',
 };
 
-/** Something checks every token, even if no operator has declared it. */
+/**
+ * Adds the placeholder "Unknown services" if the census contains no service or issuer. Some program checks every token,
+ * even if no operator has declared it.
+ */
 export function addUnknownServices(census: Census): void {
   const hasService = [...census.families.values()].some(
     ([first]) => first && columnOf(first.members[0].kind) === 'services',
@@ -33,10 +43,14 @@ export function addUnknownServices(census: Census): void {
   if (!hasService) census.add(UNKNOWN_SERVICES);
 }
 
+/**
+ * Returns the nodes of the map, ordered by column. If any node may have callers that it does not report, the result
+ * includes the node "Unknown callers", with an edge to each such node.
+ */
 export function buildMap({ families }: Census): MapNode[] {
   const all = [...families].flatMap(([key, cohorts]) => splitFamily(key, cohorts));
   const drafts = mapColumns.flatMap((column) =>
-    bound(
+    limitColumn(
       column,
       all.filter((draft) => draft.column === column),
     ),
@@ -48,14 +62,21 @@ export function buildMap({ families }: Census): MapNode[] {
       callsOf(draft).flatMap((verifier) => targets.get(verifier) ?? []),
     ),
   );
-  const blind = drafts
+  const idsHidingCallers = drafts
     .filter(({ cohorts }) => cohorts.some(({ members }) => members[0].hidesCallers))
     .map(({ id }) => id);
-  if (blind.length > 0) nodes.push(toNode(alone('unknown callers', UNKNOWN_CALLERS), blind));
+  if (idsHidingCallers.length > 0)
+    nodes.push(toNode(draftOfItem('unknown callers', UNKNOWN_CALLERS), idsHidingCallers));
   return nodes.sort((a, b) => mapColumns.indexOf(a.column) - mapColumns.indexOf(b.column));
 }
 
-/** Versions alone do not split a family, so that a rotation recolors its node and moves nothing. */
+/**
+ * Splits a family into nodes by state and note. Each part becomes one node if it has more than `FEW` items, and one
+ * node per item otherwise. The main part (the ordinary items, or the only part) is also merged if it belongs to a pool
+ * or workload, or if the whole family has more than `FEW` items.
+ *
+ * Versions alone do not split a family, so that a rotation changes the color of a node and not the layout.
+ */
 function splitFamily(key: string, family: readonly Cohort[]): Draft[] {
   const parts = Map.groupBy(family, ({ members: [{ state, note }] }) =>
     state === 'ordinary' ? '' : `${state} ${note}`,
@@ -64,16 +85,16 @@ function splitFamily(key: string, family: readonly Cohort[]): Draft[] {
     const members = cohorts.flatMap((cohort) => cohort.members);
     const isMain = remark === '' || parts.size === 1;
     const isMerged = isMain ? members[0]?.group !== undefined || total(family) > FEW : total(cohorts) > FEW;
-    if (isMerged) return merged(isMain ? key : `${key}\n\n${remark}`, cohorts);
-    return members.map((item) => alone(`${key}\n${item.place}`, item));
+    if (isMerged) return draftOfCohorts(isMain ? key : `${key}\n\n${remark}`, cohorts);
+    return members.map((item) => draftOfItem(`${key}\n${item.place}`, item));
   });
-  // One place can have several items of a name, such as two processes.
+  // Make the ids unique. One host can have several items with the same name, such as two processes.
   return [...Map.groupBy(drafts, ({ id }) => id).values()].flatMap((same) =>
     same.map((draft, at) => (at === 0 ? draft : { ...draft, id: `${draft.id}\n${at}` })),
   );
 }
 
-function alone(id: string, item: MapItem): Draft {
+function draftOfItem(id: string, item: MapItem): Draft {
   const { kind, name, group, host, state, note } = item;
   const place = [item.place, group].filter(Boolean).join(' · ');
   return {
@@ -89,22 +110,26 @@ function alone(id: string, item: MapItem): Draft {
   };
 }
 
-function merged(id: string, cohorts: readonly Cohort[]): Draft[] {
+function draftOfCohorts(id: string, cohorts: readonly Cohort[]): Draft[] {
   const examples = cohorts.map(({ members }) => members[0]);
-  // A note must hold for all members.
+  // Prefer an example without a note, because the node's note must be true of all its members.
   const item = examples.find(({ note }) => note === undefined) ?? examples[0];
   if (item === undefined) return [];
-  if (total(cohorts) === 1) return [alone(id, item)];
+  if (total(cohorts) === 1) return [draftOfItem(id, item)];
   const areHosts = item.kind !== 'copy' || item.state === 'unseen';
   const noun = item.kind === 'caller' && item.host === undefined ? 'callers' : areHosts ? 'hosts' : 'copies';
-  return [{ ...alone(id, { ...item, host: undefined, place: `${format(total(cohorts))} ${noun}` }), cohorts }];
+  return [{ ...draftOfItem(id, { ...item, host: undefined, place: `${format(total(cohorts))} ${noun}` }), cohorts }];
 }
 
-function bound(column: MapColumn, drafts: Draft[]): Draft[] {
-  const room = Math.min(MOST_NODES_PER_COLUMN, Math.max(NODES_PER_COLUMN, drafts.filter(needsPerson).length + 1));
+/**
+ * Limits the number of nodes in a column. Keeps the most urgent nodes, and summarizes the rest in one "N more" node.
+ */
+function limitColumn(column: MapColumn, drafts: Draft[]): Draft[] {
+  const room = Math.min(MOST_NODES_PER_COLUMN, Math.max(NODES_PER_COLUMN, drafts.filter(needsOperator).length + 1));
   if (drafts.length <= room) return drafts.sort(byName);
-  // A problem that few share is the likeliest to be overlooked. Otherwise the largest nodes say the most.
-  const weightOf = (draft: Draft): number => (needsPerson(draft) ? 1 : -1) * total(draft.cohorts);
+  // Among problems, keep those that few items share, which are the easiest to overlook. Otherwise keep the largest
+  // nodes.
+  const weightOf = (draft: Draft): number => (needsOperator(draft) ? 1 : -1) * total(draft.cohorts);
   drafts.sort(
     (a, b) => mapStates.indexOf(a.state) - mapStates.indexOf(b.state) || weightOf(a) - weightOf(b) || byName(a, b),
   );
@@ -124,7 +149,7 @@ function bound(column: MapColumn, drafts: Draft[]): Draft[] {
   return [...drafts.sort(byName), more];
 }
 
-/** The node of each verifier that has a caller. */
+/** Maps the id of each verifier that has a caller to the id of the node that contains the verifier. */
 function findTargets(drafts: readonly Draft[]): ReadonlyMap<string, string> {
   const called = new Set(drafts.flatMap(callsOf));
   const targets = new Map<string, string>();
@@ -150,8 +175,8 @@ function toNode({ cohorts, ...draft }: Draft, calls: readonly string[]): MapNode
 const kindOrder: readonly string[] = mapKinds;
 const byName = (a: Draft, b: Draft): number =>
   kindOrder.indexOf(a.kind) - kindOrder.indexOf(b.kind) || (a.id < b.id ? -1 : 1);
-const needsPerson = ({ state }: Draft): boolean => state === 'bad' || state === 'warn';
+const needsOperator = ({ state }: Draft): boolean => state === 'bad' || state === 'warn';
 const callsOf = ({ cohorts }: Draft): string[] => cohorts.flatMap(({ calls }) => [...calls]);
 const total = (cohorts: readonly Cohort[]): number => cohorts.reduce((sum, { count }) => sum + count, 0);
-/** The first use of `Intl` would block the hub while it loads its locale. */
+/** Adds thousands separators. It avoids `Intl`, whose first use would block the hub while it loads the locale. */
 const format = (count: number): string => String(count).replaceAll(/\B(?=(?:\d{3})+$)/g, ',');

@@ -1,4 +1,8 @@
-/** Merges the hub's lists of callers into one item for each caller. */
+/**
+ * Converts the hub's records of callers (programs that send a secret) into items for the secret's map, the graph of
+ * everything that sends, checks or stores the secret. Each item shows which version the caller sends, and whether that
+ * is a problem.
+ */
 import { type Caller, callerKey, UNVERIFIED_PROBE } from '../rotation/evidence/callers.ts';
 import type { Phase } from '../rotation/model/phases.ts';
 import { isWorkload } from '../wording/workloads.ts';
@@ -6,16 +10,21 @@ import { type MapItem, ORDINARY, type Remark } from './model.ts';
 
 export interface CallerFacts {
   readonly recent: readonly Caller[];
-  /** Those that may still need the retiring version, whatever they have sent since. */
+  /** The callers that may still need the version that is being retired, regardless of what they have sent since. */
   readonly unsettled: readonly Caller[];
   readonly refused: readonly Caller[];
-  /** Of the running rotation. */
+  /** The phase of the running rotation, or `undefined` if none is running. */
   readonly phase: Phase | undefined;
   /** The version that callers should send once they have switched. */
   readonly staying: number | undefined;
   readonly accepted: readonly number[];
 }
 
+/**
+ * Returns one item for each caller, identified by host, address and user agent. The item shows the caller's latest
+ * request if that was refused. Otherwise it shows the latest request from `unsettled`, or else the latest of all.
+ * Rollcall's own unverified probes are left out.
+ */
 export function callerItems(facts: CallerFacts): MapItem[] {
   const unsettled = new Set(facts.unsettled);
   const refused = new Set(facts.refused);
@@ -46,6 +55,7 @@ export function callerItems(facts: CallerFacts): MapItem[] {
   });
 }
 
+/** Returns the state and note for a request that was not refused. */
 function evaluateUse(
   { version, isAmbiguous }: Caller,
   isUnsettled: boolean,
@@ -59,7 +69,7 @@ function evaluateUse(
   return { state: 'unseen', note: 'Not seen since the switch' };
 }
 
-/** Whether hosts may still be told to send either version. */
+/** Returns whether, in this phase, the hub may still tell hosts to send either version. */
 export function isSwitchOpen(phase: Phase | undefined): boolean {
   return phase === 'planned' || phase === 'accept' || phase === 'switch';
 }

@@ -1,4 +1,8 @@
-/** How the map shows dependents, agents and the results of scans. */
+/**
+ * Converts what the hub knows about hosts into items for a secret's map, the graph of everything that sends, checks or
+ * stores the secret. It covers agents, the copies that scans have found, and "dependents": the services, token files,
+ * stores and issuers that rely on the secret. Each item has a state, such as `warn`, and a short note.
+ */
 
 import type { Dependent } from '../dependents/dependent.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
@@ -12,11 +16,11 @@ import { type MapItem, ORDINARY, type Remark } from './model.ts';
 export interface MappedHost {
   readonly id: string;
   readonly pool: string | null;
-  /** Why its last report says nothing about the present, as a dependent's problem. */
+  /** The problem code that explains why the host's last report is not current, or `undefined` if it is current. */
   readonly silence: string | undefined;
   /** The versions in the current assignment of the host. */
   readonly wanted: { readonly send: number | null; readonly accept: readonly number[] } | undefined;
-  /** It has had enough time to apply that assignment. */
+  /** Whether the host has had enough time to apply that assignment. */
   readonly isDue: boolean;
 }
 
@@ -26,6 +30,7 @@ export interface ServiceFacts {
   readonly gaps?: readonly CoverageGap[] | undefined;
 }
 
+/** The note that the map shows for each problem code. */
 const notes: ReadonlyMap<string | null, string> = new Map([
   ['any_token_accepted', 'Accepts any token'],
   ['dependents_forgotten', 'The list is incomplete'],
@@ -47,7 +52,7 @@ const notes: ReadonlyMap<string | null, string> = new Map([
   ['version_rejected', 'Rejects the version in use'],
 ]);
 
-/** A token file or a store. */
+/** Returns the item of a token file or a store. A health problem takes precedence over an outdated version. */
 export function holderItem(dependent: Dependent, host: MappedHost | undefined): MapItem {
   const { kind, uri, path, name, version } = dependent;
   const remark = evaluateHealth(dependent, host) ?? evaluateVersion(version, host);
@@ -61,6 +66,10 @@ export function holderItem(dependent: Dependent, host: MappedHost | undefined): 
   );
 }
 
+/**
+ * Returns the item of a service, with the versions that its probe found accepted. A healthy service gets a warning if
+ * it rejects a version that its host should accept by now.
+ */
 export function serviceItem(
   dependent: Dependent,
   host: MappedHost | undefined,
@@ -78,7 +87,10 @@ export function serviceItem(
   });
 }
 
-/** A listener reports only the callers of a retiring version. */
+/**
+ * Returns the item of an agent's listener, its optional HTTPS port. The item is always marked as hiding callers,
+ * because a listener reports only the callers of a version that is being retired.
+ */
 export function listenerItem(host: MappedHost, probe: Probe | null): MapItem {
   const problem = host.silence ?? (probe === null ? 'service_not_probed' : undefined);
   const ofProbe: Remark = probe?.randomRefused ? ORDINARY : { state: 'bad', note: noteOf('any_token_accepted') };
@@ -93,7 +105,11 @@ export function listenerItem(host: MappedHost, probe: Probe | null): MapItem {
   return { ...item, verifier: host.id, hidesCallers: true };
 }
 
-/** An issuer does not test the `retiring` version, because that would count as a use. It counts as valid until it is refused. */
+/**
+ * Returns the item of an issuer, which stands for the database or other system whose credentials it creates. The issuer
+ * does not test the `retiring` version, because a test would count as a use. That version is therefore shown as
+ * accepted until it is refused, provided that some other version is accepted.
+ */
 export function issuerItem(dependent: Dependent, evidence: IssuerEvidence | undefined, retiring?: number): MapItem {
   const { accepts = [], refuses = [] } = evidence ?? {};
   const isUntested = retiring !== undefined && accepts.length > 0 && ![...accepts, ...refuses].includes(retiring);
@@ -113,27 +129,33 @@ export function issuerItem(dependent: Dependent, evidence: IssuerEvidence | unde
   };
 }
 
+/** Returns the item of the hub itself, as a service that accepts these versions. */
 export function hubItem(verifier: string, accepted: readonly number[]): MapItem {
   return { ...itemAt(null, null, 'service', 'Rollcall hub', sorted(accepted), ORDINARY), verifier };
 }
 
-/** The agent itself, with the version that it has proven. */
+/** Returns the item of a host's agent. `version` is the version that the agent has proven to have, if any. */
 export function agentItem(host: MappedHost, kind: 'host' | 'caller', version: number | undefined): MapItem {
   const remark = host.silence === undefined ? evaluateVersion(version, host) : unseen(host.silence);
   return itemAt(host.id, host.pool, kind, 'Rollcall agent', listOf(version), remark);
 }
 
+/** Returns the item of a caller that an operator has declared. It has no agent, so its version is unknown. */
 export function declaredCallerItem(name: string): MapItem {
   return itemAt(null, null, 'caller', name, [], { state: 'unseen', note: 'Declared, without an agent' });
 }
 
-/** `arriving`: the version that the running rotation keeps. Its copies do not hold that rotation. */
+/**
+ * Returns an item for each copy of the secret that the host's scan has found, and an item "Unknown copies" if the scan
+ * is missing or incomplete. `arriving` is the version that the running rotation keeps. Files with that version get no
+ * warning, because they do not block the rotation.
+ */
 export function scanItems(
   { id, pool, wanted }: MappedHost,
   scan: HostScan | undefined,
   arriving: number | undefined,
 ): MapItem[] {
-  // The nameless group puts these hosts in one node, whatever their pools.
+  // The empty group name puts all such hosts into one node, regardless of their pools.
   const gap = (note: string): MapItem => ({
     kind: 'copy',
     name: 'Unknown copies',
@@ -146,7 +168,8 @@ export function scanItems(
   });
   if (scan === undefined) return [gap('Not scanned')];
   const items = scan.copies.map(({ version, place, pid }): MapItem => {
-    // A process may have its value from a token file, and get the next one at its restart.
+    // A process with the current version gets no warning: it may have read a token file, and then loads the next
+    // version when it restarts.
     const remark: Remark =
       pid === undefined
         ? { state: version === arriving ? 'ordinary' : 'warn', note: 'Rollcall does not update it' }
@@ -156,10 +179,13 @@ export function scanItems(
       seenAtMs: scan.askedAtMs,
     };
   });
-  const isCut = scan.more > 0 && scan.moreOf?.length !== 0;
-  return isCut || findScanGap(scan) !== null || scan.gaps?.length ? [...items, gap('The scan is incomplete')] : items;
+  const isTruncated = scan.more > 0 && scan.moreOf?.length !== 0;
+  return isTruncated || findScanGap(scan) !== null || scan.gaps?.length
+    ? [...items, gap('The scan is incomplete')]
+    : items;
 }
 
+/** Returns the state and note for a dependent that is not healthy, or `undefined` for a healthy one. */
 function evaluateHealth({ health, problem, isAccepted }: Dependent, host: MappedHost | undefined): Remark | undefined {
   if (health === 'healthy') return undefined;
   if (health === 'unknown' || isAccepted) return unseen(problem);
@@ -167,6 +193,7 @@ function evaluateHealth({ health, problem, isAccepted }: Dependent, host: Mapped
   return { state: health === 'failing' ? 'bad' : 'warn', note: noteOf(problem) };
 }
 
+/** Returns a problem if the host has had time to switch, and `version` is unknown or is not the one it should send. */
 function evaluateVersion(version: number | undefined, host: MappedHost | undefined): Remark {
   if (!host?.isDue || (version !== undefined && version === host.wanted?.send)) return ORDINARY;
   return version === undefined

@@ -1,4 +1,8 @@
-/** Weekly ranges of local time, such as `Mon-Fri 09:00-17:00`. They follow the wall clock through daylight saving. */
+/**
+ * Parses and evaluates the allowed hours of a secret's policy, which limit when the hub may switch hosts or disable a
+ * version without an operator. They are weekly ranges of local time, such as `Mon-Fri 09:00-17:00`, and follow the wall
+ * clock through daylight saving changes.
+ */
 
 const MINUTE_MS = 60_000;
 const DAY_MINUTES = 1_440;
@@ -8,19 +12,22 @@ const QUARTER_HOUR_MS = 15 * MINUTE_MS;
 const DAYS = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday'];
 const TIMES = /(?:^| )(\d\d?):([0-5]\d)-(\d\d?):([0-5]\d)$/;
 
-/** In minutes, from Monday at 00:00. */
+/** A range within the week. Both fields are in minutes, and `start` counts from Monday at 00:00. */
 interface Range {
   readonly start: number;
   readonly length: number;
 }
 
 export interface AllowedHours {
-  /** At least one. */
+  /** Contains at least one range. */
   readonly ranges: readonly Range[];
   readonly timeZone: string;
 }
 
-/** Takes days, times or both. Times that pass midnight belong to the day on which they begin. */
+/**
+ * Parses days, times or both, such as `Sat,Sun`, `22:00-06:00` or `Mon-Fri 09:00-17:00`. Returns one range per day, or
+ * `undefined` if the text is invalid. A range that passes midnight belongs to the day on which it begins.
+ */
 export function parseRanges(typed: string): Range[] | undefined {
   const text = normalize(typed);
   const [times = '', fromHour = 0, fromMinute = 0, toHour = 24, toMinute = 0] = TIMES.exec(text) ?? [];
@@ -33,8 +40,11 @@ export function parseRanges(typed: string): Range[] | undefined {
 }
 
 /**
- * Joins what a shell or YAML has split: days without times take the times that follow them, instead of allowing whole days.
- * `mayBePiece` says whether the item at an index can have come from such a split.
+ * Rejoins ranges that a shell or YAML has split at a space or comma. Days without times are joined to the times that
+ * follow them, so that they do not allow whole days by accident. Returns the ranges, and notes for the operator about
+ * each join and each item that may still be incomplete.
+ *
+ * `mayBePiece` tells whether the item at an index can have resulted from such a split.
  */
 export function joinSplitRanges(
   items: readonly string[],
@@ -48,11 +58,12 @@ export function joinSplitRanges(
       days.push(item);
       continue;
     }
-    const own = normalize(item).replace(TIMES, '');
-    const joined = `${days.join(',')}${own === '' ? ' ' : ','}${item}`;
+    const ownDays = normalize(item).replace(TIMES, '');
+    const joined = `${days.join(',')}${ownDays === '' ? ' ' : ','}${item}`;
     const count = (text: string): number => new Set(parseDays(normalize(text))).size;
-    // `Sat, Sun, Mon-Fri 18:00-22:00` is no split range, which would not name every day.
-    const isRestOfWeek = count(own) > 1 && count(`${days.join(',')},${own}`) === DAYS.length;
+    // Do not join `Sat, Sun, Mon-Fri 18:00-22:00`. Nobody would list all seven days in one range, so these are separate
+    // ranges.
+    const isRestOfWeek = count(ownDays) > 1 && count(`${days.join(',')},${ownDays}`) === DAYS.length;
     if (days.length === 0 || !mayBePiece(at) || isRestOfWeek || !parseRanges(joined)) ranges.push(...days, item);
     else {
       ranges.push(joined);
@@ -65,7 +76,7 @@ export function joinSplitRanges(
   return { ranges, notes: [...notes, ...pieces.flatMap((piece) => explainPiece(piece, ranges))] };
 }
 
-/** What stays apart may still be half of a range, if another range has the days or the times that it lacks. */
+/** Returns a note if an unjoined item lacks days or times that another range has, because it may be half of a range. */
 function explainPiece(piece: string, ranges: readonly string[]): string[] {
   if (isWholeDays(piece))
     return ranges.every(isWholeDays) ? [] : [`"${piece}" allows the whole day. To limit it, add its times.`];
@@ -92,6 +103,7 @@ function normalize(typed: string): string {
     .replaceAll(/ ?[-–] ?/g, '-');
 }
 
+/** Parses a list such as `mon-wed,sat` into day numbers, where Monday is 0. Returns `undefined` if it is invalid. */
 function parseDays(text: string): number[] | undefined {
   const days: number[] = [];
   for (const part of text.split(',')) {
@@ -106,7 +118,10 @@ function indexOfDay(name: string): number {
   return name.length < 3 ? -1 : DAYS.findIndex((day) => day.startsWith(name));
 }
 
-/** Refuses abbreviations and offsets: `EST` ignores daylight saving, and `BST` would mean Bangladesh. */
+/**
+ * Returns whether the name is `UTC` or a known IANA zone with a slash, such as `Europe/Berlin`. Abbreviations and
+ * offsets are refused: `EST` ignores daylight saving, and `BST` would mean Bangladesh.
+ */
 export function isTimeZone(name: string): boolean {
   if (name.toUpperCase() !== 'UTC' && !name.includes('/')) return false;
   try {
@@ -117,7 +132,7 @@ export function isTimeZone(name: string): boolean {
   }
 }
 
-/** The first allowed time that is not before `fromMs`. Without hours, every time is allowed. */
+/** Returns the first allowed time at or after `fromMs`. If `hours` is undefined, every time is allowed. */
 export function nextAllowedMs(hours: AllowedHours | undefined, fromMs: number): number {
   if (hours === undefined) return fromMs;
   let atMs = fromMs;
@@ -127,7 +142,7 @@ export function nextAllowedMs(hours: AllowedHours | undefined, fromMs: number): 
     const wait = Math.min(...hours.ranges.map(({ start }) => modulo(start - minute, WEEK_MINUTES)));
     const opensMs = atMs - (atMs % MINUTE_MS) + wait * MINUTE_MS;
     if (minuteOfWeek(opensMs, hours.timeZone) === (minute + wait) % WEEK_MINUTES) return opensMs;
-    // The clocks change before then, and may jump into a range or over it.
+    // The zone's offset changes before then, and the clock may jump into a range or over it. Advance in small steps.
     atMs = Math.min(opensMs, atMs - (atMs % QUARTER_HOUR_MS) + QUARTER_HOUR_MS);
   }
 }
@@ -138,7 +153,7 @@ function minuteOfWeek(atMs: number, timeZone: string): number {
   return indexOfDay(read('weekday').toLowerCase()) * DAY_MINUTES + Number(read('hour')) * 60 + Number(read('minute'));
 }
 
-/** Creating a format is slow. Names of zones ignore case, so this has at most one entry for each name. */
+/** Caches formats, which are slow to create. The key is in lowercase, because the names of zones ignore case. */
 const formats = new Map<string, Intl.DateTimeFormat>();
 
 function formatOf(timeZone: string): Intl.DateTimeFormat {

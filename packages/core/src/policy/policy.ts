@@ -1,11 +1,14 @@
-/** The policy of a secret, as operators write it. Texts stay as typed, so that an export equals its source. */
+/**
+ * Validates, compares and merges the policy of a secret: the settings that say when and how it rotates. Durations and
+ * ranges are kept as the operator typed them, so that an exported policy equals its source.
+ */
 import { limits } from '../limits.ts';
 import type { Auto } from '../rotation/model/phases.ts';
 import { versionRulesOf } from '../rotation/model/version-rules.ts';
 import { parseDuration } from '../time.ts';
 import { isTimeZone, parseRanges } from './allowed-hours.ts';
 
-/** `secretPolicy` in protocol describes the fields. */
+/** The schema `secretPolicy` in the protocol package describes each field. */
 export interface Policy {
   readonly owner?: string;
   readonly every?: string;
@@ -36,11 +39,14 @@ export const policyFields: readonly PolicyField[] = [
 
 export interface PolicyProblem {
   readonly field: PolicyField;
-  /** Never repeats the input. */
+  /** The message for the operator. It never repeats the input. */
   readonly text: string;
 }
 
-/** Leaves out the cron expression, which only the hub can parse. */
+/**
+ * Returns the invalid and conflicting fields of a policy for this secret, or an empty list if there are none. It does
+ * not check the cron expression in `schedule`, which only the hub can parse.
+ */
 export function findPolicyProblems(secret: string, typed: Policy): PolicyProblem[] {
   const policy = normalizePolicy(typed);
   const { owner = '', every = '', schedule, allowedHours = [], timeZone = '', quietWindow = '' } = policy;
@@ -79,25 +85,31 @@ function isInRange(duration: string): boolean {
   }
 }
 
+/** Returns whether the policy starts rotations, by a period (`every`) or by a cron expression (`schedule`). */
 export function isScheduled({ every, schedule }: Policy): boolean {
   return every !== undefined || schedule !== undefined;
 }
 
 const defaults: Policy = { allowedHours: [], unattended: false, auto: 'to_disable' };
 
-/** Drops unknown fields, and those that have their default. */
+/** Returns the policy without unknown fields, and without fields that are undefined or have their default value. */
 export function normalizePolicy(policy: { readonly [Field in PolicyField]?: Policy[Field] | undefined }): Policy {
   const set = policyFields.filter((field) => policy[field] !== undefined && !isSame(policy[field], defaults[field]));
   return Object.fromEntries(set.map((field) => [field, policy[field]]));
 }
 
+/** Returns the fields that differ. An absent field equals one that is set to its default. */
 export function changedFields(before: Policy, after: Policy): PolicyField[] {
   const a = normalizePolicy(before);
   const b = normalizePolicy(after);
   return policyFields.filter((field) => !isSame(a[field], b[field]));
 }
 
-/** A period replaces a schedule, and the reverse. Without either, their terms go too. */
+/**
+ * Returns `before` with the `unset` fields removed and the `set` fields applied. Setting a period removes a schedule,
+ * and the reverse. If neither remains, the earlier `auto` and `batch` are removed too, because they apply only to
+ * scheduled rotations.
+ */
 export function mergePolicy(before: Policy, set: Policy, unset: readonly PolicyField[]): Policy {
   const kept = { ...before };
   for (const field of unset) delete kept[field];

@@ -1,4 +1,8 @@
-/** Signed releases of the executable, and the decision whether an agent installs one. */
+/**
+ * Signs and verifies releases of the Rollcall executable, which agents install to upgrade themselves. A release file
+ * contains a "manifest" (version, platform, sizes and digests, signed with an Ed25519 release key) and the compressed
+ * executable. An agent installs only a newer release for its own platform, signed with a key that it trusts.
+ */
 
 import { hash } from 'node:crypto';
 import { concatBytes, decodeBase64url, encodeBase64url, joinNul, utf8 } from '../bytes.ts';
@@ -24,10 +28,13 @@ export interface ReleaseName {
 }
 
 export interface ReleaseManifest extends ReleaseName {
-  /** The executable. */
+  /** The size of the executable. `sha256` is its digest, in hex. */
   readonly bytes: number;
   readonly sha256: string;
-  /** The executable compressed with zstd. It has its own digest, so that hosts decompress only verified data. */
+  /**
+   * The size of the executable after compression with zstd. The compressed form has its own digest, so that hosts
+   * decompress only verified data.
+   */
   readonly packedBytes: number;
   readonly packedSha256: string;
   readonly signature: string;
@@ -41,7 +48,7 @@ const SHA256 = /^[0-9a-f]{64}$/;
 const PRIVATE_PREFIX = 'rollcall-release-private-key ';
 const PUBLIC_PREFIX = 'rollcall-release-public-key ';
 
-/** Returns the contents of both key files. */
+/** Generates a release key, and returns the contents of its private and public key files. */
 export function createReleaseKey(random: Random): { readonly private: Uint8Array; readonly public: Uint8Array } {
   const seed = random(ED25519_KEY_BYTES);
   return {
@@ -50,12 +57,19 @@ export function createReleaseKey(random: Random): { readonly private: Uint8Array
   };
 }
 
-/** Parses a file with one public key per line. */
+/**
+ * Parses a file with one public key per line. Throws `release_key_invalid` if the file is empty or a line has the wrong
+ * form, and `malformed_key` if a key is not a usable Ed25519 key.
+ */
 export function parseReleaseKeys(file: Uint8Array): readonly Uint8Array[] {
   const lines = (decodeText(file) ?? '').trim().split(/\n\s*/);
   return lines.map((line) => parseEd25519PublicKey(parseKey(PUBLIC_PREFIX, line.trimEnd())));
 }
 
+/**
+ * Returns the signed manifest for an executable and its compressed form, `packed`. Throws `release_key_invalid` for an
+ * invalid key file, and `release_invalid` for an invalid version, platform or size.
+ */
 export function signRelease(
   privateKeyFile: Uint8Array,
   { version, platform }: ReleaseName,
@@ -74,7 +88,11 @@ export function signRelease(
   return parseManifest({ ...fields, signature: encodeBase64url(signEd25519(key, signedBytes(fields))) });
 }
 
-/** Returns the manifest if one of `keys` has signed it, and it is an upgrade for `running`. */
+/**
+ * Returns the manifest if it describes a trusted upgrade of the `running` release. Throws `release_untrusted` if none
+ * of `keys` has signed it, `release_invalid` if it is for another platform, and `release_not_newer` if its version is
+ * not higher. The caller must still compare the executable with the manifest's digests.
+ */
 export function verifyUpgrade(
   manifest: ReleaseManifest,
   keys: readonly Uint8Array[],
@@ -86,13 +104,16 @@ export function verifyUpgrade(
   return manifest;
 }
 
-/** False unless both have the form X.Y.Z. */
+/** Returns whether `version` is higher than `than`. Returns `false` unless both have the form X.Y.Z. */
 export function isNewerVersion(version: string, than: string): boolean {
   const sortable = (text: string) => text.replaceAll(/\d+/g, (number) => number.padStart(6, '0'));
   return VERSION.test(version) && VERSION.test(than) && sortable(version) > sortable(than);
 }
 
-/** Checks only the form. Version and platform are then safe to use in a file name. */
+/**
+ * Checks the form of a manifest, but not its signature. Its version and platform are then safe to use in a file name.
+ * Throws `release_invalid` or `malformed_json`.
+ */
 export function parseManifest(value: JsonValue | undefined): ReleaseManifest {
   const text =
     (form: RegExp): decode.Decoder<string> =>
@@ -120,12 +141,15 @@ export function releaseFileName({ version, platform }: ReleaseName): string {
   return `rollcall-${version}-${platform}.release`;
 }
 
-/** A release file is the manifest as one line of JSON, followed by the compressed executable. */
+/** Returns a release file: the manifest as one line of JSON, followed by the compressed executable. */
 export function encodeReleaseFile(manifest: ReleaseManifest, packed: Uint8Array): Uint8Array {
   return concatBytes(utf8(`${JSON.stringify(manifest)}\n`), packed);
 }
 
-/** Needs only the first `limits.releaseManifestBytes` of the file. */
+/**
+ * Returns a release file's manifest, unverified, and the offset of the compressed executable. It needs only the first
+ * `limits.releaseManifestBytes` of the file. Throws `release_invalid`.
+ */
 export function parseReleaseFile(file: Uint8Array): { readonly manifest: ReleaseManifest; readonly packedAt: number } {
   const packedAt = file.subarray(0, limits.releaseManifestBytes).indexOf(0x0a) + 1;
   try {

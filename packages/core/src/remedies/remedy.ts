@@ -1,9 +1,11 @@
 /**
- * Defines remedies: what an operator must do about a blocker, an unverified item or an error. A remedy is a sentence whose
- * commands are data, so the command line, JSON, the dashboard and notifications all show the same commands.
+ * Defines remedies, and the template tags with which they are written. A remedy tells an operator what to do about a
+ * "finding": a blocker of a rotation, something that Rollcall cannot verify, or an error. It is a sentence whose
+ * commands are structured data, so that the command line, JSON output, the dashboard and notifications all show the
+ * same commands.
  */
 
-/** The names that a finding can supply for its commands. */
+/** The kinds of values that a finding can supply as arguments for the commands of its remedy. */
 export type Fact =
   | 'secret'
   | 'code'
@@ -31,7 +33,10 @@ export interface Placeholder {
 
 /** A `rollcall` command inside a remedy. */
 export interface Step {
-  /** `host` is the host of the finding, and `awaitedHost` the one that it waits for, and `callerHost` that of its caller. */
+  /**
+   * Where to run the command: against the hub, on the finding's host (`host`), on the host that the finding waits for
+   * (`awaitedHost`), or on the host of the finding's caller (`callerHost`).
+   */
   readonly on: 'hub' | 'host' | 'awaitedHost' | 'callerHost';
   readonly command: string;
   readonly args: readonly (string | Placeholder)[];
@@ -41,10 +46,12 @@ export interface Step {
   readonly isOption?: true;
 }
 
-/** A string can contain facts in braces, such as `{version}`, but no command to run. */
+/**
+ * The parts of a remedy's sentence. A string may contain facts in braces, such as `{version}`, but no command to run.
+ */
 export type Text = readonly (string | Step | Placeholder)[];
 
-/** The reasons why the commands of a remedy cannot clear its finding alone. */
+/** For each kind of manual repair, the reason why a remedy's commands cannot resolve the finding alone. */
 export const repairs: Readonly<Record<Repair, string>> = {
   settings: 'An operator must edit the settings of an agent or an issuer.',
   host: 'The fault is in a host: its disk, clock, permissions, network or processes.',
@@ -57,9 +64,9 @@ export const repairs: Readonly<Record<Repair, string>> = {
 export type Repair = 'settings' | 'host' | 'hub' | 'program' | 'external' | 'upgrade' | 'input';
 
 export type Remedy =
-  /** Time clears the finding. `ifStuck` applies once it has lasted far longer than expected. */
+  /** The finding resolves itself in time. `ifStuck` applies once it has lasted far longer than expected. */
   | { readonly kind: 'wait'; readonly text: Text; readonly ifStuck?: Remedy }
-  /** The steps clear the finding. With `repair`, an operator must do something by hand too. */
+  /** The commands resolve the finding. If `repair` is set, an operator must also do something by hand. */
   | { readonly kind: 'run'; readonly text: Text; readonly repair?: Repair }
   /** No command is right in every case, so the operator must choose. */
   | { readonly kind: 'decide'; readonly text: Text };
@@ -75,15 +82,18 @@ export function text(strings: TemplateStringsArray, ...parts: readonly Part[]): 
   return strings.flatMap((string, at) => [string, parts[at] ?? []].flat());
 }
 
-/** Template tag for a finding that time clears. */
+/** Template tag for the remedy of a finding that resolves itself in time. */
 export const wait: Template = (strings, ...parts) => ({ kind: 'wait', text: text(strings, ...parts) });
 
-/** Returns a template tag for a finding that should clear within minutes. `ifStuck` applies if it does not. */
+/** Returns a template tag for a finding that should resolve itself within minutes. `ifStuck` applies if it does not. */
 export function waitOr(ifStuck: Remedy): Template {
   return (strings, ...parts) => ({ kind: 'wait', text: text(strings, ...parts), ifStuck });
 }
 
-/** Template tag for a finding that its commands clear. The test operator must have a case for it. */
+/**
+ * Template tag for a remedy whose commands resolve the finding. The simulated operator in the tests must have a case
+ * for each such remedy.
+ */
 export const run: Template = (strings, ...parts) => ({ kind: 'run', text: text(strings, ...parts) });
 
 /** Returns a template tag for a finding that needs work by hand. Its commands show the fault, or test the repair. */
