@@ -1,4 +1,11 @@
-/** Derives the report of a rotation from audit records and nothing else. */
+/**
+ * Derives the report of a rotation from audit records alone, for `rotation report` and for the offline verification of
+ * a report. Verification derives the report again and compares it, so the same records must always give the same result
+ * (see `report.ts`).
+ *
+ * A `Leg` is one pass through the phases. A database rotation has two: the first moves programs to a temporary login,
+ * and the second moves them back. A "step" is a record that ended a phase.
+ */
 import { findGaps } from './find-gaps.ts';
 import { type ItemRow, joinAlike } from './phase-evidence.ts';
 import { type LogRecord, numberOf, readEvidence, textOf, textOrNull, textsOf } from './read-record.ts';
@@ -6,10 +13,13 @@ import { type Act, type Leg, REPORT_FORMAT, type Risk, type RotationReport } fro
 import { findEnd, type RecordSelection, sinceReopening } from './select-records.ts';
 
 const STEPS: ReadonlySet<string> = new Set(['rotation.advanced', 'rotation.rolled_back', 'rotation.superseded']);
-/** Other sections of the report show these. */
+/** The actions that are not listed as events, because other sections of the report show them. */
 const NO_EVENTS: ReadonlySet<string> = new Set([...STEPS, 'rotation.excluded', 'rotation.refusal_seen']);
 
-/** The report as of the record `upTo`. `undefined` if the selection lacks the start of the rotation. */
+/**
+ * Returns the report from the selected records up to and including the sequence number `upTo`. Returns `undefined` if
+ * those records do not include the start of the rotation.
+ */
 export function deriveReport(
   selection: RecordSelection,
   trustDomain: string,
@@ -32,12 +42,13 @@ export function deriveReport(
   };
 }
 
+/** Derives one pass from its records, which include related records about the secret. `start` is the first of them. */
 function derivePass(start: LogRecord, records: readonly LogRecord[]): Leg {
-  const own = records.filter(({ target }) => target === start.target);
-  const steps = own.filter(({ action }) => STEPS.has(action));
+  const rotationRecords = records.filter(({ target }) => target === start.target);
+  const steps = rotationRecords.filter(({ action }) => STEPS.has(action));
   const end = findEnd(records);
-  // A leak takes over a rotation that still waits for its value, with a second start.
-  const { details } = own.findLast(({ action }) => action === 'rotation.started') ?? start;
+  // There can be a second start: a rotation after a leak takes over a rotation that is still waiting for its value.
+  const { details } = rotationRecords.findLast(({ action }) => action === 'rotation.started') ?? start;
   const departed = steps.map(readEvidence).findLast((one) => one !== null)?.departed;
   const facts = {
     id: start.target,
@@ -48,16 +59,16 @@ function derivePass(start: LogRecord, records: readonly LogRecord[]): Leg {
     outcome: outcomeOf(end),
     started: { ...actOf(start), cause: causeOf(start) },
     endedAt: end?.at ?? null,
-    deadline: own.flatMap(deadlineOf).at(-1) ?? null,
-    phases: own
+    deadline: rotationRecords.flatMap(deadlineOf).at(-1) ?? null,
+    phases: rotationRecords
       .filter((record, at) => record.action !== 'rotation.refusal_seen' && (at === 0 || 'out_of' in record.details))
       .map((record) => ({ ...actOf(record), phase: textOf(record.details['phase']), because: becauseOf(record) })),
-    // Once the old version is in use again, the evidence that it had ended proves nothing.
+    // A rollback that re-enables the old version invalidates the earlier evidence that it was out of use.
     usage: findUsage(sinceReopening(steps)),
-    refusals: findRefusals(sinceReopening(own)),
+    refusals: findRefusals(sinceReopening(rotationRecords)),
     search: findSearch(sinceReopening(steps)),
     risks: listRisks(steps),
-    exclusions: listExclusions(own),
+    exclusions: listExclusions(rotationRecords),
     ...(departed !== undefined && departed.count > 0 && { departed }),
     events: records.filter((one) => one !== start && !NO_EVENTS.has(one.action)).map(toEvent),
   };
@@ -80,7 +91,7 @@ function outcomeOf(end: LogRecord | undefined): Leg['outcome'] {
   return end.details['phase'] === 'done' ? 'completed' : 'canceled';
 }
 
-/** The hub starts a planned rotation only for a schedule, or as a second leg. */
+/** Returns what started the pass. The hub starts a planned rotation only for a schedule, or as a second pass. */
 function causeOf({ actor, details }: LogRecord): Leg['started']['cause'] {
   if (actor.kind !== 'hub') return 'operator';
   if ('follows' in details) return 'first_leg';
@@ -91,7 +102,7 @@ function deadlineOf({ details: { recordedDeadline, deadline, verifyUntil, until 
   return textOrNull(recordedDeadline ?? deadline ?? verifyUntil ?? until) ?? [];
 }
 
-/** The prefix keeps an operator's reason from reading as one of the hub's codes. */
+/** Returns why a phase began. A cancellation's reason gets a prefix, so that it cannot be mistaken for a hub code. */
 function becauseOf({ action, details: { because } }: LogRecord): string {
   if (action === 'rotation.rolled_back') return `Canceled: ${textOf(because)}`;
   return textOrNull(because) ?? action.replace('rotation.', '');
@@ -103,10 +114,14 @@ function toEvent(record: LogRecord): Leg['events'][number] {
   return { ...actOf(record), action: record.action, details: isStart ? { id: record.target, ...details } : details };
 }
 
-function findRefusals(own: readonly LogRecord[]): Leg['refusals'] {
-  const evidence = own.map(readEvidence).findLast((one) => one?.refusals);
+/**
+ * Returns the latest recorded tests of whether verifiers refuse the retired version, or `null` if there are none. A
+ * verifier's first `rotation.refusal_seen` record, if it has one, supplies the time of its refusal.
+ */
+function findRefusals(rotationRecords: readonly LogRecord[]): Leg['refusals'] {
+  const evidence = rotationRecords.map(readEvidence).findLast((one) => one?.refusals);
   if (!evidence?.refusals) return null;
-  const seen = own.filter(({ action }) => action === 'rotation.refusal_seen');
+  const seen = rotationRecords.filter(({ action }) => action === 'rotation.refusal_seen');
   const rows = evidence.refusals.rows.map((row) => {
     const first = row.result === 'refused' && seen.find(({ details }) => details['verifier'] === row.names[0]);
     return first ? { ...row, firstAt: first.at, lastAt: first.at } : row;
@@ -130,7 +145,7 @@ function findSearch(steps: readonly LogRecord[]): Leg['search'] {
   return null;
 }
 
-/** One row for a decision that several phases relied on. */
+/** Lists the risks with which phases ended. An identical item in several phases becomes one row. */
 function listRisks(steps: readonly LogRecord[]): Risk[] {
   const all = steps.flatMap((step) => itemsOf(step).map((item) => ({ item, phase: textOf(step.details['out_of']) })));
   return [...Map.groupBy(all, ({ item }) => JSON.stringify(item)).values()].map((alike) => ({
@@ -139,16 +154,17 @@ function listRisks(steps: readonly LogRecord[]): Risk[] {
   }));
 }
 
+/** Returns the unverified items and blockers that a step passed. An operator who ends a phase confirms its items. */
 function itemsOf(step: LogRecord): readonly ItemRow[] {
   const { action, actor, at, details } = step;
   const items = readEvidence(step)?.items.rows ?? itemsOfEarlierRelease(step);
-  // A rollback passes nothing that was still open.
+  // A rollback or a takeover does not pass the items that were still open, so only accepted items count.
   if (action !== 'rotation.advanced') return items.filter(({ state }) => state.startsWith('accepted'));
   if (actor.kind !== 'operator' || details['because'] !== 'unverified') return items;
   return items.map((item) => (item.state === 'unverified' ? { ...item, state: 'confirmed', by: actor.id, at } : item));
 }
 
-/** Such a record has only lists of `CODE WHO`. */
+/** Reads the items from a record of an earlier release, which contains only lists of strings of the form `CODE WHO`. */
 function itemsOfEarlierRelease({ details }: LogRecord): ItemRow[] {
   return joinAlike(
     ['accepted', 'warned', 'unverified'].flatMap((state) =>
@@ -160,10 +176,13 @@ function itemsOfEarlierRelease({ details }: LogRecord): ItemRow[] {
   );
 }
 
-/** Most records repeat all exclusions, so each name belongs to the first record that has it. */
-function listExclusions(own: readonly LogRecord[]): Leg['exclusions'] {
+/**
+ * Lists who excluded which participants. Most records repeat all earlier exclusions in `excluded`, so a name there is
+ * attributed to the first record that contains it.
+ */
+function listExclusions(rotationRecords: readonly LogRecord[]): Leg['exclusions'] {
   const known = new Set<string>();
-  return own.flatMap((record) => {
+  return rotationRecords.flatMap((record) => {
     const { exclude, excluded, because } = record.details;
     const names = [...textsOf(exclude), ...textsOf(excluded).filter((name) => !known.has(name))];
     for (const name of names) known.add(name);

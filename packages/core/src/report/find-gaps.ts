@@ -1,4 +1,8 @@
-/** What the records of a rotation do not prove. A fact that is missing always counts as such a gap. */
+/**
+ * Finds the "gaps" in a rotation's report: what the audit records do not prove, such as a host that was excluded or a
+ * service that was never seen to refuse the old version. A fact that was not recorded always counts as a gap. The
+ * report lists the gaps under "Not proven", and their texts are part of its released format (see `report.ts`).
+ */
 import { countOf } from '../wording/phrases.ts';
 import { nameOf } from '../wording/problem.ts';
 import { type Group, groupOf, type RefusalRow } from './phase-evidence.ts';
@@ -15,17 +19,19 @@ const OUTCOMES: Readonly<Record<Leg['outcome'], string>> = {
   superseded: 'Another rotation took over before this one had finished. See the report of that rotation.',
 };
 
-/** `steps`: the records that ended a phase. */
+/** Returns the gaps of one pass through the phases (`leg`). `steps` contains the audit records that ended a phase. */
 export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
   const has = (action: string): boolean => leg.events.some((event) => event.action === action);
-  const bare = steps.filter((step) => readEvidence(step) === null).map(({ details }) => textOf(details['out_of']));
+  const phasesWithoutEvidence = steps
+    .filter((step) => readEvidence(step) === null)
+    .map(({ details }) => textOf(details['out_of']));
   const excluded = groupOf(leg.exclusions.flatMap(({ names }) => names));
   const cutOff = groupOf(
     [...steps, ...leg.events].flatMap(({ details }) => textsOf(details['cutOff'] ?? details['stranded'])),
   );
   const paused = groupOf(steps.flatMap(({ details }) => textsOf(details['paused'])));
   const healthOnly = groupOf(steps.flatMap(({ details }) => textsOf(details['healthOnly'])));
-  // Earlier phases do not count, because a host that has rejoined since is searched and tested.
+  // Only phases with a search or refusal tests count, because a host that rejoined before them was searched and tested.
   const evicted =
     steps.map(readEvidence).findLast((one) => (one?.search || one?.refusals) && one.evicted.count > 0)?.evicted ??
     groupOf([]);
@@ -38,7 +44,11 @@ export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
       'enabled_again',
       'An operator later enabled the disabled version again. See the other events.',
     ),
-    ...gap(bare.length > 0, 'not_recorded', `The evidence of these phases was not recorded: ${bare.join(', ')}.`),
+    ...gap(
+      phasesWithoutEvidence.length > 0,
+      'not_recorded',
+      `The evidence of these phases was not recorded: ${phasesWithoutEvidence.join(', ')}.`,
+    ),
     ...gap(
       has('audit.adopted'),
       'records_adopted',
@@ -67,11 +77,15 @@ export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
   ];
 }
 
+/** Formats a group for a sentence, for example "web-1, web-2 and 3 more". */
 export function listGroup({ names, count }: Group): string {
   return names.map(nameOf).join(', ') + (count > names.length ? ` and ${count - names.length} more` : '');
 }
 
-/** Whether a phase waited for its evidence. The observe phase of the master key always ends by its deadline or by an operator. */
+/**
+ * Returns whether a phase ended normally, after waiting for its evidence, and was not forced. The observe phase of the
+ * master key always counts as normal, because it always ends at its deadline or by an operator's command.
+ */
 export function isRegularEnd(isMasterKey: boolean, phase: string, because: string): boolean {
   return ['no_blockers', 'unverified', 'value_created'].includes(because) || (isMasterKey && phase === 'observe');
 }
@@ -83,7 +97,10 @@ export function findUnrefused(rows: readonly RefusalRow[]): Group {
   return { names, count: open.reduce((sum, row) => sum + row.count, 0) };
 }
 
-/** Whether the rows include a service, an issuer or an outside verifier. The hub and the listeners of agents do not count. */
+/**
+ * Returns whether the rows include a service (`HOST/NAME`), an issuer or an external verifier. The hub and the
+ * listeners of agents do not count.
+ */
 export function hasTestedService(rows: readonly RefusalRow[]): boolean {
   return rows.some((row) => row.names.some((name) => /\/|^issuer:|^verifier:/.test(name)));
 }
@@ -92,6 +109,7 @@ function gap(applies: boolean, code: string, text: string): Gap[] {
   return applies ? [{ code, text }] : [];
 }
 
+/** Returns the gaps of one step: the phase was forced to end, or its record had no room for all rows. */
 function gapsOfStep({ kind }: Facts, step: LogRecord): Gap[] {
   const phase = textOf(step.details['out_of']);
   const because = textOf(step.details['because']);

@@ -1,20 +1,25 @@
-/** What the hub knew when a phase ended. It is the member `evidence` in the audit record of that step. */
+/**
+ * The format of the evidence that the hub writes to the audit log when a phase of a rotation ends: the open risks, the
+ * last uses of the retiring version, the search for its copies, and which verifiers refuse it. It is the member
+ * `evidence` of that audit record. `summarize-phase.ts` builds it, and rotation reports are derived from it.
+ */
 
-/** A list that was cut, so that the size of a record does not depend on the size of the fleet. */
+/** A truncated list, so that the size of a record does not depend on the size of the fleet. */
 export interface Bounded<Row> {
   readonly rows: readonly Row[];
   readonly omitted: number;
 }
 
-/** `count` participants, of which `names` has the first few. */
+/** A set of participants, such as hosts or services. `count` is their number, and `names` lists the first few. */
 export interface Group {
   readonly names: readonly string[];
   readonly count: number;
 }
 
+/** A blocker or an unverified item that remained when the phase ended, with who accepted it, when and why. */
 export interface ItemRow extends Group {
   readonly code: string;
-  /** The hub's own sentence, so that the wording of a later release changes no report. */
+  /** The description as the hub worded it at the time, so that a later release's wording does not change a report. */
   readonly text: string | null;
   /** `accepted`, `accepted_in_advance`, `warned`, `unverified` or `blocker`. */
   readonly state: string;
@@ -23,6 +28,7 @@ export interface ItemRow extends Group {
   readonly at: string | null;
 }
 
+/** The result of testing whether a group of verifiers refuses the retiring version. */
 export interface RefusalRow extends Group {
   /** `refused`, `accepted` or `unknown`. */
   readonly result: string;
@@ -33,21 +39,28 @@ export interface RefusalRow extends Group {
   readonly lastAt: string | null;
 }
 
+/** A result of the search for copies, at one location (`place`) on a group of hosts. */
 export interface FindingRow extends Group {
   readonly place: string;
-  /** A copy is `present`, `gone` or `dismissed`. `unsearched`: an operator has dismissed a place that the agent skipped. */
+  /**
+   * For a copy: `present`, `gone` or `dismissed`. `unsearched` means that the agent skipped the location, and an
+   * operator has dismissed it.
+   */
   readonly state: string;
   readonly by: string | null;
   readonly reason: string | null;
 }
 
+/** A summary of the agents' search for copies of the retiring version. */
 export interface Search {
+  /** The number of hosts that should have searched, including those in `unsearched`. */
   readonly hosts: number;
   readonly unsearched: Group;
-  /** How many other active hosts there were. An agent can search only for a secret that is assigned to it. */
+  /** The number of other active hosts. An agent can search only for a secret that is assigned to its host. */
   readonly unassigned: number;
-  /** Hosts on which `scan_processes` turned the search of processes off, or limited it to one process tree. */
+  /** The hosts on which `scan_processes` turned the search of processes off. */
   readonly processesOff: Group;
+  /** The hosts on which `scan_processes` limited the search to one process tree. */
   readonly processesLimited: Group;
   /** Hosts whose search timed out, could not read a path, or found more copies than they listed. */
   readonly incomplete: Group;
@@ -60,7 +73,7 @@ export interface Search {
   readonly findings: Bounded<FindingRow>;
 }
 
-/** The last use by one caller. The group has the verifiers that it called. */
+/** The last use by one caller. `names` and `count` refer to the verifiers that it called. */
 export interface CallerRow extends Group {
   readonly address: string;
   readonly userAgent: string;
@@ -69,9 +82,9 @@ export interface CallerRow extends Group {
 
 export interface Usage {
   readonly quietWindowMs: number;
-  /** Includes uses whose caller is unknown. `null` if no verifier reported a use. */
+  /** The time of the last use, even if its caller is unknown. `null` if no verifier reported a use. */
   readonly lastAt: string | null;
-  /** The latest first. */
+  /** The callers, most recent first. */
   readonly callers: Bounded<CallerRow>;
 }
 
@@ -91,16 +104,18 @@ export interface PhaseEvidence {
 export const MAX_ROWS = 200;
 const MAX_NAMES = 10;
 
+/** Returns the first `most` rows, and the number of rows that were omitted. */
 export function bounded<Row>(rows: readonly Row[], most: number = MAX_ROWS): Bounded<Row> {
   return { rows: rows.slice(0, most), omitted: Math.max(0, rows.length - most) };
 }
 
+/** Returns the number of distinct names, and the first ten in sorted order. */
 export function groupOf(names: readonly string[]): Group {
   const distinct = [...new Set(names)].sort();
   return { names: distinct.slice(0, MAX_NAMES), count: distinct.length };
 }
 
-/** Joins the entries that differ only in `who`. */
+/** Merges entries that differ only in `who` into one row, with a `Group` of their names. */
 export function joinAlike<Entry extends { readonly who: string }>(
   entries: readonly Entry[],
 ): (Omit<Entry, 'who'> & Group)[] {

@@ -1,4 +1,7 @@
-/** Reads audit records of any release. What is missing or has another type reads as empty, and unknown members are dropped. */
+/**
+ * Reads parsed audit records, from any release, for rotation reports. The readers never throw: a field that is missing
+ * or has the wrong type reads as empty, 0 or `null`, and unknown members are dropped.
+ */
 import type { Bounded, Group, PhaseEvidence, Search, Usage } from './phase-evidence.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -19,6 +22,7 @@ export const textOf = (value: unknown): string => textOrNull(value) ?? '';
 export const textsOf = (value: unknown): string[] => (Array.isArray(value) ? value.map(textOf) : []);
 export const numberOf = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
 
+/** Converts a parsed line of the audit log to a `LogRecord`. The members of `details` are not checked. */
 export function readRecord(value: unknown): LogRecord {
   const { seq, at, actor, action, target, outcome, details } = fieldsOf(value);
   const { id, kind, verified } = fieldsOf(actor);
@@ -33,7 +37,10 @@ export function readRecord(value: unknown): LogRecord {
   };
 }
 
-/** `null` for a record from before 0.4.0, or of a step that did not look at the evidence. */
+/**
+ * Returns the evidence that the hub recorded at the end of a phase. Returns `null` if the record has none, because it
+ * is from before release 0.4.0, or because its step did not examine the evidence.
+ */
 export function readEvidence({ details }: LogRecord): PhaseEvidence | null {
   const { version, items, refusals, search, usage, evicted, departed } = fieldsOf(details['evidence']);
   if (!items) return null;

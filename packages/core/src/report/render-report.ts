@@ -1,4 +1,10 @@
-/** A report as one page without scripts or external resources. Every byte follows from the report: see `report.ts`. */
+/**
+ * Renders a rotation's report as one HTML page, without scripts or external resources. Verification renders the page
+ * again and compares it, so every byte must follow from the report, and the wording is part of the released format (see
+ * `report.ts`).
+ *
+ * A `Leg` is one pass through the phases. A database rotation has two, and the page has a section for each.
+ */
 
 import { spellOut } from '../wording/age.ts';
 import { countOf } from '../wording/phrases.ts';
@@ -55,6 +61,7 @@ const FINDINGS: Words = {
   unsearched: 'Not searched, and dismissed',
 };
 
+/** Returns the complete HTML document of the report. */
 export function renderReport(report: RotationReport): string {
   const { format, rotation, secret, trustDomain, firstRecord, lastRecord, asOf, legs } = report;
   const title = `Rotation report: ${secret}`;
@@ -89,6 +96,7 @@ ${main.html}</body>
 `;
 }
 
+/** Returns a one-line summary of a pass, for example "Version 1 to 2: completed, with 1 gap in the proof". */
 export function describePass({ kind, from, to, outcome, notProven }: Leg): string {
   const subject = kind === 'auth_method' ? 'Disabling the auth method' : `Version ${from} to ${to}`;
   const isQualified = outcome === 'completed' && notProven.length > 0;
@@ -99,19 +107,19 @@ function renderPass(leg: Leg, prefix: string): Content {
   const { started, notProven, phases, events } = leg;
   const fields: readonly (readonly [string, Content])[] = [
     ['Started by', STARTERS[started.cause] ?? actor(started)],
-    ['Reason', say(REASONS, leg.reason)],
+    ['Reason', wordingOf(REASONS, leg.reason)],
     ['Started', time(started.at)],
     ['Ended', leg.endedAt === null ? 'not yet' : time(leg.endedAt)],
     ['Deadline', leg.deadline === null ? 'none recorded' : time(leg.deadline)],
     ['Rotation', leg.id],
   ];
   const phaseRows = phases.map((one) => [
-    noted(one.phase, say(PHASES, one.phase, '')),
+    withNote(one.phase, wordingOf(PHASES, one.phase, '')),
     when(one),
     actor(one),
-    say(CAUSES, one.because),
+    wordingOf(CAUSES, one.because),
   ]);
-  const eventRows = events.map((one) => [noted(one.action, describeDetails(one.details)), when(one), actor(one)]);
+  const eventRows = events.map((one) => [withNote(one.action, describeDetails(one.details)), when(one), actor(one)]);
   return tag('section', [
     tag('h2', prefix + describePass(leg)),
     tag(
@@ -143,7 +151,7 @@ function renderUsage({ usage, outcome }: Leg): Content {
   if (usage === null) return [tag('h3', 'Last uses of the old version'), missing(outcome, 'observe')];
   const { version, at, quietWindowMs, lastAt, callers } = usage;
   const rows = callers.rows.map((row) => [
-    noted(row.userAgent || 'Unnamed caller', row.address),
+    withNote(row.userAgent || 'Unnamed caller', row.address),
     listGroup(row),
     row.lastAt === null ? NOT_RECORDED : time(row.lastAt),
   ]);
@@ -195,7 +203,7 @@ function renderSearch({ search, outcome }: Leg): Content {
   const rows = findings.rows.map(({ place, state, by, reason, ...group }) => [
     place,
     listGroup(group),
-    noted(say(FINDINGS, state), reason === null ? '' : `By: ${by ?? NOT_RECORDED}. Reason: ${reason}`),
+    withNote(wordingOf(FINDINGS, state), reason === null ? '' : `By: ${by ?? NOT_RECORDED}. Reason: ${reason}`),
   ]);
   return [
     heading,
@@ -227,11 +235,11 @@ function renderDeparted({ departed }: Leg): Content {
 
 function renderDecisions({ risks, exclusions }: Leg): Content {
   const riskRows = risks.map(({ code, text, phases, state, by, at, reason, ...group }) => [
-    noted(text ?? code, `${code}, in ${phases.join(' and ')}`),
+    withNote(text ?? code, `${code}, in ${phases.join(' and ')}`),
     listGroup(group),
     state === 'blocker' || state === 'unverified'
-      ? tag('strong', say(DECISIONS, state))
-      : [say(DECISIONS, state), tag('small', [`By: ${by ?? NOT_RECORDED} `, at === null ? '' : time(at)])],
+      ? tag('strong', wordingOf(DECISIONS, state))
+      : [wordingOf(DECISIONS, state), tag('small', [`By: ${by ?? NOT_RECORDED} `, at === null ? '' : time(at)])],
     reason ?? NOT_RECORDED,
   ]);
   const exclusionRows = exclusions.map((one) => [
@@ -262,6 +270,7 @@ function describeDetails(details: Readonly<Record<string, unknown>>): string {
     .join('; ');
 }
 
+/** Renders the note for evidence that was not recorded. `phase` is the phase at whose end the hub records it. */
 function missing(outcome: Leg['outcome'], phase: string): Content {
   return tag(
     'p',
@@ -280,20 +289,22 @@ function list(items: readonly string[]): Content {
   );
 }
 
-function noted(content: Content, note: string): Content {
+/** Returns the content followed by the note in small print, unless the note is empty. */
+function withNote(content: Content, note: string): Content {
   return note === '' ? content : [content, tag('small', note)];
 }
 
-function say(words: Words, code: string, otherwise: string = code): string {
+/** Returns the wording for a code, or `otherwise` if the table has none. */
+function wordingOf(words: Words, code: string, otherwise: string = code): string {
   return Object.hasOwn(words, code) ? String(words[code]) : otherwise;
 }
 
 function actor({ by }: Act): Content {
-  return by.kind === 'hub' ? 'the hub' : noted(by.id, by.verified ? '' : 'self-reported name');
+  return by.kind === 'hub' ? 'the hub' : withNote(by.id, by.verified ? '' : 'self-reported name');
 }
 
 function when({ at, record }: Act): Content {
-  return noted(time(at), `record ${record}`);
+  return withNote(time(at), `record ${record}`);
 }
 
 function time(at: string): Content {

@@ -1,7 +1,12 @@
-/** Picks the audit records that a report rests on. Creating and verifying a report use the same rule, so neither can omit one. */
+/**
+ * Selects the audit records on which a rotation's report is based. Creating and verifying a report use this same
+ * selection, so neither can omit a record.
+ *
+ * A "leg" is one pass through the phases. A database rotation has two, and the id of the second ends in `-back`.
+ */
 import { type LogRecord, numberOf, readRecord, textOf } from './read-record.ts';
 
-/** Changes of a secret that alter what a running rotation waits for. */
+/** The changes to a secret that alter what a running rotation waits for. */
 const DECISIONS: ReadonlySet<string> = new Set([
   'secret.acceptance_withdrawn',
   'secret.copy_dismissed',
@@ -13,14 +18,17 @@ const DECISIONS: ReadonlySet<string> = new Set([
 ]);
 const VERSION_CHANGES: ReadonlySet<string> = new Set(['version.enabled', 'version.disabled', 'version.destroyed']);
 
-/** All legs share one report, under the id of the first. */
+/** Returns the id of the report that covers a rotation. All passes share one report, under the id of the first pass. */
 export function reportIdOf(rotation: string): string {
   return rotation.replace(/-back\d*$/, '');
 }
 
-/** Takes records in the order of the log. It needs none from before the start, so older archives can be discarded. */
+/**
+ * Collects the records of one report. Add records in the order of the log. Records from before the rotation's start are
+ * not needed, so older archives can be discarded.
+ */
 export class RecordSelection {
-  /** The records of each leg. Each list begins with the start. */
+  /** The records of each pass. Each list begins with the `rotation.started` record. */
   readonly legs: [LogRecord, ...LogRecord[]][] = [];
   readonly #id: string;
   #isDeleted = false;
@@ -29,7 +37,10 @@ export class RecordSelection {
     this.#id = reportIdOf(rotation);
   }
 
-  /** Parses only the lines that can matter, because an export has millions. */
+  /**
+   * Adds one line of an audit export, and ignores it if it is not valid JSON. It parses only lines whose action can be
+   * relevant, because an export can have millions of lines.
+   */
   addLine(line: Uint8Array): void {
     const text = Buffer.from(line.buffer, line.byteOffset, line.length).toString();
     if (!/"action":"(?:rotation|secret|version|audit)\./.test(text)) return;
@@ -41,13 +52,16 @@ export class RecordSelection {
     }
   }
 
+  /** Keeps the record if it belongs to the report. Ignores actions that did not succeed, and `rotation.batch`. */
   add(record: LogRecord): void {
     if (record.outcome !== 'done' || record.action === 'rotation.batch') return;
     if (reportIdOf(record.target) === this.#id && 'phase' in record.details) this.#addStep(record);
     else this.#addRelated(record);
   }
 
-  /** A record about the rotation itself continues its leg, or starts one. A later leg needs the first. */
+  /**
+   * Adds a record about the rotation itself to its pass, or starts a pass. A later pass is ignored without the first.
+   */
   #addStep(record: LogRecord): void {
     const { action, target } = record;
     const leg = this.legs.find(([start]) => start.target === target);
@@ -58,7 +72,7 @@ export class RecordSelection {
   #addRelated(record: LogRecord): void {
     for (const leg of this.legs)
       if (isAdoptionOf(leg, record) || (!this.#isDeleted && isAboutSecretOf(leg, record))) leg.push(record);
-    // Later records are about a new secret with the same name, which starts at version 1 again.
+    // After the secret is deleted, records with its name are about a new secret, which starts at version 1 again.
     const secret = this.legs[0]?.[0].details['secret'];
     this.#isDeleted ||= record.action === 'secret.deleted' && record.target === secret;
   }
@@ -66,13 +80,19 @@ export class RecordSelection {
 
 type Leg = readonly [start: LogRecord, ...LogRecord[]];
 
-/** The hub has signed a range of records that it did not write itself, and the range includes one of this leg. */
+/**
+ * Returns whether the record says that the hub signed a range of records that it did not write itself, and that range
+ * includes a record of this pass.
+ */
 function isAdoptionOf(leg: Leg, { action, details }: LogRecord): boolean {
   const isInRange = ({ seq }: LogRecord): boolean => seq >= numberOf(details['from']) && seq <= numberOf(details['to']);
   return action === 'audit.adopted' && leg.some(isInRange);
 }
 
-/** What happens to the version that the leg takes out of use, at any time, and what affects the leg while it runs. */
+/**
+ * Returns whether a record about the secret belongs to the pass. Changes to the version that the pass retires belong to
+ * it at any time. Decisions about the secret, and the start of the next rotation, belong to it only while it runs.
+ */
 function isAboutSecretOf(leg: Leg, { action, target, details }: LogRecord): boolean {
   const { secret, from, to } = leg[0].details;
   const isNextRotation = action === 'rotation.started';
@@ -83,7 +103,10 @@ function isAboutSecretOf(leg: Leg, { action, target, details }: LogRecord): bool
   return end === undefined && (DECISIONS.has(action) || isNextRotation);
 }
 
-/** A superseded rotation of the master key has no last record. The start of the next rotation ends it. */
+/**
+ * Returns the record that ended the pass, or `undefined` if it is still running. A superseded rotation of the master
+ * key has no final record of its own, so the start of the next rotation counts as its end.
+ */
 export function findEnd(leg: readonly LogRecord[]): LogRecord | undefined {
   return sinceReopening(leg).find(({ action, target, details }) =>
     target === leg[0]?.target
@@ -97,7 +120,7 @@ export function isReopening({ action, details }: LogRecord): boolean {
   return action === 'rotation.rolled_back' && ['disable', 'done'].includes(textOf(details['out_of']));
 }
 
-/** The records from the start of that rollback on, or all records if there was none. */
+/** Returns the records from the last such rollback on (see `isReopening`), or all records if there was none. */
 export function sinceReopening(records: readonly LogRecord[]): readonly LogRecord[] {
   return records.slice(Math.max(0, records.findLastIndex(isReopening)));
 }

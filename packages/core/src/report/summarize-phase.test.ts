@@ -24,7 +24,7 @@ it.each([
   expect(refusals?.rows).toMatchObject([{ result }]);
 });
 
-it('dates a new refusal, but not one that an earlier release stored', () => {
+it('records the time of a new refusal, but not of one that an earlier release stored', () => {
   expect(dateRefusal(refusesOld, acceptsBoth, 5).refusedAtMs).toBe(5);
   expect(dateRefusal(refusesOld, refusesOld, 5)).toEqual(refusesOld);
 });

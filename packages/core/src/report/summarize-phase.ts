@@ -1,4 +1,10 @@
-/** Condenses the hub's view at the end of a phase for the audit log. The hub forgets that view when the rotation ends. */
+/**
+ * Condenses what the hub knows at the end of a rotation's phase into evidence of a limited size, which the hub writes
+ * to the audit log. The hub discards the details when the rotation ends, so reports rely on this summary.
+ *
+ * The "retiring" version is the one being taken out of use: the old version, or the new one during a rollback. A
+ * "verifier" is a program that checks the secret in incoming requests.
+ */
 
 import { isHealthCheck } from '../rotation/evidence/checked-services.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
@@ -35,7 +41,7 @@ export interface PhaseView {
   readonly rotation: Rotation;
   readonly blockers: readonly Blocker[];
   readonly unverified?: readonly Unverified[];
-  /** Only shared tokens have these. */
+  /** The hosts, services and callers that use the secret. Present only for shared tokens. */
   readonly participants?: readonly Participant[];
   readonly issuer?: TestingIssuer | undefined;
 }
@@ -43,7 +49,7 @@ export interface PhaseView {
 /** What the hub knows besides its view of the rotation. */
 export interface PhaseContext {
   readonly departed: Group;
-  /** Of the whole fleet. */
+  /** The active hosts of the whole fleet, including those that do not have the secret. */
   readonly activeHosts: readonly string[];
   /** `null` for a key, which has no callers. */
   readonly quietWindowMs: number | null;
@@ -57,6 +63,11 @@ interface Answer extends Omit<Entry<RefusalRow>, 'firstAt' | 'lastAt'> {
   readonly at: string | null;
 }
 
+/**
+ * Returns the evidence for the phase that is ending. It always lists the remaining blockers and unverified items. If
+ * the view has participants, `observe` and `reverting` add the search for copies and the last uses, and `disable` and
+ * `withdrawing` add the tests of verifiers.
+ */
 export function summarizePhase(view: PhaseView, { departed, activeHosts, quietWindowMs }: PhaseContext): PhaseEvidence {
   const { rotation, participants } = view;
   const isProbed = rotation.phase === 'disable' || rotation.phase === 'withdrawing';
@@ -72,7 +83,10 @@ export function summarizePhase(view: PhaseView, { departed, activeHosts, quietWi
   };
 }
 
-/** The decisions of operators come first, so that the limit cuts them last. */
+/**
+ * Lists the unverified items and the blockers. Items that operators have accepted come first, so that the size limit
+ * drops them last. If there are too many rows, the descriptions are omitted, so that more rows can be merged.
+ */
 function listItems({ rotation, blockers, unverified = [] }: PhaseView): ItemRow[] {
   const toEntry = (item: Unverified, state: string): Entry<ItemRow> => ({
     who: item.who,
@@ -83,7 +97,8 @@ function listItems({ rotation, blockers, unverified = [] }: PhaseView): ItemRow[
     reason: item.accepted?.reason ?? null,
     at: item.isWarning ? null : toTime(item.accepted?.atMs),
   });
-  // A deadline and an issuer's new value end their phase while the view still waits for them.
+  // A deadline, or the arrival of an issuer's new value, ends the phase while the view still lists the wait for it as a
+  // blocker. Leave those out.
   const open = blockers.filter(
     ({ code, who }) => code !== 'deadline_pending' && !(rotation.lacksValue && who.startsWith('issuer:')),
   );
@@ -101,7 +116,10 @@ function stateOf({ accepted, isWarning }: Unverified): string {
   return accepted.inAdvance ? 'accepted_in_advance' : 'accepted';
 }
 
-/** Other places quote the error of a store, an issuer or a command. Nothing could remove a secret from the log again. */
+/**
+ * Removes a blocker's `place` unless it is a path. In other blockers, that field quotes the error of a store, an issuer
+ * or a command, which could contain a secret. A secret could never be removed from the audit log.
+ */
 function withoutOutput(blocker: Blocker): Blocker {
   const isPath = blocker.code === 'copy_found' || blocker.code === 'path_unreadable';
   return isPath || blocker.place === undefined ? blocker : { ...blocker, place: '…' };
@@ -120,7 +138,10 @@ export function listHealthOnly({ participants = [] }: PhaseView): string[] {
   return participants.filter((one) => isHealthCheck(one) && !one.isGone && !one.isReleased).map(({ id }) => id);
 }
 
-/** One row for each verifier. In a large fleet, one row for the instances of a service that gave the same answer. */
+/**
+ * Lists whether each verifier refuses the retiring version, with those that do not refuse it first. Above `MAX_ROWS`
+ * verifiers, the instances of a service that gave the same answer share one row.
+ */
 function listRefusals({ rotation, participants = [], issuer }: PhaseView): RefusalRow[] {
   const answers = [
     ...listIssuerTests(rotation, issuer).map(
@@ -138,15 +159,17 @@ function listRefusals({ rotation, participants = [], issuer }: PhaseView): Refus
   });
 }
 
+/** Returns what a verifier's last probe shows about the retiring version. */
 function answerOf(rotation: Rotation, { id: who, probe, probedBy }: Participant): Answer {
   const version = retiringVersion(rotation);
   const testedBy = probedBy === 'hub' ? 'hub' : 'agent';
-  // A service that refuses every token may only be broken.
+  // A refusal counts only if the service accepts the other version. One that refuses every token may simply be broken.
   if (probe?.randomRefused && probe.refuses.includes(version) && probe.accepts.includes(stayingVersion(rotation)))
     return { who, testedBy, result: 'refused', at: toTime(probe.refusedAtMs) };
   return { who, testedBy, result: probe?.accepts.includes(version) ? 'accepted' : 'unknown', at: null };
 }
 
+/** Returns the time of the last use of the retiring version, and its 20 most recent callers. */
 function summarizeUsage(participants: readonly Participant[], quietWindowMs: number): Usage {
   const uses = participants
     .flatMap(({ id, evidence }) => evidence?.sources.map((source) => ({ who: id, source })) ?? [])
@@ -165,19 +188,20 @@ function summarizeUsage(participants: readonly Participant[], quietWindowMs: num
   return { quietWindowMs, lastAt: toTime(lastMs), callers: { rows: rows.map(toRow), omitted } };
 }
 
+/** Summarizes the hosts' scans. A scan counts only if it was requested in this phase and the host had the token. */
 function summarizeSearch(
   rotation: Rotation,
   participants: readonly Participant[],
   activeHosts: readonly string[],
 ): Search {
   const hosts = participants.filter((one) => one.kind === 'host' && !one.isReleased && !isEvicted(one));
-  const counts = ({ askedAtMs, gaps }: HostScan): boolean =>
+  const isUsable = ({ askedAtMs, gaps }: HostScan): boolean =>
     askedAtMs >= rotation.phaseStartedAtMs && !gaps?.some(({ code }) => code === 'token_not_held');
-  const scans = hosts.flatMap(({ id, scan }) => (scan !== null && counts(scan) ? { ...scan, who: id } : []));
+  const scans = hosts.flatMap(({ id, scan }) => (scan !== null && isUsable(scan) ? { ...scan, who: id } : []));
   const searched = new Set(scans.map(({ who }) => who));
   const isIncomplete = (scan: HostScan): boolean =>
     findScanGap(scan) !== null || (scan.more > 0 && scan.moreOf?.includes(retiringVersion(rotation)) !== false);
-  // Bounded, because a host can report any number.
+  // The sum is capped, because a host can report any number.
   const sum = (read: (scan: HostScan) => number | undefined): number =>
     scans.reduce((total, scan) => Math.min(total + (read(scan) ?? 0), Number.MAX_SAFE_INTEGER), 0);
   const paths = Map.groupBy(
@@ -230,7 +254,10 @@ function listFindings(
   ];
 }
 
-/** `toJSON` gives `null` for an invalid time. An error here would keep a deadline from taking effect. */
+/**
+ * Returns the time in ISO format, or `null` if it is missing or invalid. It must not throw, because an error here would
+ * keep a deadline from taking effect.
+ */
 function toTime(ms: number | undefined): string | null {
   return new Date(ms ?? Number.NaN).toJSON();
 }

@@ -65,7 +65,7 @@ describe('a token', () => {
     ]);
   });
 
-  it('inherits the reasons of its first leg, without repeating one', () => {
+  it('inherits the reasons of its first pass, without repeating one', () => {
     const inherited: VerificationGap[] = [{ code: 'excluded', who: groupOf(['off']) }, { code: 'not_recorded' }];
     expect(codesOf({ ...finished(), excluded: ['off'], inherited })).toEqual(['excluded', 'not_recorded']);
   });
@@ -169,7 +169,7 @@ describe('other kinds', () => {
   });
 });
 
-describe('the words', () => {
+describe('the descriptions of the reasons', () => {
   it('name the first participants, and count the others', () => {
     const who = groupOf(['a', 'b/api', 'c', 'd', 'e']);
     expect(describeVerification('fleet', [{ code: 'excluded', who }], (word) => `<${word}>`)).toMatchObject({

@@ -1,6 +1,8 @@
 /**
- * Decides whether a finished rotation is verified. It reads the evidence that the audit log gets at the end of each phase,
- * so its reasons have the codes of the gaps in the rotation's report.
+ * Decides whether a finished rotation is "verified", which means that its evidence shows that the old version no longer
+ * works. If not, it lists the reasons, such as a forced phase, an excluded host, or a server that was not seen to
+ * refuse the old version. It reads the evidence that the hub writes to the audit log at the end of each phase, so its
+ * reasons use the same codes as the gaps in the rotation's report.
  */
 import type { Phase, Rotation } from '../rotation/model/phases.ts';
 import { findUnrefused, hasTestedService, isRegularEnd } from './find-gaps.ts';
@@ -13,17 +15,21 @@ export interface PhaseEnd {
   readonly next: Phase;
   /** Why the phase ended, as in its audit record. */
   readonly because: string;
-  /** The unverified items that the phase passed. */
+  /** The unverified items that remained when the phase ended. */
   readonly risks: Bounded<Group & { readonly code: string }>;
   readonly refusals: Bounded<RefusalRow> | null;
   readonly evicted: Group;
 }
 
 export interface FinishedRotation extends Pick<Rotation, 'reason' | 'excluded'> {
-  /** Servers test a `token`, which includes a login. A `key` signs or encrypts. Agents and the hub use the other kinds. */
+  /**
+   * What was rotated. A `token`, which includes a login, is checked by servers. A `key` signs or encrypts. The other
+   * kinds are used by agents and the hub.
+   */
   readonly kind: 'token' | 'key' | Exclude<Leg['kind'], 'secret'>;
-  /** In order. `null` stands for phases whose record is damaged. */
+  /** The ends of the phases, in order. `null` stands for phases whose record is damaged. */
   readonly phases: readonly (PhaseEnd | null)[];
+  /** The hosts that had not switched when the old version stopped being accepted. */
   readonly cutOff: readonly string[];
   /** The programs that were paused at any time during the rotation, as `HOST/NAME`. */
   readonly paused?: readonly string[];
@@ -31,7 +37,10 @@ export interface FinishedRotation extends Pick<Rotation, 'reason' | 'excluded'> 
   readonly healthOnly?: readonly string[];
   /** Whether its deadline had passed when it finished. */
   readonly isPastDeadline: boolean;
-  /** For the return to a database's original login: the reasons of the first leg, which disabled the old password. */
+  /**
+   * For the second pass of a database rotation, which returns to the original login: the reasons why the first pass is
+   * not verified. They count because the first pass disabled the old password.
+   */
   readonly inherited?: readonly VerificationGap[];
 }
 
@@ -46,7 +55,10 @@ export type VerificationGap =
 
 export const NOT_RECORDED: readonly VerificationGap[] = [{ code: 'not_recorded' }];
 
-/** Risks that hide or harm callers, and leave the tests of servers intact. A code that is in no list counts against a rotation. */
+/**
+ * Risks that do not count against verification. They mean that callers may be unknown or may fail, but they do not
+ * weaken the tests of servers. A code that is in none of the three lists always counts against verification.
+ */
 const ABOUT_CALLERS: ReadonlySet<string> = new Set([
   'caller_ambiguous',
   'caller_not_switched',
@@ -72,10 +84,16 @@ const ABOUT_CALLERS: ReadonlySet<string> = new Set([
   'usage_unsupported',
 ]);
 
-/** A connection that outlasts the old version belongs to a caller. After a leak, that caller may be the attacker. */
+/**
+ * Risks that a connection outlasts the old version. They count only after a leak: such a connection belongs to a
+ * caller, and after a leak that caller may be the attacker.
+ */
 const ABOUT_CONNECTIONS: ReadonlySet<string> = new Set(['connections_open', 'connections_unknown', 'sessions_unseen']);
 
-/** Places in which a copy may remain. Tested servers reject a copy of a token, but nothing rejects a copy of a key. */
+/**
+ * Risks that the search has missed a copy. They count only for a key: tested servers reject a copy of a token, but
+ * nothing rejects a copy of a key.
+ */
 const ABOUT_COPIES: ReadonlySet<string> = new Set([
   'link_unfinished',
   'more_gaps',
@@ -91,9 +109,10 @@ const ABOUT_COPIES: ReadonlySet<string> = new Set([
   'token_not_held',
 ]);
 
+/** Reduces the evidence of a phase to the part that `findVerificationGaps` needs. */
 export function toPhaseEnd(step: Pick<PhaseEnd, 'phase' | 'next' | 'because'>, evidence: PhaseEvidence): PhaseEnd {
   const { items, refusals, evicted } = evidence;
-  // Only a forced end passes a blocker, and that is a reason of its own.
+  // Blockers are left out. They remain only if the phase was forced to end, which is reported as its own reason.
   const rows = items.rows
     .filter(({ state }) => state !== 'blocker')
     .map(({ code, names, count }) => ({ code, names, count }));
@@ -103,7 +122,7 @@ export function toPhaseEnd(step: Pick<PhaseEnd, 'phase' | 'next' | 'because'>, e
 /** Returns the reasons why a rotation that has reached `done` is not verified. It is verified if there are none. */
 export function findVerificationGaps(rotation: FinishedRotation): VerificationGap[] {
   const phases = rotation.phases.filter((one) => one !== null);
-  // The last two phases count. A risk of an earlier phase either appears in them again, or was fixed.
+  // Only the risks of the last two phases count. A risk of an earlier phase either appears in them again, or was fixed.
   const beforeDisable = phases.findLast(({ next }) => next === 'disable');
   const last = phases.findLast(({ next }) => next === 'done');
   const decisive = [beforeDisable, last].filter((one) => one !== undefined);
@@ -111,28 +130,29 @@ export function findVerificationGaps(rotation: FinishedRotation): VerificationGa
   const isRecorded = decisive.length === 2 && phases.length === rotation.phases.length;
   const refusals = last?.refusals ?? null;
   const isUntested = rotation.kind === 'token' && refusals !== null && !hasTestedService(refusals.rows);
-  const isCut = decisive.some((one) => one.risks.omitted + (one.refusals?.omitted ?? 0) > 0);
+  const hasOmittedRows = decisive.some((one) => one.risks.omitted + (one.refusals?.omitted ?? 0) > 0);
   const gaps: VerificationGap[] = [
     ...(isRecorded && (refusals !== null || !hasServers) ? [] : NOT_RECORDED),
     ...(isUntested ? [{ code: 'no_service' } as const] : []),
-    ...about('health_only', groupOf(isUntested ? [] : (rotation.healthOnly ?? []))),
-    ...about('paused', groupOf(rotation.paused ?? [])),
+    ...gapIfAny('health_only', groupOf(isUntested ? [] : (rotation.healthOnly ?? []))),
+    ...gapIfAny('paused', groupOf(rotation.paused ?? [])),
     ...listForced(rotation, phases),
-    ...about('cut_off', groupOf(rotation.cutOff)),
-    ...about('excluded', groupOf(rotation.excluded.filter((name) => !name.startsWith('caller:')))),
-    ...about('evicted', last?.evicted ?? groupOf([])),
-    ...about('refusal_unseen', findUnrefused(refusals?.rows ?? [])),
+    ...gapIfAny('cut_off', groupOf(rotation.cutOff)),
+    ...gapIfAny('excluded', groupOf(rotation.excluded.filter((name) => !name.startsWith('caller:')))),
+    ...gapIfAny('evicted', last?.evicted ?? groupOf([])),
+    ...gapIfAny('refusal_unseen', findUnrefused(refusals?.rows ?? [])),
     ...listRisks(rotation, decisive, isUntested),
-    ...(isCut ? [{ code: 'rows_omitted' } as const] : []),
+    ...(hasOmittedRows ? [{ code: 'rows_omitted' } as const] : []),
     ...(rotation.inherited ?? []),
   ];
   return [...new Map(gaps.map((gap) => [JSON.stringify(gap), gap])).values()];
 }
 
-function about(code: GroupCode, who: Group): VerificationGap[] {
+function gapIfAny(code: GroupCode, who: Group): VerificationGap[] {
   return who.count === 0 ? [] : [{ code, who }];
 }
 
+/** Returns a reason for each phase that ended without waiting for its evidence. */
 function listForced(
   { kind, reason, isPastDeadline }: FinishedRotation,
   phases: readonly PhaseEnd[],
@@ -146,7 +166,10 @@ function listForced(
   return isCutShort && forced.length === 0 ? [{ code: 'phase_forced', phase: 'disable', because: 'deadline' }] : forced;
 }
 
-/** `isUntested`: the reason `no_service` is listed already, and the items that say the same would repeat it. */
+/**
+ * Returns a reason for each kind of risk that weakens the proof. If `isUntested` is set, the caller already lists the
+ * reason `no_service`, so risks that say the same are left out.
+ */
 function listRisks(rotation: FinishedRotation, phases: readonly PhaseEnd[], isUntested: boolean): VerificationGap[] {
   const rows = phases
     .flatMap(({ risks }) => risks.rows)
