@@ -1,4 +1,15 @@
-/** Decides whether the agent may write to a store, and what becomes of the store's earlier versions. */
+/**
+ * Pure functions that decide whether the agent may write to a store (a secret manager, a Kubernetes Secret or a
+ * command), and whether the store's earlier versions should be enabled, disabled or destroyed. `store-destination.ts`
+ * and `earlier-versions.ts` carry out the decisions.
+ *
+ * The decisions compare three inputs: `wanted`, the content for the host's assignment (the versions of the secret that
+ * it should accept and send); `record`, what the agent remembers about the store; and what it has just read.
+ *
+ * As a rule, the agent replaces only an empty value, a marker (a placeholder that invites it to write), or a value that
+ * it recognizes as a version of this secret. Restoring content that another writer has reset is a repair. Repairs are
+ * rate-limited, so that the agent does not compete with that writer indefinitely.
+ */
 
 import { hash } from 'node:crypto';
 import { secretOf } from '@rollcall/core/issuers';
@@ -16,34 +27,55 @@ import type { OwnContent, StoreRecord, StoreVersion } from './store-record.ts';
 
 /** Bounds the record if someone changes other keys of the secret very often. */
 const REMEMBERED_VERSIONS = 100;
-/** How far an agent looks back in a store that it has not examined before. */
+/** How many earlier versions the agent reads in a store that it has not examined before. */
 const INHERITED_VERSIONS = 20;
 
 /**
- * `repair` is a write that counts against the bound, and `exhausted` is one past it. `ask`: the decision needs new advice
- * from the hub. `unconfirmed`: the hub gives none. `modified`: the value is someone else's.
+ * What to do with a store.
+ * - `nothing`: it already has the wanted content.
+ * - `write`: write the content.
+ * - `repair`: write the content, and count the write against the limit on repairs.
+ * - `ask`: get new advice from the hub, and decide again.
  */
 export type StoreDecision = 'nothing' | 'write' | 'repair' | 'ask' | Unproven;
+/**
+ * Why the agent cannot confirm the store's content, and does not write.
+ * - `waiting`: the situation should resolve itself, for example when the hub answers.
+ * - `unconfirmed`: the hub has not confirmed that this host's assignment is the latest.
+ * - `exhausted`: the limit on repairs is reached.
+ * - `modified`: the value is someone else's.
+ */
 export type Unproven = 'waiting' | 'unconfirmed' | 'exhausted' | 'modified';
 
-/** What the hub says about a finding in a store. */
+/** The hub's answer about an unexpected value in a store. */
 export interface Advice {
-  /** `asking`: the answer is due. `unconfirmed`: the hub is away or in doubt. `expired`: too old to justify a write. */
+  /**
+   * `asking`: the answer is still expected. `unconfirmed`: the hub is unreachable or does not confirm the assignment.
+   * `confirmed`: the assignment is the latest. `expired`: the confirmation is too old to justify a write.
+   */
   readonly state: 'asking' | 'unconfirmed' | 'confirmed' | 'expired';
+  /** The version that a running rotation leads to. */
   readonly target?: number | undefined;
-  /** The retired tokens in the finding. */
+  /** The retired tokens (old versions that the hub knows by digest) that occur in the value. */
   readonly retired: readonly KnownContent[];
 }
 
 export interface Circumstances {
-  /** The hub has confirmed the agent's state since its start, so the state does not come from a backup. */
+  /** Whether the hub has confirmed the agent's state since its start, which shows that it is not from a backup. */
   readonly isConfirmed: boolean;
   readonly nowMs: number;
   readonly advice?: Advice | undefined;
-  /** A writer other than an agent has replaced the current value with an earlier one, so this agent is not behind. */
+  /**
+   * Whether a writer other than an agent has replaced the current value with an earlier one. The agent then knows that
+   * it is not out of date, and need not ask the hub.
+   */
   readonly isUndone?: boolean;
 }
 
+/**
+ * Decides what to do with a store whose content is `stored`, or `undefined` if the secret does not exist there. If the
+ * result is `ask`, call again with the hub's `advice`.
+ */
 export function planStore(
   wanted: WantedContent,
   record: StoreRecord,
@@ -57,20 +89,26 @@ export function planStore(
   if ([...present.values(), found.get(WHOLE_VALUE)].some((value) => isHandOver(textOf(value))))
     return onceConfirmed('write');
   // The first write for an assignment does not count as a repair, and a failed repair counts only once.
-  const isFirst = record.stamp !== wanted.stamp;
+  const isFirstWrite = record.stamp !== wanted.stamp;
   const repair = mayRepair(record, nowMs) ? 'repair' : 'exhausted';
-  const write = isFirst || record.unfinished?.over === nameOf(stored) ? 'write' : repair;
+  const write = isFirstWrite || record.unfinished?.over === nameOf(stored) ? 'write' : repair;
+  // The store contains only what the agent last wrote, or nothing. Updating that content for a new assignment needs no
+  // confirmation, but filling an empty store or restoring lost keys does.
   if ([...present].every(([key, value]) => isRecorded(record, key, value)))
-    return isFirst && present.size > 0 ? write : onceConfirmed(write);
-  if (isFirst && keepsDisabledToken(wanted, record, present)) return onceConfirmed(write);
-  // A host without the secret cannot tell its earlier content from that of a successor.
-  if (wanted.stamp === 'withdrawn') return isFirst && isRecognized(wanted, present) ? onceConfirmed(write) : 'modified';
+    return isFirstWrite && present.size > 0 ? write : onceConfirmed(write);
+  if (isFirstWrite && keepsDisabledToken(wanted, record, present)) return onceConfirmed(write);
+  // A host that has lost the secret cannot tell its own earlier content from that of a host that has taken over.
+  if (wanted.stamp === 'withdrawn')
+    return isFirstWrite && isRecognized(wanted, present) ? onceConfirmed(write) : 'modified';
   if (isUndone) return onceConfirmed(write);
 
   return advice === undefined ? 'ask' : planReplacement(wanted, record, found, advice, write);
 }
 
-/** For a value that the agent did not leave in the store. */
+/**
+ * Decides about a value that differs from what the agent last wrote. Returns `write`, the caller's decision for a
+ * write, if the value is recognized and the hub confirms the assignment.
+ */
 function planReplacement(
   wanted: WantedContent,
   record: StoreRecord,
@@ -89,17 +127,20 @@ function planReplacement(
   if (!isOurs) return 'modified';
   if (advice.state === 'unconfirmed') return 'unconfirmed';
   if (advice.state === 'expired') return 'ask';
-  // Another agent has switched the store before this host's turn.
+  // If another agent has already written the rotation's new version, wait until this host is told to switch too.
   const ahead = wanted.known.find(({ version }) => version === advice.target && version !== wanted.version);
-  return ahead !== undefined && agrees(ahead.entries, present) ? 'waiting' : write;
+  return ahead !== undefined && matchesOnCommonKeys(ahead.entries, present) ? 'waiting' : write;
 }
 
-/** Tells two states of a store apart, also if it has no versions. */
+/** Returns a string that identifies the state of a store, even if the store has no version numbers. */
 export function nameOf(stored: StoredSecret | undefined): string {
   return stored === undefined ? 'none' : `${stored.version} ${digestOfEntries(stored.entries)}`;
 }
 
-/** The first content stays, because deployment tools most often still have the imported value. */
+/**
+ * Returns the record's list of written contents with `wanted` added. When the list is full, the oldest are dropped,
+ * except the first, because deployment tools most often still contain the imported value.
+ */
 export function withContent({ contents = [] }: StoreRecord, wanted: WantedContent): readonly OwnContent[] {
   const digest = digestOfEntries(wanted.entries);
   if (contents.some((one) => one.digest === digest)) return contents;
@@ -108,31 +149,40 @@ export function withContent({ contents = [] }: StoreRecord, wanted: WantedConten
   return all.toSpliced(1, all.length - REMEMBERED_VERSIONS);
 }
 
+/** Returns the record's entry for `found` if the agent has written, or tried to write, exactly this content before. */
 function findContent({ contents }: StoreRecord, wanted: WantedContent, found: Entries): OwnContent | undefined {
   const digest = digestOfEntries(ownEntries(wanted, found));
   return contents?.find((one) => one.digest === digest);
 }
 
+/** Returns the entries of `found` under the keys that the agent manages. */
 function ownEntries({ entries, absentKeys }: WantedContent, found: Entries): Entries {
   return new Map([...found].filter(([key]) => entries.has(key) || absentKeys.includes(key)));
 }
 
-/** An empty value counts as lost. */
+/** Returns the entries under the agent's keys that are not empty. An empty value counts as lost. */
 function presentEntries(wanted: WantedContent, found: Entries): Entries {
   return new Map([...ownEntries(wanted, found)].filter(([, value]) => textOf(value) !== ''));
 }
 
-/** Whether senders get another of the known tokens, or every changed key has the value for one of them. */
+/**
+ * Whether the store was reset to known content: callers would read another of the known tokens, or every changed key
+ * has the value for one of them.
+ */
 function isReverted(wanted: WantedContent, record: StoreRecord, present: Entries): boolean {
   const isKnown = ([key, value]: readonly [string, Uint8Array]): boolean =>
     isRecorded(record, key, value) ||
     (wanted.absentKeys.includes(key) && wanted.known.some(({ token }) => textOf(token) === textOf(value))) ||
     [wanted, ...wanted.known].some(({ entries }) => textOf(entries.get(key)) === textOf(value));
   const others = wanted.known.filter(({ version }) => version !== wanted.version);
-  return others.some(({ entries }) => agrees(entries, present)) || [...present].every(isKnown);
+  return others.some(({ entries }) => matchesOnCommonKeys(entries, present)) || [...present].every(isKnown);
 }
 
-/** Also removes the keys that the agent wrote and no longer wants. */
+/**
+ * Returns the changes that bring `found` to the wanted content, or an empty map if it already matches. The changes are
+ * all wanted entries, plus `null` for each key to remove: those in `absentKeys`, and those that the agent wrote and no
+ * longer wants.
+ */
 export function changesFor(
   { entries, absentKeys }: WantedContent,
   record: StoreRecord,
@@ -149,11 +199,15 @@ export function changesFor(
   );
 }
 
+/** Whether `value` is what the agent last wrote, or last found to be correct, under `key`. */
 export function isRecorded({ keys }: StoreRecord, key: string, value: Uint8Array): boolean {
   return keys.some((one) => one.key === key && one.digest === hash('sha256', value));
 }
 
-/** Who has changed the agent's keys, if the store says. The name goes into messages. */
+/**
+ * Returns the name of the writer that changed the agent's keys, or `undefined` if the store does not report one. The
+ * name is sanitized and shortened, because it appears in messages.
+ */
 export function otherWriterOf(record: StoreRecord, stored: StoredSecret | undefined): string | undefined {
   const changed = record.keys.filter(
     ({ key }) => !isRecorded(record, key, stored?.entries.get(key) ?? new Uint8Array()),
@@ -162,30 +216,37 @@ export function otherWriterOf(record: StoreRecord, stored: StoredSecret | undefi
   return name?.replaceAll(/[^\w./-]/g, '?').slice(0, 64);
 }
 
-/** Whether the entries come from an import, or from an agent that has lost its record. */
+/**
+ * Whether the entries belong to this secret although the record does not list them, as after an import, or after the
+ * agent has lost its record.
+ */
 function isRecognized(wanted: WantedContent, present: Entries): boolean {
   const identifying = wanted.known.filter(({ entries }) => entries.size > 0);
-  if (identifying.length > 0) return identifying.some(({ entries }) => agrees(entries, present));
-  // A list contains a known token. A renewed certificate has the same SPIFFE ID and, usually, the same bundle.
+  if (identifying.length > 0) return identifying.some(({ entries }) => matchesOnCommonKeys(entries, present));
+  // No key identifies a single token. Accept a list that contains a known token, or any unchanged entry: a renewed
+  // certificate has the same SPIFFE ID and, usually, the same bundle.
   return [...present].some(
     ([key, value]) =>
       textOf(value) === textOf(wanted.entries.get(key)) || wanted.known.some(({ token }) => contains(value, token)),
   );
 }
 
-/** A change to one key must not keep a disabled token in the keys that are still as the agent wrote them. */
+/**
+ * Whether a key that is still as the agent wrote it contains a disabled token. Someone else's change to another key
+ * must not prevent the agent from removing that token.
+ */
 export function keepsDisabledToken({ known }: WantedContent, record: StoreRecord, present: Entries): boolean {
   const own = [...present].filter(([key, value]) => isRecorded(record, key, value));
   return known.some(({ token, isAccepted }) => !isAccepted && own.some(([, value]) => contains(value, token)));
 }
 
-/** `undefined` unless the version has one of the agent's tokens. */
+/** Returns the record entry for one version of the store, or `undefined` if it contains none of the agent's tokens. */
 export function describeVersion(
   record: StoreRecord,
   { version: storeVersion, entries }: StoredSecret,
   wanted: WantedContent,
 ): StoreVersion | undefined {
-  const known = wanted.known.find((one) => agrees(one.entries, entries));
+  const known = wanted.known.find((one) => matchesOnCommonKeys(one.entries, entries));
   const own = known
     ? { tokenDigest: hash('sha256', known.token), epoch: wanted.epoch }
     : findContent(record, wanted, entries);
@@ -197,7 +258,10 @@ export function describeVersion(
   return { storeVersion, digest: digestOfEntries(entries), tokenDigest, epoch, hasOtherKeys, state: 'enabled' };
 }
 
-/** Adds the version that the agent has read, and notes which tokens the assignment still names. */
+/**
+ * Returns `versions` with `seen`, the version that the agent has just read, added. Also updates the epoch of each
+ * version whose token the assignment still lists.
+ */
 export function withSeenVersion(
   versions: readonly StoreVersion[],
   seen: StoreVersion | undefined,
@@ -209,14 +273,23 @@ export function withSeenVersion(
   return [...renewed.filter((one) => one.storeVersion !== seen.storeVersion), seen].slice(-REMEMBERED_VERSIONS);
 }
 
-/** The numbers below `current`, in order. A secret that was deleted and created again starts at 1. */
+/**
+ * Returns the store's version numbers below `current` that the agent has yet to read, in ascending order and limited to
+ * the most recent. If `examined` is above `current`, the secret was deleted and created again, and counts as new.
+ */
 export function unexaminedVersions({ examined }: StoreRecord, current: number): number[] {
   const isNew = examined === undefined || examined > current;
   const first = Math.max(1, current - REMEMBERED_VERSIONS, isNew ? current - INHERITED_VERSIONS : examined + 1);
   return Array.from({ length: current - first }, (_, index) => first + index);
 }
 
-/** Destroying cannot be undone, so every doubt leads to `disabled`. */
+/**
+ * Returns the state that an earlier version of the store should have: `enabled` if the assignment accepts its token,
+ * `disabled` if the assignment lists the token as disabled, and otherwise `destroyed`.
+ *
+ * Destroying cannot be undone, so any doubt leads to `disabled` instead: the version has other people's keys, the
+ * assignment's list of disabled versions is full, or the epoch has changed, as it does when the hub is restored.
+ */
 export function wantedState(
   version: StoreVersion,
   { known }: Pick<WantedContent, 'known'>,
@@ -224,12 +297,13 @@ export function wantedState(
 ): VersionState {
   const named = known.find(({ token }) => hash('sha256', token) === version.tokenDigest);
   if (named !== undefined) return named.isAccepted ? 'enabled' : 'disabled';
-  // An assignment names only the newest disabled versions, and a restored hub may have lost a version.
+  // An assignment lists only the newest disabled versions, and a restored hub may have lost a version.
   const isListFull = known.filter(({ isAccepted }) => !isAccepted).length >= limits.refusedVersions;
   return isListFull || version.epoch !== epoch || version.hasOtherKeys ? 'disabled' : 'destroyed';
 }
 
-function agrees(known: Entries, found: Entries): boolean {
+/** Whether the two have at least one key in common, and the same value under every common key. */
+function matchesOnCommonKeys(known: Entries, found: Entries): boolean {
   const common = [...known].filter(([key]) => found.has(key));
   return common.length > 0 && common.every(([key, value]) => textOf(value) === textOf(found.get(key)));
 }
@@ -238,7 +312,7 @@ function contains(value: Uint8Array, token: Uint8Array): boolean {
   return Buffer.from(value).includes(secretOf(Buffer.from(token).toString()));
 }
 
-/** A value that someone stored with `echo` ends with a line break. */
+/** Returns the value as trimmed text, because a value that someone stored with `echo` ends with a line break. */
 function textOf(value: Uint8Array | undefined): string | undefined {
   return value && Buffer.from(value).toString().trim();
 }

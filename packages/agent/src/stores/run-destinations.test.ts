@@ -156,7 +156,7 @@ it('restarts a unit once for a store and a directory', async () => {
   expect(restarts()).toHaveLength(2);
 });
 
-it('takes a stale read neither as proof of a rollback nor as a reason to write again', async () => {
+it('neither confirms a rollback nor writes again because of a stale read', async () => {
   const { until, hold, nextMinute } = start(VAULT, first);
   await until({ version: 1 });
   const stale = vi
@@ -315,7 +315,7 @@ it('disables a version that it never saw, because a crash and a stale read made 
   expect(Object.fromEntries(store.states)).toEqual({ 2: 'disabled', 3: 'disabled' });
 });
 
-it('proves no rollback while a write without an answer may still arrive', async () => {
+it('does not confirm a rollback while a write without an answer may still arrive', async () => {
   const { until, hold, nextMinute } = start(VAULT, first);
   await until({ version: 1 });
   vi.spyOn(store, 'write').mockRejectedValueOnce(new PlatformError('unreachable', 'no answer'));
@@ -326,7 +326,7 @@ it('proves no rollback while a write without an answer may still arrive', async 
   await until({ version: 1, storeVersion: '3' });
 });
 
-it('leaves versions from before its time enabled if they have other keys', async () => {
+it('leaves versions that predate the agent enabled if they have other keys', async () => {
   store.versions.push({ token: tokenText(1), other: 'pinned' }, { token: 'unknown' }, { token: tokenText(1) });
   await start(VAULT, done).until({ version: 2 });
   expect([...store.states]).toEqual([['3', 'disabled']]);
@@ -350,7 +350,7 @@ it.each([
   expect(store.versions.at(-1)).toEqual({ token: state === 'drifted' ? token : tokenText(1) });
 });
 
-it('moves a store back only when the hub has confirmed the state, which may come from a backup', async () => {
+it('writes an older version only when the hub has confirmed the state, which may come from a backup', async () => {
   store.versions.push({ token: `${tokenText(2)}\n` });
   answer = { ...current, isCurrent: false };
   const { all, until, nextMinute } = start(VAULT, tokenAssignment({ versions: [1, 2] }), false);
@@ -464,7 +464,7 @@ it.each(['unreachable', 'refused'] as const)('retries by itself after store_%s, 
   await until({ state: 'reloaded', version: 1 });
 });
 
-it('takes a disabled token from verifiers although someone has changed another of its keys', async () => {
+it('removes a disabled token from a Secret although someone has changed another of its keys', async () => {
   const { until, hold } = start(KUBERNETES, switched);
   await until({ version: 2 });
   store.versions.push({ ...store.versions[0], env: 'edited' });
@@ -560,7 +560,7 @@ function withConsumers(byAgents: string[] = []) {
   };
 }
 
-it('tells consumers of no change for an adoption, a reordered list or its own restart', async () => {
+it('reports no change to consumers for an adoption, a reordered list or a restart of the agent', async () => {
   const { changes, apply } = withConsumers();
   apply({ SEND: `${tokenText(1)}\n` });
   const { until, hold } = start(BOTH, first);
@@ -576,7 +576,7 @@ it('tells consumers of no change for an adoption, a reordered list or its own re
   expect(changes()).toEqual([1, 1]);
 });
 
-it('dates the values by the store if it has lost its record during a rotation', async () => {
+it('takes the times of changes from the store if it has lost its record during a rotation', async () => {
   const { changes, apply } = withConsumers(['SEND', 'ACCEPT']);
   apply({ SEND: tokenText(2), ACCEPT: `${tokenText(2)}\n${tokenText(1)}\n` });
   await start(BOTH, switched).until({ state: 'reloaded' });
@@ -609,7 +609,7 @@ it.each([
   expect(store.versions.at(-1)).toEqual({ SEND });
 });
 
-it('names a writer that keeps undoing the switch, and holds the rotation until it has stopped', async () => {
+it('reports a writer that keeps undoing the switch, and blocks the rotation until it has stopped', async () => {
   const { apply } = withConsumers();
   const { all, until, hold, nextMinute } = start(BOTH, first);
   await until({ state: 'reloaded' });

@@ -1,4 +1,11 @@
-/** Runs one loop for the directories and one for each store and managed file, so that a slow one delays nothing else. */
+/**
+ * Runs the background loops that write this host's secrets to their destinations, and presents them as one
+ * `TokenFiles`.
+ *
+ * All token directories share one loop. Each store (a secret manager, a Kubernetes Secret or a command) and each
+ * managed file (an operator's own file, in which the agent replaces the secret) has its own, so that a slow destination
+ * does not delay the others.
+ */
 import { addAbortListener, setMaxListeners } from 'node:events';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import type { FindIdentity } from '../identities/svid.ts';
@@ -16,9 +23,15 @@ import type { StorePorts } from './store-ports.ts';
 import { storeIdOf } from './store-record.ts';
 import { type InTurn, takeTurns } from './take-turns.ts';
 
-/** For each kind of store. Hundreds of simultaneous requests or commands would all time out. */
+/**
+ * The limit on concurrent updates for each kind of store. Hundreds of requests or commands at once would all time out.
+ */
 const STORES_AT_ONCE = 16;
 
+/**
+ * Creates the loops for the token files in `initial`, with `initiallyHeld` as the host's assignments. They start when
+ * `run` is called, and `configure` adds loops for new destinations.
+ */
 export function createDestinations(
   ports: TokenFilePorts & StorePorts & ManagedPorts,
   initial: readonly TokenFileConfig[],
@@ -28,24 +41,30 @@ export function createDestinations(
   const reloads = createReloads(ports);
   const stopping = new AbortController();
   const directories = createTokenFiles(ports, [], initiallyHeld, { changed, reloads });
-  /** The loop of a store that is no longer configured stays idle, so that two loops never write to one store. */
+  /**
+   * The loops by store id; the directories have the empty id. The loop of a store that is no longer configured stays
+   * here idle, so that two loops never write to one store.
+   */
   const loops = new Map([['', directories]]);
   let running: Promise<void>[] | undefined;
-  let order: ReadonlyMap<string, number> = new Map();
+  let positionByName: ReadonlyMap<string, number> = new Map();
   let loopsByName: ReadonlyMap<string, TokenFiles | undefined> = new Map();
-  let held = initiallyHeld;
+  let assignments = initiallyHeld;
   let findIdentity: FindIdentity = () => undefined;
   let isConfirmed = false;
 
-  const turns = new Map<string | undefined, InTurn>();
+  /** One concurrency limiter for each kind of store. */
+  const limiters = new Map<string | undefined, InTurn>();
 
-  /** A managed file has no `kind`. */
+  /**
+   * Creates the loop of one store, or of a managed file if `kind` is `undefined`. Starts it if the others are running.
+   */
   function addLoop(id: string, kind: string | undefined): void {
-    const inTurn = turns.get(kind) ?? takeTurns(STORES_AT_ONCE);
-    turns.set(kind, inTurn);
+    const inTurn = limiters.get(kind) ?? takeTurns(STORES_AT_ONCE);
+    limiters.set(kind, inTurn);
     const destination =
       kind === undefined ? createManagedDestination(ports, id) : createStoreDestination(ports, id, stopping.signal);
-    const loop = createTokenFiles(ports, [], held, { changed, reloads, destination, inTurn });
+    const loop = createTokenFiles(ports, [], assignments, { changed, reloads, destination, inTurn });
     loop.holdIdentities(findIdentity);
     if (isConfirmed) loop.confirm();
     loops.set(id, loop);
@@ -53,7 +72,7 @@ export function createDestinations(
   }
 
   function configure(configs: readonly TokenFileConfig[]): void {
-    order = new Map(configs.map(({ name }, index) => [name, index]));
+    positionByName = new Map(configs.map(({ name }, index) => [name, index]));
     const groups = Map.groupBy(configs, (config) =>
       config.store === undefined && !config.inPlace ? '' : storeIdOf(config, ports.hubRoot),
     );
@@ -62,40 +81,40 @@ export function createDestinations(
     loopsByName = new Map([...groups].flatMap(([id, group]) => group.map(({ name }) => [name, loops.get(id)])));
   }
 
-  const each = <Result>(call: (loop: TokenFiles) => Result) => [...loops.values()].map(call);
-  // Every loop and every request in progress listens.
+  const forEachLoop = <Result>(call: (loop: TokenFiles) => Result) => [...loops.values()].map(call);
+  // Every loop and every request in progress listens to this signal, so Node's limit on listeners is lifted.
   setMaxListeners(0, stopping.signal);
   configure(initial);
   return {
     configure,
     finishRemoved: directories.finishRemoved,
     hold(next) {
-      held = next;
-      each((loop) => loop.hold(next));
+      assignments = next;
+      forEachLoop((loop) => loop.hold(next));
     },
     confirm() {
       isConfirmed = true;
-      each((loop) => loop.confirm());
+      forEachLoop((loop) => loop.confirm());
     },
     holdIdentities(find) {
       findIdentity = find;
-      each((loop) => loop.holdIdentities(find));
+      forEachLoop((loop) => loop.holdIdentities(find));
     },
     mayRestart: reloads.grant,
     states(name) {
       if (name !== undefined) return loopsByName.get(name)?.states(name) ?? [];
       if (loops.size === 1) return directories.states();
-      return each((loop) => loop.states())
+      return forEachLoop((loop) => loop.states())
         .flat()
-        .sort((a, b) => (order.get(a.name) ?? 0) - (order.get(b.name) ?? 0));
+        .sort((a, b) => (positionByName.get(a.name) ?? 0) - (positionByName.get(b.name) ?? 0));
     },
     reports: directories.reports,
-    retryReloads: () => void each((loop) => loop.retryReloads()),
+    retryReloads: () => void forEachLoop((loop) => loop.retryReloads()),
     finishReloads: reloads.finish,
     async run(signal) {
       addAbortListener(signal, () => stopping.abort());
-      running = each((loop) => loop.run(stopping.signal));
-      // Also visits the loops that are added meanwhile.
+      running = forEachLoop((loop) => loop.run(stopping.signal));
+      // Unlike `Promise.all`, this also waits for the loops that are added in the meantime.
       for (const loop of running) await loop;
     },
   };

@@ -1,4 +1,11 @@
-/** What a store should hold: files of a token directory, under the configured keys. */
+/**
+ * Computes what a store (a secret manager, a Kubernetes Secret or a command) should contain. The values are the files
+ * that a token directory would have, such as `send` and `accept`, placed under the keys that the store's `content`
+ * setting maps them to.
+ *
+ * The input is the host's assignment, which lists the versions of the secret to accept, send and refuse. The result
+ * also describes the content for each of those versions alone, so that `plan-store.ts` can recognize an old value.
+ */
 
 import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
@@ -20,18 +27,20 @@ import { digestsOfTokens } from './searched-stores.ts';
 import { joinTokens } from './spelling.ts';
 
 export interface WantedContent extends Pick<Projection, 'epoch' | 'revision' | 'version'> {
+  /** The values to store, by key. */
   readonly entries: Entries;
-  /** Keys that the agent writes only in other phases. */
+  /** Keys that must not exist now, because the agent writes them only in other phases of a rotation. */
   readonly absentKeys: readonly string[];
-  /** Changes with the assignment, and with the entries. */
+  /** Identifies this content. It changes whenever the assignment or the entries change. */
   readonly stamp: string;
   readonly tokenDigests: readonly string[];
-  /** The entries for each token that the assignment names, if that token were the only one. */
+  /** For each token that the assignment accepts or refuses: the entries if that token were the only one. */
   readonly known: readonly KnownContent[];
-  /** The same for any other token. */
+  /** Computes such entries for any other token, for example a retired one. */
   readonly entriesFor: (version: number, token: Uint8Array) => Entries;
 }
 
+/** One version of the secret, and the entries by which the agent recognizes it in the store. */
 export interface KnownContent {
   readonly version: number;
   readonly token: Uint8Array;
@@ -39,6 +48,10 @@ export interface KnownContent {
   readonly entries: Entries;
 }
 
+/**
+ * Returns the store's content for a projection (the rendered files). `held` is the assignment that was projected, or
+ * `undefined` for a certificate, in which case `known` is empty.
+ */
 export function wantedContent(
   config: TokenFileConfig,
   { content, epoch, revision, version }: Projection,
@@ -66,11 +79,15 @@ export function wantedContent(
   };
 }
 
+/** Returns `wanted` with `retired`, old tokens that the hub has identified, added to the known ones. */
 export function withRetired(wanted: WantedContent, retired: readonly KnownContent[]): WantedContent {
   return { ...wanted, known: [...wanted.known, ...retired] };
 }
 
-/** Which files exist depends on the secret, so only the running agent can check `content`. */
+/**
+ * Throws `store_misconfigured` if the `content` setting refers to a file that this secret does not have, or fails
+ * `assertWholeLogin`. Which files exist depends on the secret, so only the running agent can check this.
+ */
 export function assertContent(config: TokenFileConfig, projection: Projection): void {
   const content = withFields(projection.content);
   assertWholeLogin(config, content);
@@ -81,13 +98,17 @@ export function assertContent(config: TokenFileConfig, projection: Projection): 
     });
 }
 
-/** After the host has lost the secret, verifiers find empty lists, and senders find nothing. */
+/**
+ * Returns the content for a host that has lost the secret: empty token lists for programs that verify tokens, and no
+ * entries for a send-only store or a certificate.
+ */
 export function withdrawnContent(config: TokenFileConfig): WantedContent {
   const entries = config.sendOnly || isIdentity(config.secret) ? new Map() : underKeys(config, withdrawn.content);
   const noToken = { epoch: 0, revision: 0, version: 0, absentKeys: [], known: [], tokenDigests: [] };
   return { ...noToken, entries, stamp: 'withdrawn', entriesFor: () => new Map() };
 }
 
+/** Returns a SHA-256 digest of the keys and values that does not depend on their order. */
 export function digestOfEntries(entries: Entries): string {
   return hash('sha256', JSON.stringify([...entries].map(([key, value]) => `${key} ${hash('sha256', value)}`).sort()));
 }
@@ -100,17 +121,24 @@ function knownContents({ accept, refuse = [] }: Assignment, entriesFor: WantedCo
   });
 }
 
-/** Lists of accepted tokens differ between phases, so only a sender's files identify a token. */
+/**
+ * Returns the entries that a send-only store would have for `alone`, an assignment with a single token. Lists of
+ * accepted tokens differ between phases, so only these entries identify a token.
+ */
 function entriesOfSender(config: TokenFileConfig, alone: Assignment, template: FilledTemplate | undefined): Entries {
   try {
     const { content } = projectAssignment(alone, { ...config, sendOnly: true }, config.sendOnly && template);
     return underKeys(config, content);
   } catch {
-    // An imported token that the template cannot take must not block its own replacement.
+    // An imported token that cannot be rendered, for example by the template, must not block its own replacement.
     return new Map();
   }
 }
 
+/**
+ * Maps the files to the store's keys, or returns them by file name if no mapping applies. Applies the key's configured
+ * separator and ending, or else trims trailing white space unless the store needs exact values.
+ */
 function underKeys(config: TokenFileConfig, projected: TokenFileContent): Entries {
   const { store } = config;
   const files = withFields(projected);

@@ -1,4 +1,14 @@
-/** The destination for one store: reads it, writes if that is safe, reads it back, and retires earlier versions. */
+/**
+ * Keeps one store (a secret manager, a Kubernetes Secret or a command) in sync with the host's assignment, which lists
+ * the versions of a secret to accept and send. The store's loop calls `put`, which does the following:
+ * 1. Reads the store, and lets `plan-store.ts` decide whether a write is needed and safe. If the store has an
+ *    unexpected value, that may require asking the hub.
+ * 2. Records the intended write on disk, writes, and reads the store again to verify the result.
+ * 3. Enables, disables or destroys the store's earlier versions, and checks the store's consumers (the workloads that
+ *    read it) if the platform knows them.
+ *
+ * A repair is a write that restores content which another writer has reset. Repairs are rate-limited.
+ */
 
 import { hash } from 'node:crypto';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -40,20 +50,30 @@ import { keepStoreRecord } from './store-record.ts';
 
 /** How long a store may still return the version that a write has replaced. */
 const STALE_READ_MS = 300_000;
-/** How long it may do so again after it has returned the new one. Short, because someone may really put that version back. */
+/**
+ * How long a store may return the replaced version again after it has returned the new one. This is short, because
+ * someone may really have restored that version.
+ */
 const RELAPSE_MS = 30_000;
 /** How long a write without an answer may still take effect. */
 const LATE_WRITE_MS = 60_000;
-/** A tool that deletes a secret to create it again would fail if the agent were faster, and the other keys would be lost. */
+/**
+ * How long the agent waits before it recreates a deleted secret. A tool that deletes a secret to create it again would
+ * fail if the agent were faster, and the tool's other keys would be lost.
+ */
 const RECREATION_MS = 15_000;
-/** While the agent waits for someone else, it checks less and less often, because stores charge for requests. */
+/** The range of intervals between checks while the agent waits. They grow, because stores charge for requests. */
 const RECHECK_MS = { first: 1_000, last: 30_000 } as const;
 /** The time of the last read is rounded down to this, so that few reads cause a write to disk. */
 const READ_TIME_STEP_MS = 300_000;
 
-/** What the store was proven to hold, or why there is no proof. */
+/** The store's verified content, or the reason why the agent could not verify it. */
 type Outcome = StoredSecret | Unproven;
 
+/**
+ * Creates the destination for one store. `id` selects the file in the state directory that records what the agent wrote
+ * there. `signal` aborts the requests to the store.
+ */
 export function createStoreDestination(
   ports: TokenFilePorts & StorePorts,
   id: string,
@@ -61,20 +81,23 @@ export function createStoreDestination(
 ): Destination {
   const { clock, log } = ports;
   const record = keepStoreRecord(ports, id);
-  const hub = consultHub(ports);
+  const hubAdvice = consultHub(ports);
   const retire = keepEarlierVersions(ports, record, signal);
   const follower = followStore(ports, signal);
   const usableTemplates = new Map<string, FilledTemplate>();
   const rendering = { ...ports, uid: ports.processes.self.uid, usableTemplates };
   const opened = new WeakMap<TokenFileConfig, OpenedStore>();
+  /** The store version that the last write replaced. Until `untilMs`, a read that returns it counts as stale. */
   let replaced: { readonly version: string | undefined; readonly untilMs: number } | undefined;
+  /** The same version, for `RELAPSE_MS` after a read has returned a different one. */
   let superseded: typeof replaced;
   let waitingSinceMs: number | undefined;
   let deletedAtMs: number | undefined;
   let hasWritten = false;
   let hasReloaded = false;
+  /** Whether the current `put` has left work unfinished, so that the next check should come soon. */
   let isUnsettled = false;
-  /** The store had the wanted content before its latest change. */
+  /** Whether the store had the wanted content before its latest change. */
   let wasProven = false;
 
   async function open(config: TokenFileConfig): Promise<OpenedStore> {
@@ -83,6 +106,9 @@ export function createStoreDestination(
     return store;
   }
 
+  /**
+   * Reads the store, and updates the recorded history of its keys. Returns `undefined` if the secret does not exist.
+   */
   async function read(config: TokenFileConfig): Promise<StoredSecret | undefined> {
     const { store, consumers } = await open(config);
     follower.follow(consumers);
@@ -95,7 +121,8 @@ export function createStoreDestination(
     return found;
   }
 
-  async function remember(config: TokenFileConfig, wanted: WantedContent, found?: StoredSecret): Promise<void> {
+  /** Records `wanted` as the store's content, and marks a reload as due if it changed. `found` is the last read. */
+  async function recordContent(config: TokenFileConfig, wanted: WantedContent, found?: StoredSecret): Promise<void> {
     const { reload, path: uri } = config;
     const { entries, stamp, tokenDigests } = wanted;
     const before = record.get();
@@ -123,6 +150,7 @@ export function createStoreDestination(
     });
   }
 
+  /** Whether `found` should not be acted on yet, because the secret was just deleted or the read may be stale. */
   function isAboutToChange(found: StoredSecret | undefined): boolean {
     if (deletedAtMs !== undefined && clock.monotonic() - deletedAtMs < RECREATION_MS) return true;
     return [replaced, superseded].some(
@@ -130,6 +158,7 @@ export function createStoreDestination(
     );
   }
 
+  /** Reads the store, and writes `wanted` if the plan allows it. After a write, calls itself to verify the result. */
   async function synchronize(config: TokenFileConfig, wanted: WantedContent, holding: Holding): Promise<Outcome> {
     const { store } = await open(config);
     const found = await read(config);
@@ -140,10 +169,11 @@ export function createStoreDestination(
     if (decision !== 'write' && decision !== 'repair') wasProven = decision === 'nothing';
     await recordRead(store, withRetired(wanted, advice?.retired ?? []), found);
     if (decision === 'nothing') {
+      // A recent write that got no answer may still replace this content, so it does not count as verified yet.
       const { over, sentAtMs = Number.NEGATIVE_INFINITY } = record.get().unfinished ?? {};
       if (over === nameOf(found) && Math.abs(clock.now() - sentAtMs) < LATE_WRITE_MS) return 'waiting';
-      hub.forget();
-      await remember(config, wanted, found);
+      hubAdvice.forget();
+      await recordContent(config, wanted, found);
       return found ?? { version: '', entries: new Map() };
     }
     await record.update({ otherWriter: otherWriterOf(record.get(), found) });
@@ -156,16 +186,23 @@ export function createStoreDestination(
       if (isPlatformError(error, 'conflict')) await record.update({ repairsAtMs });
       throw error;
     });
-    await remember(config, wanted, found);
+    await recordContent(config, wanted, found);
     return synchronize(config, wanted, holding);
   }
 
+  /**
+   * Handles a store that lacks the content that was just written. Returns `exhausted` if the store identifies another
+   * writer, and otherwise throws `store_refused`.
+   */
   function explainLostWrite(): Unproven {
     if (record.get().otherWriter !== undefined) return 'exhausted';
     throw new RollcallError('store_refused', { cause: 'the store does not return what the agent wrote' });
   }
 
-  /** A returned marker does not count against the bound, because no consumer can work with it. */
+  /**
+   * Logs a warning if the store has lost the current value, and counts a repair against the limit. A marker (a
+   * placeholder value) that was written again is logged but not counted, because no consumer can work with it.
+   */
   async function recordLoss(
     { name }: TokenFileConfig,
     isRepair: boolean,
@@ -178,6 +215,7 @@ export function createStoreDestination(
     });
   }
 
+  /** Plans the next step, and consults the hub if the plan requires it. Asks again if the hub's answer has expired. */
   function decide(
     config: TokenFileConfig,
     wanted: WantedContent,
@@ -190,11 +228,12 @@ export function createStoreDestination(
       planStore(wanted, record.get(), found, { ...circumstances, nowMs: clock.now(), advice });
     const decision = plan();
     if (decision !== 'ask' || found === undefined) return { decision };
-    if (plan(hub.about(secret, wanted, found)) === 'ask') hub.forget();
-    const advice = hub.about(secret, wanted, found);
+    if (plan(hubAdvice.about(secret, wanted, found)) === 'ask') hubAdvice.forget();
+    const advice = hubAdvice.about(secret, wanted, found);
     return { decision: plan(advice), advice };
   }
 
+  /** Records what a read has shown: the store's site, any marker, and which token this store version contains. */
   function recordRead(store: SecretStore, wanted: WantedContent, found: StoredSecret | undefined): Promise<void> {
     const before = record.get();
     const seen = store.setState && found && describeVersion(before, found, wanted);
@@ -208,7 +247,10 @@ export function createStoreDestination(
     });
   }
 
-  /** The record comes first, because the write can take effect although the agent crashes or gets no answer. */
+  /**
+   * Writes the changes to the store. The attempt is recorded first, because the write can take effect even if the agent
+   * crashes or gets no answer.
+   */
   async function write(store: SecretStore, wanted: WantedContent, found: StoredSecret | undefined): Promise<void> {
     const before = record.get();
     const over = nameOf(found);
@@ -219,8 +261,8 @@ export function createStoreDestination(
     try {
       const version = await store.write(restored ?? changesFor(wanted, before, found?.entries), found, signal);
       hasWritten = true;
-      hub.forget();
-      // A command has no versions by which to tell a stale read.
+      hubAdvice.forget();
+      // A command store has no versions by which to recognize a stale read.
       if (version !== '') replaced = { version: found?.version, untilMs: clock.monotonic() + STALE_READ_MS };
     } catch (error) {
       if (isPlatformError(error) && error.kind !== 'unreachable')
@@ -229,6 +271,7 @@ export function createStoreDestination(
     }
   }
 
+  /** Returns the status fields for content that could not be verified, and schedules an early check. */
   function describeUnproven(outcome: Unproven): Partial<TokenFileState> {
     isUnsettled = true;
     if (outcome === 'waiting') return {};
@@ -244,8 +287,8 @@ export function createStoreDestination(
     };
   }
 
-  /** Without a way to read, the record stands in for the store. */
-  async function writeUnread(
+  /** Updates a store that cannot be read. The record of the last write is taken to be the store's content. */
+  async function updateWriteOnly(
     config: TokenFileConfig,
     wanted: WantedContent,
     { isConfirmed }: Holding,
@@ -256,12 +299,16 @@ export function createStoreDestination(
       await record.update({ keys: [] });
       await (await open(config)).store.write(wanted.entries, undefined, signal);
       hasWritten = true;
-      await remember(config, wanted);
+      await recordContent(config, wanted);
     }
     return { version: '', entries: wanted.entries };
   }
 
-  /** The token stays valid, and others read it from a secret manager. Verifiers lose it, like the readers of a directory. */
+  /**
+   * Handles a secret that is no longer assigned to this host. A secret manager keeps its value, because the token stays
+   * valid and others read it there. A store that serves verifiers (programs that check tokens) gets empty token lists,
+   * as a token directory does.
+   */
   async function drop(config: TokenFileConfig, holding: Holding): Promise<Partial<TokenFileState>> {
     const problem = isIdentity(config.secret) ? 'identity_not_assigned' : 'token_file_dropped';
     if (!(config.store && storeProviderOf(config.store).capabilities.servesVerifiers))
@@ -272,7 +319,10 @@ export function createStoreDestination(
     return { problem, state: isReloadDue(config) ? 'unreloaded' : 'unwritten' };
   }
 
-  /** An unusable template must not keep a disabled token valid at verifiers. Every other change waits for the repair. */
+  /**
+   * Writes the content without its unusable template, but only if that removes a disabled token, which verifiers must
+   * not keep accepting. Every other change waits until the template is fixed.
+   */
   async function revokeWithoutTemplate(
     config: TokenFileConfig,
     projection: Projection,
@@ -286,12 +336,16 @@ export function createStoreDestination(
 
   const isReloadDue = ({ reload }: TokenFileConfig) => reload !== undefined && record.get().isReloadDue;
 
+  /**
+   * Makes one attempt to update the store, and returns the resulting status fields. Throws if reading or writing fails.
+   * A failure in a later step, such as retiring earlier versions, is returned as a problem.
+   */
   async function update(
     config: TokenFileConfig,
     holding: Holding,
   ): Promise<Partial<TokenFileState> & Pick<Stored, 'warning'>> {
-    const held = holding.assignments.get(config.secret);
-    const desired = await desiredState(rendering, config, held ?? holding.identity, undefined);
+    const assignment = holding.assignments.get(config.secret);
+    const desired = await desiredState(rendering, config, assignment ?? holding.identity, undefined);
     if (desired === undefined) return {};
     if (desired === 'dropped') return drop(config, holding);
     const { projection, fallback } = desired;
@@ -300,10 +354,10 @@ export function createStoreDestination(
       throw fallback.error;
     }
     assertContent(config, projection);
-    const wanted = wantedContent(config, projection, held, usableTemplates.get(config.path));
-    const outcome = await (isWriteOnly(config) ? writeUnread : synchronize)(config, wanted, holding);
+    const wanted = wantedContent(config, projection, assignment, usableTemplates.get(config.path));
+    const outcome = await (isWriteOnly(config) ? updateWriteOnly : synchronize)(config, wanted, holding);
     if (typeof outcome === 'string') return describeUnproven(outcome);
-    const sent = held?.accept.find(({ version }) => version === held.send)?.value;
+    const sent = assignment?.accept.find(({ version }) => version === assignment.send)?.value;
     const repairedAtMs = record.get().repairsAtMs?.at(-1);
     const proven = {
       state: isReloadDue(config) ? 'unreloaded' : 'reloaded',
@@ -319,11 +373,11 @@ export function createStoreDestination(
       const keys = new Map(record.get().histories);
       const ended = [...keys.keys()].filter((key) => hasOnlyValidToken(config, key, wanted));
       const lists = [...keys.keys()].filter((key) => isForVerifiers(config, key));
-      const ofConsumers = await consumers?.check(
+      const consumerWarning = await consumers?.check(
         { version: outcome.version, keys, lists, ended, nowMs: clock.now() },
         signal,
       );
-      const warning = findRival(record.get(), clock.now()) ?? ofConsumers;
+      const warning = findRival(record.get(), clock.now()) ?? consumerWarning;
       return { ...proven, warning, ...(fallback && failureOf(fallback.error)) };
     } catch (error) {
       return { ...proven, ...failureOfStore(error) };
@@ -335,14 +389,14 @@ export function createStoreDestination(
     onChange: follower.onChange,
     rest: () => follower.follow(undefined),
     async put(config, holding) {
-      // After a reload, the outdated state would start the next one.
+      // Run despite the backoff after a reload, because the outdated status would start another reload.
       if (!holding.mayWrite && !hasReloaded) return 'later';
       hasReloaded = false;
       hasWritten = false;
       isUnsettled = false;
       const { name, path, secret } = config;
       const { warning, ...found }: Awaited<ReturnType<typeof update>> = await update(config, holding)
-        // Someone may have changed only another key.
+        // Retry once after a conflict, because the other writer may have changed only an unrelated key.
         .catch((error: unknown) => {
           if (!isPlatformError(error, 'conflict')) throw error;
           return update(config, holding);
@@ -392,6 +446,7 @@ export function createStoreDestination(
   };
 }
 
+/** Whether the token file is a store that the agent can write but not read back. */
 export function isWriteOnly({ store }: TokenFileConfig): boolean {
   return store !== undefined && storeProviderOf(store).isWriteOnly?.(store) === true;
 }
@@ -404,6 +459,7 @@ function hasListOfTokens({ store }: TokenFileConfig): boolean {
   return Object.values(store?.content ?? {}).some((file) => file === 'accept' || withdrawn.content.has(file as never));
 }
 
+/** Converts any error to the problem code and cause for a store's status. An unknown error becomes `store_refused`. */
 export function failureOfStore(error: unknown): Failure {
   if (isPlatformError(error)) return { problem: errorCodeOf(error), cause: error.message };
   return isRollcallError(error)

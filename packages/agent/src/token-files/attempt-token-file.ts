@@ -1,4 +1,12 @@
-/** Updates one token file, and returns its state. Failures are part of that state and are never thrown. */
+/**
+ * Makes one attempt to bring a token file up to date. A token file here is a symlink to a directory from which a
+ * program reads a secret. `directory-destination.ts` calls this when the secret changes, and on periodic checks.
+ *
+ * An attempt inspects the path, computes the desired files from the host's assignment (the versions to accept and
+ * send), lets `plan-token-file.ts` decide, and then writes or removes the files. Each write is recorded in the state
+ * directory before and after it happens. Removing a revoked token has priority: it proceeds even if the template, the
+ * owner's account or the state directory is unusable.
+ */
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Random } from '@rollcall/core/ports';
 import { isIdentity, type TokenFileConfig } from '@rollcall/protocol';
@@ -36,37 +44,44 @@ export interface AttemptPorts extends DesiredPorts {
   /** Identifies the hub that the assignments come from. */
   readonly hubRoot: Uint8Array;
   /**
-   * Stores a record durably. On `token_file_record_unusable`, the previous record remains. With `isOptional`, the new
-   * record is kept in memory instead.
+   * Stores a record durably. If that fails, rejects with `token_file_record_unusable` and keeps the previous record.
+   * With `isOptional`, it keeps the new record in memory instead, and does not reject.
    */
   readonly remember: (record: TokenFileRecord, options?: { readonly isOptional: boolean }) => Promise<void>;
 }
 
 export interface Attempt extends Stored {
-  /** The permissions of the files, if the attempt has tried to replace a revoked token. On a full disk, they may be gone. */
+  /**
+   * Set if the attempt tried to replace a revoked token: the permissions that the files had. The caller needs them to
+   * write empty files, because on a full disk the attempt may have removed the old ones.
+   */
   readonly revoked: Omit<WantedTokenFile, 'projection'> | undefined;
 }
 
+/**
+ * Updates one token file, and returns its status. `record` describes the last write to its path. Returns `later` if a
+ * write is due but `at.mayWrite` is false. Failures are part of the status, and are never thrown.
+ */
 export async function attemptTokenFile(
   ports: AttemptPorts,
   tokenFile: TokenFileConfig,
   at: Holding,
   record: TokenFileRecord | undefined,
 ): Promise<Attempt | 'later'> {
-  const held = at.assignments.get(tokenFile.secret);
-  const revision = held?.revision ?? null;
+  const assignment = at.assignments.get(tokenFile.secret);
+  const revision = assignment?.revision ?? null;
   let live: LiveTokenFile | undefined;
   let revoked: Attempt['revoked'];
   const result = (status: TokenFileState, hasWritten = false): Attempt => ({ status, hasWritten, revoked });
   try {
     live = await inspectTokenFile(ports.files, tokenFile.path);
-    const wanted = await desiredState(ports, tokenFile, held ?? at.identity, record);
+    const wanted = await desiredState(ports, tokenFile, assignment ?? at.identity, record);
     const isObsolete = at.isConfirmed && isOfFormerHub(live, record, hubPrefixOf(tokenFile.path, ports.hubRoot));
-    const knownToHub = isObsolete ? Number.POSITIVE_INFINITY : highestKnownToHub(held, at.isConfirmed);
+    const knownToHub = isObsolete ? Number.POSITIVE_INFINITY : highestKnownToHub(assignment, at.isConfirmed);
     const decision = planTokenFile(wanted, record, live, knownToHub);
     if (wanted === 'dropped') return result(await drop(ports, tokenFile, { decision, record, live, revision }));
-    const revokes = isRevoking(held, live);
-    // An unusable template or account must not keep a disabled token valid. Every other change waits for the repair.
+    const revokes = isRevoking(assignment, live);
+    // With an unusable template or account, write only to remove a token. Other changes wait until that is fixed.
     if (decision === 'write' && wanted !== undefined && (wanted.fallback === undefined || revokes)) {
       if (!at.mayWrite) return 'later';
       const wasRevoked = hasRevokedToken(at.assignments, record?.written, live, tokenFile.secret);
@@ -83,7 +98,10 @@ export async function attemptTokenFile(
   }
 }
 
-/** Best-effort cleanup that keeps the recorded directories. After a failure, the next write or start tries again. */
+/**
+ * Removes leftover directories of a token file, except the live and the recorded ones. Never rejects. After a failure,
+ * the next write or start tries again.
+ */
 export function sweepTokenFile(ports: AttemptPorts, path: string, record: TokenFileRecord | undefined): Promise<void> {
   return clearLeftovers(ports, { path, templates: record?.templates ?? [] }, record?.written).catch(() => undefined);
 }
@@ -96,7 +114,10 @@ interface Outcome {
   readonly revision: number | null;
 }
 
-/** Removes the files before the program reloads, so that the program cannot read the dropped token again. */
+/**
+ * Handles a secret that is no longer assigned to this host. Removes the files before the program reloads, so that the
+ * program cannot read the token again.
+ */
 async function drop(ports: AttemptPorts, tokenFile: TokenFileConfig, at: Outcome): Promise<TokenFileState> {
   const { name, path, reload } = tokenFile;
   let { record } = at;
@@ -105,8 +126,8 @@ async function drop(ports: AttemptPorts, tokenFile: TokenFileConfig, at: Outcome
     await publish(ports, { path, templates: templateNames(tokenFile, record) }, { kind: 'absent' });
     failure = await writeWithdrawal(ports, tokenFile, record).then(() => undefined, failureOf);
     // After a failure, `writing` makes the next attempt try again. Repeated failures do not reload the program again.
-    const isRepeated = failure !== undefined && record?.writing === UNFINISHED && !record.isReloadDue;
-    const unfinished = failure === undefined ? {} : { writing: UNFINISHED };
+    const isRepeated = failure !== undefined && record?.writing === UNFINISHED_WITHDRAWAL && !record.isReloadDue;
+    const unfinished = failure === undefined ? {} : { writing: UNFINISHED_WITHDRAWAL };
     record = { name, path, ...unfinished, templates: [], isReloadDue: reload !== undefined && !isRepeated };
     await ports.remember(record, { isOptional: true });
   }
@@ -116,9 +137,13 @@ async function drop(ports: AttemptPorts, tokenFile: TokenFileConfig, at: Outcome
   return { ...status, version: null, state: isDue ? 'unreloaded' : 'unwritten', problem, ...failure };
 }
 
-const UNFINISHED = 'withdrawal';
+/** The value of `writing` in a record while the empty files for a withdrawn secret have yet to be written. */
+const UNFINISHED_WITHDRAWAL = 'withdrawal';
 
-/** Does nothing if something else is at the path. */
+/**
+ * Writes empty token lists, so that a program that checks tokens stops accepting the old ones. Does nothing for a
+ * send-only file or a certificate, if the parent directory is missing, or if something else is at the path.
+ */
 async function writeWithdrawal(ports: AttemptPorts, config: TokenFileConfig, record?: TokenFileRecord): Promise<void> {
   const { path, sendOnly, secret } = config;
   if (sendOnly || isIdentity(secret) || (await ports.files.inspectTarget(parentOf(path))).kind === 'absent') return;
@@ -132,11 +157,13 @@ interface Writing {
   readonly wanted: DesiredTokenFile;
   readonly record: TokenFileRecord | undefined;
   readonly live: LiveTokenFile;
-  /** The write takes a token out of the files. With `wasRevoked`, the hub has certainly revoked that token. */
+  /** Whether the write removes a token from the files. */
   readonly revokes: boolean;
+  /** Whether it is certain that the hub has revoked that token. */
   readonly wasRevoked: boolean;
 }
 
+/** Writes the files to a new directory, switches the link to it, and returns the new record. Throws on failure. */
 async function write(
   ports: AttemptPorts,
   tokenFile: TokenFileConfig,
@@ -150,18 +177,18 @@ async function write(
   const directory = newDirectoryName(path, ports.hubRoot, ports.random);
   const replaces = live.kind === 'absent' ? 'nothing' : wasRevoked ? 'revoked' : 'valid';
   const plan = { kind: 'content', projection, directory, permissions, replaces } as const;
-  const isOther = live.kind !== 'link' || live.content?.digest !== projection.digest;
+  const differsFromLive = live.kind !== 'link' || live.content?.digest !== projection.digest;
   // After a write that could not be recorded, the program may still use the recorded content.
   const isUnrecorded = record?.written !== undefined && record.written.digest !== projection.digest;
   const sameAs = findEquivalentDirectory(validDigest, record?.written, live);
-  const isChanged = (isOther || isUnrecorded) && sameAs === undefined;
+  const isChanged = (differsFromLive || isUnrecorded) && sameAs === undefined;
   const isReloadDue = tokenFile.reload !== undefined && (isChanged || record?.isReloadDue === true);
   // A full state directory must not keep a disabled token valid.
-  const recording = { isOptional: revokes };
+  const recordOptions = { isOptional: revokes };
   const templates = templateNames(tokenFile, record);
   // Recorded before anything is written, so that the next start can finish or clean up after a crash.
   try {
-    await ports.remember({ ...record, name, path, writing: directory, templates, isReloadDue }, recording);
+    await ports.remember({ ...record, name, path, writing: directory, templates, isReloadDue }, recordOptions);
   } catch (error) {
     if (live.kind !== 'absent' || record?.written?.wanted !== wantedKey(wanted)) throw error;
     // The files disappeared, for example from `/run` after a reboot. Recreating them needs no new record.
@@ -172,7 +199,8 @@ async function write(
   try {
     const { digest, looks } = await publish(ports, { path, templates }, plan);
     const { epoch, revision, version } = projection;
-    // The previous directory may contain the current token, so it must not outlast its permissions.
+    // Keep the previous directory for its readers only if the permissions are unchanged. It may contain the current
+    // token, which a user who has lost access could otherwise still read.
     const former = live.kind === 'link' && hasPermissionsOf(live.content, looks) ? { former: live.target } : {};
     const restart = { ...(validDigest && { validDigest }), ...(sameAs && { sameAs }) };
     const written = {
@@ -187,7 +215,7 @@ async function write(
       ...restart,
     };
     const next = { name, path, written, templates, isReloadDue };
-    await ports.remember(next, recording);
+    await ports.remember(next, recordOptions);
     await sweepTokenFile(ports, path, next);
     return next;
   } catch (error) {
@@ -197,6 +225,7 @@ async function write(
   }
 }
 
+/** Builds the status after an attempt, including the token that programs now read from the path. */
 async function stateOf(
   { files }: AttemptPorts,
   { name, path, secret, reload }: TokenFileConfig,
@@ -219,7 +248,10 @@ async function stateOf(
   return { ...status, state: record?.isReloadDue === true && reload !== undefined ? 'unreloaded' : 'reloaded' };
 }
 
-/** Reports the cause of a fallback. A program may not start without its rendered template, so a reload needs that file. */
+/**
+ * Adds the problem to `status` if the template or an account was unusable. A due reload stays due unless the rendered
+ * template is missing, because a program may not start without that file.
+ */
 function withFallback(status: TokenFileState, wanted: DesiredTokenFile | undefined): TokenFileState {
   if (wanted?.fallback === undefined) return status;
   const { error, hasTemplate } = wanted.fallback;
@@ -227,6 +259,10 @@ function withFallback(status: TokenFileState, wanted: DesiredTokenFile | undefin
   return { ...status, state, ...failureOf(error) };
 }
 
+/**
+ * Converts an error to the problem code and cause for a status. A `RollcallError` keeps its code. Any other error
+ * becomes `token_file_disk_full` or `token_file_unwritable`.
+ */
 export function failureOf(error: unknown): { readonly problem: ErrorCode; readonly cause: string } {
   const cause = systemCode(error) ?? 'unknown';
   if (isRollcallError(error)) {

@@ -1,4 +1,11 @@
-/** What a token file should contain, and who should own it. */
+/**
+ * Computes what a token file (a directory or store from which a program reads a secret) should contain, and who should
+ * own it. Each update of a token file starts here.
+ *
+ * The content comes from the host's assignment, which lists the versions of the secret to accept and send, or from a
+ * service identity's certificate. This file adds the inputs that need I/O: the operator's template, and the ids of the
+ * owner and group. If either is unusable, it falls back to the last usable one, so that a token can still be revoked.
+ */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -18,7 +25,9 @@ export interface DesiredPorts {
   readonly host: string;
   readonly files: TokenFileStorage;
   readonly accounts: Accounts;
-  /** In V8's interpreter, one bcrypt hash would stop the heartbeats for seconds. */
+  /**
+   * Turns on V8's compilers for a template that needs bcrypt. Interpreted, one hash would stop heartbeats for seconds.
+   */
   readonly enableCompilers?: () => void;
   /** The user that the agent runs as. */
   readonly uid: number;
@@ -28,16 +37,27 @@ export interface DesiredPorts {
 
 export interface DesiredTokenFile extends WantedTokenFile {
   /**
-   * Set if the template is unusable or an account is unknown. The write then uses the last permissions, or the last
-   * usable template if there is one, and may only revoke.
+   * Set if the template is unusable or an account is unknown. The result then has the last permissions, or the last
+   * usable template, and may be written only to revoke a token. `hasTemplate` is false if the content lacks the
+   * rendered template because no usable one is known.
    */
   readonly fallback?: { readonly error: unknown; readonly hasTemplate: boolean };
-  /** For a program that restarts: the digest of the content without its disabled versions. */
+  /**
+   * Set for a program that is restarted: the digest that the content would have without its disabled versions. If it is
+   * unchanged, the program needs no restart.
+   */
   readonly validDigest?: string;
 }
 
 type DesiredContent = Pick<DesiredTokenFile, 'projection' | 'fallback' | 'validDigest'>;
 
+/**
+ * Returns the desired content and permissions of a token file. Returns `dropped` if the hub has withdrawn the secret or
+ * identity from this host, and `undefined` if the hub has not delivered it yet.
+ *
+ * An unusable template is reported in `fallback`. So is an unknown account, unless `record` has no earlier write, in
+ * which case this throws `token_file_owner_unknown`. Also throws `token_file_value_unusable`.
+ */
 export async function desiredState(
   ports: DesiredPorts,
   tokenFile: TokenFileConfig,
@@ -56,8 +76,10 @@ export async function desiredState(
 }
 
 /**
- * If the lookup of the owner or group fails, returns the permissions of the last write with the `error`, so that a
- * deleted account or a directory outage cannot block a revocation. Throws if there was no such write.
+ * Returns the configured mode, with the ids of the configured owner and group.
+ *
+ * If a lookup fails, returns the permissions of the last write together with the `error`, so that a deleted account or
+ * an outage of the user directory cannot block a revocation. Throws that error if there was no such write.
  */
 export async function permissionsFor(
   { accounts }: DesiredPorts,
@@ -75,7 +97,10 @@ export async function permissionsFor(
   }
 }
 
-/** The configured permissions may be the reason why the agent cannot write the file. */
+/**
+ * Returns the permissions that the token file had: those of the recorded write, else those of its `send` file, else
+ * mode 0600. Used for a revocation, because the configured permissions may be why the agent cannot write the file.
+ */
 export async function lastPermissions(
   { files }: DesiredPorts,
   { path, written }: Pick<TokenFileRecord, 'path' | 'written'>,
@@ -85,6 +110,7 @@ export async function lastPermissions(
   return found.kind === 'file' ? { mode: found.mode & 0o660, uid: found.uid, gid: found.gid } : { mode: 0o600 };
 }
 
+/** Renders the files for an assignment. If the template is unusable, falls back to the last usable one, or to none. */
 async function project(ports: DesiredPorts, tokenFile: TokenFileConfig, held: Assignment): Promise<DesiredContent> {
   if (tokenFile.signOnFrom) return { projection: projectSignOn(held, ports.host, tokenFile.signOnFrom) };
   const { usableTemplates } = ports;
@@ -102,13 +128,16 @@ async function project(ports: DesiredPorts, tokenFile: TokenFileConfig, held: As
       const projection = projectAssignment(held, tokenFile, last);
       return { projection, fallback: { error, hasTemplate: last !== undefined } };
     } catch {
-      // No template can take a token with unsupported characters.
+      // The last template fails too, for example because the token has characters that templates do not support.
       return { projection: projectAssignment(held, tokenFile), fallback: { error, hasTemplate: false } };
     }
   }
 }
 
-/** A template that another user can replace could make the agent copy any file that it can read. */
+/**
+ * Reads the template at `path`, if there is one. Throws `token_file_template_unusable` if it is unreadable or not text,
+ * or if another user can replace it, because that user could make the agent copy any file that it can read.
+ */
 async function readTemplate(
   { files, uid, enableCompilers }: DesiredPorts,
   path: string | undefined,
@@ -131,7 +160,10 @@ async function readTemplate(
   }
 }
 
-/** Each file of a mounted ConfigMap is a link. The caller has checked that no other user can change the links. */
+/**
+ * Resolves `path` if it is a symlink, as each file of a mounted ConfigMap is. The caller must have checked that no
+ * other user can change the links.
+ */
 async function followLinks(files: TokenFileStorage, path: string): Promise<string> {
   let at = path;
   for (let links = 0; links < limits.tokenFilePathLinks; links += 1) {
@@ -142,7 +174,9 @@ async function followLinks(files: TokenFileStorage, path: string): Promise<strin
   return at;
 }
 
-/** The names of the files that the agent renders now, or has rendered before. */
+/**
+ * Returns the names of the extra files (templates and sign-on keys) that the agent renders now or has rendered before.
+ */
 export function templateNames(
   { template, signOnFrom }: TokenFileConfig,
   record: TokenFileRecord | undefined,
@@ -157,7 +191,7 @@ function templateFileName(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1, -'.tmpl'.length);
 }
 
-/** Resolves a name or a decimal id. Throws `token_file_owner_unknown`. */
+/** Returns the numeric id of a user or group, given its name or a decimal id. Throws `token_file_owner_unknown`. */
 export async function idOf(account: string, find: (name: string) => Promise<number | undefined>): Promise<number> {
   const id = /^\d+$/.test(account) ? Number(account) : await find(account);
   if (id === undefined) throw new RollcallError('token_file_owner_unknown', { account });
@@ -167,8 +201,8 @@ export async function idOf(account: string, find: (name: string) => Promise<numb
 const PROXY = /\b(?:nginx|openresty|caddy|haproxy)\b/;
 
 /**
- * Infers from the configuration whether a program checks tokens, or only sends one. `template` is the last usable one.
- * A template that the agent has not read may list the accepted tokens.
+ * Infers from the configuration whether the program checks incoming tokens (true) or only sends one (false). `template`
+ * is the last usable one. A template that the agent has not read is assumed to list the accepted tokens.
  */
 export function checksTokens(config: TokenFileConfig, template: FilledTemplate | undefined): boolean {
   if (config.sendOnly === true) return false;

@@ -1,4 +1,11 @@
-/** The destination that keeps each assignment in a directory of this host. */
+/**
+ * The `Destination` for token files that are directories on this host, from which programs read a secret. One instance
+ * serves all of them.
+ *
+ * `attempt-token-file.ts` does the regular update from the host's assignment (the versions to accept and send). This
+ * file adds three things: it skips the update if nothing has changed, it reports readers that an update may not reach,
+ * and it empties any token file that still contains a revoked token, even at a path that is no longer configured.
+ */
 import type { Clock, Log } from '@rollcall/core/ports';
 import { isDrop } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
@@ -19,6 +26,7 @@ export interface DirectoryPorts extends RecordPorts, Pick<AttemptPorts, 'account
   readonly log: Log;
 }
 
+/** Creates the destination. `configured` returns the token directories that are currently configured. */
 export function createDirectoryDestination(
   given: DirectoryPorts & { readonly uid: number },
   configured: () => readonly { readonly config: TokenFileConfig }[],
@@ -28,9 +36,14 @@ export function createDirectoryDestination(
   const { files, log } = ports;
   const readers = watchReaders(ports);
   const verified = new VerifiedFiles(files);
+  /** The token files whose leftover directories have been removed once since they were configured. */
   const swept = new WeakSet<TokenFileConfig>();
 
-  /** The last resort, whatever the configuration says about the path. Returns whether it has emptied the files. */
+  /**
+   * Replaces the files with empty token lists if they contain a revoked token, regardless of the configuration. This is
+   * the last resort when a regular update has not removed the token. Returns whether it emptied the files, and only
+   * logs failures. `revoked` is set if a failed attempt may already have removed the files.
+   */
   async function emptyIfRevoked(
     record: TokenFileRecord,
     assignments: Holding['assignments'],
@@ -67,6 +80,7 @@ export function createDirectoryDestination(
     }
   }
 
+  /** Attempts the regular update, and then empties the files if they still contain a revoked token. */
   async function update(config: TokenFileConfig, holding: Holding): Promise<Stored | 'later'> {
     const { name, path, secret } = config;
     await readers.before(path);
@@ -83,20 +97,25 @@ export function createDirectoryDestination(
     return { status, hasWritten: attempt.hasWritten };
   }
 
+  /** Runs `update`, unless the inputs and the files are unchanged since the last check. Then returns that status. */
   async function updateIfTouched(
     config: TokenFileConfig,
     holding: Holding,
   ): Promise<(Stored & { readonly isUntouched?: true }) | 'later'> {
-    const held = holding.assignments.get(config.secret);
+    const assignment = holding.assignments.get(config.secret);
     const record = records.get(config.path);
     // A template and a certificate can change without the assignment.
-    if (held === undefined || held.revision !== record?.written?.revision || config.template !== undefined) {
+    if (
+      assignment === undefined ||
+      assignment.revision !== record?.written?.revision ||
+      config.template !== undefined
+    ) {
       verified.forget(config);
       return update(config, holding);
     }
     const { permissions, error } = await permissionsFor(ports, config, record);
     const known = await verified.recall(config, [
-      held,
+      assignment,
       record,
       holding.isConfirmed,
       permissions.uid,
@@ -117,9 +136,9 @@ export function createDirectoryDestination(
       const stored = await updateIfTouched(config, holding);
       if (stored === 'later') return stored;
       const { status, hasWritten, isUntouched = false } = stored;
-      const held = holding.assignments.get(secret);
-      const isDropped = held === undefined ? holding.identity === 'unassigned' : isDrop(held);
-      const gaps = await readers.after({ path, templates, isDropped, isUntouched }, config, held);
+      const assignment = holding.assignments.get(secret);
+      const isDropped = assignment === undefined ? holding.identity === 'unassigned' : isDrop(assignment);
+      const gaps = await readers.after({ path, templates, isDropped, isUntouched }, config, assignment);
       const warning = records.unreadable() === undefined ? undefined : failureOf(records.unreadable());
       return { status: gaps.length > 0 ? { ...status, gaps } : status, hasWritten, warning };
     },

@@ -1,4 +1,13 @@
-/** The files of a token directory, each in the format of the programs that read it. */
+/**
+ * Formats the files of a token directory, from which programs read a secret. Each file suits one kind of reader:
+ * - `send`, `version` and `env`: the token to send, its version number, and the token as shell variables.
+ * - `accept`: every accepted token, one per line.
+ * - `tokens.json`: the accepted tokens and digests of disabled ones, for Rollcall's libraries and its wrapper
+ *   (`rollcall run`).
+ * - `nginx.map`, `caddy.map` and `haproxy.map`: lookup tables from a request's credential to its version.
+ *
+ * `project-assignment.ts` selects the files that a particular directory gets.
+ */
 
 import { hash } from 'node:crypto';
 import { utf8 } from '@rollcall/core/bytes';
@@ -17,15 +26,20 @@ export interface VersionedToken {
 
 export interface DirectoryContent {
   readonly secret: string;
-  /** The one to send comes first. */
+  /** The accepted tokens. The one to send comes first. */
   readonly accept: readonly [VersionedToken, ...VersionedToken[]];
-  /** Refused, but recognized, so that refused callers can be named. */
+  /** Tokens that are refused but still recognized, so that the callers who send them can be reported. */
   readonly disabled: readonly VersionedToken[];
-  /** A user with a grant must not learn disabled tokens from the maps, or guess them from a digest. */
+  /**
+   * Whether the wrapper reads this directory. A user who may run the wrapper must not learn disabled tokens. So the
+   * maps omit them, and `tokens.json` has a salted digest only for those that are too long to guess.
+   */
   readonly isForWrapper?: boolean;
+  /** Whether stored data may be encrypted with the secret. Only a wrapper is told. */
   readonly mayEncrypt?: boolean | undefined;
-  /** The variable in `env`. */
+  /** The name of the variable in `env`. */
   readonly variable: string;
+  /** For a signing or encryption key: how `env` passes the other accepted versions to the program. */
   readonly list?: KeyList | undefined;
   /** For a program that checks the token: where the agent listens for it, and where requests carry the token. */
   readonly service?: Pick<ServiceConfig, 'socket' | 'header' | 'basicUser' | 'queryParameter' | 'trustedProxies'>;
@@ -43,9 +57,13 @@ export const fileNames = [
 ] as const;
 export type FileName = (typeof fileNames)[number];
 
+/** The files for a program that only sends the token. */
 export const senderFileNames: ReadonlySet<FileName> = new Set(['send', 'version', 'env']);
 
-/** There is no empty `accept` or `send`, which a careless program could match with a missing header. */
+/**
+ * The files that replace the tokens after the host has lost the secret. They accept nothing. There is no empty `accept`
+ * or `send`, which a careless program could match with a missing header.
+ */
 export const withdrawnFiles: ReadonlyMap<FileName, Uint8Array> = new Map([
   ['tokens.json', utf8('{"withdrawn":true,"accept":[],"disabled":[]}\n')],
   ['nginx.map', utf8('')],
@@ -54,6 +72,7 @@ export const withdrawnFiles: ReadonlyMap<FileName, Uint8Array> = new Map([
   ['haproxy.map', utf8('')],
 ]);
 
+/** The files that the directory of a service identity (a certificate or a JWT) can contain. */
 export const identityFileNames = [
   'cert.pem',
   'key.pem',
@@ -66,6 +85,7 @@ export const identityFileNames = [
   ...peerFileNames,
 ] as const;
 
+/** Returns the content of every file in `fileNames`, by name. */
 export function formatFiles(content: DirectoryContent): ReadonlyMap<FileName, Uint8Array> {
   const { accept, variable, list, service } = content;
   const { version, token } = accept[0];
@@ -89,6 +109,7 @@ export function formatFiles(content: DirectoryContent): ReadonlyMap<FileName, Ui
 /** nginx refuses its whole configuration if one parameter is longer. */
 const NGINX_PARAMETER_BYTES = 4_094;
 
+/** Whether `token` is short enough for `nginx.map`. A longer token is left out of the map, so nginx refuses it. */
 export function fitsNginx(token: string, service: DirectoryContent['service']): boolean {
   return expressionFor('nginx', token, service).length <= NGINX_PARAMETER_BYTES;
 }
@@ -99,7 +120,8 @@ function nginxEntry(expression: string, value: string): string {
 }
 
 function tokensJson({ secret, accept, disabled, isForWrapper, mayEncrypt, list, service }: DirectoryContent): string {
-  // A wrapper of 0.5.0 counts the callers of a version that it remembers only while this list has its number.
+  // A disabled version stays listed for a wrapper even without a digest, because a wrapper of release 0.5.0 counts the
+  // callers of a version that it remembers only while this list contains its number.
   const describe = (token: string): object =>
     isForWrapper ? { salt: secret, ...concealDigest(sha256(token), token.length, secret) } : { sha256: sha256(token) };
   return JSON.stringify({
@@ -129,7 +151,10 @@ function serviceFields({
   };
 }
 
-/** Go and Python reject or never match some forms that Node accepts: zones, leading zeros, and IPv4 mapped to IPv6. */
+/**
+ * Normalizes an address or CIDR range, because Go and Python reject or never match some forms that Node accepts: zones,
+ * leading zeros in the prefix length, and IPv4 mapped to IPv6.
+ */
 function plainNetwork(network: string): string {
   const [address = '', prefix] = network.replace(/%[^/]*/, '').split('/');
   const withPrefix = (text: string, less = 0) => (prefix === undefined ? text : `${text}/${Number(prefix) - less}`);
@@ -139,7 +164,10 @@ function plainNetwork(network: string): string {
   return withPrefix(groups.flatMap((group) => [group >> 8, group & 255]).join('.'), 96);
 }
 
-/** A proxy accepts only values that are numbers. */
+/**
+ * Pairs each token with its value in a proxy's map: the version number if it is accepted, and `disabled-N` otherwise.
+ * The proxy's configuration admits only requests whose value is a number.
+ */
 function mapValues({
   accept,
   disabled,
@@ -152,8 +180,9 @@ function mapValues({
 }
 
 /**
- * Builds a regular expression, because nginx matches plain keys case-insensitively. Hex-escapes every character that
- * could be special in the expression or in the configuration file.
+ * Returns the regular expression that matches `token` in a proxy's map. A plain key would not do, because nginx matches
+ * it case-insensitively. Hex-escapes every character that could be special in the expression or in the configuration
+ * file.
  */
 function expressionFor(proxy: 'nginx' | 'caddy', token: string, service: DirectoryContent['service']): string {
   const escaped = credentialOf(token, service).replaceAll(/[^A-Za-z0-9_-]/g, (character) => {

@@ -1,4 +1,8 @@
-/** Inspects the path of a token file without changing anything. */
+/**
+ * Reads what is currently at the path of a token file, without changing anything. A token file is a symlink to a
+ * sibling directory in which the agent has written a secret for a program. `plan-token-file.ts` compares this "live"
+ * state with the record of the last write, to detect outside changes and revoked tokens.
+ */
 
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { sentTextOf } from '@rollcall/core/internal/credentials';
@@ -27,20 +31,26 @@ export type LiveTokenFile =
     };
 
 export interface LiveContent {
+  /** The digest of all file names and contents, or `modified` if some entry of the directory was not read. */
   readonly digest: string;
+  /** The mode, owner and group of the directory and of each file, as `NAME=MODE:UID:GID` separated by spaces. */
   readonly looks: string;
+  /** The names of the directory's entries, sorted. */
   readonly names?: readonly string[];
   /** The versions that `tokens.json` or the file of sign-on keys accepts, in the order of `tokens`. */
   readonly versions?: readonly number[];
   /** The number in the file `version`, if there is one. */
   readonly version?: number;
-  /** The secret that `tokens.json` names. Senders have no such file. */
+  /** The name of the secret according to `tokens.json`. A send-only directory has no such file. */
   readonly secret?: string;
-  /** Digests of the tokens in the file `accept`, or in `send` for a sender. The one to send comes first. */
+  /** Digests of the tokens in `accept`, or of the one token in a send-only directory. The one to send comes first. */
   readonly tokens?: readonly string[];
 }
 
-/** Rejects with the system error if the path exists but is unreadable. */
+/**
+ * Returns what is at `path`. Reads a link's target only if its name follows the agent's naming scheme. Rejects with the
+ * system error if the path exists but is unreadable.
+ */
 export async function inspectTokenFile(files: TokenFileStorage, path: string): Promise<LiveTokenFile> {
   const found = await files.inspect(path);
   if (found.kind === 'absent') return { kind: 'absent' };
@@ -50,27 +60,31 @@ export async function inspectTokenFile(files: TokenFileStorage, path: string): P
   return { kind: 'link', target: found.target, isOurName, content };
 }
 
-/** Returns `null` if the directory is missing. Entries that others have added do not hide its tokens. */
+/**
+ * Reads a token directory, and returns its digests and permissions, or `null` if it is missing or not a directory.
+ * Finds the tokens even if others have added entries.
+ */
 export async function inspectDirectory(files: TokenFileStorage, directory: string): Promise<LiveContent | null> {
   const found = await files.inspect(directory);
   if (found.kind !== 'directory') return null;
   const names = [...(await files.list(directory))].sort();
-  // Bound the work, because others may have added files and this runs every minute. A template adds one file.
-  const read =
+  // If there are more entries than the agent ever writes (a template adds one), read only the standard files. This
+  // bounds the work, because the check runs every minute.
+  const namesToRead =
     names.length > identityFileNames.length &&
     names.length > fileNames.length + fieldFileNames.length + aliasFileNames.length + 1
       ? fileNames
       : names;
   const content = new Map<string, Uint8Array>();
-  const looks = [permissionsOf('.', found)];
+  const permissions = [permissionsOf('.', found)];
   const inspected = await Promise.all(
-    read.map(async (name) => {
+    namesToRead.map(async (name) => {
       const file = await files.inspect(`${directory}/${name}`);
       return file.kind === 'file' ? [{ name, file, bytes: await readBounded(files, `${directory}/${name}`) }] : [];
     }),
   );
   for (const { name, file, bytes } of inspected.flat()) {
-    looks.push(permissionsOf(name, file));
+    permissions.push(permissionsOf(name, file));
     if (bytes !== null) content.set(name, bytes);
   }
   const json = decodeUtf8(content.get('tokens.json') ?? new Uint8Array()) ?? '';
@@ -83,14 +97,17 @@ export async function inspectDirectory(files: TokenFileStorage, directory: strin
       json === ''
         ? listWrittenKeys(content).map((key) => key.version)
         : [...json.matchAll(/\{"version":(\d+),"token":/g)].map(([, accepted]) => Number(accepted)),
-    looks: looks.join(' '),
+    looks: permissions.join(' '),
     tokens: tokenDigests(content),
     ...(secret === undefined ? {} : { secret }),
     ...(version > 0 ? { version } : {}),
   };
 }
 
-/** Reads the token in `send` as a program would, following the link. Returns `null` if that fails. */
+/**
+ * Reads the token in `send` as a program would, following the link. Returns `null` if that fails. If the directory also
+ * has `VALUE_FILE`, the complete value of a credential, and `send` agrees with it, returns that value.
+ */
 export async function readLiveToken(files: TokenFileStorage, path: string): Promise<SecretBytes<'token'> | null> {
   try {
     const found = await files.inspectTarget(`${path}/send`);
@@ -107,7 +124,10 @@ export async function readLiveToken(files: TokenFileStorage, path: string): Prom
   }
 }
 
-/** Whether a directory has no other owners and modes than those in `looks`. The names of the files may differ. */
+/**
+ * Whether every combination of mode, owner and group in `content` also occurs in `looks`, which has the format of
+ * `LiveContent.looks`. The names of the files may differ. Returns false for `null`.
+ */
 export function hasPermissionsOf(content: LiveContent | null, looks: string): boolean {
   const listed = (text: string): readonly string[] => text.match(/=\d+:\d+:\d+/g) ?? [];
   return content !== null && listed(content.looks).every((permissions) => listed(looks).includes(permissions));
@@ -117,6 +137,7 @@ function permissionsOf(name: string, { mode, uid, gid }: Permissions): string {
   return `${name}=${mode.toString(8)}:${uid}:${gid}`;
 }
 
+/** Reads a file, or returns `null` if it is larger than `limits.tokenFileMaxBytes`. */
 async function readBounded(files: TokenFileStorage, path: string): Promise<Uint8Array | null> {
   try {
     return await files.read(path, limits.tokenFileMaxBytes);

@@ -1,10 +1,19 @@
-/** Decides what to do with a token file, given the desired content, the record of the last write, and the files on disk. */
+/**
+ * Pure functions that decide what to do with a token file: a symlink to a directory from which a program reads a
+ * secret. `attempt-token-file.ts` carries out the decision.
+ *
+ * They compare `wanted` (the desired files), `record` (what the agent last wrote) and `live` (what is on disk now). The
+ * desired files come from the host's assignment, which lists the versions of the secret to accept and send. Assignments
+ * are ordered by epoch, and then by revision. Either the agent's state or the hub may have been restored from a backup,
+ * so the files on disk can be newer than the assignment.
+ */
 
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { LiveContent, LiveTokenFile } from './live-token-file.ts';
 import { assignedDigests, type Projection, withdrawn } from './project-assignment.ts';
 
 export interface WantedTokenFile {
+  /** The files to write, with their digest and the version that they are for. */
   readonly projection: Projection;
   readonly mode: number;
   /** If absent, the file keeps its default owner. */
@@ -26,12 +35,13 @@ export interface WrittenTokenFile {
   readonly wanted: string;
   /** The previous directory, which a reader may still be using. */
   readonly former?: string;
+  /** For a program that is restarted: the digest that the content would have without its disabled versions. */
   readonly validDigest?: string;
-  /** The last directory that needed a restart, if this one needed none. */
+  /** Set if this write needed no restart: the last directory that did need one. */
   readonly sameAs?: string;
 }
 
-/** Belongs to the path, so it outlasts every change to the configuration. */
+/** What the agent remembers about a path. It belongs to the path, so it outlasts every change to the configuration. */
 export interface TokenFileRecord {
   readonly name: string;
   readonly path: string;
@@ -46,11 +56,20 @@ export interface TokenFileRecord {
   readonly isEmptied?: boolean;
 }
 
+/**
+ * What to do with a token file. With the last three, the agent leaves the path alone and reports a problem.
+ * - `nothing`, `write`, `remove`: the action to take.
+ * - `drifted`: someone has changed the files since the agent wrote them for this assignment.
+ * - `newer`: the files contain a later version than the agent and the hub know.
+ * - `in_the_way`: the path is occupied by something that no agent created.
+ */
 export type TokenFileDecision = 'nothing' | 'write' | 'remove' | 'drifted' | 'newer' | 'in_the_way';
 
 /**
- * `record` must belong to this path. `wanted` is `undefined` until the hub delivers the secret, and `dropped` once the
- * hub withdraws it. `knownToHub`: see `highestKnownToHub`.
+ * Decides what to do with one token file. `record` must belong to its path. `wanted` is `undefined` until the hub
+ * delivers the secret, and `dropped` once the hub withdraws it. `knownToHub` is the result of `highestKnownToHub`.
+ *
+ * Deleted files are written again. Modified files stay until the assignment or the desired files change.
  */
 export function planTokenFile(
   wanted: WantedTokenFile | 'dropped' | undefined,
@@ -79,34 +98,42 @@ export function planTokenFile(
   return written.epoch === epoch && written.revision === revision ? 'drifted' : 'write';
 }
 
-/** `looks` has one entry for the directory, and one for each file. */
+/** Whether the directory or one of the written files is missing. `looks` lists the directory, and then each file. */
 function lacksFiles({ looks }: WrittenTokenFile, live: LiveContent | null): boolean {
   const [, ...names] = looks.split(/=\d+:\d+:\d+ ?/).slice(0, -1);
   return live === null || names.some((name) => live.names?.includes(name) === false);
 }
 
 /**
- * The highest version whose switch or rollback the hub knows. The hub may be restored too, so its confirmation covers
- * only the assignment. `isConfirmed`: the hub has confirmed the agent's state since the agent started.
+ * Returns the highest version that the agent may replace with an older one, because the hub is known to have switched
+ * to it or rolled it back. The hub may itself be restored from a backup, so its confirmation covers only the versions
+ * in the assignment.
+ *
+ * Returns 0 until `isConfirmed`, which means that the hub has confirmed the agent's state since the agent started.
  */
 export function highestKnownToHub(held: Assignment | undefined, isConfirmed: boolean): number {
   if (!isConfirmed) return 0;
-  // An identity has no assignment.
+  // A service identity has no assignment, and its certificates have no version numbers to protect.
   if (held === undefined) return Number.POSITIVE_INFINITY;
-  // A hub that only accepts a version may come from a backup of the accept phase, so only earlier versions count.
+  // If a version is accepted but not yet sent, the hub may come from a backup that was made before the switch to it. So
+  // only the versions before it count.
   const beforeAccepted = held.accept.map(({ version }) => version - 1);
   return Math.max(held.send ?? 0, ...beforeAccepted, ...(held.refuse ?? []).map(({ version }) => version));
 }
 
 /**
  * Whether the file is left over from a hub that this host used before. Each hub numbers its versions from 1, so the
- * file's version means nothing. A state that has written to the path has already replaced any such file.
+ * file's version then means nothing. `hubPrefix` begins the names of the directories written for the current hub. If
+ * the record has a write, that write has already replaced any such file.
  */
 export function isOfFormerHub(live: LiveTokenFile, record: TokenFileRecord | undefined, hubPrefix: string): boolean {
   return live.kind === 'link' && record?.written === undefined && !live.target.startsWith(hubPrefix);
 }
 
-/** A later version in a directory that the record does not know suggests that the state comes from a backup. */
+/**
+ * Whether the link points to an unrecorded directory with a later version than the agent and the hub know. That
+ * suggests that the agent's state comes from a backup.
+ */
 function isNewer(
   { secret, version }: Projection,
   knownToHub: number,
@@ -119,15 +146,18 @@ function isNewer(
   return (live.content?.secret ?? secret) === secret && (live.content?.version ?? 0) > Math.max(version, knownToHub);
 }
 
-/** Whether writing the assignment takes a token out of the files that the assignment does not accept. */
+/** Whether the files contain a token that the assignment does not accept, so that a write would remove it. */
 export function isRevoking(held: Assignment | undefined, live: LiveTokenFile): boolean {
   const assigned = held === undefined ? [] : assignedDigests(held);
   return live.kind === 'link' && live.content?.tokens?.some((digest) => !assigned.includes(digest)) === true;
 }
 
 /**
- * Whether the files hold a token that the hub has revoked. `configuredSecret` is the last resort, because it may now name
- * another secret or none. A token that the assignment lacks may also be newer, if the agent's state comes from a backup.
+ * Whether the files contain a token that the hub has revoked. It is not enough that the assignment lacks the token,
+ * because the token may be newer than an assignment that was restored from a backup.
+ *
+ * The files' secret is taken from the record or from the files themselves. `configuredSecret` is the last resort,
+ * because the configuration may now specify another secret, or none.
  */
 export function hasRevokedToken(
   assignments: ReadonlyMap<string, Assignment>,
@@ -142,6 +172,7 @@ export function hasRevokedToken(
   const held = secret === undefined ? undefined : assignments.get(secret);
   if (held === undefined || !isRevoking(held, live)) return false;
   if (written !== undefined && secret === secretOf(written)) {
+    // Positive if the assignment is newer than the recorded write, and negative if it is older.
     const lead = held.epoch - written.epoch || held.revision - written.revision;
     if (lead < 0) return false;
     // A modified file stays until the assignment changes.
@@ -153,10 +184,12 @@ export function hasRevokedToken(
   return isDrop(held) || tokens.some((token, at) => !assigned.includes(token) && isEarlier(at));
 }
 
+/** Returns the name of the secret in a recorded write, or `undefined` if there is no such write. */
 export function secretOf(written: WrittenTokenFile | undefined): string | undefined {
   return written === undefined ? undefined : parseWantedKey(written.wanted).secret;
 }
 
+/** Whether the link's target, the content and the permissions are all as the agent recorded them. */
 export function isAsWritten(written: WrittenTokenFile, live: LiveTokenFile): boolean {
   return (
     live.kind === 'link' &&
@@ -166,11 +199,12 @@ export function isAsWritten(written: WrittenTokenFile, live: LiveTokenFile): boo
   );
 }
 
-/** Covers every input of a token file. A different key requires a new directory. */
+/** Returns a string that covers the secret, content and permissions. A different key requires a new directory. */
 export function wantedKey({ projection, mode, uid, gid }: WantedTokenFile): string {
   return `${projection.secret} ${projection.digest} ${mode.toString(8)} ${uid ?? '-'} ${gid ?? '-'}`;
 }
 
+/** Extracts the secret's name and the permissions from a result of `wantedKey`. */
 export function parseWantedKey(key: string): Omit<WantedTokenFile, 'projection'> & { readonly secret: string } {
   const [secret = '', , mode = '', uid = '-', gid = '-'] = key.split(' ');
   return {
@@ -181,7 +215,11 @@ export function parseWantedKey(key: string): Omit<WantedTokenFile, 'projection'>
   };
 }
 
-/** Digests of disabled versions only help to name refused callers, so a change in them alone is not worth a restart. */
+/**
+ * Returns the last directory that needed a restart, if the new content differs from the intact live files at most in
+ * its disabled versions. Otherwise returns `undefined`. Disabled versions only help to identify refused callers, so a
+ * change in them alone is not worth a restart.
+ */
 export function findEquivalentDirectory(
   validDigest: string | undefined,
   written: WrittenTokenFile | undefined,

@@ -68,7 +68,7 @@ describe('the content of a token directory', () => {
     expect(presented.map((text) => findDisabled(disabled, hash('sha256', text)))).toEqual([1, undefined, undefined]);
   });
 
-  it('tells only a wrapper that data may need the secret', () => {
+  it('includes mayEncrypt in tokens.json only for a wrapper', () => {
     const held = { ...tokenAssignment({ versions: [3] }), mayEncrypt: true };
     expect(texts(held, { ...plain, run: 'environment' })['tokens.json']).toContain('"mayEncrypt":true');
     expect(texts(held)['tokens.json']).not.toContain('mayEncrypt');

@@ -1,4 +1,10 @@
-/** The content of a token directory: a pure function of assignment and configuration, so the same input gives the same bytes. */
+/**
+ * Renders the files of a token directory, from which a program reads a secret. The result is called a projection. Its
+ * source is an assignment (the hub's list of the versions of a secret to accept, send and refuse) or an SVID (the
+ * certificate or JWT of a service identity).
+ *
+ * These are pure functions: the same input always gives the same bytes, so a digest shows whether a write is needed.
+ */
 
 import { hash } from 'node:crypto';
 import { decodeUtf8, encodeBase64url, utf8 } from '@rollcall/core/bytes';
@@ -20,9 +26,10 @@ import {
 } from './file-formats.ts';
 import { formatSignOnKeys, listAssignedKeys, listWrittenKeys, SIGN_ON_FILE } from './sign-on-keys.ts';
 
-/** By file name. */
+/** The bytes of each file, by file name. */
 export type TokenFileContent = ReadonlyMap<string, Uint8Array>;
 
+/** The rendered files, their digest, and the epoch and revision of the assignment that they come from. */
 export interface Projection {
   readonly secret: string;
   readonly epoch: number;
@@ -33,13 +40,20 @@ export interface Projection {
   readonly digest: string;
 }
 
+/** An operator's template as read from disk. `text` still contains the placeholders. */
 export interface FilledTemplate {
   /** Name of the output file. */
   readonly name: string;
   readonly text: string;
 }
 
-/** Throws `token_file_value_unusable` if a token is not one word of printable ASCII, or `token_file_template_unusable`. */
+/**
+ * Renders the files for an assignment, including `template` if there is one. With `sendOnly`, the files contain only
+ * the token to send.
+ *
+ * Throws `token_file_value_unusable` if a token is not one word of printable ASCII, and `token_file_template_unusable`
+ * if the template cannot be filled in, or lists the accepted tokens despite `sendOnly`.
+ */
 export function projectAssignment(
   { secret, epoch, revision, accept, refuse = [], send, list, isKey, mayEncrypt = isKey }: Assignment,
   {
@@ -51,15 +65,15 @@ export function projectAssignment(
   }: Pick<TokenFileConfig, 'purpose' | 'variable' | 'service' | 'sendOnly' | 'run'>,
   template?: FilledTemplate,
 ): Projection {
-  const own = accept.find(({ version }) => version === send);
-  if (own === undefined) throw new TypeError('token files: the version to send is not accepted');
+  const versionToSend = accept.find(({ version }) => version === send);
+  if (versionToSend === undefined) throw new TypeError('token files: the version to send is not accepted');
   const others = accept.filter(({ version }) => version !== send);
   const read = (of: { readonly version: number; readonly value: AssignmentValue }) => readToken(of, purpose);
-  const tokens = [read(own), ...others.map(read)] as const;
+  const tokens = [read(versionToSend), ...others.map(read)] as const;
   const files = formatFiles({
     secret,
     accept: [...tokens],
-    // A wrapper needs them only to check tokens, or to keep them out of a list of keys.
+    // The wrapper (`rollcall run`) needs disabled versions only to check tokens, or to keep them out of a list of keys.
     disabled: run === 'environment' && !service && !list ? [] : refuse.map(read),
     isForWrapper: run !== undefined,
     mayEncrypt,
@@ -73,7 +87,7 @@ export function projectAssignment(
   const logins = (sendOnly ? [tokens[0]] : tokens).map(({ token }) => token);
   for (const [name, text] of formatFieldFiles(logins)) content.set(name, utf8(text));
   if (!sendOnly) for (const [name, bytes] of aliasFiles(tokens)) content.set(name, bytes);
-  // Nothing of this host is in the salt, because several agents may write one store.
+  // The salt does not depend on the host, because several agents may write one store and must produce the same bytes.
   const options = { saltSeed: secret };
   if (sendOnly && template !== undefined && listsAcceptedTokens(template.text)) {
     throw new RollcallError('token_file_template_unusable', {
@@ -84,7 +98,10 @@ export function projectAssignment(
   return { secret, epoch, revision, version: send, content, digest: contentDigest(content) };
 }
 
-/** `held` is the assignment of the master key. The directory gets none of its secrets. */
+/**
+ * Renders the directory with which a program verifies the hub's sign-on tokens (JWTs that let a user sign in at this
+ * host). `held` is the assignment of the master key. The directory gets none of its secrets.
+ */
 export function projectSignOn(held: Assignment, host: string, operators: readonly string[]): Projection {
   const { secret, epoch, revision, send: version } = held;
   const content = new Map([
@@ -94,10 +111,13 @@ export function projectSignOn(held: Assignment, host: string, operators: readonl
   return { secret, epoch, revision, version, content, digest: contentDigest(content) };
 }
 
-/** What verifiers read after the host has lost the token. */
+/** The empty token lists that programs read after the host has lost the secret. */
 export const withdrawn = { content: withdrawnFiles, digest: contentDigest(withdrawnFiles) };
 
-/** Hashes file names and contents. The digest is stored only in the state directory, which has the tokens anyway. */
+/**
+ * Returns a digest of the file names and contents, ignoring legacy alias files that are intact. The digest is stored
+ * only in the state directory, which contains the tokens anyway.
+ */
 export function contentDigest(content: TokenFileContent): string {
   const parts = [...content]
     .filter(([name]) => !isIntactAlias(name, content))
@@ -106,7 +126,10 @@ export function contentDigest(content: TokenFileContent): string {
   return hash('sha256', parts.join(''), 'hex');
 }
 
-/** Digests of the tokens or sign-on keys in a directory, starting with the one to send. Identities have none. */
+/**
+ * Returns the digests of the tokens or sign-on keys in a directory, starting with the one to send. The list is empty
+ * for a service identity.
+ */
 export function tokenDigests(content: TokenFileContent): readonly string[] {
   const listed = content.get('accept') ?? content.get(VALUE_FILE) ?? content.get('send');
   const tokens =
@@ -114,7 +137,10 @@ export function tokenDigests(content: TokenFileContent): readonly string[] {
   return tokens.map((token) => hash('sha256', token, 'hex'));
 }
 
-/** Digests of the tokens that an assignment accepts. A key has one token for each purpose, and its sign-on key. */
+/**
+ * Returns the digests of the tokens that an assignment accepts. Each version of the master key contributes one token
+ * for each purpose, and its sign-on key.
+ */
 export function assignedDigests({ accept }: Assignment): readonly string[] {
   return accept
     .flatMap<Uint8Array | string>(({ value }) =>
@@ -125,6 +151,10 @@ export function assignedDigests({ accept }: Assignment): readonly string[] {
     .map((token) => hash('sha256', token, 'hex'));
 }
 
+/**
+ * Returns a version's token as text; for the master key, the key derived for `purpose`. Throws
+ * `token_file_value_unusable`.
+ */
 function readToken(
   { version, value }: { readonly version: number; readonly value: AssignmentValue },
   purpose: string | undefined,
@@ -140,7 +170,7 @@ function encodeKey({ keys }: MasterValue, purpose = ''): string | undefined {
   return key === undefined ? undefined : encodeBase64url(key.reveal());
 }
 
-/** The content of a token directory for an identity. The same SVID always gives the same bytes. */
+/** Renders the certificate, key and trust bundle of a service identity, as PEM and PKCS #12. */
 export function projectSvid(identity: string, { id, privateKey, chain, bundle, checks }: Svid): Projection {
   const key = encodePem('PRIVATE KEY', privateKey.reveal());
   const certificates = chain.map(encodeCertificatePem).join('');
@@ -156,7 +186,10 @@ export function projectSvid(identity: string, { id, privateKey, chain, bundle, c
   return unnumbered(identity, new Map([...Object.entries(files), ...(checks?.files ?? [])]));
 }
 
-/** With an audience, the directory has a JWT and no key. `undefined` until the hub has issued that JWT. */
+/**
+ * Renders the directory of a service identity. If the token file has an `audience`, the directory contains only a JWT
+ * and no key, and the result is `undefined` until the hub has issued that JWT.
+ */
 export function projectIdentity({ secret, audience }: TokenFileConfig, svid: Svid): Projection | undefined {
   if (audience === undefined) return projectSvid(secret, svid);
   const token = svid.jwts?.tokenFor(audience);

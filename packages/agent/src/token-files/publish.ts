@@ -1,7 +1,9 @@
 /**
- * Writes a token file atomically: creates and syncs a sibling directory, then renames a new symlink over the old one. A
- * program that opens the path gets either the old directory or the new one, each with matching tokens, even after a
- * crash.
+ * Writes and removes token files on disk. A token file is a symlink to a sibling directory that contains a secret's
+ * files. The callers decide what to write.
+ *
+ * A write is atomic: it creates and syncs a new directory, and then renames a new symlink over the old one. A program
+ * that opens the path gets either the old directory or the new one, each with matching tokens, even after a crash.
  */
 
 import { RollcallError } from '@rollcall/core/errors';
@@ -27,8 +29,10 @@ export interface PublishPorts {
 type Place = Pick<TokenFileRecord, 'path' | 'templates'>;
 
 /**
- * Removing the files does not take a token from a verifier: a library keeps its last tokens while it cannot read the
- * file, and nginx and Caddy keep their old configuration if a map is missing. So verifiers get `empty` files.
+ * What the path should have: the files of a secret (`content`), empty token lists (`empty`), or nothing (`absent`).
+ *
+ * Removing the files does not make a program stop accepting a token: a library keeps its last tokens while it cannot
+ * read the file, and nginx and Caddy keep their old configuration if a map is missing. That is why `empty` exists.
  */
 type Plan = FilesPlan | { readonly kind: 'absent' };
 
@@ -36,13 +40,20 @@ type FilesPlan = ({ readonly kind: 'content'; readonly projection: Projection } 
   /** Base name of the new directory. */
   readonly directory: string;
   readonly permissions: Omit<WantedTokenFile, 'projection'>;
-  /** With `nothing`, the write fails if a file has appeared at the path. */
+  /**
+   * What is at the path now. With `nothing`, the write fails if a file has appeared there. With `revoked`, the old
+   * files may be removed to make room on a full disk.
+   */
   readonly replaces: 'nothing' | 'valid' | 'revoked';
 };
 
 /**
- * Makes the path match the plan. After a failure, the path has its old files or the new ones. The exception is a full disk:
- * files with a revoked token are then removed to make room, and stay removed if the new files still do not fit.
+ * Makes the path match the plan. After a write, returns the new directory's content as it was read back. Throws
+ * `token_file_parent_unsafe`, `token_file_owner_refused`, a system error, or an `Error` if the content read back
+ * differs.
+ *
+ * After a failed write, the path has its old files or the new ones. The exception is a full disk: files with a revoked
+ * token are then removed to make room, and stay removed if the new files still do not fit.
  */
 export async function publish(ports: PublishPorts, place: Place, plan: FilesPlan): Promise<LiveContent>;
 export async function publish(ports: PublishPorts, place: Place, plan: Plan): Promise<unknown>;
@@ -50,9 +61,9 @@ export async function publish(ports: PublishPorts, place: Place, plan: Plan): Pr
   const { files } = ports;
   await assertSafeParent(ports, place.path);
   if (plan.kind === 'absent') return removeTokenFile(files, place);
-  let made: LiveContent;
+  let written: LiveContent;
   try {
-    made = await makeDirectory(files, `${parentOf(place.path)}/${plan.directory}`, plan);
+    written = await makeDirectory(files, `${parentOf(place.path)}/${plan.directory}`, plan);
     await switchLink(files, place.path, plan);
   } catch (error) {
     if (plan.replaces !== 'revoked' || !isDiskFull(systemCode(error) ?? '')) throw error;
@@ -60,10 +71,13 @@ export async function publish(ports: PublishPorts, place: Place, plan: Plan): Pr
     return publish(ports, place, { ...plan, replaces: 'nothing' });
   }
   await files.syncDirectory(parentOf(place.path));
-  return made;
+  return written;
 }
 
-/** Also guards removals: a user who swaps a directory for a link could make the agent delete files anywhere. */
+/**
+ * Throws `token_file_parent_unsafe` if another user can change a directory above `path`. Removals need this check too:
+ * a user who swaps a directory for a link could make the agent delete files anywhere.
+ */
 export async function assertSafeParent({ files, uid }: PublishPorts, path: string): Promise<void> {
   const unsafe = await findUnsafeDirectory(files, parentOf(path), uid);
   if (unsafe !== undefined) throw new RollcallError('token_file_parent_unsafe', { cause: unsafe.fix, ...unsafe });
@@ -75,7 +89,7 @@ async function makeDirectory(files: TokenFileStorage, directory: string, plan: F
   const { mode, ...owners } = plan.permissions;
   await files.makeDirectory(directory, PRIVATE_DIRECTORY);
   const changesOwner = owners.uid !== undefined || owners.gid !== undefined;
-  // Together, so that the file system can combine the syncs.
+  // Write the files concurrently, so that the file system can combine the syncs.
   const writes = [...content].map(async ([name, bytes]) => {
     const path = `${directory}/${name}`;
     await fill(await files.create(path, changesOwner ? PRIVATE_FILE : mode), bytes);
@@ -85,13 +99,13 @@ async function makeDirectory(files: TokenFileStorage, directory: string, plan: F
   await Promise.allSettled(writes);
   await Promise.all(writes);
   await setPermissions(files, directory, { mode: directoryMode(mode), ...owners });
-  const [made] = await Promise.all([
+  const [written] = await Promise.all([
     inspectDirectory(files, directory),
     files.syncDirectory(directory),
     files.syncDirectory(parentOf(directory)),
   ]);
-  if (made?.digest !== digest) throw new Error('read-back verification failed');
-  return made;
+  if (written?.digest !== digest) throw new Error('read-back verification failed');
+  return written;
 }
 
 async function switchLink(files: TokenFileStorage, path: string, { directory, replaces }: FilesPlan): Promise<void> {
@@ -116,13 +130,14 @@ export async function clearLeftovers(
   const mounts = leftovers.length === 0 ? [] : await attachedMounts(files, path);
   for (const name of leftovers) {
     if (!mounts.some(({ directory }) => directory === name))
-      await removeOurs(files, `${parentOf(path)}/${name}`, { templates, alsoFromShared: false });
+      await removeAgentDirectory(files, `${parentOf(path)}/${name}`, { templates, alsoFromShared: false });
   }
 }
 
 /**
- * Removes the link, if it is ours, before the directories, so that no program opens a directory that is half empty. Then removes
- * every directory of ours, including one that a program may still be reading. Can be repeated after a crash.
+ * Removes the link, if an agent created it, and then the token file's directories, including one that a program may
+ * still be reading. The link is removed first, so that no program opens a half-empty directory. Can be repeated after a
+ * crash.
  */
 async function removeTokenFile(files: TokenFileStorage, { path, templates }: Place): Promise<undefined> {
   const found = await files.inspect(path);
@@ -135,18 +150,24 @@ async function removeTokenFile(files: TokenFileStorage, { path, templates }: Pla
   for (const name of await files.list(parentOf(path))) {
     const mounts = all.filter(({ directory }) => directory === name);
     if (isDirectoryName(path, name))
-      await removeOurs(files, `${parentOf(path)}/${name}`, { templates, alsoFromShared: true, mounts });
+      await removeAgentDirectory(files, `${parentOf(path)}/${name}`, { templates, alsoFromShared: true, mounts });
   }
   await files.syncDirectory(parentOf(path));
 }
 
-/** Nothing can update a mount after its source was removed. */
+/**
+ * Returns the mounts of the token file's directories and files, except those whose source was already removed. A source
+ * that is mounted must be kept, because nothing can update the mount after its removal.
+ */
 async function attachedMounts(files: TokenFileStorage, path: string): Promise<readonly TokenMount[]> {
   return (await (await files.readMounts()).of(path)).filter(({ isDeleted }) => !isDeleted);
 }
 
-/** Removes a directory that an agent wrote. If it has unknown files or mounts it stays, and `alsoFromShared` deletes only ours. */
-async function removeOurs(
+/**
+ * Removes a directory that an agent wrote. A directory with unknown files or mounts is kept. In that case,
+ * `alsoFromShared` still deletes the agent's own files from it, except mounted ones.
+ */
+async function removeAgentDirectory(
   files: TokenFileStorage,
   directory: string,
   {
@@ -193,11 +214,12 @@ async function setPermissions(
   }
 }
 
-/** The group can enter the directory if it can read the files. */
+/** Returns the directory's mode for files of `mode`. The group can enter the directory if it can read the files. */
 function directoryMode(mode: number): number {
   return (mode & 0o040) === 0 ? 0o700 : 0o750;
 }
 
+/** Creates the temporary link to `directory`, replacing one that was left over, and returns its path. */
 async function makeLink(files: TokenFileStorage, path: string, directory: string): Promise<string> {
   const link = newLinkPath(path);
   try {

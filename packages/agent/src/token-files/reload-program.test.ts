@@ -131,7 +131,7 @@ describe('a pid file', () => {
     expect(await signal(pidFile('500\n', 0o644))).toBe('reloaded');
   });
 
-  it('is judged by the file that was read, even if its path is replaced in the meantime', async () => {
+  it('is validated using the file that was read, even if its path is replaced in the meantime', async () => {
     const path = pidFile('501\n');
     const inspect = async (at: string) => {
       const found = await systemTokenFileStorage.inspect(at);

@@ -1,4 +1,8 @@
-/** Reloads the program that reads a token file, through a signal, `systemctl`, a command, or HAProxy's stats socket. */
+/**
+ * Makes a program load a changed token file (a directory, store or file to which the agent writes a secret). Depending
+ * on the configuration, it sends a signal, runs `systemctl reload` or `systemctl restart`, runs a command, or uses
+ * HAProxy's stats socket. `schedule-reloads.ts` decides when that happens.
+ */
 
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { isUserUnit } from '@rollcall/core/internal/units';
@@ -16,28 +20,37 @@ export interface ReloadPorts {
   readonly processes: Processes;
 }
 
+/** A problem in a token file's status: the error code, and a short text about its cause. */
 export interface Failure {
   readonly problem: ErrorCode;
   readonly cause: string;
 }
 
+/** Converts an error to a `Failure`. A `RollcallError` keeps its code; any other becomes `token_file_reload_failed`. */
 export function failureOf(error: unknown): Failure {
   if (!isRollcallError(error)) return { problem: 'token_file_reload_failed', cause: 'unexpected error' };
   return { problem: error.code, cause: String(error.details['cause'] ?? error.code) };
 }
 
 export interface ReloadOptions {
-  /** The token file's configured owner, if any. */
+  /** The user id of the token file's configured owner, if any. */
   readonly ownerId: number | undefined;
-  /** Kills a reload, but not a restart. */
+  /** Aborting it kills a reload. A restart by a command or of a system unit first gets `FINISH_MS` to complete. */
   readonly signal: AbortSignal;
-  /** How many earlier attempts have timed out. */
+  /** How many earlier attempts have timed out. Each doubles the timeout, up to 8 times the configured value. */
   readonly timeouts?: number;
 }
 
 type ReloadedFile = Pick<TokenFileConfig, 'name' | 'path' | 'inPlace'> & { readonly reload: TokenFileReload };
 
-/** Rejects with a `RollcallError`. */
+/**
+ * Reloads or restarts the program of a token file. Resolves once the signal is sent or the command has succeeded, which
+ * may be before the program has read the file.
+ *
+ * Rejects with a `RollcallError`: `token_file_reload_failed` or `token_file_reload_timeout` for a command or unit;
+ * `token_file_pid_file_unusable`, `token_file_process_absent` or `token_file_process_foreign` for a signal; or an error
+ * of `reloadHaproxy`.
+ */
 export async function reloadProgram(
   ports: ReloadPorts,
   tokenFile: ReloadedFile,
@@ -50,16 +63,24 @@ export async function reloadProgram(
   }
   const verb = reload.restart === undefined ? 'reload' : 'restart';
   const command = reload.by === 'unit' ? [...SYSTEMCTL, verb, '--', reload.unit] : reload.command;
-  const options = { environment: environmentOf(tokenFile), timeoutMs: extended(reload.timeoutMs, timeouts), signal };
+  const options = {
+    environment: environmentOf(tokenFile),
+    timeoutMs: extendedTimeout(reload.timeoutMs, timeouts),
+    signal,
+  };
   if (reload.by === 'unit' && isUserUnit(reload.unit) && ports.processes.userUnits)
     return assertSuccess(await ports.processes.userUnits.run([verb], reload.unit, options), `${verb}_unit`, options);
   const finish = verb === 'restart' && { finishMs: FINISH_MS[reload.by] };
-  // A command that builds a file from a managed one, such as postmap, needs more than the agent may do.
-  const isFree = tokenFile.inPlace === true && reload.by === 'command' && verb === 'reload';
-  return run(ports, `${verb}_${reload.by}`, command, { ...options, ...finish }, isFree);
+  // A command that builds a file from a managed file, such as postmap, needs more access than the agent's sandbox
+  // allows. So it runs as a separate systemd unit where that is possible.
+  const runsAsUnit = tokenFile.inPlace === true && reload.by === 'command' && verb === 'reload';
+  return run(ports, `${verb}_${reload.by}`, command, { ...options, ...finish }, runsAsUnit);
 }
 
-/** Runs the `drain_command`, if there is one. Rejects with a `RollcallError`. */
+/**
+ * Runs the `drain_command` that precedes a restart, if there is one. Rejects with `token_file_reload_failed` or
+ * `token_file_reload_timeout`.
+ */
 export async function drainProgram(
   ports: ReloadPorts,
   tokenFile: Pick<TokenFileConfig, 'name' | 'path' | 'reload'>,
@@ -68,7 +89,7 @@ export async function drainProgram(
   const { reload } = tokenFile;
   if (reload?.restart?.drain === undefined || reload.by === 'signal') return;
   const { drain, drainTimeoutMs = reload.timeoutMs } = reload.restart;
-  const timeoutMs = extended(drainTimeoutMs, timeouts);
+  const timeoutMs = extendedTimeout(drainTimeoutMs, timeouts);
   await run(ports, 'drain_command', drain, { environment: environmentOf(tokenFile), timeoutMs, signal });
 }
 
@@ -76,8 +97,8 @@ function environmentOf({ name, path }: Pick<TokenFileConfig, 'name' | 'path'>): 
   return { PATH: SYSTEM_PATH, ROLLCALL_TOKEN_FILE_NAME: name, ROLLCALL_TOKEN_FILE_PATH: path };
 }
 
-/** A timeout that is too short would otherwise kill every attempt at the same point. */
-function extended(timeoutMs: number, timeouts: number): number {
+/** Doubles the timeout for each earlier timeout. One that is too short would otherwise kill every attempt. */
+function extendedTimeout(timeoutMs: number, timeouts: number): number {
   return timeoutMs * 2 ** Math.min(timeouts, MAX_DOUBLINGS);
 }
 
@@ -94,13 +115,16 @@ async function run(
   key: string,
   command: readonly string[],
   options: RunOptions,
-  isFree = false,
+  runsAsUnit = false,
 ): Promise<void> {
-  const outcome = await ((isFree && processes.runAsUnit?.(command, options)) || processes.run(command, options));
+  const outcome = await ((runsAsUnit && processes.runAsUnit?.(command, options)) || processes.run(command, options));
   assertSuccess(outcome, key, options);
 }
 
-/** Errors name the command by its configuration `key`, because its arguments may contain secrets. */
+/**
+ * Throws unless the command exited with status 0. Errors identify the command by its configuration `key`, because its
+ * arguments may contain secrets.
+ */
 function assertSuccess(outcome: RunOutcome, key: string, options: RunOptions): void {
   if (outcome.kind === 'exited' && outcome.status === 0) return;
   if (outcome.kind === 'timed_out')
@@ -114,7 +138,10 @@ function assertSuccess(outcome: RunOutcome, key: string, options: RunOptions): v
   throw new RollcallError('token_file_reload_failed', { cause: `${key}: ${cause}` });
 }
 
-/** Reads only the first line, because some programs write more. The entire line must be a valid pid. */
+/**
+ * Returns the pid in a pid file, or `undefined` unless the entire first line is a valid pid above 1. Further lines are
+ * ignored, because some programs write more.
+ */
 export function parsePid(bytes: Uint8Array): number | undefined {
   const line = decodeText(bytes)?.split('\n', 1)[0]?.trim() ?? '';
   const pid = /^[1-9]\d{0,6}$/.test(line) ? Number(line) : 0;
@@ -127,6 +154,10 @@ const HIGHEST_PID = 4_194_304;
 export const SYSTEMCTL = ['/usr/bin/systemctl', '--no-ask-password', '--no-pager'] as const;
 export const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
+/**
+ * Sends the signal to the process in the pid file. The process must belong to the pid file's owner. If root or the
+ * agent's user owns the pid file, the process may also belong to `ownerId`, the token file's owner.
+ */
 async function signalProgram(
   { files, processes }: ReloadPorts,
   { pidFile, signal }: Extract<TokenFileReload, { by: 'signal' }>,
@@ -154,6 +185,7 @@ async function signalProgram(
   }
 }
 
+/** Returns the pid and the file's owner. Throws `token_file_pid_file_unusable`, also if other users can write to it. */
 async function readPidFile(
   files: TokenFileStorage,
   path: string,

@@ -1,4 +1,10 @@
-/** Reports token files in heartbeats and in the agent's status. */
+/**
+ * Converts the state of token files (the directories, stores and files to which the agent writes secrets for programs)
+ * into two forms: the reports in heartbeats, from which the hub learns which version each program has, and the entries
+ * in `rollcall agent status`. Neither form contains a token.
+ *
+ * A gap is a reason why the agent cannot be sure that an update reaches every reader of a token file.
+ */
 import { errorTable } from '@rollcall/core/errors';
 import { programIdOfUnit } from '@rollcall/core/internal/units';
 import { SecretBytes } from '@rollcall/core/keys';
@@ -28,7 +34,11 @@ export interface ReportedState extends TokenFileState {
   readonly hasUnprobedReaders?: boolean;
 }
 
-/** Digests are keyed, so that a heartbeat reveals nothing about the token. */
+/**
+ * Returns the `tokenFiles` field of a heartbeat, or an empty object if there is nothing to report. Omits the files of
+ * service identities and of the master key. Digests are keyed with `key`, so that a heartbeat reveals nothing about a
+ * token.
+ */
 export function reportTokenFiles(
   states: readonly ReportedState[],
   key: SecretBytes<'host-key'>,
@@ -44,21 +54,24 @@ export function reportTokenFiles(
 export function hasStaleFiles(states: readonly TokenFileState[], find: FindIdentity): boolean {
   const isStale = ({ secret, state, stamp }: TokenFileState) => {
     if (!isIdentity(secret)) return false;
-    const held = find(secret);
-    if (held === 'unassigned') return false;
-    return held === undefined || state !== 'reloaded' || stamp !== stampOf(held);
+    const identity = find(secret);
+    if (identity === 'unassigned') return false;
+    return identity === undefined || state !== 'reloaded' || stamp !== stampOf(identity);
   };
   return states.some(isStale);
 }
 
-/** Whether renewals cannot reach a program. Its certificate would then expire, although the agent has a valid one. */
+/**
+ * Whether the token file of any assigned service identity has a problem, so that renewals may not reach its program.
+ * The program's certificate would then expire, although the agent has a valid one.
+ */
 export function hasBlockedRenewal(states: readonly TokenFileState[]): boolean {
   return states.some(
     ({ secret, problem }) => problem !== undefined && isIdentity(secret) && problem !== 'identity_not_assigned',
   );
 }
 
-/** Adds token files and their problems to the agent's status. */
+/** Returns the agent's status with the token files added, and with their problems appended to its list of problems. */
 export function withTokenFiles(
   status: AgentStatusAnswer,
   states: readonly TokenFileState[],
@@ -78,6 +91,7 @@ export function withTokenFiles(
   };
 }
 
+/** Sets the problem `token_file_expired` if the file's certificate has expired, unless it has another problem. */
 function withExpiry(tokenFile: TokenFileState, { durable }: AgentState, nowMs: number): TokenFileState {
   const certificate = isIdentity(tokenFile.secret)
     ? durable.certificates.get(useOf(tokenFile.secret))?.current
@@ -86,10 +100,10 @@ function withExpiry(tokenFile: TokenFileState, { durable }: AgentState, nowMs: n
   return hasExpired ? { problem: 'token_file_expired', ...tokenFile } : tokenFile;
 }
 
-/** The status never includes a token or its digest. */
+/** Returns a token file's entry in the agent's status. It never includes a token or its digest. */
 function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus {
   const { name, secret, path, version, state, gaps: [gap] = [] } = tokenFile;
-  // A second agent explains why the file was modified.
+  // A problem takes precedence over a gap, except `path_shared`: a second agent on the path explains the problem.
   const showsGap = gap !== undefined && (tokenFile.problem === undefined || gap.code === 'path_shared');
   const { problem = null, cause } = showsGap ? { problem: gapErrors[gap.code], cause: gap.place } : tokenFile;
   // While a write hangs, the state still describes the previous assignment.
@@ -115,19 +129,28 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
 
 const reportOnce = memoize(report);
 
-function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: Assignment | undefined): TokenFileReport {
+/**
+ * Builds the heartbeat report of one token file. Its `version` is `null` if the token read back is not that version.
+ */
+function report(
+  tokenFile: ReportedState,
+  key: SecretBytes<'host-key'>,
+  assignment: Assignment | undefined,
+): TokenFileReport {
   const { name, path, secret, version: written, revision, state, problem, live, checksTokens = false } = tokenFile;
   const unprobed = tokenFile.hasUnprobedReaders ? [{ code: 'probe_missing' }] : [];
   const gaps = tokenFile.isWriteOnly ? [{ code: 'store_unread' }] : [...(tokenFile.gaps ?? []), ...unprobed];
   const store = isStoreUri(path) && { store: reportStore(tokenFile) };
   const digestOf = (token: SecretBytes) => valueDigest(key, secret, token);
   const digest = live === null ? null : digestOf(live);
-  // The owner of the files can replace `send` right after the agent has checked them, and must not confirm another value.
-  const own = held?.accept.find((accepted) => accepted.version === written)?.value;
-  const version = own instanceof SecretBytes && digest !== digestOf(own) ? null : written;
-  // From the assignment, because the owner of the files can edit them. A restored hub adopts only confirmed versions.
-  const other = version === null ? undefined : held?.accept.find((accepted) => accepted.version !== version);
-  const also = other?.value instanceof SecretBytes && {
+  // The owner of the files can replace `send` right after the agent has checked them. That must not make the agent
+  // report the version with another value.
+  const assignedValue = assignment?.accept.find((accepted) => accepted.version === written)?.value;
+  const version = assignedValue instanceof SecretBytes && digest !== digestOf(assignedValue) ? null : written;
+  // The second accepted version is taken from the assignment, because the owner of the files can edit them. A hub that
+  // was restored from a backup adopts only versions that a report confirms.
+  const other = version === null ? undefined : assignment?.accept.find((accepted) => accepted.version !== version);
+  const secondVersion = other?.value instanceof SecretBytes && {
     alsoAccepts: { version: other.version, digest: digestOf(other.value) },
   };
   const findings = { ...(problem === undefined ? {} : { problem }), ...(gaps.length === 0 ? {} : { gaps }) };
@@ -148,16 +171,16 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
     ...(tokenFile.inPlace && { inPlace: true, path: forHub(path) }),
     ...(tokenFile.hasSecondary && { hasSecondary: true }),
     ...(tokenFile.onlySigns && { onlySigns: true }),
-    // The agent follows the runs of a unit, which is better evidence.
+    // `reads` is omitted for a file with connected units, because tracking their restarts is better evidence.
     ...(tokenFile.reads !== undefined && tokenFile.units === undefined && { reads: tokenFile.reads }),
     ...cause,
     restartsAtSwitch: tokenFile.restartsAtSwitch === true,
     ...programs,
   };
-  return { name, secret, version, revision, digest, ...also, state, ...program, ...findings, ...store };
+  return { name, secret, version, revision, digest, ...secondVersion, state, ...program, ...findings, ...store };
 }
 
-/** The hub refuses a whole heartbeat with a text that is too long. */
+/** Shortens a text and replaces all but printable ASCII. The hub refuses a whole heartbeat if a text is too long. */
 function forHub(text: string): string {
   return shorten(text, limits.placeCharacters).replaceAll(/[^\x20-\x7e]/g, '?');
 }
