@@ -10,7 +10,7 @@ import type { StateDirectory } from './load.ts';
 export interface JournalFile {
   /** Resolves to `undefined` if the file does not exist. Rejects if it is unreadable. */
   read(): Promise<JsonValue | undefined>;
-  /** Resolves once the journal is durable, and rejects if the write fails. An unchanged journal is not written again. */
+  /** Resolves once the journal is durable, and rejects if the write fails. Skips the write if nothing has changed. */
   save(journal: object): Promise<void>;
 }
 

@@ -114,8 +114,8 @@ async function switchLink(files: TokenFileStorage, path: string, { directory, re
 }
 
 /**
- * Removes directories left over from crashes and earlier writes. Keeps the link's target, `alsoKeep`, mounted directories,
- * and those with other names or unknown files.
+ * Removes directories left over from crashes and earlier writes. Keeps the link's target, `alsoKeep`, mounted
+ * directories, and those with other names or unknown files. Throws `token_file_parent_unsafe` or a system error.
  */
 export async function clearLeftovers(
   ports: PublishPorts,
