@@ -111,7 +111,7 @@ function formatPending({ pinned, new: claimed, firstSeenAt, lastSeenAt, evidence
         text: `still publishing, last ${age(evidence.pinnedKeyLastSeenAt)} (possibly two machines)`,
         paint: view.style.bad,
       }
-    : `pinnedKeyActivity, last seen ${age(evidence.pinnedKeyLastSeenAt)}`;
+    : `silent, last seen ${age(evidence.pinnedKeyLastSeenAt)}`;
   return formatFields(
     [
       ['pinned', pinned],

@@ -96,7 +96,7 @@ export function formatWarnings(items: readonly UnverifiedRow[] | undefined, secr
   ];
 }
 
-/** Returns the warnings for `rollcall status` about checks that the hub is set to only warn about. */
+/** Returns the warnings, for the hub's status, about checks that the hub is set to only warn about. */
 export function formatWarnOnly(status: HubStatusAnswer, { style }: View): Cell[] {
   return lenienceOf(status).map((text) => ({ text, paint: style.warn }));
 }
