@@ -1,4 +1,7 @@
-/** Runs each migration once, in order and in its own transaction. Several replicas may do so at the same time. */
+/**
+ * Migrates the hub's database to the current schema, and checks whether this release may use a newer schema. Each
+ * migration runs once, in order, and in its own transaction, so several replicas can migrate at the same time.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { type Kysely, sql } from 'kysely';
@@ -20,7 +23,9 @@ import { transact } from './transaction.ts';
 
 export interface Migration {
   (db: Kysely<unknown>): Promise<void>;
-  /** The schema version of the oldest hub that may run after this migration. By default, no older hub may. */
+  /**
+   * The oldest schema version that a hub may know and still run after this migration. By default, no older hub may run.
+   */
   readonly compatibleWith?: number;
 }
 
@@ -64,17 +69,20 @@ export const migrations: readonly Migration[] = [
 /** The schema version of this program. */
 export const schemaVersion: number = migrations.length;
 
-/** Brings the schema up to date, and returns how many migrations ran. */
+/**
+ * Brings the schema up to date, and returns how many migrations ran. Throws `schema_newer` if a newer release has
+ * migrated the database to a schema that this release may not use.
+ */
 export async function migrate(db: Db, known: readonly Migration[] = migrations): Promise<number> {
   let count = 0;
-  // Reads first, so that a hub can start on a database that accepts no writes, such as a full one.
+  // Read first, so that a hub can start on a database that accepts no writes, such as one on a full disk.
   const found = db.isTransaction ? undefined : await readSchema(db).catch(() => undefined);
   if (found !== undefined && found.version >= known.length) assertCompatible(found, known.length);
   else while (await transact(db, (tx) => applyNext(tx, known))) count += 1;
   return count;
 }
 
-/** Returns `false` if no migration is left. */
+/** Runs the next migration and returns `true`, or returns `false` if no migration is left. */
 async function applyNext(tx: Db, known: readonly Migration[]): Promise<boolean> {
   await sql`create table if not exists schema_version (version bigint not null)`.execute(tx);
   const before = await readSchema(tx);
@@ -91,21 +99,26 @@ async function applyNext(tx: Db, known: readonly Migration[]): Promise<boolean> 
   return true;
 }
 
-/** The schema version that a hub must know to use this database. */
+/** Returns the lowest schema version that a hub must know to use this database. */
 export function oldestHub(schema: StoredSchema): number {
   return schema.compatible_with ?? schema.version;
 }
 
+/** Throws `schema_newer` if a hub that knows only the schema versions up to `known` may not use this database. */
 export function assertCompatible(schema: StoredSchema, known: number = schemaVersion): void {
   if (oldestHub(schema) > known) throw new RollcallError('schema_newer', { found: schema.version, known });
 }
 
-/** A database of the first release has the version 0, because it has run none of `migrations`. */
+/**
+ * Returns the stored schema version. A database of the first release has version 0, because it has run none of
+ * `migrations`. Rejects if the table `schema_version` does not exist.
+ */
 export async function readSchema(db: Db): Promise<StoredSchema> {
   const { rows } = await sql<StoredSchema>`select * from schema_version`.execute(db);
   return rows.find((row) => !isOfFirstRelease(row)) ?? { version: 0 };
 }
 
+/** Like `readSchema`, but returns only the version number. */
 export async function readSchemaVersion(db: Db): Promise<number> {
   return (await readSchema(db)).version;
 }

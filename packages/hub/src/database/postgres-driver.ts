@@ -1,13 +1,18 @@
 /**
- * Sends Kysely's queries to PostgreSQL, and takes the write lock for every write. Locks and settings end with their
- * transaction, so PgBouncer in transaction mode works.
+ * The Kysely driver that sends the hub's queries to PostgreSQL. Every write transaction first takes an exclusive lock
+ * on the table `schema_version`, so the writes of all replicas (hub processes) run one at a time. A write outside a
+ * transaction gets a transaction of its own. Locks and settings last only for their transaction, so the driver works
+ * with PgBouncer in transaction mode.
  */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { CompiledQuery, DatabaseConnection, Driver, QueryResult } from 'kysely';
 import pg from 'pg';
 import type { LentClient, PostgresPool } from '../adapters/postgres-pool.ts';
 
-/** A query that runs on each new connection and in each transaction, because a pooler can switch servers unnoticed. */
+/**
+ * Checks that the server is safe to use. The check runs on each new connection, and also in each transaction (`query`
+ * and `assert`), because a pooler can switch servers unnoticed.
+ */
 export interface ServerCheck {
   checkConnection(client: pg.Client): Promise<void>;
   query(): string;
@@ -15,15 +20,22 @@ export interface ServerCheck {
 }
 
 export interface DriverOptions {
+  /** The statement timeout. A write transaction that is idle for 80% of this time is aborted by the server. */
   readonly answerMs: number;
   readonly server: ServerCheck | undefined;
-  /** Gets the row of `schema_version` before each write. */
+  /** Called with the row of `schema_version` before each write. It throws to prevent the write. */
   readonly assertSchema: ((row: never) => void) | undefined;
+  /** If set, writes throw `kek_wrong` when the database records another key-encryption key. */
   readonly kekFingerprint?: string | undefined;
 }
 
+/** The SQLSTATE `read_only_sql_transaction`. */
 export const READ_ONLY = '25006';
 
+/**
+ * Returns a driver that takes its connections from `pool`. Errors from the server or the socket get the code
+ * `POSTGRES_` plus the original code. A missing privilege throws `database_unreadable` instead.
+ */
 export function createPostgresDriver(pool: PostgresPool, options: DriverOptions): Driver {
   return {
     init: async () => undefined,
@@ -62,6 +74,7 @@ class Connection implements DatabaseConnection {
   async begin(isWriter: boolean): Promise<void> {
     try {
       await this.#begin(isWriter).catch(async (error: unknown) => {
+        // 42P01 is `undefined_table`.
         if (codeOf(error) !== 'POSTGRES_42P01') throw error;
         await this.#createLockedTable();
         await this.#begin(isWriter);
@@ -69,7 +82,7 @@ class Connection implements DatabaseConnection {
       this.#isInTransaction = true;
     } catch (error) {
       this.#isBroken = true;
-      // A standby calls a serializable transaction an unsupported feature.
+      // A standby rejects a serializable transaction as an unsupported feature (0A000). Report that as read-only.
       throwWithCode(codeOf(error) === 'POSTGRES_0A000' ? Object.assign(error as Error, { code: READ_ONLY }) : error);
     }
   }
@@ -77,10 +90,14 @@ class Connection implements DatabaseConnection {
   async commit(): Promise<void> {
     this.#isInTransaction = false;
     const { command } = await this.#send('commit');
+    // If a statement of the transaction has failed, PostgreSQL answers a commit with `ROLLBACK` instead of an error.
     if (command !== 'COMMIT') throwWithCode(Object.assign(new Error('a statement had failed'), { code: '25P02' }));
   }
 
-  /** Never throws, so that the caller sees the original error. Closing a connection rolls back, too. */
+  /**
+   * Rolls back, and never throws, so that the caller sees the original error. If the rollback fails, the connection is
+   * closed on release, which also rolls back.
+   */
   async rollBack(): Promise<void> {
     this.#isInTransaction = false;
     try {
@@ -94,10 +111,13 @@ class Connection implements DatabaseConnection {
     this.#lent.release(this.#isBroken);
   }
 
-  /** Takes one round trip. The first query takes the snapshot, so it must come after the lock. */
+  /**
+   * Begins the transaction and runs its checks in one round trip. The first `select` fixes the transaction's snapshot,
+   * so it must come after the lock.
+   */
   async #begin(isWriter: boolean): Promise<void> {
     const { answerMs, server, assertSchema, kekFingerprint: found } = this.#options;
-    // The server ends the transaction of a paused or cut-off replica before the waiting replicas time out.
+    // The server aborts the transaction of a paused or disconnected replica before the waiting replicas time out.
     const silentMs = Math.floor(0.8 * answerMs);
     const lock = [
       `set local idle_in_transaction_session_timeout = ${silentMs}`,
@@ -120,7 +140,10 @@ class Connection implements DatabaseConnection {
       if (expected !== found) throw new RollcallError('kek_wrong', { expected, found });
   }
 
-  /** An empty database has no table to lock yet. Another process may create the table at the same time. */
+  /**
+   * Creates `schema_version`, because an empty database has no table to lock. Ignores the errors that occur when
+   * another process creates the table at the same time.
+   */
   async #createLockedTable(): Promise<void> {
     await this.#send('rollback');
     await this.#send('create table schema_version (version bigint not null)').catch((error: unknown) => {
@@ -128,6 +151,7 @@ class Connection implements DatabaseConnection {
     });
   }
 
+  /** Runs a single write statement in its own transaction, so that it takes the write lock too. */
   async #writeAlone<R>(compiled: CompiledQuery): Promise<QueryResult<R>> {
     await this.begin(true);
     try {
@@ -154,7 +178,7 @@ class Connection implements DatabaseConnection {
   }
 }
 
-/** A missing privilege, and no schema that the user may use. */
+/** The SQLSTATEs for a missing privilege, and for a user who has no usable schema. */
 const NOT_PERMITTED: readonly string[] = ['42501', '3F000'];
 const GRANT =
   'The hub’s database user must be able to create and own the hub’s tables. In that database, run: GRANT USAGE, CREATE ON SCHEMA public TO NAME';

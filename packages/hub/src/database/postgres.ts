@@ -1,6 +1,6 @@
 /**
- * The PostgreSQL backend. Each replica has one connection, so it sees commits in order
- * (docs/design/replicas.md#writes).
+ * Opens the hub's database on PostgreSQL, and makes column types and values behave as they do on SQLite. Each replica
+ * (hub process) uses a single connection, so that it sees commits in order (docs/design/replicas.md#writes).
  */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -23,7 +23,10 @@ export interface PostgresOptions {
    * PGPASSFILE.
    */
   readonly readPassword?: (() => string) | undefined;
-  /** Set to `false` for reading only. Then the server may be a standby, and a hub of version 0.1.0 may be using it. */
+  /**
+   * Set it to `false` if the caller only reads. The server may then be a standby (unless the URL lists several hosts),
+   * and a hub of version 0.1.0 may be using the database.
+   */
   readonly lock?: boolean | undefined;
   /**
    * Called when a standby has taken over. It may lack commits that the caller has seen, so all later queries fail and
@@ -32,7 +35,10 @@ export interface PostgresOptions {
   readonly onFailover?: (() => void) | undefined;
   /** Runs before each write, because another replica may have migrated the schema. */
   readonly assertSchema?: ((schema: StoredSchema) => void) | undefined;
-  /** Writes fail once the database needs another key, because this replica may have missed `hub rotate-kek`. */
+  /**
+   * The fingerprint of this replica's key-encryption key. Writes fail with `kek_wrong` once the database records
+   * another key, which happens if this replica has missed `hub rotate-kek`.
+   */
   readonly kekFingerprint?: string | undefined;
   /** How long the server may take to answer. */
   readonly answerMs?: number;
@@ -41,6 +47,11 @@ export interface PostgresOptions {
 /** The id of the advisory lock that a hub of version 0.1.0 holds on its database. */
 const HUB_LOCK = 0x726f6c6c;
 
+/**
+ * Connects to the first usable host in the URL, and returns the open database. Throws `database_in_use` if a hub of
+ * version 0.1.0 is using the database (unless `lock` is `false`), and `database_unreadable`, with a hint, if the
+ * connection fails.
+ */
 export async function openPostgres({
   url,
   readPassword,
@@ -113,6 +124,7 @@ const STOP_OLD_HUB = 'Stop the hub of version 0.1.0 first. That version cannot r
 const CHECK_SERVER =
   'Check that the server is running and that the address, user, password and database name are correct.';
 
+/** Returns whether a hub of version 0.1.0 holds its advisory lock on this database. */
 async function isLocked(db: Db): Promise<boolean> {
   const { rows } = await sql`
     select 1 from pg_locks join pg_database on pg_database.oid = database and datname = current_database()
@@ -120,7 +132,7 @@ async function isLocked(db: Db): Promise<boolean> {
   return rows.length > 0;
 }
 
-/** Translates the column types of migrations, which are those of SQLite. */
+/** Translates the SQLite column types that the migrations use into PostgreSQL types. */
 class Compiler extends PostgresQueryCompiler {
   protected override visitDataType(node: Parameters<PostgresQueryCompiler['visitDataType']>[0]): void {
     if (node.dataType === 'blob') this.append('bytea');
@@ -130,19 +142,22 @@ class Compiler extends PostgresQueryCompiler {
   }
 }
 
-/** Returns the same types as SQLite: integers as numbers, bytes as `Uint8Array`. */
+/** Returns parsers that produce the same types as SQLite: integers as numbers, and bytes as `Uint8Array`. */
 function getTypeParser(type: number, format?: 'text' | 'binary'): (value: string) => unknown {
   if (type === pg.types.builtins.INT8) return parseWhole;
   if (type === pg.types.builtins.BYTEA) return parseBytes;
   return pg.types.getTypeParser(type, format);
 }
 
-/** Reads both formats of `bytea_output`. Behind a pooler, the hub cannot choose one for its session. */
+/** Parses a `bytea` in either format of `bytea_output`, because behind a pooler the hub cannot choose the format. */
 function parseBytes(text: string): Uint8Array {
   return Uint8Array.from(pg.types.getTypeParser(pg.types.builtins.BYTEA)(text) as Buffer);
 }
 
-/** NaN makes the MAC of a damaged row invalid, instead of failing the query for all rows. */
+/**
+ * Parses a `bigint`, and returns NaN if it is not a safe integer. NaN invalidates only the MAC of the damaged row,
+ * whereas an exception would fail the query for all rows.
+ */
 function parseWhole(text: string): number {
   const value = Number(text);
   return Number.isSafeInteger(value) ? value : Number.NaN;

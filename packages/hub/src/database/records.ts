@@ -1,6 +1,9 @@
 /**
- * Typed JSON values in the table `meta`. A subject declares each record once, so its readers and writers agree on the
- * type. Only a hub can write a valid MAC, so values are not validated again: a type must cover what earlier releases wrote.
+ * Typed access to JSON values in `meta`, the hub's key-value table (`meta-keys.ts` lists its keys). A module declares
+ * each record once with `hubRecord` or `keyedRecord`, so that readers and writers agree on its type.
+ *
+ * Each row has a MAC that only a hub can compute, so values are not validated when they are read. A record's type must
+ * therefore cover everything that earlier releases wrote.
  */
 import { deleteMeta, findMeta, writeMeta } from './meta.ts';
 import { type KeyedKind, type KeyOfHub, kindsOfRotation, kindsOfSecret } from './meta-keys.ts';
@@ -8,7 +11,10 @@ import type { Db, MetaTable, Tx } from './schema.ts';
 import { openRow, type Readable, readOrUnreadable } from './trust-row.ts';
 import type { Vault } from './vault.ts';
 
-/** `find` throws `store_unreadable` for a damaged row. */
+/**
+ * A single value for the whole hub. `find` returns `undefined` if there is no row, and throws `store_unreadable` if the
+ * row is damaged.
+ */
 export interface HubRecord<Value> {
   find(db: Db, vault: Vault): Promise<Value | undefined>;
   write(db: Db, vault: Vault, value: Value): Promise<void>;
@@ -20,12 +26,15 @@ export interface KeyedRecord<Value> {
   find(db: Db, vault: Vault, id: string): Promise<Value | undefined>;
   write(db: Db, vault: Vault, id: string, value: Value): Promise<void>;
   delete(tx: Tx, id: string): Promise<void>;
-  /** Sorted. Includes the ids of damaged rows. */
+  /** Returns the ids that have a value, sorted. Includes the ids of damaged rows. */
   listIds(db: Db): Promise<string[]>;
-  /** All values, or those of `ids`, with one statement and sorted by id. */
+  /**
+   * Returns all values, or those of `ids`, sorted by id and read with one statement. A damaged value is `unreadable`.
+   */
   list(db: Db, vault: Vault, ids?: readonly string[]): Promise<(readonly [id: string, value: Readable<Value>])[]>;
 }
 
+/** Returns the accessors for the value that is stored under `key`. */
 export function hubRecord<Value>(key: KeyOfHub): HubRecord<Value> {
   return {
     find: async (db, vault) => decode<Value>(await findMeta(db, vault, key)),
@@ -34,6 +43,7 @@ export function hubRecord<Value>(key: KeyOfHub): HubRecord<Value> {
   };
 }
 
+/** Returns the accessors for the values that are stored under the keys `KIND ID`. */
 export function keyedRecord<Value>(kind: KeyedKind): KeyedRecord<Value> {
   return {
     find: async (db, vault, id) => decode<Value>(await findMeta(db, vault, `${kind} ${id}`)),
@@ -54,10 +64,12 @@ export function keyedRecord<Value>(kind: KeyedKind): KeyedRecord<Value> {
   };
 }
 
+/** Deletes the secret's rows of every kind in `kindsOfSecret`. */
 export function deleteRecordsOfSecret(tx: Tx, secret: string): Promise<void> {
   return deleteKinds(tx, kindsOfSecret, secret);
 }
 
+/** Deletes the rotation's rows of every kind in `kindsOfRotation`. */
 export function deleteRecordsOfRotation(tx: Tx, id: string): Promise<void> {
   return deleteKinds(tx, kindsOfRotation, id);
 }

@@ -1,6 +1,9 @@
 /**
- * The MAC of a row: HMAC-SHA256 of the canonical JSON of `[table, row]`, with bytes as `{"hex":"…"}`. A hub verifies
- * several rows for each host at startup, so this file writes that text straight into a reused buffer.
+ * Computes the MAC that protects a database row against forgery: HMAC-SHA256 of the canonical JSON of `[table, row]`,
+ * with bytes written as `{"hex":"…"}`. `vault.ts` supplies the key.
+ *
+ * A hub verifies several rows for each host at startup, so there is a fast path (`writeRow`) that writes this text
+ * directly into a reused buffer. Rows that it does not support use `canonicalRow`, which produces the same text.
  */
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { canonicalJson } from '@rollcall/core/json';
@@ -9,20 +12,26 @@ import { HmacSha256, hmacSha256 } from '@rollcall/core/keys';
 /** A row as it is stored. The MAC covers all columns except `mac`. */
 export type MacFields = Readonly<Record<string, string | number | null | Uint8Array>>;
 
-/** Returns a buffer that the next call overwrites. Throws `malformed_json` for a value that has no canonical JSON. */
+/**
+ * Computes a row's MAC. The next call may overwrite the returned buffer. Throws `malformed_json` for a value that has
+ * no canonical JSON.
+ */
 export type RowMac = (table: string, row: MacFields) => Uint8Array;
 
 /** The columns in canonical order, each with the text before its value. */
 type Layout = readonly { readonly column: string; readonly prefix: Uint8Array }[];
 
-/** Includes a row with an X-Wing key. */
+/** The size of the fast path's buffer. It is large enough for a row that contains an X-Wing public key. */
 const SHORT_ROW_BYTES = 4_096;
-/** A position past the buffer, where writes have no effect. */
+/**
+ * The position that marks a row as unsupported by the fast path. It is past the buffer, so later writes have no effect.
+ */
 const UNSUPPORTED = SHORT_ROW_BYTES + 1;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const HEX_DIGITS = utf8('0123456789abcdef');
 
+/** Returns a function that computes the MACs of rows with `key`. */
 export function createRowMac(key: Uint8Array): RowMac {
   const hmac = new HmacSha256(key, SHORT_ROW_BYTES);
   const result = Buffer.alloc(32);
@@ -39,7 +48,7 @@ export function createRowMac(key: Uint8Array): RowMac {
   };
 }
 
-/** Defines the format, and covers all rows that `writeRow` does not support. */
+/** Returns the text that a row's MAC covers. This function defines the format, and supports every valid row. */
 export function canonicalRow(table: string, { mac: _mac, ...row }: MacFields): string {
   const fields = Object.entries(row).map(([column, value]) => [
     column,
@@ -55,7 +64,11 @@ function layoutOf(table: string, { mac: _mac, ...row }: MacFields): Layout {
     .map((column, index) => ({ column, prefix: utf8(`${index === 0 ? start : ','}${canonicalJson(column)}:`) }));
 }
 
-/** Supports short rows with the columns of `layout` and printable ASCII text. Each `write…` returns the next position. */
+/**
+ * Writes the canonical text of `row` into `target`, and returns its length. Returns a number above `SHORT_ROW_BYTES`
+ * unless the row is short, has exactly the columns of `layout`, and contains only printable ASCII text, safe integers,
+ * bytes and nulls. Each `write…` function below returns the next position.
+ */
 function writeRow(target: Uint8Array, layout: Layout, row: MacFields): number {
   const columns = Object.keys(row).length - Number(Object.hasOwn(row, 'mac'));
   if (columns === 0 || columns !== layout.length) return UNSUPPORTED;

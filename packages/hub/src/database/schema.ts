@@ -1,6 +1,10 @@
 /**
- * The types of the tables for Kysely. Times are Unix milliseconds. Tables with a `mac` column contain data that trust
- * depends on: read and write them only through `trust-row.ts`.
+ * The row types of the hub's database tables, for the Kysely query builder. `migrate.ts` creates the tables. Times are
+ * Unix milliseconds, and flags are 0 or 1. Tables with a `mac` column contain data that trust depends on: read and
+ * write them only through `trust-row.ts`.
+ *
+ * Two counters appear in many tables. A host's *incarnation* increases to invalidate its earlier credentials. The hub's
+ * *epoch* increases after a restore, or when the hub's time is set back.
  */
 
 import type { CsrUse } from '@rollcall/core/keys';
@@ -11,6 +15,7 @@ import type { Kysely, Transaction } from 'kysely';
 import type { AuditBlocksTable } from './audit-blocks.ts';
 import type { PoolTables } from './pool-tables.ts';
 
+/** One row for each host, including removed hosts. */
 export interface HostsTable {
   id: string;
   /** The id in lowercase. Unique within the registry. */
@@ -19,7 +24,10 @@ export interface HostsTable {
   /** The address at which others can connect to the host; `null` if the host is outbound-only. */
   address: string | null;
   incarnation: number;
-  /** Until then, a heartbeat with the token of the former incarnation gets deliveries, but has no other effect. */
+  /**
+   * Until this time, a heartbeat with the token of the former incarnation receives deliveries, but has no other effect.
+   * For an invited host, 0 has another meaning: see `asSpareName`.
+   */
   former_incarnation_until: number | null;
   /** The host's service identities, separated by spaces; `null` if it has none. */
   identities: string | null;
@@ -32,7 +40,7 @@ export interface HostsTable {
   mac: Uint8Array;
 }
 
-/** `fleet/pins/host-keys.ts` says which state uses which columns. */
+/** The public keys of hosts. `fleet/pins/host-keys.ts` describes the states, and which columns each state uses. */
 export interface HostKeysTable {
   host: string;
   fingerprint: string;
@@ -50,8 +58,12 @@ export interface HostKeysTable {
   mac: Uint8Array;
 }
 
+/** The short-lived tokens with which hosts register. A token for several hosts has one row for each host. */
 export interface JoinTokensTable {
-  /** 32 random hex digits, then `/` and the issuer. Rows of version 0.1.0 have no issuer. */
+  /**
+   * Random hex digits, the host's state when the token was issued, `/`, and who issued it (see `createJoinTokenId`).
+   * Rows of version 0.1.0 contain only random digits.
+   */
   id: string;
   host: string;
   /** The key derived from the token's secret, encrypted. */
@@ -88,6 +100,7 @@ export interface SecretVersionsTable {
   mac: Uint8Array;
 }
 
+/** The users of each shared token. */
 export interface ParticipantsTable {
   secret: string;
   /** A host id, `caller:NAME`, or `*` for every host. */
@@ -95,6 +108,7 @@ export interface ParticipantsTable {
   mac: Uint8Array;
 }
 
+/** For each host and secret, the versions that the host should accept and send. */
 export interface AssignmentsTable {
   host: string;
   secret: string;
@@ -104,7 +118,7 @@ export interface AssignmentsTable {
   accept: string;
   send: number;
   issued_at: number;
-  /** The last proven revision, or 0 if there is none. */
+  /** The last revision that the host has proven to have applied, or 0 if there is none. */
   acked_revision: number;
   acked_at: number | null;
   /** JSON array of versions. */
@@ -132,7 +146,7 @@ export interface RotationsTable {
   mac: Uint8Array;
 }
 
-/** One verifier's evidence about one version. */
+/** One verifier's record of how one version was used. A verifier is a program that checks the secret in requests. */
 export interface EvidenceTable {
   secret: string;
   version: number;
@@ -159,6 +173,7 @@ export interface RefusedCallersTable {
   mac: Uint8Array;
 }
 
+/** What each host's agent last reported about its secrets. */
 export interface HostReportsTable {
   host: string;
   incarnation: number;
@@ -167,6 +182,7 @@ export interface HostReportsTable {
   mac: Uint8Array;
 }
 
+/** Each host's last scan for copies of secrets. */
 export interface HostScansTable {
   host: string;
   incarnation: number;
@@ -187,7 +203,10 @@ export interface AuditTable {
   outcome: string;
   /** JSON. */
   details: string;
-  /** The hashes of the subtrees that end with this record, by level. Empty until the record is in the tree. */
+  /**
+   * The hashes of the audit log's Merkle subtrees that end with this record, by level. Empty until the record is in the
+   * tree.
+   */
   hashes: Uint8Array | null;
 }
 
@@ -208,12 +227,13 @@ export interface OperatorsTable {
   mac: Uint8Array;
 }
 
-/** Triggers write it: see `createChanges` in the first migration. */
+/** The number of the last trust change for each host. Triggers write it: see `createChanges` in the first migration. */
 export interface ChangesTable {
   host: string;
   version: number;
 }
 
+/** Each host's lease, which is its right to run work for a control plane. See `fleet/leases/leases.ts`. */
 export interface LeasesTable {
   host: string;
   state: LeaseState;
@@ -221,11 +241,12 @@ export interface LeasesTable {
   holder: string | null;
   timeout_ms: number;
   epoch: number;
-  /** Ids of replicas, separated by spaces. */
+  /** The ids of the replicas that may renew the lease, separated by spaces. */
   renewers: string | null;
   mac: Uint8Array;
 }
 
+/** The hub's key-value table. See `meta-keys.ts`. */
 export interface MetaTable {
   key: string;
   value: string;
@@ -267,13 +288,13 @@ export interface Schema extends PoolTables, RolloutTables {
   meta: MetaTable;
 }
 
-/** A database handle or an open transaction: the first argument of every query. */
+/** A database handle or an open transaction. Query functions take it as their first argument. */
 export type Db = Kysely<Schema>;
 
 /** Functions that change trust take this type, so that they can only run in a transaction. */
 export type Tx = Transaction<Schema>;
 
-/** Tokens issued to hosts. A token alone proves which host sends it. */
+/** Tokens issued to hosts. Such a token is enough to identify and authenticate its host. */
 export interface HostTokensTable {
   host: string;
   id: string;
@@ -295,18 +316,19 @@ export interface AuthPoliciesTable {
   mac: Uint8Array;
 }
 
-/** The last inventory of each host. Written in batches. */
+/** The last inventory (the reported capacity) of each host. The hub writes these rows in batches. */
 export interface InventoriesTable {
   host: string;
   incarnation: number;
   /** Chosen by the agent, which sends only the id while the inventory is unchanged. */
   id: string;
   reported_at: number;
-  /** JSON of `Inventory`, before clamping. */
+  /** JSON of `Inventory`, before ceilings are applied. */
   report: string;
   mac: Uint8Array;
 }
 
+/** The upper limits that operators have set on the capacity that hosts report. */
 export interface CeilingsTable {
   host: string;
   /** JSON of `Amounts`. */
@@ -314,6 +336,7 @@ export interface CeilingsTable {
   mac: Uint8Array;
 }
 
+/** One row for each running hub process. See `continuity/replicas/replicas.ts`. */
 export interface ReplicasTable {
   id: string;
   name: string;
@@ -324,7 +347,10 @@ export interface ReplicasTable {
   mac: Uint8Array;
 }
 
-/** These tables have no MAC: agents verify the signature of a release, and a turn grants no access. */
+/**
+ * The tables for agent releases and restart slots. They have no MAC, because agents verify the signature of a release,
+ * and a restart slot grants no access.
+ */
 export interface RolloutTables {
   releases: {
     /** Different for each upload, so that an upload replaces a release only when it is complete. */
@@ -342,7 +368,7 @@ export interface RolloutTables {
     data: Uint8Array;
   };
   restart_turns: {
-    /** `SECRET SERVICE HOST PROGRAM`. Before 0.5, `SECRET TOKEN_FILE`. */
+    /** The key of the restart slot: `SECRET SERVICE HOST PROGRAM`. Before 0.5, it was `SECRET TOKEN_FILE`. */
     token_file: string;
     host: string;
   };
@@ -355,17 +381,17 @@ export interface SessionsTable {
   kind: 'link' | 'session';
   name: string;
   role: OperatorRole;
-  /** How the person got the link: `unix-socket`, `operator-token` or `oidc`. */
+  /** How the operator authenticated to get the link: `unix-socket`, `operator-token` or `oidc`. */
   auth_method: string;
-  /** The operator token that created the link. The row is valid only while that token is. */
+  /** The digest of the operator token that created the link. The row is valid only while that token is valid. */
   token_digest: Uint8Array | null;
-  /** The row is valid only in this epoch, so a restore ends it. */
+  /** The row is valid only in this epoch, so a restore invalidates it. */
   epoch: number;
   expires_at: number;
   mac: Uint8Array;
 }
 
-/** Tables of the hub's keys and of certificates. */
+/** The keys with which the hub signs its messages and serves TLS. */
 export interface HubKeysTable {
   kid: string;
   serial: number;
@@ -426,20 +452,20 @@ export interface LivenessTable {
   version: number | null;
   skew_ms: number;
   certificate_expires_at: number | null;
-  /** The replica that will store when the heartbeats stop; `null` if they have stopped. */
+  /** The replica that receives the host's heartbeats, and will record when they stop; `null` if they have stopped. */
   witness: string | null;
   /** JSON of `Details`. This and the MAC are `null` in rows of version 0.1.0. */
   details: string | null;
   mac: Uint8Array | null;
 }
 
-/** One write that other replicas must read. It needs no MAC, because it only names rows that have one. */
+/** Announces one write that other replicas must read. It needs no MAC, because it only lists rows to read again. */
 export interface UpdatesTable {
   version: number;
   replica: string;
-  /** The table. */
+  /** The table or kind of record that was written. */
   subject: string;
-  /** Separated by spaces. */
+  /** The host ids or other keys of the written rows, separated by spaces. */
   hosts: string;
 }
 

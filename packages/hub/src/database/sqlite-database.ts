@@ -1,4 +1,7 @@
-/** Node's built-in SQLite with cached statements, SQLite's own error codes, and a dialect for Kysely. */
+/**
+ * The hub's SQLite backend. It wraps Node's built-in SQLite, and adds a cache of prepared statements, a cache of some
+ * query results (see `kept-rows.ts`), SQLite's own error codes such as `SQLITE_FULL`, and a dialect for Kysely.
+ */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
 import {
@@ -13,13 +16,14 @@ import {
 import { KeptRows, keptTableOf, listChangedTables } from './kept-rows.ts';
 
 export interface SqliteOptions {
-  /** A missing file is an error, not a new database. */
+  /** If `true`, opening a missing file fails instead of creating a new database. */
   readonly mustExist?: boolean;
   readonly readOnly?: boolean;
   /** How long a statement waits for a lock of another process. */
   readonly busyTimeoutMs?: number;
 }
 
+/** One synchronous connection to an SQLite file. The constructor opens the file. */
 export class SqliteDatabase {
   readonly #database: DatabaseSync;
   readonly #prepared = new Map<string, SqliteStatement>();
@@ -35,19 +39,21 @@ export class SqliteDatabase {
     return this.#database.isTransaction;
   }
 
+  /** Runs one or more statements that return no rows, and clears both caches. */
   exec(sql: string): void {
     this.#prepared.clear();
     this.#kept.forget();
     withSqliteCode(() => this.#database.exec(sql));
   }
 
-  /** The first column of the first row. */
+  /** Runs a query and returns the first column of its first row, or `undefined` if there are no rows. */
   value(sql: string): unknown {
     return Object.values(this.prepare(sql).all([])[0] ?? {})[0];
   }
 
+  /** Returns the prepared statement for `sql`, from the cache if possible. */
   prepare(sql: string): SqliteStatement {
-    // Statements remember the names of their columns.
+    // Prepared statements cache the names of their columns, which a schema change can make outdated.
     if (SCHEMA_CHANGE.test(sql)) this.#prepared.clear();
     const known = this.#prepared.get(sql);
     if (known !== undefined) return known;
@@ -58,8 +64,11 @@ export class SqliteDatabase {
     return statement;
   }
 
+  /**
+   * Wraps a statement so that it uses the result cache if it is marked as cacheable, and invalidates it if it writes.
+   */
   #withKeptRows(sql: string, statement: SqliteStatement): SqliteStatement {
-    const kept = keptTableOf(sql);
+    const cachedTable = keptTableOf(sql);
     const changed = listChangedTables(sql);
     const execute = <Result>(act: () => Result): Result => {
       this.#kept.forget(changed);
@@ -72,10 +81,10 @@ export class SqliteDatabase {
       }
     };
     const all = (parameters: readonly unknown[]): unknown[] => {
-      if (kept === undefined) return statement.all(parameters);
+      if (cachedTable === undefined) return statement.all(parameters);
       this.#dataVersion ??= withSqliteCode(() => this.#database.prepare('pragma data_version'));
       const version = withSqliteCode(() => this.#dataVersion?.get()?.['data_version']);
-      return this.#kept.read(kept, JSON.stringify(parameters) + sql, version, () => statement.all(parameters));
+      return this.#kept.read(cachedTable, JSON.stringify(parameters) + sql, version, () => statement.all(parameters));
     };
     return {
       reader: statement.reader,
@@ -90,7 +99,7 @@ export class SqliteDatabase {
     return this.#database.serialize();
   }
 
-  /** Replaces the whole database. */
+  /** Replaces the whole database with `image`, which is in the format that `serialize` returns. */
   deserialize(image: Uint8Array): void {
     this.#prepared.clear();
     this.#kept.forget();
@@ -103,6 +112,10 @@ export class SqliteDatabase {
   }
 }
 
+/**
+ * Returns a Kysely dialect for `database`. Its transactions take the write lock when they begin, unless they are
+ * read-only.
+ */
 export function createSqliteDialect(database: SqliteDatabase): Dialect {
   const dialect = new SqliteDialect({ database });
   return {
@@ -114,8 +127,9 @@ export function createSqliteDialect(database: SqliteDatabase): Dialect {
 }
 
 /**
- * A full disk makes SQLite roll back by itself. Another rollback would fail with "no transaction is active", and Kysely
- * would report that error instead of `SQLITE_FULL`.
+ * Kysely's SQLite driver, with `begin immediate` for write transactions, and without a redundant rollback. On a full
+ * disk, SQLite rolls back by itself. A second rollback would fail with "no transaction is active", and Kysely would
+ * report that error instead of `SQLITE_FULL`.
  */
 class Driver extends SqliteDriver {
   readonly #database: SqliteDatabase;
@@ -166,7 +180,10 @@ function* iterateRows(statement: StatementSync, parameters: SQLInputValue[]): It
   }
 }
 
-/** A number that is too large becomes NaN. So the MAC of that row is invalid, and the other rows can still be read. */
+/**
+ * Returns all rows of the query. An integer that is too large for JavaScript becomes NaN, so that only the MAC of its
+ * row is invalid, and the other rows can still be read.
+ */
 function readAll(statement: StatementSync, parameters: SQLInputValue[], namesOf: NamesOf): unknown[] {
   try {
     return readRows(statement, parameters, namesOf);
@@ -183,7 +200,10 @@ function readAll(statement: StatementSync, parameters: SQLInputValue[], namesOf:
   }
 }
 
-/** Node's own row objects are hash tables, which take twice as long to create and are slow to read. */
+/**
+ * Reads the rows as arrays and builds plain objects from them. Node's own row objects are hash tables, which take twice
+ * as long to create and are slow to read.
+ */
 function readRows(statement: StatementSync, parameters: SQLInputValue[], namesOf: NamesOf): unknown[] {
   statement.setReturnArrays(true);
   try {
@@ -226,7 +246,7 @@ function withSqliteCode<T>(act: () => T): T {
   }
 }
 
-/** Node uses the same code for all errors of SQLite. This sets the name of the result code instead. */
+/** Sets the error's `code` to the name of SQLite's result code, because Node uses one code for all SQLite errors. */
 function setSqliteCode(error: unknown): unknown {
   const { errcode } = error as { errcode?: number };
   if (errcode === undefined) return error;

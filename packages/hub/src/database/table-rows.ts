@@ -1,4 +1,7 @@
-/** Reads and writes whole tables without knowing their columns, so that it works with every schema version. */
+/**
+ * Reads and writes whole tables, in pages, to copy the hub's database (for example, into or out of a backup). It does
+ * not need to know the columns, so it works with every schema version, on both SQLite and PostgreSQL.
+ */
 
 import { subtreesOf } from '@rollcall/core/audit';
 import { limits } from '@rollcall/core/limits';
@@ -16,7 +19,10 @@ export interface Page {
   readonly rows: readonly Row[];
 }
 
-/** Runs `read` on a consistent snapshot. Uses a separate connection, so a running hub does not wait. */
+/**
+ * Runs `read` on a consistent snapshot, and returns its result. Reads the PostgreSQL database in `options` if there is
+ * one, and otherwise the SQLite `file`. Uses a separate connection, so that a running hub does not have to wait.
+ */
 export async function withSnapshot<T>(
   file: string,
   options: DatabaseOptions,
@@ -34,10 +40,13 @@ export async function withSnapshot<T>(
   }
 }
 
-/** Foreign keys point to the first three. Triggers write to `changes` while other tables are filled. */
+/**
+ * The order in which to fill tables; the default is 0. Foreign keys point to the first three, so they come first.
+ * `changes` comes last, because triggers write to it while other tables are filled.
+ */
 const insertOrder: Readonly<Record<string, number>> = { hosts: -1, secrets: -1, releases: -1, changes: 1 };
 
-/** The tables with data, in an order in which they can be filled. */
+/** Returns the names of all tables except `schema_version`, in an order in which they can be filled. */
 export async function listTables(db: Db): Promise<readonly string[]> {
   const query = isPostgres(db)
     ? sql<{ name: string }>`select tablename as name from pg_tables where schemaname = current_schema() order by 1`
@@ -48,12 +57,13 @@ export async function listTables(db: Db): Promise<readonly string[]> {
     .sort((a, b) => (insertOrder[a] ?? 0) - (insertOrder[b] ?? 0));
 }
 
-/** A piece of a release is a thousand times larger than other rows. */
+/** The page size for `release_pieces`, whose rows are about a thousand times larger than other rows. */
 const PIECES_PER_PAGE = 8;
 
 /**
- * All rows, except the `omitted` tables, the running processes, and audit records up to the number `auditAfter`. A few of
- * those records stay, because proofs for later records need their hashes.
+ * Yields the rows of all tables in pages. Skips the `omitted` tables, the table `replicas` (which lists running
+ * processes), and the audit records up to the number `auditAfter`. A few of those audit records are included anyway,
+ * because proofs for later records need their hashes.
  */
 export async function* readTables(tx: Tx, auditAfter = 0, omitted: readonly string[] = []): AsyncGenerator<Page> {
   const hashed = [0, ...subtreesOf(0, auditAfter).map(({ end }) => end)];
@@ -74,6 +84,7 @@ export async function* readTables(tx: Tx, auditAfter = 0, omitted: readonly stri
   }
 }
 
+/** Inserts a page that `readTables` has produced. */
 export async function insertPage(tx: Tx, { table, rows }: Page): Promise<void> {
   if (rows.length > 0)
     await tx

@@ -1,6 +1,10 @@
 /**
- * Rows that trust depends on have a MAC under the key-encryption key. An attacker who can write to the database, but
- * does not have that key, can destroy the state of a host or its pin, but not forge it.
+ * Adds and verifies the MACs of database rows. Every row that trust depends on has a MAC under the key-encryption key,
+ * the key that protects the hub's database. An attacker who can write to the database, but lacks that key, can destroy
+ * the state of a host or its pinned key, but cannot forge it.
+ *
+ * To *seal* a row is to add its MAC, and to *open* a row is to verify and remove the MAC. A row that fails verification
+ * is called damaged, or `unreadable`.
  */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -16,24 +20,27 @@ export type Tables = { readonly db: Db; readonly vault: Vault };
 type Trusted = { mac: Uint8Array };
 type Unsealed<Row> = Omit<Row, 'mac'>;
 
-/** The row with its MAC, ready to be written. */
+/** Returns the row with its MAC added, ready to be written. */
 export function sealRow<Row extends Trusted>(vault: Vault, table: string, row: Unsealed<Row>): Row {
   return { ...row, mac: vault.mac(table, row as unknown as MacFields) } as Row;
 }
 
-/** The row without its MAC, verified. Throws `store_unreadable`. */
+/** Verifies the row, and returns a copy without the MAC. Throws `store_unreadable` if the MAC does not match. */
 export function openRow<Row extends Trusted>(vault: Vault, table: string, stored: Row): Unsealed<Row> {
   return toPlain(verifyRow(vault, table, stored)) as Unsealed<Row>;
 }
 
-/** Like `openRow`, without the copy. The result still contains the MAC, so do not compare or print it. */
+/** Like `openRow`, but returns the row itself. The result still contains the MAC, so do not compare or print it. */
 export function verifyRow<Row extends Trusted>(vault: Vault, table: string, stored: Row): Unsealed<Row> {
   // SQLite allows values of any type in every column.
   vault.assertMac(table, stored as unknown as MacFields, stored.mac instanceof Uint8Array ? stored.mac : NO_MAC);
   return stored;
 }
 
-/** Takes as long as `openRow`. Call if there is no row, so that the response time does not reveal that. */
+/**
+ * Does as much work as `openRow` on a dummy row. Call it when a lookup finds no row, so that the response time does not
+ * reveal whether the row exists.
+ */
 export function openNoRow<Row extends Trusted>(vault: Vault, table: string, row: Unsealed<Row>): void {
   vault.mac(table, toPlain(row) as unknown as MacFields);
 }
@@ -51,7 +58,10 @@ function toPlain(row: Readonly<Record<string, unknown>>): Record<string, unknown
 /** `unreadable`: the row exists but fails MAC verification. Never treat it as missing. */
 export type Readable<T> = T | 'unreadable';
 
-/** Returns `unreadable` for a damaged row, so that a listing neither aborts nor omits it. Rethrows all other errors. */
+/**
+ * Returns the result of `read`, or `unreadable` if it throws `store_unreadable`, so that a listing neither aborts at a
+ * damaged row nor omits it. Rethrows all other errors.
+ */
 export function readOrUnreadable<T>(read: () => T): Readable<T> {
   try {
     return read();
@@ -66,8 +76,8 @@ export function awaitOrUnreadable<T>(read: Promise<T>): Promise<Readable<T>> {
 }
 
 /**
- * Throws `unavailable` for a damaged row without identifying the row. Use it for unauthenticated callers, whose
- * credentials may still be valid.
+ * Returns the result of `read`, but throws `unavailable` for a damaged row, without identifying the row. Use it when
+ * answering unauthenticated callers, whose credentials may still be valid.
  */
 export async function awaitOrUnavailable<T>(read: Promise<T>): Promise<T> {
   const found = await awaitOrUnreadable(read);
@@ -81,8 +91,9 @@ function toUnreadable(error: unknown): 'unreadable' {
 }
 
 /**
- * Groups rows by host. `key` must begin with the host. One damaged row makes all rows of its host `unreadable`, because
- * the damaged one may be the one that matters. The rows still contain their MAC, as with `verifyRow`.
+ * Runs `query`, verifies its rows, and returns them grouped by host. `key` lists the columns to page by, and must begin
+ * with the host. One damaged row makes all rows of its host `unreadable`, because the damaged row may be the one that
+ * matters. The rows still contain their MAC, as with `verifyRow`.
  */
 export async function openByHost<Row extends Trusted & { readonly host: string }>(
   vault: Vault,

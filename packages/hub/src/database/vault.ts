@@ -1,6 +1,8 @@
 /**
- * Everything that the key-encryption key is used for. It encrypts secrets at rest, bound to their table and row. It
- * also computes the MACs of rows that trust depends on. Data with a wrong MAC is *unreadable*, never *absent*.
+ * The operations that use the key-encryption key (KEK), the key that protects the hub's database. This `Vault` is
+ * unrelated to HashiCorp Vault. It encrypts secrets at rest with AES-256-GCM, bound to their table, row and column. It
+ * also computes the MACs of rows that trust depends on, and the digests of tokens. Data with a wrong MAC must be
+ * treated as *unreadable*, never as *absent*.
  */
 import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual } from 'node:crypto';
 import { concatBytes, encodeHex, joinNul } from '@rollcall/core/bytes';
@@ -9,7 +11,7 @@ import { SecretBytes } from '@rollcall/core/keys';
 import type { Random } from '@rollcall/core/ports';
 import { createRowMac, type MacFields } from './row-mac.ts';
 
-/** Where a value is stored. A ciphertext that was moved to another place cannot be decrypted. */
+/** The location of a value in the database. A ciphertext that is moved to another location cannot be decrypted. */
 export interface Place {
   readonly table: string;
   readonly row: string;
@@ -17,18 +19,21 @@ export interface Place {
 }
 
 export interface Vault {
-  /** Hex. Identifies the key without revealing it. */
+  /** Identifies the key without revealing it, in hex. */
   readonly fingerprint: string;
+  /** Returns a ciphertext that can be decrypted only for the same `place`. The result differs on every call. */
   encrypt(place: Place, plaintext: Uint8Array): Uint8Array;
-  /** Throws `store_unreadable` for anything that this key did not encrypt for this place. */
+  /** Returns the plaintext. Throws `store_unreadable` for anything that this key did not encrypt for this `place`. */
   decrypt(place: Place, ciphertext: Uint8Array): Uint8Array;
-  /** A keyed hash of a token, to look up its row. */
+  /** Returns a keyed hash of a token, by which the hub looks up the token's row. */
   digest(token: Uint8Array): Uint8Array;
+  /** Returns the MAC of the table name and all columns of the row except `mac`. */
   mac(table: string, row: MacFields): Uint8Array;
   /** Throws `store_unreadable` if the MAC does not match the row. */
   assertMac(table: string, row: MacFields, mac: Uint8Array): void;
 }
 
+/** The old and the new vault during a rotation of the key-encryption key. */
 export interface KeyChange {
   readonly from: Vault;
   readonly to: Vault;
@@ -37,12 +42,13 @@ export interface KeyChange {
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
-/** The length of a first key. A key from `createNextKek` has twice as many bytes. */
+/** The length of a hub's initial key. A key from `createNextKek` is twice as long. */
 const KEK_BYTES = 32;
 
 /**
- * New random bytes, followed by the digest key of `kek`. The hub stores only digests of host and operator tokens, so it
- * cannot compute them again under another key.
+ * Returns the key that replaces `kek` in a rotation: new random bytes, followed by the digest key of `kek`. The digest
+ * key must stay the same, because the hub stores only digests of host and operator tokens, and so cannot compute them
+ * again under another key.
  */
 export function createNextKek(kek: SecretBytes<'kek'>, random: Random): SecretBytes<'kek'> {
   return new SecretBytes('kek', concatBytes(random(KEK_BYTES), digestKeyOf(kek)));
@@ -56,6 +62,7 @@ function subkeyOf(kek: SecretBytes<'kek'>, label: string): Uint8Array {
   return createHmac('sha256', kek.reveal()).update(joinNul('rollcall/kek/v1', label)).digest();
 }
 
+/** Returns a vault that uses a separate subkey of `kek` for each purpose. */
 export function createVault(kek: SecretBytes<'kek'>, random: Random): Vault {
   const subkey = (label: string) => subkeyOf(kek, label);
   const encryptionKey = subkey('encrypt');
@@ -63,7 +70,8 @@ export function createVault(kek: SecretBytes<'kek'>, random: Random): Vault {
   const digestKey = digestKeyOf(kek);
 
   /**
-   * A row that this hub did not write may have no canonical JSON, for example a fraction or half of a surrogate pair.
+   * Computes the MAC of a stored row. Throws `store_unreadable` if the row has no canonical JSON, which can happen if
+   * this hub did not write it: for example, if it contains a fraction or half of a surrogate pair.
    */
   const macOfStored = (table: string, row: MacFields) => {
     try {
@@ -110,7 +118,10 @@ export function createVault(kek: SecretBytes<'kek'>, random: Random): Vault {
   };
 }
 
-/** Throws `store_unreadable` unless `from` has encrypted the value for this place. */
+/**
+ * Decrypts a value with `from` and returns it encrypted with `to`. Throws `store_unreadable` unless `from` encrypted
+ * the value for this `place`.
+ */
 export function reencrypt({ from, to }: KeyChange, place: Place, ciphertext: Uint8Array): Uint8Array {
   return to.encrypt(place, from.decrypt(place, ciphertext));
 }

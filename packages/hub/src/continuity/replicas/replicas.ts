@@ -1,4 +1,11 @@
-/** The hub processes that share this database, and the job lease (docs/design/replicas.md#the-leader). */
+/**
+ * Tracks the replicas, which are the hub processes that share one database, and elects their leader. The leader is the
+ * replica that holds the job lease, and it advances rotations (docs/design/replicas.md#the-leader).
+ *
+ * Each replica rewrites its row in `replicas` about every 3 seconds. The others consider it `current` while its row
+ * keeps changing, `silent` after 10 seconds without a change, and `gone` after 35 seconds, when they delete the row.
+ * Another replica can take over the job lease as soon as its holder is no longer current.
+ */
 
 import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -23,10 +30,10 @@ import type { HubClock } from '../clock/hub-clock.ts';
 
 /** What a replica publishes about itself. Another release may add fields. */
 export interface ReplicaReport {
-  /** What the replica has loaded, by subject. */
+  /** Identifies the state that the replica has loaded into memory, by subject (for example, `hub keys`). */
   readonly holds: Readonly<Record<string, string>>;
   readonly settings: Readonly<Record<string, unknown>>;
-  /** Hub time up to which the replica has stored the uses that it saw. */
+  /** The hub time up to which the replica has stored the uses of secrets that it observed. */
   readonly recordedUntilMs: number;
 }
 
@@ -37,37 +44,49 @@ export interface Replica extends ReplicaReport {
   readonly isSilent: boolean;
 }
 
-/** Call first in each transaction of a job. Throws `unavailable` if the term has ended. */
+/**
+ * Checks that this replica is still the leader, and throws `unavailable` if it has lost the job lease since `lead`
+ * returned this function. Call it first in each transaction of a job, so that a former leader cannot write.
+ */
 export type Fence = (tx: Tx) => Promise<void>;
 
 export interface Replicas {
-  /** Different in each process. */
+  /** A random id, which is different for each process. */
   readonly id: string;
-  /** Survives a restart, so that a new process can replace the row of its predecessor. */
+  /** The replica's name. It stays the same across restarts, so that a new process can replace its predecessor's row. */
   readonly name: string;
   /** Whether this replica has renewed its row so recently that no other replica considers it silent. */
   isCurrent(): boolean;
-  /** As of the last `read` or `renew`, sorted by name. */
+  /** Returns the other replicas as of the last `read` or `renew`, sorted by name. */
   others(): readonly Replica[];
+  /** Returns `current` or `silent` for a known replica, including this one, and `gone` if the replica has no row. */
   stateOf(id: string): ReplicaState;
+  /** Reads the rows of the other replicas, which updates the results of `others` and `stateOf`. */
   read(db: Db): Promise<void>;
   /** Renews this replica's row, deletes the rows of dead replicas, and takes the job lease if it is free. */
   renew(): Promise<void>;
-  /** Renews the row if a renewal is due, or if other replicas may be waiting for this report. */
+  /**
+   * Sets this replica's report. Renews the row immediately if a renewal is due, if the job lease is free, or if `holds`
+   * has changed and other replicas exist, because they may be waiting for that change. An exclusive replica that is
+   * already the leader writes nothing.
+   */
   publish(report: ReplicaReport): Promise<void>;
-  /** The id of the job lease's holder at the last renewal. */
+  /** Returns the id of the leader as of the last renewal, or `undefined` if no renewal has succeeded yet. */
   leader(): string | undefined;
-  /** Returns `undefined` unless this replica holds the job lease. */
+  /**
+   * Returns the check that the leader's jobs must run before they write, or `undefined` if this replica is not the
+   * leader.
+   */
   lead(): Fence | undefined;
-  /** Whether this process found the row of a predecessor that did not shut down cleanly. */
+  /** Whether this process removed the row of a dead replica at startup, such as a predecessor that crashed. */
   readonly hasReplaced: boolean;
   /** Whether no other replica had a row when this one started. Of replicas that start together, one is the first. */
   readonly isFirst: boolean;
   /** No other hub can open the database (SQLite), so this one skips writes that only other replicas would read. */
   readonly isExclusive: boolean;
-  /** `step` runs in each later transaction that removes a dead replica. */
+  /** Registers `step` to run in each later transaction that removes a dead replica. */
   onLoss(step: (tx: Tx) => Promise<void>): void;
-  /** Call on clean shutdown. */
+  /** Deletes this replica's row, and the job lease if no other replica exists. Call it on a clean shutdown. */
   leave(tx: Tx): Promise<void>;
 }
 
@@ -83,6 +102,10 @@ const NO_REPORT: ReplicaReport = { holds: {}, settings: {}, recordedUntilMs: 0 }
 
 const jobLease = hubRecord<JobLease>('job_lease');
 
+/**
+ * Registers this process as a replica, and takes the job lease if it is free. Rejects if the database fails, unless the
+ * cause is a full disk.
+ */
 export async function createReplicas(deps: Deps): Promise<Replicas> {
   const { db, vault, clock, log, name = 'local', isExclusive = false } = deps;
   const id = encodeHex(deps.random(8));
@@ -112,7 +135,8 @@ export async function createReplicas(deps: Deps): Promise<Replicas> {
   };
 
   const removeDead = async (tx: Tx): Promise<void> => {
-    // Only at startup, or two running replicas with one name would keep removing each other.
+    // A row with this replica's name counts as a predecessor only at startup. Otherwise two running replicas with the
+    // same name would keep removing each other.
     const predecessor = lease === undefined ? name : undefined;
     const dead = others.filter((other) => other.name === predecessor || replicaStateOf(other) === 'gone');
     if (dead.length === 0) return;
@@ -133,7 +157,8 @@ export async function createReplicas(deps: Deps): Promise<Replicas> {
     const decided = await transact(db, async (tx) => {
       await read(tx);
       await removeDead(tx);
-      // Not at startup, because deadlines must first move past the downtime.
+      // Store the hub's time for the other replicas. Skip this at startup, because deadlines must first be extended
+      // past the downtime.
       if (report !== NO_REPORT && others.length > 0) await clock.save(tx);
       renewals += 1;
       const fields = { id, name, version, renewals, report: JSON.stringify(report) };
@@ -171,12 +196,12 @@ export async function createReplicas(deps: Deps): Promise<Replicas> {
     read,
     renew,
     async publish(next) {
-      const isNews = others.length > 0 && JSON.stringify(next.holds) !== JSON.stringify(report.holds);
+      const hasLoadedChanges = others.length > 0 && JSON.stringify(next.holds) !== JSON.stringify(report.holds);
       const isLeaseFree = decideJobLease(lease, id, stateOf) !== lease;
       report = next;
       const isDue = clock.monotonic() - renewedAtMs > limits.replicaRenewMs - limits.replicaSyncMs / 2;
       if (isExclusive && lease?.holder === id) return;
-      if (isNews || isLeaseFree || isDue) await renew();
+      if (hasLoadedChanges || isLeaseFree || isDue) await renew();
     },
     leader: () => lease?.holder,
     lead() {
@@ -196,14 +221,20 @@ export async function createReplicas(deps: Deps): Promise<Replicas> {
   };
 }
 
-/** A damaged row counts as a replica that holds nothing, so rotations wait until the row is renewed or removed. */
+/**
+ * Verifies and parses a replica's row. A damaged row counts as a replica that has loaded nothing, so rotations wait
+ * until the row is renewed or removed.
+ */
 function decode(vault: Vault, stored: ReplicasTable): Omit<Replica, 'isSilent'> {
   const row = readOrUnreadable(() => openRow<ReplicasTable>(vault, 'replicas', stored));
   if (row === 'unreadable') return { ...NO_REPORT, id: stored.id, name: 'unreadable', version: 'unknown' };
   return { ...(JSON.parse(row.report) as ReplicaReport), id: row.id, name: row.name, version: row.version };
 }
 
-/** A damaged lease is free. Its former holder cannot pass the fence either. */
+/**
+ * Returns the job lease, or `undefined` if its row is missing or damaged. A damaged lease is therefore free, and its
+ * former holder fails the `Fence` check.
+ */
 async function findLease(db: Db, vault: Vault): Promise<JobLease | undefined> {
   const found = await awaitOrUnreadable(jobLease.find(db, vault));
   return found === 'unreadable' ? undefined : found;

@@ -1,6 +1,10 @@
 /**
- * Tells other replicas which rows about hosts to read again (docs/design/replicas.md#liveness). Changes of trust use
- * `changes` instead, because the hub reads those before every refusal and counts them in the trust record.
+ * Keeps the in-memory caches of replicas (hub processes that share a database) up to date. A replica that writes cached
+ * rows, such as a host's liveness or lease, also adds a numbered entry to the table `updates`. The other replicas read
+ * the new entries, and then reread the rows that they list (docs/design/replicas.md#liveness).
+ *
+ * Changes of trust, such as evictions, use the table `changes` instead, because the hub reads that table before every
+ * refusal and counts its entries in the trust record.
  */
 
 import { limits } from '@rollcall/core/limits';
@@ -15,7 +19,7 @@ import type { Tables } from '../../database/trust-row.ts';
 import type { HubClock } from '../clock/hub-clock.ts';
 import type { Replicas } from './replicas.ts';
 
-/** For subjects that cache rows which other replicas write too. */
+/** The dependencies of a module that caches rows which other replicas also write. */
 export type SharedTables = Tables & { readonly updates: Updates };
 
 /** A replica that has missed more updates than this reads all rows again. */
@@ -24,22 +28,33 @@ const UPDATES_KEPT = 10_000;
 /** Tables with one row for each host. */
 type Subject = 'liveness' | 'inventories' | 'host_reports' | 'host_scans' | 'leases';
 
-/** Records with other keys than a host. A key contains no space. */
+/** Records whose key is not a host id. A key must not contain a space. */
 type KeyedSubject = 'evidence' | 'evidence_ended' | 'callers' | 'refused_callers';
 
 /** Reads a cached table. Returns the host of each row, and the function that puts the row into memory. */
 export type HostTable = (from: Db, filter: HostFilter) => Promise<(readonly [host: string, apply: () => void])[]>;
 
 export interface Updates {
-  /** Call in the transaction that writes the rows. The writer updates its own memory itself. */
+  /**
+   * Tells the other replicas to reread the rows of `subject` for these hosts or keys. Call it in the transaction that
+   * writes the rows. The caller must update its own cache itself.
+   */
   announce(tx: Tx, subject: Subject | KeyedSubject, hosts: readonly string[]): Promise<void>;
-  /** Calls `apply` for a row when its host is loaded, and when another replica writes it. Rows are not verified. */
+  /**
+   * Calls `apply` for a row when the registry loads its host, and whenever another replica writes the row. `isRecent`
+   * is true only if the row is read because of a new announcement. `apply` must verify the row's MAC itself.
+   */
   follow<S extends Subject>(subject: S, apply: (row: Schema[S], isRecent: boolean) => void): Promise<void>;
-  /** Calls `read` with the keys that other replicas announce, or without keys if any may have been missed. */
+  /** Calls `read` with the keys that other replicas announce, or without keys if announcements may have been missed. */
   listen(subject: KeyedSubject, read: (from: Db, keys?: readonly string[]) => Promise<void>): void;
-  /** Every writing transaction also catches up, before its first statement. */
+  /**
+   * Applies the announcements that this replica has not read yet. Every write transaction also does so when it begins.
+   */
   catchUp(): Promise<void>;
-  /** Everything that was committed before this monotonic time is in memory. A row with `isRecent` is newer. */
+  /**
+   * The monotonic time before which all committed writes are reflected in memory. A row that `follow` passes with
+   * `isRecent` was written after this time.
+   */
   readonly asNewAtMs: number;
 }
 
@@ -47,6 +62,9 @@ const selectAfter = compileOnce((db, after: number) =>
   db.selectFrom('updates').selectAll().where('version', '>', after).orderBy('version'),
 );
 
+/**
+ * Returns an `Updates` that starts at the newest announcement, and makes each write transaction on `db` catch up first.
+ */
 export async function createUpdates(deps: {
   readonly db: Db;
   readonly clock: Pick<HubClock, 'monotonic'>;
@@ -58,7 +76,7 @@ export async function createUpdates(deps: {
   let asNewAtMs = clock.monotonic();
   let readUpTo = await readLastUpdate(db);
 
-  // Rows may name hosts and replicas that have only just appeared.
+  // Announced rows may refer to hosts and replicas that have only just appeared, so load those first.
   const prepare = async (tx: Tx) => {
     await registry.catchUpIn(tx);
     await replicas.read(tx);
@@ -112,7 +130,7 @@ export async function createUpdates(deps: {
     listen: (subject, readKeys) => void readers.set(subject, readKeys),
     async catchUp() {
       const beganAtMs = clock.monotonic();
-      // One statement, where a transaction takes three.
+      // Check the counter first: that costs one statement, whereas a transaction costs three.
       if ((await readLastUpdate(db)) === readUpTo) asNewAtMs = beganAtMs;
       else await readSnapshot(db, read);
     },
@@ -122,6 +140,7 @@ export async function createUpdates(deps: {
   };
 }
 
+/** Increments the counter of announcements, and returns its new value. */
 async function nextVersion(tx: Tx): Promise<number> {
   await tx
     .insertInto('update_counter')

@@ -1,4 +1,10 @@
-/** Stores trust records as JSON with a MAC: a replica's own in a file, and the reports of all replicas in `meta`. */
+/**
+ * Encodes, reads and writes trust records. The trust record is a file outside the database that lists revocations, so
+ * that restoring an old database cannot undo them (see `trust-record.ts`). It is stored as JSON with a MAC.
+ *
+ * Each replica has its own file. If a replica finds that the database has lost changes, it also reports its record to
+ * the other replicas by merging it into the *shared record*, which is a row in the table `meta`.
+ */
 
 import { decodeHex, encodeHex, utf8 } from '@rollcall/core/bytes';
 import { parseJson } from '@rollcall/core/json';
@@ -38,6 +44,7 @@ interface RecordOnDisk {
   readonly fileProblem: 'missing' | 'unreadable' | null;
 }
 
+/** Returns the contents of the file for `record`: JSON with a MAC under the key-encryption key. */
 export function encodeTrustRecord(vault: Vault, record: TrustRecord): Uint8Array {
   const body = Object.fromEntries<unknown>(Object.entries(record).filter(([name]) => !(name in collections)));
   for (const name of Object.keys(collections)) body[name] = [...record[name as Collection]];
@@ -46,7 +53,10 @@ export function encodeTrustRecord(vault: Vault, record: TrustRecord): Uint8Array
   return utf8(`${JSON.stringify({ about, v: 1, record: body, mac }, undefined, 1)}\n`);
 }
 
-/** Throws `store_unreadable` or `malformed_json` for a file that this hub did not write. */
+/**
+ * Verifies and parses the output of `encodeTrustRecord`. Throws `store_unreadable` or `malformed_json` for a file that
+ * this hub did not write. A record from a release that did not store pinned keys gets `lacksCredentials`.
+ */
 export function decodeTrustRecord(vault: Vault, bytes: Uint8Array): TrustRecord {
   const { record, mac } = parseJson(bytes) as unknown as { readonly record: object; readonly mac: string };
   vault.assertMac('trust_record', { text: JSON.stringify(record) }, decodeHex(String(mac)) ?? new Uint8Array());
@@ -55,7 +65,7 @@ export function decodeTrustRecord(vault: Vault, bytes: Uint8Array): TrustRecord 
   return fields as unknown as TrustRecord;
 }
 
-/** Returns `undefined` for a damaged file, and for one under another key-encryption key. */
+/** Like `decodeTrustRecord`, but returns `undefined` if the file is damaged or uses another key-encryption key. */
 export function decodeIfValid(vault: Vault, bytes: Uint8Array): TrustRecord | undefined {
   try {
     return decodeTrustRecord(vault, bytes);
@@ -64,6 +74,10 @@ export function decodeIfValid(vault: Vault, bytes: Uint8Array): TrustRecord | un
   }
 }
 
+/**
+ * Reads this replica's file. If that fails, returns an empty record with `fileProblem` set, and logs an error. An
+ * absent file counts as `missing` only if the database says that a record has been written before.
+ */
 export async function readRecord({ db, vault, log, storage }: RecordDeps): Promise<RecordOnDisk> {
   try {
     const bytes = await storage.read();
@@ -79,22 +93,28 @@ export async function readRecord({ db, vault, log, storage }: RecordDeps): Promi
   return { record: emptyTrustRecord, fileProblem: isMissing ? 'missing' : null };
 }
 
-/** Whether this database has had a record. A damaged row counts as yes. */
+/** Returns whether a trust record has ever been written for this database. A damaged marker row counts as yes. */
 export async function wasKept({ db, vault }: Pick<RecordDeps, 'db' | 'vault'>): Promise<boolean> {
   return (await awaitOrUnreadable(findMeta(db, vault, 'trust_record'))) !== undefined;
 }
 
-/** A damaged row counts as missing. Replicas with an open report then write it again. */
+/**
+ * Returns the shared record, or `undefined` if its row is missing or damaged. After damage, each replica whose report
+ * has not been accepted yet writes that report again.
+ */
 export async function findShared(db: Db, vault: Vault): Promise<SharedRecord | undefined> {
   const text = await awaitOrUnreadable(findMeta(db, vault, SHARED));
   return text === undefined || text === 'unreadable' ? undefined : decodeTrustRecord(vault, utf8(text));
 }
 
+/** Replaces the shared record in the database. */
 export function writeShared(tx: Tx, vault: Vault, shared: SharedRecord): Promise<void> {
   return writeMeta(tx, vault, SHARED, Buffer.from(encodeTrustRecord(vault, shared)).toString());
 }
 
-/** Changes with the shared record, and is cheap to poll. */
+/**
+ * Returns the MAC of the shared record's row, or `''` if there is no row. Polling it is a cheap way to detect a change.
+ */
 export async function readSharedMac(db: Db): Promise<string> {
   const row = await db.selectFrom('meta').select('mac').where('key', '=', SHARED).executeTakeFirst();
   return row === undefined ? '' : String(row.mac);

@@ -1,9 +1,15 @@
 /**
- * The trust record is a file outside the database. It contains the number of the last change, the hosts, operators,
- * sessions, versions and tokens that the hub rejects, and the keys that have replaced others.
- * With it, the hub detects that its database was restored from an older copy, and still
- * rejects hosts that were banned since. Every change is committed first, then recorded before the operator gets an
- * answer; after a crash, the next start records it. So the record is never ahead of its database.
+ * Maintains the trust record, a file outside the database. The file contains the number of the last trust change, the
+ * hosts, operators, sessions, versions and tokens that the hub rejects, and the keys that have replaced others. With
+ * it, the hub detects that its database was restored from an older copy, and still rejects hosts that were banned after
+ * that copy was made.
+ *
+ * Every change is committed to the database first, and then recorded before the operator gets an answer. After a crash,
+ * the next start records it. The record is therefore ahead of the database only if the database has lost changes. In
+ * that case, the hub blocks trust changes until an operator runs `hub accept-restore`.
+ *
+ * Each replica (hub process) has its own file. A replica that finds the database behind writes a *report*, which is its
+ * rejections plus a random id, to a shared record in the database. The other replicas adopt those rejections.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { encodeHex } from '@rollcall/core/bytes';
@@ -52,29 +58,39 @@ export interface TrustKeeper extends RefusedValues {
   /** Throws `trust_unconfirmed` while there is a problem. */
   assertConfirmed(): void;
   /**
-   * Rewrites the record, because only a write shows that its disk is full. Updates `writeFailure`. Never call it in a
-   * transaction: it waits for `save`.
+   * Rewrites the file and updates `writeFailure`, because only a write reveals that the disk is full. Does nothing if
+   * the file was missing or unreadable at startup and no operator has accepted that yet. Never call it in a
+   * transaction, because it waits for any running `save`.
    */
   testWrite(): Promise<void>;
   /** Writes the record again if its file was deleted or replaced. Never call it in a transaction. */
   repairFile(): Promise<void>;
-  /** The hub rejects earlier incarnations of this host. */
+  /**
+   * Returns the lowest incarnation of the host that the hub accepts, or 1 if the record has none. Increasing a host's
+   * incarnation invalidates its earlier credentials.
+   */
   lowestIncarnation(host: string): number;
+  /** Returns whether the record lists the token with this digest as revoked. */
   refusesOperator(tokenDigest: Uint8Array): boolean;
-  /** Also for a link. */
+  /** Returns whether the record lists this dashboard session, or one-time dashboard link, as ended. */
   refusesSession(digest: string): boolean;
   /**
-   * Records the latest changes and exchanges reports with other replicas. Rejects only if the database fails. Reads
-   * `scope`, a host or `EVERY_HOST`, even if the database lists no change for it.
+   * Adds the database's latest trust changes to the record, writes the file, and exchanges reports with other replicas.
+   * Rejects only if the database fails; a failure to write the file sets `writeFailure`. If `scope` (a host id or
+   * `EVERY_HOST`) is given, its rows are read even if the database lists no change for it.
    */
   save(scope?: string): Promise<void>;
-  /** Ignores keys that are not newer than the recorded ones. */
+  /**
+   * Records the hub keys and writes the file. Does nothing if the keys are not newer than the recorded ones, or while
+   * the file counts as missing or unreadable.
+   */
   saveHubKeys(keys: NonNullable<TrustRecord['hubKeys']>): Promise<void>;
   /** The ids of the reports that `record` includes. */
   readonly mergedReports: readonly string[];
   /**
-   * Call when an operator has confirmed the database, and the database has the revocations of `reports`. If there is
-   * another report, the problem remains. The rejections in the record still apply.
+   * Clears `problem`. Call it after an operator has confirmed the database, and the revocations of `reports` have been
+   * applied to the database again. If there is a report that `reports` does not list, the problem remains. The
+   * rejections in the record continue to apply.
    */
   accept(reports: readonly string[]): Promise<void>;
 }
@@ -84,29 +100,36 @@ interface Deps extends RecordDeps {
   readonly random: Random;
 }
 
+/**
+ * Reads the trust record, compares it with the database, and records any newer changes. A missing or unreadable file
+ * does not make it throw, but sets `problem`.
+ */
 export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
   const { db, vault, clock, log, random, storage } = deps;
   let { record, fileProblem } = await readRecord(deps);
   let written = record;
-  /** The hub has started without its file, so `record` has only what the database knows. */
+  /** Whether the hub started without a usable file, so that `record` contains only what the database knows. */
   let isRebuilt = fileProblem !== null;
-  /** The stamp of a file that this hub did not write, and may replace. */
-  let examined: string | undefined;
+  /** The stamp that identifies a file which this hub did not write, but has examined and may overwrite. */
+  let foreignFileStamp: string | undefined;
   let writeFailure: string | null = null;
-  let last: Promise<unknown> = Promise.resolve();
+  let lastOperation: Promise<unknown> = Promise.resolve();
   let sharedMac = '';
   let shared: SharedRecord | undefined;
   const reloads: (() => unknown)[] = [];
   let areCachesStale = false;
 
+  /** Runs `act` after all earlier calls have finished, whether they succeeded or failed. */
   const serialized = <T>(act: () => Promise<T>): Promise<T> => {
-    const turn = last.then(act, act);
-    last = turn.catch(() => undefined);
-    return turn;
+    const result = lastOperation.then(act, act);
+    lastOperation = result.catch(() => undefined);
+    return result;
   };
 
-  /** Keeps what only the other file knows, before the hub overwrites that file. */
-  const examine = async (tx: Tx, found: TrustRecord): Promise<void> => {
+  /**
+   * Merges `found`, a record that has replaced this hub's file, into `record`, so that overwriting it loses nothing.
+   */
+  const mergeForeignFile = async (tx: Tx, found: TrustRecord): Promise<void> => {
     const { hubKeys } = (found.hubKeys?.serial ?? 1) > (record.hubKeys?.serial ?? 1) ? found : record;
     if (isRebuilt && !record.isBehind) {
       record = found;
@@ -123,19 +146,20 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
 
   const writeFile = async (): Promise<void> => {
     const next = record;
-    await storage.write(encodeTrustRecord(vault, next), examined);
+    await storage.write(encodeTrustRecord(vault, next), foreignFileStamp);
     written = next;
-    examined = undefined;
+    foreignFileStamp = undefined;
   };
 
+  /** Writes the file, and handles a file that was deleted or replaced. Sets `writeFailure` instead of throwing. */
   const write = async (): Promise<void> => {
     try {
       await writeFile().catch(async (error: unknown) => {
         if (!(error instanceof ReplacedFile)) throw error;
         log.warn('the trust record was deleted or replaced, so the hub rewrites it; check its volume');
         const found = error.bytes && decodeIfValid(vault, error.bytes);
-        if (found !== undefined) await readSnapshot(db, (tx) => examine(tx, found));
-        examined = error.stamp;
+        if (found !== undefined) await readSnapshot(db, (tx) => mergeForeignFile(tx, found));
+        foreignFileStamp = error.stamp;
         await writeFile();
       });
       writeFailure = null;
@@ -147,6 +171,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     }
   };
 
+  /** Adds the database's new changes to `record`, or sets `isBehind` if the database is older than the record. */
   const readChanges = async (tx: Tx): Promise<void> => {
     const { newest, auditTree, isBehind } = await compareDatabase(tx, vault, record);
     const from = { db: tx, vault };
@@ -162,6 +187,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     else if (auditTree.size > (record.auditTree?.size ?? 0)) record = { ...record, auditTree };
   };
 
+  /** Adopts the reports of other replicas, and their acceptance by an operator, if the shared record has changed. */
   const readReports = async (tx: Tx): Promise<void> => {
     const mac = await readSharedMac(tx);
     if (mac === sharedMac) return;
@@ -170,7 +196,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     if (adopted !== undefined) {
       if (adopted.isBehind && !record.isBehind)
         log.error('another replica reports that the database has lost changes; run `rollcall hub status`');
-      // An accepted database is recorded from its first change.
+      // After an operator has accepted the database, reread all of its changes from the beginning.
       record = adopted.isBehind ? adopted : await withChanges({ db: tx, vault }, adopted, 0);
       areCachesStale = true;
     }
