@@ -1,4 +1,8 @@
-/** The external dependencies of a command: streams, files, the hub connection, time and optional packages. */
+/**
+ * The interfaces through which CLI commands reach the outside world: streams, files, the connection to the hub, time,
+ * and optional packages. "Port" here means such an interface, not a network port. Every command receives them as one
+ * `Io` object, so that tests can substitute fakes.
+ */
 import type { Clock, FileStat, Random } from '@rollcall/core/ports';
 import type { AgentProbeAnswer, AgentStatusAnswer } from '@rollcall/protocol';
 import type { ConfigFiles } from './config/config-files.ts';
@@ -20,7 +24,7 @@ export interface InputStream {
   ask(question: string, options?: { readonly isHidden: boolean }): Promise<string>;
 }
 
-/** An empty file with mode 0600. Either method closes it. */
+/** A newly created, empty file with mode 0600. Calling either method closes it. */
 export interface NewFile {
   /** Writes the content and syncs it to disk. */
   write(content: string | Uint8Array | AsyncIterable<string>): Promise<void>;
@@ -28,14 +32,14 @@ export interface NewFile {
 }
 
 export interface LocalFiles {
-  /** Fails with `EEXIST` if the path exists. */
+  /** Creates an empty file. Fails with `EEXIST` if the path exists. */
   create(path: string): Promise<NewFile>;
   read(path: string, maxBytes: number): Promise<Uint8Array>;
   stream(path: string): AsyncIterable<Uint8Array>;
   stat(path: string): Promise<FileStat>;
   /** Calls `visit` with the content of each file below a directory, in overlapping pieces. */
   search(directory: string, visit: (path: string, piece: Buffer) => void): Promise<SearchedDirectory>;
-  /** The same for the git history of a directory. */
+  /** Like `search`, but visits the contents of the directory's git history. */
   searchHistory(directory: string, visit: (place: HistoryPlace, piece: Buffer) => void): Promise<SearchedHistory>;
 }
 
@@ -55,12 +59,14 @@ export interface Omitted {
   readonly gaps: readonly RepositoryGap[];
 }
 
+/** A location in a git history. */
 export interface HistoryPlace {
   readonly commit: string;
-  /** From the top of the repository; `null`: the message of the commit or tag. */
+  /** The path from the top of the repository, or `null` for the message of the commit or tag. */
   readonly path: string | null;
 }
 
+/** A reason why a search of a repository is incomplete, and the location that it applies to. */
 export interface RepositoryGap {
   readonly code: 'nothing_searched' | 'file_too_large' | 'history_unreadable' | 'history_partial';
   readonly place: string;
@@ -79,10 +85,14 @@ export type HubAddress =
       readonly kind: 'tls';
       readonly host: string;
       readonly port: number;
-      /** The SHA-256 of each trusted SubjectPublicKeyInfo. `anyone` is only for requests without a credential. */
+      /**
+       * The SHA-256 of each trusted SubjectPublicKeyInfo. `anyone` trusts every key, and is only for requests that
+       * carry no credential.
+       */
       readonly spki: readonly Uint8Array[] | 'anyone';
     };
 
+/** One HTTP request to the hub, over a Unix socket or TLS. */
 export interface SocketRequest {
   readonly to: HubAddress;
   readonly method: string;
@@ -101,11 +111,12 @@ export interface SocketAnswer {
 }
 
 /**
- * Rejects with the system error, or `EFBIG` if the response exceeds `maxBytes`. If the peer is not the hub, rejects
- * with `hub_untrusted` before sending anything.
+ * Sends one request to the hub and resolves to the response. Rejects with the system error, or `EFBIG` if the response
+ * exceeds `maxBytes`. If the peer is not the hub, rejects with `hub_untrusted` before sending anything.
  */
 export type SendRequest = (request: SocketRequest) => Promise<SocketAnswer>;
 
+/** The functions of the hub package that commands call. */
 export type HubPackage = Pick<
   typeof import('@rollcall/hub'),
   | 'initHub'
@@ -122,6 +133,7 @@ export type HubPackage = Pick<
   | 'signAuthority'
 >;
 
+/** The functions of the agent package that commands call. */
 export type AgentPackage = Pick<
   typeof import('@rollcall/agent'),
   'runAgentProcess' | 'reloadAgent' | 'examineAgent' | 'resetHostKey' | 'prepareJoin'
@@ -131,16 +143,20 @@ export type AgentPackage = Pick<
   readonly probeAgent: (stateDir: string, service?: string) => Promise<AgentProbeAnswer>;
 };
 
-/** Optional packages, loaded on demand: a host does not install the hub, and a laptop does not install the agent. */
+/**
+ * Loaders for the optional packages. They load on demand, because a host does not install the hub, and a laptop does
+ * not install the agent.
+ */
 export interface Parts {
   readonly '@rollcall/hub': () => Promise<HubPackage>;
   readonly '@rollcall/agent': () => Promise<AgentPackage>;
 }
 
+/** Everything that a command can read or change outside its own process. */
 export interface Io {
   readonly stdout: OutputStream;
   readonly stderr: OutputStream;
-  /** Both streams go to the same file or pipe, as with `2>&1`. */
+  /** Whether standard output and standard error go to the same file or pipe, as with `2>&1`. */
   readonly isOutputCombined: boolean;
   readonly stdin: InputStream;
   readonly env: Readonly<Record<string, string | undefined>>;

@@ -1,4 +1,8 @@
-/** Builds the command tree, and finds the command that the arguments name. */
+/**
+ * The top level of the `rollcall` command line. It builds the command tree with Commander, translates the arguments and
+ * environment variables of older releases, and runs the selected command (a "verb") through `perform.ts`. Only the
+ * modules of commands that the arguments may select are loaded.
+ */
 
 import type { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -41,7 +45,10 @@ export async function runProgram(typed: readonly string[], given: Io): Promise<n
   return exit;
 }
 
-/** Builds the command tree. `perform` runs the selected command. Commands that are not `needed` are only listed. */
+/**
+ * Builds the command tree. `perform` runs the selected command. Top-level commands that are not in `needed` appear in
+ * the help, but their modules are not loaded.
+ */
 export async function createProgram(
   io: Io,
   perform: Perform,
@@ -93,14 +100,17 @@ export async function createProgram(
   return program;
 }
 
-/** After a command, `--version` is an option of that command: the version of a secret. */
+/**
+ * Removes the global `--version` option if the arguments contain a command, because `--version` is then that command's
+ * own option for the version of a secret.
+ */
 export function dropOwnVersionOption(program: Command, words: readonly string[]): void {
   if (!program.commands.some((command) => words.includes(command.name()))) return;
   const at = program.options.findIndex((option) => option.long === '--version');
   (program.options as Option[]).splice(at, 1);
 }
 
-/** The global options, except those that the command redefines. */
+/** Returns the global options to show in a command's help, except those that the command redefines. */
 function globalOptionsOf(program: Command, command: Command): Option[] {
   if (command === program) return [];
   const own = new Set(command.options.map((option) => option.long));
@@ -121,7 +131,10 @@ function fromCommander(error: CommanderError, program: Command, argv: readonly s
   return usageError(reason, matches === undefined ? hint : `Did you mean ${matches}? ${hint}`);
 }
 
-/** Throws `usage` for an unknown command. Commander would silently show the parent's help instead. */
+/**
+ * Returns the words after `help` unchanged, or throws `usage` if they are not a command. Commander would silently show
+ * the parent's help instead.
+ */
 function knownWords(program: Command, words: readonly string[]): readonly string[] {
   let command = program;
   for (const word of words.filter((each) => !each.startsWith('-'))) {
@@ -142,7 +155,7 @@ function suggestCommands(word: string | undefined, program: Command, argv: reado
   return matches.map((noun) => `\`${program.name()} ${noun.name()} ${word}\``).join(' or ');
 }
 
-/** The longest valid command in the arguments. */
+/** Returns the most specific valid command in the arguments, such as `rollcall host add`. */
 function innermostCommand(program: Command, argv: readonly string[]): string {
   const path = [program.name()];
   let command: Command | undefined = program;
@@ -155,7 +168,7 @@ function innermostCommand(program: Command, argv: readonly string[]): string {
   return path.join(' ');
 }
 
-/** The first part of `rollcall --help`. */
+/** Returns the list of common commands that opens `rollcall --help`. */
 function formatEverydayCommands(): string {
   const lineOf = ([name, summary]: [string, string]): string => `  ${name.padEnd(NAME_COLUMNS)}${summary}\n`;
   return Object.entries(everydayCommands)

@@ -1,4 +1,8 @@
-/** Asks what the names and values of a file do not say about a secret. */
+/**
+ * The interactive questions for importing an application's secrets from its file. `propose.ts` infers what it can from
+ * the names and values. This module asks the operator for the rest: what a secret is used for, which database a login
+ * belongs to, and which host is its "issuer" (the host whose agent creates the login's new passwords).
+ */
 import { systems } from '@rollcall/core/internal/credentials';
 import { assertDeclaration, parseKeyList } from '@rollcall/core/internal/declaring';
 import { limits } from '@rollcall/core/limits';
@@ -8,12 +12,13 @@ import type { Context } from '../verb.ts';
 import type { Decision } from './decide.ts';
 import type { Entry } from './propose.ts';
 
+/** Facts that make some questions unnecessary. */
 export interface Known {
   /** The ids of all hosts. */
   readonly hosts: readonly string[];
-  /** From --issuer. */
+  /** The host given with `--issuer`. */
   readonly issuer: string | undefined;
-  /** The earlier answers, by database server. */
+  /** The issuers chosen so far, by database server. `askDecision` adds to this map, so that it asks once per server. */
   readonly issuers: Map<string, string | undefined>;
 }
 
@@ -39,7 +44,10 @@ const LISTS = [
   ['json', 'the same setting, as a JSON list'],
 ] as const;
 
-/** `undefined`: the operator skips this secret. */
+/**
+ * Asks the open questions about one proposed secret, and returns the answers. Returns `undefined` if the operator skips
+ * the secret.
+ */
 export async function askDecision(context: Context, entry: Entry, known: Known): Promise<Decision | undefined> {
   const { secret, isUseOpen, isDatabaseOpen, server } = entry;
   const [variable = ''] = secret.variables ?? [];
@@ -66,6 +74,7 @@ export async function askDecision(context: Context, entry: Entry, known: Known):
   return { use, lifetime, list: secret.list ?? entry.list ?? (await askList(context, variable)) };
 }
 
+/** Asks whether a login's password is checked by the operator's own server, in which case it rotates like a token. */
 async function askChecker(context: Context, variable: string): Promise<Decision | undefined> {
   const checker = await askToChoose(context, `Who checks the password in ${variable}?`, CHECKERS, 'login');
   if (checker === 'skip') return undefined;
@@ -77,7 +86,10 @@ function askDatabase(context: Context, variable: string): Promise<NonNullable<De
   return askToChoose(context, `Which database is the login in ${variable} for?`, choices, 'skip');
 }
 
-/** `server` begins with the name by which the application reaches its database. */
+/**
+ * Returns the issuer if there is no need to ask: the one from `--issuer`, the only host, or the host that has the
+ * database server's name. `server` begins with the name by which the application reaches its database.
+ */
 function findIssuer(server: string, { hosts, issuer }: Known): string | undefined {
   return issuer ?? hosts.find((host) => hosts.length === 1 || server.startsWith(`${host} `));
 }
@@ -106,6 +118,7 @@ function askLifetime(context: Context): Promise<string> {
   });
 }
 
+/** Asks how the program accepts a second key. Returns `undefined` if it accepts only one. */
 async function askList(context: Context, variable: string): Promise<string | undefined> {
   const question = `How does the program accept a second key in addition to ${variable}? If it uses a separate setting, type the name and list format of that setting, such as OLD_KEYS=comma.`;
   const list = await askToChoose<string>(context, question, LISTS, 'none', (text) => parseKeyList(text) && text);

@@ -1,4 +1,8 @@
-/** Completes the passwords of a Compose project's file with what its running containers say about their logins. */
+/**
+ * Turns the bare passwords in a Docker Compose project's file into complete database logins, before they are imported.
+ * Such a file often contains only `DB_PASSWORD`. The user, host and kind of database are found by looking for the same
+ * password in the project's running containers: the database servers and their clients.
+ */
 import { type Members, namesFor, rankOf, urlWithPassword } from '@rollcall/core/internal/credentials';
 import {
   type Container,
@@ -14,14 +18,16 @@ import type { PasswordRole } from './propose.ts';
 
 export interface ProjectContainer {
   readonly container: Container;
-  /** With the content of the file in place of the path, for a name such as `DB_PASSWORD_FILE`. */
+  /**
+   * The container's variables. For a name such as `DB_PASSWORD_FILE`, the value is the file's content, not its path.
+   */
   readonly variables: ReadonlyMap<string, string>;
 }
 
 export interface CompletedFile {
-  /** Those of the file, and those that its logins lack there. */
+  /** The file's own variables, plus those added to complete its logins. */
   readonly variables: Readings;
-  /** By the name of a variable with a password. */
+  /** What each password is used for, by the name of its variable. */
   readonly roles: ReadonlyMap<string, PasswordRole>;
 }
 
@@ -30,11 +36,12 @@ interface Server extends ProjectContainer {
   readonly unit: string;
 }
 
-/** What is not known is empty. */
+/** A login at one of the project's servers. Unknown parts are empty strings. */
 interface ProjectLogin extends Readonly<Record<'user' | 'host' | 'port' | 'dbname', string>> {
   readonly server: Server;
 }
 
+/** What a password is used for, and what the file lacks to describe that. */
 interface Explanation {
   readonly role: PasswordRole;
   /** The variables to add. */
@@ -46,8 +53,9 @@ const PASSWORD_ENDING = /(?:password|passwd|pass|pwd?|auth|ur[il]|dsn)$/i;
 const ENDINGS = { user: 'USER', host: 'HOST', port: 'PORT', dbname: 'DATABASE', engine: 'ENGINE' } as const;
 
 /**
- * Returns the file's variables together with the user, address and engine of each database password. A value in the
- * file always stays. A password that fits no server of the project, or several logins, gets nothing.
+ * Returns the file's variables together with the user, address and engine of each database password. A non-empty value
+ * in the file is never replaced. Nothing is added for a password that matches no server of the project, or that matches
+ * several different logins.
  */
 export function completeLogins(file: Readings, project: readonly ProjectContainer[]): CompletedFile {
   const servers = project.flatMap((one): Server[] => {
@@ -71,7 +79,10 @@ export function completeLogins(file: Readings, project: readonly ProjectContaine
   return { variables, roles };
 }
 
-/** A password that the file has only inside a URL gets a variable of its own. */
+/**
+ * Recognizes the `--requirepass` password of a Redis server, or returns `undefined`. If the file contains the password
+ * only inside a URL, a separate variable is added for it.
+ */
 function explainRequirepass(
   name: string,
   password: string,
@@ -85,6 +96,9 @@ function explainRequirepass(
   return { role: { kind: 'requirepass', unit: server.unit, variable }, missing: present ? [] : [[variable, password]] };
 }
 
+/**
+ * Recognizes the password of MySQL's root or of exactly one login. Returns `undefined` for no login, or for several.
+ */
 function explainLogin(name: string, logins: readonly ProjectLogin[], variables: Readings): Explanation | undefined {
   const root = logins.find(isRoot);
   if (root !== undefined) return { role: { kind: 'root', unit: root.server.unit }, missing: [] };
@@ -107,7 +121,11 @@ function isRoot({ server, user }: ProjectLogin): boolean {
   return server.kind === 'mysql' && user === 'root';
 }
 
-/** The clients show the login that is really in use. Only without one do the variables of a server's first start count. */
+/**
+ * Returns the logins that have this password. The clients' variables show which login is really in use, so they take
+ * precedence. The logins that a server created at its first start count only if no client matches, except for MySQL's
+ * root, which always counts.
+ */
 function listLogins(
   password: string,
   servers: readonly Server[],
@@ -129,7 +147,7 @@ function listLogins(
   return used.length > 0 ? [...used, ...created.filter(isRoot)] : created;
 }
 
-/** Returns the logins with this password that the server's image, or a script of its first start, has created. */
+/** Returns the logins with this password that the server's image, or a script at its first start, has created. */
 function listCreated(password: string, server: Server): ProjectLogin[] {
   if (server.kind === 'redis') return [];
   const members = membersOf(server.variables);
@@ -159,6 +177,7 @@ function listMissing(name: string, login: ProjectLogin, variables: Readings): [s
   });
 }
 
+/** Converts the variables to an object, removing `_FILE` from their names. */
 function membersOf(variables: ReadonlyMap<string, string>): Members {
   return Object.fromEntries([...variables].map(([name, text]) => [name.replace(/_FILE$/, ''), text]));
 }

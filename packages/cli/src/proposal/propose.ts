@@ -1,4 +1,8 @@
-/** Turns the variables of an application into the entries of a fleet file. The result contains no value. */
+/**
+ * Proposes which of an application's variables to import as secrets, and with which settings. The result is a list of
+ * entries for a fleet file (the file that `rollcall apply` applies), each with a comment for the operator who reviews
+ * it. The entries refer to variables by name, and contain no secret values.
+ */
 import { isRollcallError } from '@rollcall/core/errors';
 import { isPlainName, type Members, urlWithPassword } from '@rollcall/core/internal/credentials';
 import type { EnvVariable } from '@rollcall/core/keys';
@@ -8,62 +12,76 @@ import { readFirstText } from './first-value.ts';
 import { isPasswordHash } from './password-hashes.ts';
 import { MONTHLY, type Proposed, proposeUse } from './propose-use.ts';
 
+/** The application whose variables are imported. */
 export interface Application {
-  /** Starts the name of each secret, so that the secrets of two applications stay apart. */
+  /** The prefix of each secret's name, which keeps the secrets of two applications apart. */
   readonly name: string;
   readonly variables: ReadonlyMap<string, EnvVariable>;
+  /** The `used_by` list of every entry: the hosts that receive the secrets. */
   readonly usedBy: readonly string[];
+  /** The host whose agent will create new passwords for database logins, if the operator specified one. */
   readonly issuer?: string | undefined;
-  /** The variables are the settings of a configuration file. */
+  /** Whether the variables are the settings of a configuration file, rather than environment variables. */
   readonly isConfig?: boolean;
   /** The variable that an operator has chosen as a secret. */
   readonly chosen?: string;
-  /** By variable: what the running Compose project does with its password. */
+  /** What the running Compose project uses each password for, by the name of its variable. */
   readonly roles?: ReadonlyMap<string, PasswordRole>;
 }
 
-/** `unit` is the server's Compose service. */
+/**
+ * What a password is in a Compose project: that of a database login, of MySQL's root, or Redis's `--requirepass`.
+ * `unit` is the server's Compose service.
+ */
 export type PasswordRole = { readonly unit: string } & (
   | { readonly kind: 'login'; readonly user: string }
   | { readonly kind: 'root' }
-  /** `variable` has only the password. */
+  /** `variable` is the variable that contains only the password, without a URL around it. */
   | { readonly kind: 'requirepass'; readonly variable: string }
 );
 
+/** One proposed secret. */
 export interface Entry extends Proposed {
   readonly name: string;
+  /** Whether the value is shorter than `limits.importedTokenMinCharacters`. */
   readonly isWeak?: boolean;
-  /** What the running Compose project has shown about it. */
+  /** A phrase that says what the secret is in the running Compose project. */
   readonly origin?: string;
-  /** It cannot be imported until a person has acted on its comment. */
+  /** Whether the secret cannot be imported until an operator has acted on the entry's comment. */
   readonly isLeftOut?: boolean;
-  /** The login names no kind of database. If it is left out, that is the only reason. */
+  /** Whether the login's kind of database is undecided. If such an entry is left out, that is the only reason. */
   readonly isDatabaseOpen?: boolean;
-  /** For a login that is not a database's: the entry if its password rotates like a token, and its user stays. */
+  /**
+   * For a login that is not for a database: the alternative entry, in which only the password rotates, like a token.
+   */
   readonly asToken?: Pick<Entry, 'secret' | 'isWeak'>;
 }
 
 export interface Proposal {
   readonly entries: readonly Entry[];
-  /** The other variables that have a value. */
+  /** The names of the remaining non-empty variables, which are not proposed as secrets. */
   readonly settings: readonly string[];
 }
 
-/** A scan would find a shorter word in unrelated files. */
+/** The minimum length of a secret. A scan for a shorter value would find it in unrelated files. */
 const SHORTEST_SECRET = 9;
 const TOO_SHORT = 'The value is too short to search for. If it is a secret, replace it with a longer one.';
 
+/**
+ * Returns an entry with a unique name for each secret in the variables. A secret that cannot be imported as it stands
+ * still has an entry, with `isLeftOut` and a comment that says why.
+ */
 export function propose(application: Application): Proposal {
-  // Other text before `=` may be a secret, such as the last line of a PEM key.
+  // Keep only real variable names. Other text before `=` may be a secret, such as the last line of a PEM key.
   const named = [...application.variables].filter(
     ([name]) => application.isConfig || isPlainName(name) || /^[A-Z\d]+(?:_+[A-Z\d]+)+$/.test(name),
   );
-  // The name stands in for a value in doubt, so that its entry appears, and says what to correct.
+  // An ambiguous value is replaced with its name, so that its entry still appears and says what to correct.
   const values = Object.fromEntries(named.map(([name, { value }]) => [name, value ?? name]));
   const groups = findSecrets(values, application.chosen);
   const unread = named
     .filter(([name, { value }]) => value === null && /_(?:UR[IL]|DSN)$/i.test(name) && !isSecret(name, name))
-    .map(([name]) => leftOut([name], whyUnread([name], application) ?? ''));
+    .map(([name]) => leftOut([name], describeAmbiguity([name], application) ?? ''));
   const entries: Entry[] = [];
   for (const entry of [...groups.map((group) => proposeInProject(group, groups, values, application)), ...unread]) {
     const name = chooseName(application.name, entry.secret.variables?.[0] ?? '', entries);
@@ -75,6 +93,10 @@ export function propose(application: Application): Proposal {
 
 type Unnamed = Omit<Entry, 'name'>;
 
+/**
+ * Proposes the entry for one group of variables that share a secret, using the password's role in the Compose project
+ * if that is known.
+ */
 function proposeInProject(group: Group, groups: readonly Group[], values: Members, application: Application): Unnamed {
   const names = group.map(({ name }) => name);
   const role = names.map((name) => application.roles?.get(name)).find(Boolean);
@@ -86,7 +108,7 @@ function proposeInProject(group: Group, groups: readonly Group[], values: Member
       names,
       `It is the password of root at ${role.unit}, which Rollcall does not rotate. A program needs a user and a password of its own.`,
     );
-  // Such a server forgets an issuer's changes at each restart, so its password rotates like a token.
+  // A server with `--requirepass` forgets an issuer's changes at each restart, so its password rotates like a token.
   const { variable, unit } = role;
   const password = values[variable] ?? '';
   if (!names.includes(variable))
@@ -101,12 +123,13 @@ function proposeInProject(group: Group, groups: readonly Group[], values: Member
   };
 }
 
+/** Proposes the entry for one group of variables, based only on their names and values. */
 function proposeEntry(group: Group, groups: readonly Group[], values: Members, application: Application): Unnamed {
   const variables = [...new Set([...group.map(({ name }) => name), ...group.flatMap(({ parts }) => parts)])];
-  const problem = whyUnread(variables, application);
+  const problem = describeAmbiguity(variables, application);
   if (problem !== undefined) return leftOut(variables, problem);
   const first = values[group[0].name] ?? '';
-  // No caller sends a hash, so a new value in its place would lock every caller out.
+  // No caller sends the hash itself, so replacing it with a new token would lock out every caller.
   if (isPasswordHash(first))
     return leftOut(variables, 'The value is a password hash. Import the password itself, from the file of a client.');
   if (hasInnerPassword(first) && !urlWithPassword(first))
@@ -122,12 +145,19 @@ function proposeEntry(group: Group, groups: readonly Group[], values: Members, a
     const { secret, ...proposed } =
       variable === undefined ? proposeLogin(group, groups, database && application) : proposeUse(variables, values);
     const [{ name, login }] = group;
-    const isOpen = variable === undefined && database === undefined && group.length === 1 && first === login.password;
+    const mayRotateAsToken =
+      variable === undefined && database === undefined && group.length === 1 && first === login.password;
     const { format } = proposeUse([name], values).secret;
     const asToken = { secret: { variables: [name], ...(format && { format }) }, isWeak: isWeak(first) };
-    const entry = { secret: { ...source, ...secret }, ...proposed, isWeak: isWeak(text), ...(isOpen && { asToken }) };
+    const entry = {
+      secret: { ...source, ...secret },
+      ...proposed,
+      isWeak: isWeak(text),
+      ...(mayRotateAsToken && { asToken }),
+    };
     // Without a host, the program connects to a database on its own machine.
-    const isLocalDatabase = isOpen && login.user !== '' && /(?:^|_)(?:DB|DATABASE)_/i.test(name) && !group[0].system;
+    const isLocalDatabase =
+      mayRotateAsToken && login.user !== '' && /(?:^|_)(?:DB|DATABASE)_/i.test(name) && !group[0].system;
     if (!isLocalDatabase) return entry;
     const comment = `For a database, add \`database: postgres\`, mysql or redis. ${entry.comment}`;
     return { ...entry, comment, isDatabaseOpen: true, server: `localhost ${login.port}` };
@@ -149,7 +179,11 @@ function isWeak(text: string): boolean {
   return text.length < limits.importedTokenMinCharacters;
 }
 
-/** `ofDatabase` is absent for a login that no built-in issuer manages. The hub never generates a login, so it needs no `fixed`. */
+/**
+ * Proposes the settings for a login. It is given an issuer and a monthly rotation only if an issuer was specified and
+ * nothing is in doubt. `ofDatabase` is `undefined` for a login that no built-in issuer can manage. The hub never
+ * generates a login by itself, so an undecided one does not need `use: fixed` to protect it.
+ */
 function proposeLogin(group: Group, groups: readonly Group[], ofDatabase: Application | undefined): Proposed {
   const issuer = ofDatabase?.issuer;
   const undecided = (doubt: string): Proposed => ({
@@ -178,7 +212,8 @@ function proposeLogin(group: Group, groups: readonly Group[], ofDatabase: Applic
   };
 }
 
-function whyUnread(names: readonly string[], { variables, isConfig }: Application): string | undefined {
+/** Returns the comment about the first of these variables whose value is ambiguous, or `undefined` if there is none. */
+function describeAmbiguity(names: readonly string[], { variables, isConfig }: Application): string | undefined {
   const read = names.map((name) => variables.get(name)).find((one) => one?.value === null);
   if (read?.value !== null) return undefined;
   if (isConfig)
@@ -190,6 +225,7 @@ function leftOut(variables: string[], comment: string): Unnamed {
   return { secret: { variables, use: 'fixed' }, comment, isLeftOut: true };
 }
 
+/** Derives a secret's name from the application and the variable, adding a number if an earlier entry has that name. */
 function chooseName(application: string, variable: string, earlier: readonly Entry[]): string {
   const words = `${application}-${variable.replace(/_(?:UR[IL]|PASS(?:WORD)?)$/i, '')}`
     .toLowerCase()

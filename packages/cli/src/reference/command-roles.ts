@@ -1,7 +1,13 @@
-/** The role that each command needs, for the command reference. The table of routes decides the roles. */
+/**
+ * Tells the generator of the command reference which operator role each command requires. Each command is mapped to the
+ * hub API routes that it calls, and the role comes from those routes' definitions. Every new command must be added.
+ */
 import { type RouteName, routes } from '@rollcall/protocol';
 
-/** The routes that decide the role. If their roles differ, the first route only lists. Empty for local commands. */
+/**
+ * The routes that determine each command's role. If they require different roles, the first route must be the one that
+ * only lists. The list is empty for commands that run locally.
+ */
 export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   status: ['readiness'],
   dashboard: ['createSignInLink'],
@@ -157,6 +163,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'audit sign-reset': [],
 };
 
+/** Returns the reference's text for the role that the command requires. Throws if `commandRoutes` lacks the command. */
 export function describeRole(command: string): string {
   const names = commandRoutes[command];
   if (names === undefined) throw new Error(`Add "${command}" to packages/cli/src/reference/command-roles.ts.`);

@@ -1,6 +1,7 @@
 /**
- * Searches a configuration repository for copies of a token, and for references to a fixed version or to the latest one. The hub
- * gives digests of the token, not the token itself.
+ * Searches a local configuration repository, and optionally its git history, for copies of a token. It also finds
+ * references that pin an old version of the token or request `latest`, which a rotation can break. The hub provides
+ * keyed digests of the token's versions for the search, and not the token itself.
  */
 import { decodeBase64url } from '@rollcall/core/bytes';
 import { createDigestSearch, searchedEncodings } from '@rollcall/core/search';
@@ -11,11 +12,16 @@ import type { Context } from '../verb.ts';
 import { findStoreReferences, referenceNameOf } from './store-references.ts';
 
 export interface RepositoryCopies extends Omitted {
+  /** The files that contain the token, with the version that each contains. */
   readonly copies: readonly { readonly path: string; readonly version: number }[];
-  /** `version` is an old version's number, or `latest`. With `store`, it is a version of that store. */
+  /**
+   * The files that refer to an old version's number or to `latest`. If `store` is set, `version` is that external
+   * store's own version id.
+   */
   readonly references: readonly { readonly path: string; readonly version: string; readonly store?: string }[];
   readonly history: readonly CommittedCopy[];
   readonly covered: { readonly files: number; readonly commits: number; readonly encodings: readonly string[] };
+  /** Whether the search has no gaps or unreadable paths, and the hub provided a digest for every version. */
   readonly isComplete: boolean;
 }
 
@@ -23,10 +29,17 @@ export interface RepositoryCopies extends Omitted {
 interface CommittedCopy extends HistoryPlace {
   readonly repository: string;
   readonly version: number;
-  /** Nobody can remove a copy from every clone, so it matters only until its version is disabled. */
+  /**
+   * Whether the version is not disabled yet. Nobody can remove a commit from every clone, so the copy matters until
+   * then.
+   */
   readonly isAccepted: boolean;
 }
 
+/**
+ * Searches `directory` and returns the copies and references, along with what could not be searched. With
+ * `withHistory`, also searches the history of each git repository in it. Throws if the directory is unreadable.
+ */
 export async function searchRepository(
   { io }: Pick<Context, 'io'>,
   { directory, withHistory }: { readonly directory: string; readonly withHistory: boolean },
@@ -42,21 +55,23 @@ export async function searchRepository(
   const findCopies = createDigestSearch(digests.words, decodeBase64url(digests.key) ?? new Uint8Array());
   const { files, repositories, ...omitted } = await io.files.search(directory, (path, piece) => {
     for (const { version } of findCopies(piece)) copies.set(`${path}\0${version}`, { path, version });
-    // The URL of a remote may contain the token, but a commit message that mentions a version configures nothing.
+    // Files in `.git` are searched for copies, because a remote's URL may contain the token. They are not searched for
+    // references, because a commit message that mentions a version configures nothing.
     if (path.includes('/.git/')) return;
     const text = piece.toString('latin1');
     const ofStores = [...uris].flatMap((store) =>
       findStoreReferences(text, store).map((version) => ({ version, store })),
     );
     for (const { version, store } of ofStores) {
-      // A file rarely says which of several stores with one name it means.
+      // A file rarely says which of several stores with the same name it means, so the current version of any of them
+      // is fine.
       const isCurrent = stores.some(
         (one) => one.storeVersion === version && referenceNameOf(one.uri) === referenceNameOf(store),
       );
       if (!isCurrent) references.set(`${path}\0${version}\0${store}`, { path, version, store });
     }
     for (const version of findReferences(text, name)) {
-      // A store with the token's name has version numbers of its own.
+      // A store that has the same name as the token numbers its versions independently, and was handled above.
       if (ofStores.some((one) => one.version === version)) continue;
       if (version === 'latest' || old.has(version)) references.set(`${path}\0${version}`, { path, version });
     }
@@ -91,7 +106,10 @@ export async function searchRepository(
   };
 }
 
-/** The name, then a version: `NAME:latest`, `secrets/NAME/versions/1`, or `name: NAME` with `version: 1` on the next line. */
+/**
+ * Returns each version (a number or `latest`) that follows the name in the text, as in `NAME:latest`,
+ * `secrets/NAME/versions/1`, or `name: NAME` with `version: 1` on the next line.
+ */
 export function findReferences(text: string, name: string): readonly string[] {
   const reference = new RegExp(
     `(?<![\\w-])${name}(?![\\w-])\\W{1,20}(?:versions?\\W{1,10})?(latest|\\d{1,9})\\b`,

@@ -1,4 +1,9 @@
-/** Finds the token file for one secret of `rollcall run`. Only a first run needs the agent. */
+/**
+ * Finds the "token file" (the directory to which the agent writes a secret's current versions) from which
+ * `rollcall run` reads one secret. If none exists and the command runs as the agent's user, it registers one with the
+ * agent and waits. Only that first run needs a running agent. Other users need a "grant", which is a token file that
+ * they may read.
+ */
 import { dirname } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { shellWord } from '@rollcall/protocol';
@@ -12,10 +17,17 @@ import { isRegistered, register, tokenFileNameOf } from './register.ts';
 
 type ListRunFiles = (directory: string) => readonly UsableRunFile[];
 
-/** For an agent that starts later. */
+/** How long to wait for the token file to appear, for example because the agent starts later. */
 const FILE_WAIT_MS = 30_000;
+/** How long to wait for the hub to report the secret's variable name, before using the default name. */
 export const VARIABLE_WAIT_MS = 10_000;
 
+/**
+ * Returns the paths and variable name of the secret. For a file in a mounted Kubernetes Secret, returns immediately.
+ * Throws `run_secret_withdrawn` if the agent has withdrawn the token file, `run_not_granted` if this user can neither
+ * read nor register one, and `run_secret_missing` if none appears in time. Also throws the errors of `register`, and
+ * the error of an agent configuration that does not load if there is no token file to use.
+ */
 export async function findSecret(
   context: Context,
   options: RunOptions,
@@ -44,11 +56,11 @@ async function findTokenFile(
   const isOwn = (file: UsableRunFile): boolean => file.name === name && file.hasProxy === (service !== undefined);
   const isReady =
     setup === undefined || (isRegistered(setup, wanted) && list().some((file) => isOwn(file) && !file.isWithdrawn));
-  const isComing = !isReady && (await register(context, setup, wanted));
+  const isBeingWritten = !isReady && (await register(context, setup, wanted));
   const configured = setup && tokenFilesOf(setup).map((file) => file.name);
-  // Any token file of the secret serves a program that only sends it, also while the agent cannot write a new one.
+  // A program that only sends the secret can use any of its token files, even while the agent cannot write a new one.
   const mayBorrow = (file: UsableRunFile): boolean =>
-    !service && !isComing && configured?.includes(file.name) !== false;
+    !service && !isBeingWritten && configured?.includes(file.name) !== false;
 
   for (const startMs = clock.monotonic(); ; await clock.sleep(100)) {
     const waitedMs = clock.monotonic() - startMs;
@@ -56,7 +68,7 @@ async function findTokenFile(
     const files = all.filter((one) => !one.isWithdrawn).sort((a, b) => Number(a.hasProxy) - Number(b.hasProxy));
     const file = files.find(isOwn) ?? files.find(mayBorrow);
     if (file === undefined) {
-      if (!isComing && all.length > files.length) throw new RollcallError('run_secret_withdrawn', { secret });
+      if (!isBeingWritten && all.length > files.length) throw new RollcallError('run_secret_withdrawn', { secret });
       if (setup === undefined) throw await explainMissing();
       if (waitedMs >= FILE_WAIT_MS) throw new RollcallError('run_secret_missing', { secret });
       continue;
@@ -77,7 +89,11 @@ async function findTokenFile(
   }
 }
 
-/** No setup for another user than the agent's, in a container that has only the token files, or after a `failure`. */
+/**
+ * Reads the agent's configuration if this process runs as the agent's user. Returns no `setup` for another user, or in
+ * a container that has only the token files. If the configuration does not load, prints a warning and returns the
+ * `failure`.
+ */
 async function readOwnSetup(
   context: Context,
   options: RunOptions,
@@ -99,6 +115,7 @@ async function readOwnSetup(
   }
 }
 
+/** Builds the `run_not_granted` error, whose hint contains the command that grants this user access. */
 async function notGranted(
   { io }: Context,
   options: RunOptions,
@@ -111,7 +128,7 @@ async function notGranted(
     grant: dynamicUser ?? (isAccount(io.user) ? io.user : String(io.configFiles.uid)),
   }).flatMap(([flag, value]) => (value === undefined ? [] : `--${flag} ${shellWord(value)}`));
   const command = `\`rollcall run ${flags.join(' ')}${choiceFlags(options)}\``;
-  // systemd prefers an existing user of that name, whose id no other unit gets.
+  // systemd prefers an existing user with the DynamicUser's name, and no other unit can then be given its id.
   const first = dynamicUser
     ? `Stop the unit, and give its DynamicUser a permanent id: \`useradd --system --user-group ${shellWord(dynamicUser)}\`. Then run`
     : 'Run';
@@ -122,13 +139,19 @@ async function notGranted(
   return new RollcallError('run_not_granted', { secret, hint });
 }
 
-/** The name of this process's user, if systemd has made it up for the unit. Without nss-systemd, only `USER` has that name. */
+/**
+ * Returns the name of this process's user if it is a systemd DynamicUser, and otherwise `undefined`. Without
+ * nss-systemd, only the `USER` variable contains that name.
+ */
 async function findDynamicUser({ io }: Pick<Context, 'io'>): Promise<string | undefined> {
   const lock = await io.files.stat(`/run/systemd/dynamic-uid/${io.configFiles.uid}`).catch(() => undefined);
   return lock && [io.user, io.env['USER'] ?? ''].find(isAccount);
 }
 
-/** An agent with the default configuration file uses the first one if it runs as root. */
+/**
+ * Returns the directories that may contain the agent's `tokens` directory. With the default configuration file, an
+ * agent that runs as root uses the first of the two.
+ */
 function homesOf(config: string): string[] {
   return [...(config === DEFAULT_AGENT_CONFIG ? [dirname(config)] : []), dropInDirectoryOf(config)];
 }

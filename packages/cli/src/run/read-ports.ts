@@ -1,4 +1,8 @@
-/** Checks the flags of `rollcall run` that describe its ports, and where requests have the secret. */
+/**
+ * Parses and validates the flags of `rollcall run` that put a proxy in front of the program. The proxy listens on the
+ * `--listen` or `--hold` address, forwards to the `--to` address, and holds requests while the program restarts. With
+ * `--listen`, it also checks each request's token, and further flags say where in a request the token is.
+ */
 import { resolve } from 'node:path';
 import { parseReadyRequest } from '@rollcall/core/internal/run';
 import type { Address, Places, Port, PortPlan, ProxyPlan } from '@rollcall/run/internal/launch';
@@ -8,6 +12,10 @@ import { check, DEFAULTS, type RunOptions, readAddress, readListen, readTimeout 
 const TO_HINT = 'Make the program listen on a loopback address, and pass that address: --to 127.0.0.1:8081.';
 const SOCKET_PATH_BYTES = 107;
 
+/**
+ * Returns the plan for a proxy that checks tokens, or `undefined` without `--listen`. `args` are the program's
+ * arguments. Throws `usage` for invalid flags.
+ */
 export function readProxy(options: RunOptions, args: readonly string[] = []): ProxyPlan | undefined {
   const { tlsCert, tlsKey, exemptPath: exemptPaths = [], trustedProxy: trustedProxies = [] } = options;
   if (options.listen === undefined) return undefined;
@@ -29,10 +37,18 @@ export function readProxy(options: RunOptions, args: readonly string[] = []): Pr
   };
 }
 
+/**
+ * Returns the plan for a proxy that only holds requests, or `undefined` without `--hold`. Throws `usage` for invalid
+ * flags.
+ */
 export function readHold(options: RunOptions, args: readonly string[] = []): PortPlan | undefined {
   return options.hold === undefined ? undefined : readPorts('--hold', options.hold, options, args);
 }
 
+/**
+ * Returns where in a request the proxy looks for the token. If no flag specifies that, it is the `X-Node-Token` header,
+ * or `Authorization` with `--jwt`.
+ */
 function readPlaces({ header, basicUser, queryParameter, cookie, bodyField, hmacHeader, jwt }: RunOptions): Places {
   const rules = [
     ['header', '--header', header],
@@ -52,11 +68,16 @@ function readPlaces({ header, basicUser, queryParameter, cookie, bodyField, hmac
       'specify either --body-field or --hmac-header',
       'Rollcall signs only a body that it has not changed.',
     );
-  const isNamed = (basicUser ?? queryParameter ?? cookie ?? bodyField ?? (jwt ? undefined : hmacHeader)) !== undefined;
-  const usual = isNamed ? [] : [jwt ? 'Authorization' : 'X-Node-Token'];
-  return { header: header ?? usual, basicUser, queryParameter, cookie, bodyField, hmacHeader, jwt };
+  const hasOtherLocation =
+    (basicUser ?? queryParameter ?? cookie ?? bodyField ?? (jwt ? undefined : hmacHeader)) !== undefined;
+  const defaultHeaders = hasOtherLocation ? [] : [jwt ? 'Authorization' : 'X-Node-Token'];
+  return { header: header ?? defaultHeaders, basicUser, queryParameter, cookie, bodyField, hmacHeader, jwt };
 }
 
+/**
+ * Pairs each listening address with its `--to` and `--ready-path`, and reads the limits for held requests. If an
+ * address is repeated, its last occurrence counts.
+ */
 function readPorts(flag: string, addresses: readonly string[], options: RunOptions, args: readonly string[]): PortPlan {
   const { holdLimit = DEFAULTS.holdLimit } = options;
   const listens = addresses.map((address) => readListen(flag, address));
@@ -94,6 +115,7 @@ function readPorts(flag: string, addresses: readonly string[], options: RunOptio
   return { ports: ports as [Port, ...Port[]], holdLimit: Number(holdLimit), holdTimeoutMs };
 }
 
+/** Parses a `--to` value, which must be a loopback address or the path of a Unix socket. */
 function readTo(text: string): Address {
   if (/^(?:unix:.|\/)/.test(text)) {
     const path = resolve(text.replace(/^unix:/, ''));

@@ -1,4 +1,8 @@
-/** Adds the token file that `rollcall run` needs to the agent's configuration. Only the agent's own user can do that. */
+/**
+ * Registers the "token file" that `rollcall run` needs, which is the directory to which the agent writes a secret. It
+ * does so by writing a drop-in file for the agent's configuration and reloading the agent. Only the agent's own user
+ * can do that. A `grant` makes the token file readable for another user or group.
+ */
 
 import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
@@ -10,11 +14,16 @@ import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import type { Grant, WantedSecret } from './read-options.ts';
 
+/** Appended to a service's name to form the name of the token file with its TLS certificate. */
 export const TLS_SUFFIX = '-tls';
 const NAME_CHARACTERS = 56;
 const SECRET_WAIT_MS = 3_000;
 
-/** All programs of one user that only send a secret share one token file. */
+/**
+ * Returns the token file's name: the service's name for a program behind `--listen`, and otherwise a name derived from
+ * the secret and the grant. All programs of one user that only send a secret thus share one token file. A name that had
+ * to be altered or shortened ends in a hash, so that it stays unique.
+ */
 export function tokenFileNameOf({ secret, service }: WantedSecret, { owner, group }: Grant = {}): string {
   if (service !== undefined) return service.name;
   const name = `run-${secret}${owner === undefined ? '' : `--${owner}`}${group === undefined ? '' : `--group-${group}`}`;
@@ -22,7 +31,10 @@ export function tokenFileNameOf({ secret, service }: WantedSecret, { owner, grou
   return plain === name ? name : `${plain}-${hash('sha256', name).slice(0, 6)}`;
 }
 
-/** Throws if the name belongs to another program, whose token file must stay as it is. */
+/**
+ * Returns whether the agent's configuration already has the wanted token file, including its TLS identity. Throws
+ * `usage` if the name belongs to another secret, user or program, whose token file must not be changed.
+ */
 export function isRegistered(setup: AgentSetup, wanted: WantedSecret, grant?: Grant): boolean {
   const name = tokenFileNameOf(wanted, grant);
   const [own, tls] = [name, name + TLS_SUFFIX].map((one) => tokenFilesOf(setup).find((file) => file.name === one));
@@ -39,7 +51,12 @@ export function isRegistered(setup: AgentSetup, wanted: WantedSecret, grant?: Gr
   return identity === undefined || tls?.secret === identity.replace(/^\/?/, '/');
 }
 
-/** Resolves to whether the agent is running. A stopped agent reads the file at its next start. */
+/**
+ * Writes the drop-in if needed, reloads the agent, and waits for it to write a new token file. Resolves to `false` if
+ * the agent is stopped or does not respond. A stopped agent reads the drop-in at its next start.
+ * Throws `usage` or `service_configured_elsewhere` if the name is in use, and `run_secret_missing` if the host lacks
+ * the secret. If the agent rejects the drop-in, restores the previous state and throws that error.
+ */
 export async function register(
   { io }: Context,
   setup: AgentSetup,
@@ -57,6 +74,7 @@ export async function register(
   }
   const { file, existing, others } = findDropIn(setup, name);
   const text = formatDropIn(setup, name, wanted, grant);
+  // This call throws if the configuration would be invalid with the new drop-in.
   tokenFilesOf({ ...setup, dropIns: [...others, { file, text }] });
   await io.configFiles.makeDirectory(`${setup.home}/tokens`);
   await io.configFiles.put({ path: file, text });
@@ -66,7 +84,7 @@ export async function register(
     await awaitWritten({ io }, setup, name, file);
     return true;
   } catch (error) {
-    // An agent that is only slow may have loaded the file, and a parallel run may rely on it.
+    // Keep the drop-in: an agent that is only slow may have loaded it, and a parallel run may rely on it.
     if (isAgentUnavailable(error)) return false;
     await (existing === undefined
       ? io.configFiles.remove(file)
@@ -76,14 +94,18 @@ export async function register(
   }
 }
 
-/** A misspelled secret must leave nothing behind. Resolves to whether the agent is running. */
+/**
+ * Checks that the agent has received the secret, so that a misspelled name leaves no files behind. Resolves to `true`
+ * if it has, and to `false` if the agent is stopped or does not respond. Throws `run_secret_missing` if the secret does
+ * not arrive within `SECRET_WAIT_MS`.
+ */
 export async function assertAssigned(
   { io }: Pick<Context, 'io'>,
   { stateDir }: AgentSetup,
   secret: string,
 ): Promise<boolean> {
   const agent = await loadAgent(io);
-  // The delivery may be on its way, right after a join or an import.
+  // Right after a join or an import, the hub may not have delivered the secret yet.
   for (const untilMs = io.clock.monotonic() + SECRET_WAIT_MS; ; await io.clock.sleep(100)) {
     const status = await agent.readAgentStatus(stateDir).catch((error: unknown) => {
       if (!isAgentUnavailable(error)) throw error;
@@ -96,7 +118,10 @@ export async function assertAssigned(
   }
 }
 
-/** Throws what no waiting can fix. */
+/**
+ * Waits up to 10 seconds for the agent to write the token files or report a problem. A timeout is not an error. Throws
+ * only for problems that waiting cannot fix: `drop_in_ignored`, `token_file_owner_unknown` and `identity_not_assigned`.
+ */
 async function awaitWritten(
   { io }: Pick<Context, 'io'>,
   { stateDir }: AgentSetup,

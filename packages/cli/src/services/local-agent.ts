@@ -1,4 +1,8 @@
-/** Finds the agent that `rollcall service` configures, and the places for its files. */
+/**
+ * Locates the agent on this host, and reads its configuration and status, for commands such as `rollcall service` and
+ * `rollcall run`. The configuration consists of a main file and "drop-ins", which are additional YAML files that these
+ * commands generate. Its `token_files` entries tell the agent where to write each secret.
+ */
 import { dirname, resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import {
@@ -23,6 +27,7 @@ import { loadAgent } from '../optional-package.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context, VerbOptions } from '../verb.ts';
 
+/** The `--state` and `--config` flags, which select the agent. */
 export interface AgentChoice extends StateOptions {
   readonly config?: string;
 }
@@ -37,14 +42,21 @@ export interface AgentSetup {
   readonly stateDir: string;
   readonly main: ConfigSource;
   readonly dropIns: readonly ConfigSource[];
-  /** Holds `tokens` and `proxy`. */
+  /** The directory that contains the `tokens` and `proxy` directories. */
   readonly home: string;
-  /** The agent is root and has the package's paths, so logs and sockets go to /var/log and /run. */
+  /**
+   * Whether the agent runs as root with the default configuration file, so that logs and sockets go to /var/log and
+   * /run.
+   */
   readonly isPackaged: boolean;
-  /** The same, and systemd runs. */
+  /** Whether `isPackaged` is true and systemd is running. */
   readonly hasSystemd: boolean;
 }
 
+/**
+ * Returns the agent's state directory. An explicitly specified directory comes first, then the one in the `--config`
+ * file, then the default.
+ */
 export async function findStateDir(context: Context, choice: AgentChoice): Promise<string> {
   const { io } = context;
   if (choice.config === undefined || namedStateDir(io, choice) !== undefined) return stateDirOf(io, choice);
@@ -56,6 +68,10 @@ export function isAgentUnavailable(error: unknown): boolean {
   return isRollcallError(error, 'agent_not_running') || isRollcallError(error, 'agent_no_answer');
 }
 
+/**
+ * Returns the running agent's status. Throws `agent_not_running` if it is stopped, or `agent_no_answer` if it does not
+ * respond.
+ */
 export async function readStatus({ io }: Pick<Context, 'io'>, stateDir: string): Promise<AgentStatusAnswer> {
   return (await loadAgent(io)).readAgentStatus(stateDir).catch((error: unknown) => {
     if (!isRollcallError(error, 'agent_not_running')) throw error;
@@ -64,12 +80,19 @@ export async function readStatus({ io }: Pick<Context, 'io'>, stateDir: string):
   });
 }
 
-/** Whether the running agent has the secret as a key that signs or encrypts. */
+/**
+ * Returns whether the agent has this secret as a signing or encryption key. Returns `false` if its status is
+ * unavailable.
+ */
 export async function holdsKey(context: Pick<Context, 'io'>, stateDir: string, name: unknown): Promise<boolean> {
   const status = await readStatus(context, stateDir).catch(() => undefined);
   return status?.tokens?.some(({ secret, isKey }) => secret === name && isKey) === true;
 }
 
+/**
+ * Reads the agent's configuration files from disk. Throws `file_unreadable` if the main file cannot be read, and
+ * `usage` if the agent runs as a different user than this command.
+ */
 export async function readSetup(context: Context, choice: AgentChoice): Promise<AgentSetup> {
   const { io } = context;
   const file = agentConfigFileOf(io, choice);
@@ -82,7 +105,7 @@ export async function readSetup(context: Context, choice: AgentChoice): Promise<
   const stateDir = resolve(await findStateDir(context, choice));
   const statOf = (path: string) => io.files.stat(path).catch(() => undefined);
   const uid = (await statOf(stateDir))?.uid ?? io.configFiles.uid;
-  // The agent could not write into the directories of another user.
+  // The agent could not write into directories that another user creates.
   if (uid !== io.configFiles.uid)
     throw usageError(
       'the agent runs as another user',
@@ -99,9 +122,12 @@ export async function readSetup(context: Context, choice: AgentChoice): Promise<
   };
 }
 
-/** Parsing YAML is the largest part of a job's start. */
+/** A cache, because parsing YAML accounts for most of the startup time of `rollcall run`. */
 const parsed = new WeakMap<AgentSetup, readonly TokenFileConfig[]>();
 
+/**
+ * Returns the token files of the main file and all drop-ins. Throws `config_invalid` if the configuration is invalid.
+ */
 export function tokenFilesOf(setup: AgentSetup): readonly TokenFileConfig[] {
   const { main, stateDir, dropIns } = setup;
   const tokenFiles = parsed.get(setup) ?? readAgentConfig(main, {}, { state: stateDir }, dropIns).tokenFiles ?? [];
@@ -115,7 +141,11 @@ export interface OwnDropIn {
   readonly others: readonly ConfigSource[];
 }
 
-/** Throws `service_configured_elsewhere` if a change would destroy or contradict what a person wrote. */
+/**
+ * Returns the path of the drop-in for the token file `name`, its current content if it exists, and all other drop-ins.
+ * Throws `service_configured_elsewhere` if that drop-in was not generated by Rollcall, or if another file declares the
+ * same name, because a change would then destroy or contradict what an operator wrote.
+ */
 export function findDropIn({ main, dropIns }: AgentSetup, name: string): OwnDropIn {
   const file = `${dropInDirectoryOf(main.file)}/${name}.yaml`;
   const existing = dropIns.find((source) => source.file === file);
@@ -127,13 +157,16 @@ export function findDropIn({ main, dropIns }: AgentSetup, name: string): OwnDrop
   return { file, existing, others };
 }
 
-/** Repeats the choice in a suggested command. */
+/**
+ * Returns the `--state` or `--config` flag, with a leading space, for a suggested command that must reach the same
+ * agent. Returns the empty string if neither was given.
+ */
 export function choiceFlags({ state, config }: AgentChoice): string {
   if (state !== undefined) return ` --state ${shellWord(state)}`;
   return config === undefined ? '' : ` --config ${shellWord(config)}`;
 }
 
-/** The same agent, with the drop-ins that are on disk now. */
+/** Returns the setup with its drop-ins read from disk again. */
 export async function reread(context: Context, setup: AgentSetup): Promise<AgentSetup> {
   return { ...setup, dropIns: await readDropIns(context, setup.main.file) };
 }

@@ -1,4 +1,8 @@
-/** Decides which files `service add` writes. Invalid input fails here, before anything is written. */
+/**
+ * Computes the files that `rollcall service add` writes: a drop-in for the agent's configuration, which declares the
+ * service's "token file" (where the agent writes the secret), and, with `--proxy`, the configuration that makes nginx,
+ * HAProxy or Caddy check the token. Nothing is written here, so invalid input fails before anything has changed.
+ */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import {
   type ConfigSource,
@@ -24,7 +28,7 @@ type ProxyFlags = Pick<
 export interface WantedService extends ProxyFlags {
   readonly name: string;
   readonly settings: Settings;
-  /** The agent knows the secret as a key that signs or encrypts. */
+  /** Whether the agent knows the secret as a signing or encryption key. */
   readonly isKey?: boolean;
   readonly proxy?: ProxyName | undefined;
   readonly proxyConfig?: readonly string[] | undefined;
@@ -35,9 +39,14 @@ export interface ServicePlan {
   readonly dropIn: ConfigFile;
   readonly proxied?: ProxiedService;
   readonly proxyFiles: readonly ConfigFile[];
+  /** The lines that must be added to the proxy's own configuration. */
   readonly additions: ProxyConfiguration['additions'];
 }
 
+/**
+ * Returns the plan for the service. Throws `usage` for incomplete or conflicting flags, `config_invalid` if the agent
+ * would reject the result, and `service_configured_elsewhere` if another file already declares the service.
+ */
 export function planService(setup: AgentSetup, wanted: WantedService): ServicePlan {
   assertComplete(wanted);
   const { name, proxy, keepAuthorization } = wanted;
@@ -68,6 +77,10 @@ export function planService(setup: AgentSetup, wanted: WantedService): ServicePl
   return { ...plan, proxied, proxyFiles: withReaders(files, tokenFile), additions };
 }
 
+/**
+ * Returns the input for generating a proxy's configuration, or `undefined` if the token file has no service with an
+ * access log.
+ */
 export function proxiedServiceOf(
   setup: AgentSetup,
   { name, path, service }: TokenFileConfig,
@@ -89,6 +102,10 @@ export function proxiedServiceOf(
   };
 }
 
+/**
+ * Returns the proxy's files for writing. A file that contains a secret is readable only for the token file's owner and
+ * group.
+ */
 export function withReaders(files: ProxyConfiguration['files'], { owner, group }: TokenFileConfig): ConfigFile[] {
   return files.map(({ path, text, isSecret }) => ({
     path,
@@ -97,7 +114,7 @@ export function withReaders(files: ProxyConfiguration['files'], { owner, group }
   }));
 }
 
-/** They form one pattern, and nginx refuses a parameter above 4,096 bytes. */
+/** The limit for all exempt paths together. They form one pattern, and nginx refuses a parameter above 4,096 bytes. */
 const EXEMPT_CHARACTERS = 1_000;
 
 function assertExemptable(path: string, probeUrl: string): void {
@@ -110,11 +127,12 @@ function assertExemptable(path: string, probeUrl: string): void {
     throw usageError('--url must require the token, but its path is exempt', 'Choose another page for --url.');
 }
 
+/** Returns the directory for the generated proxy configuration of a service. */
 export function proxyDirectoryOf({ home }: AgentSetup, name: string): string {
   return `${home}/proxy/${name}`;
 }
 
-/** How many settings say whether the program checks or sends the token. */
+/** Counts the settings that say whether the program checks the token or only sends it. At most one is allowed. */
 export function countRoles(settings: Settings): number {
   return ['probe_url', 'probe_command', 'send_only'].filter((key) => Boolean(settings[key])).length;
 }
@@ -138,6 +156,7 @@ function assertComplete(wanted: WantedService): void {
     throw usageError('--proxy-config accepts only one file, the proxy’s main configuration');
 }
 
+/** Returns the default settings: the paths, and for a proxy also its log, and its group and reload under systemd. */
 function defaultsOf({ home, isPackaged, hasSystemd }: AgentSetup, { name, settings, proxy }: WantedService): Settings {
   const places = {
     path: `${home}/tokens/${name}`,
@@ -157,7 +176,10 @@ function defaultsOf({ home, isPackaged, hasSystemd }: AgentSetup, { name, settin
   };
 }
 
-/** JSON values are YAML, and cannot be misread. The order is fixed, so that the order of flags changes nothing. */
+/**
+ * Returns the drop-in's YAML. Values are written as JSON, which is valid YAML and cannot be misread as another type.
+ * The keys have a fixed order, so that the order of the flags does not change the file.
+ */
 export function formatDropIn(settings: Settings): string {
   const lines = Object.values(tokenFileList.items)
     .filter(({ key }) => settings[key] !== undefined)
@@ -165,7 +187,10 @@ export function formatDropIn(settings: Settings): string {
   return generatedText('token_files:', lines);
 }
 
-/** Reads the configuration as the agent will. Errors name flags, because the new file does not exist yet. */
+/**
+ * Parses the configuration with the new drop-in `own`, as the agent will, and returns its token file. Throws
+ * `config_invalid`. Problems in `own` refer to flags rather than to the file, which does not exist yet.
+ */
 export function validate(
   { main, stateDir }: AgentSetup,
   others: readonly ConfigSource[],

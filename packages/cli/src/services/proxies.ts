@@ -1,4 +1,8 @@
-/** The proxies that `service add` configures, and how they differ. */
+/**
+ * The reverse proxies that `rollcall service add --proxy` can configure to check a token on behalf of a service, with a
+ * table of how they differ. The "inner token" is a fixed token that the proxy sends to the service in place of the
+ * caller's token.
+ */
 
 import {
   configureCaddy,
@@ -25,13 +29,15 @@ export const proxyNames = ['nginx', 'haproxy', 'caddy'] as const;
 export type ProxyName = (typeof proxyNames)[number];
 
 interface ProxyRow {
+  /** Generates the files and lines that make the proxy check the token. */
   readonly configure: (service: ProxiedService) => ProxyConfiguration;
+  /** Parses the proxy's existing configuration. */
   readonly read: (paths: readonly string[], read: ReadFiles, sharedDirectory: string) => Promise<Directive>;
   readonly fitSite: FitSite;
-  /** How the proxy's command line names its configuration. */
+  /** The flags that specify the configuration file on the proxy's command line. */
   readonly configFlags: readonly string[];
   readonly logName: (service: string) => string;
-  /** The flag that says how to reload a proxy that systemd does not run. */
+  /** An example of the flag that tells the agent how to reload this proxy if systemd does not run it. */
   readonly reloadFlag: string;
   /** Defaults for the distribution's package. The packages of nginx and Caddy rotate the logs in these directories. */
   readonly packaged: {
@@ -40,7 +46,7 @@ interface ProxyRow {
     readonly reload: Readonly<Record<string, string>>;
     readonly group?: string;
   };
-  /** What the user does after the additions. */
+  /** Returns the instructions for activating the changed configuration. */
   readonly activate: (accessLog: string, hasSystemd: boolean) => string;
   /** Characters that the proxy's syntax cannot quote. */
   readonly unquotable?: { readonly inPath?: RegExp; readonly inToken?: RegExp };
@@ -98,17 +104,26 @@ export const proxies: Readonly<Record<ProxyName, ProxyRow>> = {
   },
 };
 
-/** HAProxy clears the append flag of its standard output, and would overwrite the log from its start. */
+/**
+ * Returns the command that moves the log aside before HAProxy starts. HAProxy clears the append flag of its standard
+ * output, and would otherwise overwrite the log from the beginning.
+ */
 function setAside(log: string): string {
   return `mv --backup=numbered ${log} ${log}.1`;
 }
 
-/** Everything else is a glob, a variable or a separator for one of the proxies, even in quotes. */
+/**
+ * Matches characters that are unsafe in a path. At least one proxy reads each as a glob, variable or separator, even in
+ * quotes.
+ */
 const SPECIAL_IN_PATH = /[^\p{L}\p{M}\p{N} _./@+=~-]/u;
 /** nginx refuses a parameter above 4,096 bytes, and escaping can double the length. */
 const INNER_VALUE_CHARACTERS = 2_000;
 
-/** Throws `usage` for text that the proxy would interpret. */
+/**
+ * Returns the proxy's generated configuration for the service. Throws `usage` if a path or the inner token contains
+ * characters that the proxy would interpret, or if the inner token is too long.
+ */
 export function configureProxy(name: ProxyName, service: ProxiedService): ProxyConfiguration {
   const { configure, unquotable } = proxies[name];
   for (const path of [service.tokenFile, service.accessLog, service.directory]) {
