@@ -1,4 +1,12 @@
-/** `rotation plan`: what a rotation of a secret would depend on. Changes nothing. */
+/**
+ * Implements `rotation plan`, which predicts what a rotation of a secret would depend on: its callers and verifiers,
+ * the restarts, the expected duration, the blockers (problems that must be fixed before a phase can finish) and the
+ * unverified items (things that Rollcall cannot observe, and that an operator must confirm). Planning starts no
+ * rotation and changes no secret.
+ *
+ * Shared tokens, the master key, the certificate authority and the disabling of an auth method each have a planning
+ * function below. `showStop` makes a similar prediction for a rotation that has just started.
+ */
 
 import { isRollcallError } from '@rollcall/core/errors';
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
@@ -50,6 +58,10 @@ import { toEvaluatedRow, toUnverifiedRow } from './show-rotation.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
 
+/**
+ * Returns the complete plan for a rotation of `secret`. `batch` is the number of hosts that switch at a time; by
+ * default, the batches grow. If the hub would refuse to start the rotation, the plan reports the error in `refusal`.
+ */
 export async function planRotation(hub: Deps, secret: string, batch: number = GROWING_BATCH): Promise<PlanAnswer> {
   await hub.updates.catchUp();
   await hub.trust.testWrite();
@@ -67,8 +79,8 @@ export async function planRotation(hub: Deps, secret: string, batch: number = GR
 }
 
 /**
- * The part of a plan that decides whether a secret is ready. The caller catches up with other replicas and tests the
- * trust record once for all secrets.
+ * Returns the part of a plan that determines whether a secret is ready to rotate. The caller must first catch up with
+ * the other replicas and test that the trust record is writable, which it can do once for many secrets.
  */
 export async function predictRotation(
   hub: Deps,
@@ -85,11 +97,12 @@ async function planKind(hub: Deps, kind: CredentialKind, secret: string, batch: 
   if (kind === 'auth_method') return planFleet(hub, secret, await predictDisabling(hub, imagine(hub, secret)));
   const plan = await planToken(hub, secret, batch);
   if (whyUnsupported(kind, 'rotate') === undefined) return plan;
-  // The plan of a secret that never rotates only says who has it.
+  // For a secret that never rotates, the plan reports who uses it, but no restarts, blockers or unverified items.
   const { copies: _copies, isSelfReported: _isSelfReported, ...holders } = plan;
   return { ...holders, restarts: [], blockers: [], unverified: [] };
 }
 
+/** Returns the error with which the hub would refuse to start a planned rotation now, or `{}` if it would start. */
 async function findRefusal(hub: Deps, secret: string): Promise<Pick<PlanAnswer, 'refusal'>> {
   try {
     await checkStart(hub, { secret, reason: 'planned', exclude: [], deadlineMs: null });
@@ -102,7 +115,7 @@ async function findRefusal(hub: Deps, secret: string): Promise<Pick<PlanAnswer, 
   }
 }
 
-/** A rotation that starts now, to ask which blockers it would have. */
+/** Returns a hypothetical planned rotation that starts now, so that its blockers can be computed. It is not stored. */
 export function imagine({ clock }: Pick<Deps, 'clock'>, secret: string): Rotation {
   const times = { startedAtMs: clock.now(), phaseStartedAtMs: clock.now() };
   const terms = { auto: 'off', batch: 1, deadlineMs: null } as const;
@@ -110,12 +123,13 @@ export function imagine({ clock }: Pick<Deps, 'clock'>, secret: string): Rotatio
   return { id: '', secret, from: 1, to: 2, terms, ...plain, ...times };
 }
 
+/** Plans the rotation of a stored secret other than the master key, based on the latest reports from hosts. */
 async function planToken(hub: Deps, secret: string, batch: number): Promise<PlanAnswer> {
   const nowMs = hub.clock.now();
   const evidence = await readEvidence(hub, hub.db, secret, (await findRunning(hub.db, hub.vault, secret)) ?? null);
   const roles = findRoles(evidence.participants);
   const {
-    blockers: ofKind,
+    blockers: kindBlockers,
     observeMs,
     quietMs,
     ...kindFields
@@ -127,8 +141,8 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     quietWindowMs: quietWindowOf(hub, secret),
     nowMs,
   });
-  const { blockers: ofCounterpart, ...counterpartFields } = evidence.counterpart.plan(nowMs);
-  const blockers = [...ofKind, ...ofCounterpart];
+  const { blockers: counterpartBlockers, ...counterpartFields } = evidence.counterpart.plan(nowMs);
+  const blockers = [...kindBlockers, ...counterpartBlockers];
   if (roles.senders.length === 0) blockers.push({ who: secret, code: 'token_unassigned', sinceMs: nowMs });
   const { unreported = [], ahead = [] } = await showRestoreGap(hub, secret);
   for (const who of unreported) blockers.push({ who, code: 'report_missing', sinceMs: nowMs });
@@ -137,14 +151,14 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const uses = (await hub.callers.recent(hub.db, secret)).filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE);
   const newest = [...Map.groupBy(uses, callerKey).values()].flatMap((same) => same.slice(0, 1));
   const restarting = batch === GROWING_BATCH ? findRestarting(hosts).size : 0;
-  const inBudget = planRestarts(hub, secret, batch);
-  const orderDelayMs = wakesAll(hub, hosts) ? 0 : hub.settings.heartbeatMs;
-  const together = switchesTogether(hub, secret)
-    ? planCutover(imagine(hub, secret), evidence.participants, inBudget, orderDelayMs)
+  const budgetedRestarts = planRestarts(hub, secret, batch);
+  const instructionDelayMs = wakesAll(hub, hosts) ? 0 : hub.settings.heartbeatMs;
+  const cutoverPlan = switchesTogether(hub, secret)
+    ? planCutover(imagine(hub, secret), evidence.participants, budgetedRestarts, instructionDelayMs)
     : undefined;
-  const restarts = together?.restarts ?? inBudget;
-  blockers.push(...(together?.blockers ?? predictDownInstances(hub, secret, restarts)));
-  const pace = together
+  const restarts = cutoverPlan?.restarts ?? budgetedRestarts;
+  blockers.push(...(cutoverPlan?.blockers ?? predictDownInstances(hub, secret, restarts)));
+  const pace = cutoverPlan
     ? estimate(hub, hosts, Math.max(1, hosts.length), observeMs)
     : estimate(hub, hosts, batch, observeMs, restarting);
   const restartsMs = estimateRestartsMs(restarts);
@@ -168,7 +182,7 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     ...(await showUnconnectedCallers(hub, secret, evidence.participants)),
     ...(await findListeningProcesses(hub, secret, evidence.participants)),
     ...(restarts.length > 0 && { restarts }),
-    ...(together && { cutover: together.cutover }),
+    ...(cutoverPlan && { cutover: cutoverPlan.cutover }),
     ...predictEnd(hub, secret, evidence),
     blockers: sortBlockers(blockers).map(toEvaluatedRow),
     unverified: predictUnverifiedOf(evidence.kind, secret, evidence, nowMs).map(toUnverifiedRow),
@@ -177,7 +191,10 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   };
 }
 
-/** What lets a rotation start and switch, but not finish by itself. */
+/**
+ * Returns the conditions under which a rotation can start and switch, but cannot finish without an operator: known
+ * copies of the current version in files, and verifiers whose only evidence is their own report.
+ */
 function predictEnd(
   hub: Deps,
   secret: string,
@@ -186,9 +203,9 @@ function predictEnd(
   const { current } = hub.secrets.stateOf(secret);
   const rotation: Rotation = { ...imagine(hub, secret), from: current, to: current + 1, phase: 'observe' };
   const present = participants.filter((one) => !isEvicted(one));
-  // A copy that blocks accept is among the kind's blockers already.
+  // If this kind of secret is scanned in the accept phase, its copies are already listed among the blockers.
   const copies = (searchedIn.includes('accept') ? [] : present).flatMap(({ id, kind, scan }) => {
-    // A process may have been connected since that search.
+    // Ignore copies in processes, because a process may have been connected to Rollcall since the last scan.
     const files = scan?.copies.filter(({ pid }) => pid === undefined) ?? [];
     const reason = kind === 'host' && scan !== null ? findCopy(rotation, { ...scan, copies: files }) : null;
     return reason?.code === 'copy_found' ? toEvaluatedRow({ who: id, sinceMs: rotation.startedAtMs, ...reason }) : [];
@@ -213,7 +230,11 @@ function toAcceptanceRow({ items, atMs, ...decision }: Acceptance): PlanAnswer['
   return { ...decision, who: [...new Set(items.map(({ who }) => who))], at: toTime(atMs) };
 }
 
-/** For a rotation that has just started. */
+/**
+ * For a rotation that has just started with automatic advancing, returns the first phase in which it will nevertheless
+ * wait for an operator, and the reasons. Returns `{}` if no such stop is expected, if automatic advancing is off, or if
+ * the secret has no running rotation of a shared token.
+ */
 export async function showStop(hub: Using<'evidence'>, secret: string): Promise<Pick<StartRotationAnswer, 'willStop'>> {
   const rotation = versionRulesOf(secret).isShared ? await findRunning(hub.db, hub.vault, secret) : undefined;
   if (rotation === undefined || rotation.terms.auto === 'off') return {};
@@ -226,7 +247,11 @@ export async function showStop(hub: Using<'evidence'>, secret: string): Promise<
   return { willStop: { phase, unverified: items.map(toUnverifiedRow), isSelfReported } };
 }
 
-/** Such a process is probably a service. Workers that share a name and ports count once. */
+/**
+ * Returns the processes that, according to the latest scans, have a copy of the secret and listen on a port. Such a
+ * process is probably a service. Workers on one host with the same name and ports count once. Returns `{}` if no host
+ * has scanned its processes.
+ */
 async function findListeningProcesses(
   hub: Using<'evidence'>,
   secret: string,
@@ -248,7 +273,7 @@ async function findListeningProcesses(
   return scanned === 0 ? {} : { listeningProcesses: [...found.values()] };
 }
 
-/** The process itself, or the programs that open the file. */
+/** Returns the listening programs for a copy: the process that contains it, or the programs that open its file. */
 function listListeners({
   place,
   ports = [],
@@ -264,7 +289,7 @@ function listListeners({
   return [{ name: place, ports }, ...opening].filter((one) => one.ports.length > 0);
 }
 
-/** Only the hub checks what derives from the master key, so nothing is unverified. */
+/** Plans a master key rotation. Only the hub verifies the tokens derived from that key, so nothing is unverified. */
 async function planMaster(hub: Deps): Promise<PlanAnswer> {
   const hosts: RegisteredHost[] = [];
   await viewRegistry(hub, hub.db, null, (host) => hosts.push(host));
@@ -278,7 +303,7 @@ async function planMaster(hub: Deps): Promise<PlanAnswer> {
   );
 }
 
-/** For credentials that only agents have. All hosts switch together. */
+/** Builds the plan for a credential that only agents use. All hosts switch in one batch. */
 function planFleet(
   hub: Deps,
   secret: string,
@@ -299,6 +324,7 @@ function planFleet(
   };
 }
 
+/** Returns the batch sizes and the estimated durations. `restarting` counts the hosts that restart a program. */
 function estimate(
   hub: Deps,
   senders: Prediction['hosts'],
@@ -319,7 +345,8 @@ function estimate(
 /** Returns whether the hub can wake each of these hosts that is online. */
 function wakesAll(hub: Deps, hosts: Prediction['hosts']): boolean {
   const online = hosts.filter(({ fresh }) => fresh);
-  // A replica sees only its own connections, and judges the hosts of the others by their version.
+  // A replica sees only its own wake-up connections. If there are other replicas, assume that a host is connected to
+  // one of them if its agent has the same version as this hub.
   const isWakeable = ({ id }: { readonly id: string }) =>
     hub.wakeups.isConnected(id) || (hub.replicas.others().length > 0 && hub.registry.get(id)?.agentVersion === version);
   return online.length > 0 && online.every(isWakeable);

@@ -1,4 +1,8 @@
-/** `rotation rollback` for a rotation that has finished. The rules are in core's `reopen/reopen.ts`. */
+/**
+ * Implements `rotation rollback` for a rotation that has already finished, which is called reopening it. The hub
+ * enables the old version again, waits until verifiers accept it, and then moves callers back to it. This file reads
+ * the facts and stores the result. The rules for when that is allowed are in core's `reopen/reopen.ts`.
+ */
 
 import assert from 'node:assert/strict';
 import { encodeHex } from '@rollcall/core/bytes';
@@ -31,7 +35,14 @@ import { deleteOldValue, findOldValueState } from '../../secrets/versions/old-va
 import { listVersions } from '../../secrets/versions/secrets.ts';
 import { prepareRollback } from './prepare-rollback.ts';
 
-/** Moves a finished rotation to `reverting`, and tells verifiers to accept its old version again. Call it last in its transaction. */
+/**
+ * Moves a finished rotation to the `reverting` phase, and tells verifiers to accept its old version again. Call it last
+ * in its transaction.
+ *
+ * Throws if the old version must not or cannot be used again (`version_leaked`, `version_exposed`, `version_destroyed`,
+ * `version_revoked`), if a third version is enabled (`version_enabled`), or if this rotation cannot be rolled back
+ * (`no_rollback`).
+ */
 export async function reopenRotation(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -62,18 +73,22 @@ export async function reopenRotation(
     action: 'rotation.rolled_back',
     details,
   });
-  // The trust record rejects the old version until the commit, so `enterPhase` has left it out of the assignments.
+  // The trust record rejects the old version until this transaction commits, so the assignments that `enterPhase`
+  // issued omit it. Issue them again with the old version included.
   await issueAssignments(hub, tx, secret, assignableHostsOf(view.participants), { enables: from, always: true });
   await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest: encodeHex(old.digest) });
 }
 
-/** For `rotation status`: offers the rollback of a finished rotation if the hub would allow it. */
+/**
+ * For `rotation status`: returns the rollback action if the rotation is done and the hub would allow its rollback, and
+ * otherwise `{}`.
+ */
 export async function showReopenAction(
   hub: Using<'evidence'>,
   rotation: Rotation,
 ): Promise<Pick<RotationStatus, 'actions'>> {
   if (rotation.phase !== 'done') return {};
-  // Leaves out the audit log, which is too slow to search for each status.
+  // Unlike `reopenRotation`, this does not search the audit log, which is too slow for every status request.
   const facts = await awaitOrUnreadable(readFacts(hub, hub.db, rotation));
   const isAllowed =
     facts !== 'unreadable' &&
@@ -101,7 +116,10 @@ async function readFacts(hub: Using<'evidence'>, db: Db, rotation: Rotation): Pr
   };
 }
 
-/** Throws `store_unreadable`, because a damaged row may be the one that forbids the rollback. */
+/**
+ * Returns the events through which versions of the secret may have become known to an attacker. Throws
+ * `store_unreadable` for a damaged row, because that row may be the one that forbids the rollback.
+ */
 async function listExposures({ vault }: Caches, db: Db, secret: string): Promise<Exposure[]> {
   const stored = await findExposure(db, vault, secret);
   // A compromised host may also know the secrets of the pools that it could join.

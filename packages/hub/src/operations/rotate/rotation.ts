@@ -1,6 +1,10 @@
 /**
- * Starts, advances and rolls back rotations of any kind. Each change is one transaction with its audit record. All
- * functions are safe to repeat.
+ * The rotation engine, which starts, advances and rolls back rotations of any kind. Operator routes and the hub's
+ * background jobs call it. The work that depends on what is rotated is delegated to a `Rotator`.
+ *
+ * Each change is one transaction that includes its audit record, and all functions are safe to repeat. Some changes
+ * first require that the trust record is writable. That is a file outside the database, without which a restore from a
+ * backup could undo the change unnoticed.
  */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -42,6 +46,7 @@ interface Started extends Rotation {
   readonly supersedes: string | null;
 }
 
+/** Starts a rotation, wakes the rotation job, and returns the new rotation. Throws the errors of `storeStart`. */
 export async function startRotation(
   hub: Using<'evidence' | 'keys'>,
   input: StartInput,
@@ -53,7 +58,10 @@ export async function startRotation(
   return started;
 }
 
-/** Call `trust.testWrite` before the transaction. */
+/**
+ * Stores a new rotation and its audit record in `tx`, and returns the rotation. Call `trust.testWrite` before the
+ * transaction. Throws the errors of `checkAnyStart`, and those of the rotator's `start`.
+ */
 export async function storeStart(
   hub: Using<'evidence' | 'keys'>,
   tx: Tx,
@@ -74,12 +82,19 @@ export async function storeStart(
   return { ...rotation, supersedes };
 }
 
-/** Throws what `storeStart` would throw, or returns the rotation that would start. Changes nothing. */
+/**
+ * Returns the rotation that would start, or throws the error with which `storeStart` would refuse it. Changes nothing,
+ * and does not validate the contents of `value` or `chain`.
+ */
 export async function checkStart(hub: Using<'evidence'>, input: StartInput): Promise<Rotation> {
   return rotatorOf(input.secret).check(hub, hub.db, await checkAnyStart(hub, hub.db, input), input);
 }
 
-/** The checks that all rotators share. Returns the newest rotation. */
+/**
+ * Runs the checks that all rotators share, and returns the secret's newest rotation, or `null` if it has none. Throws
+ * `trust_record_unwritable`, `issuer_value_refused` if the rotator accepts no supplied value, `version_leaked` if a
+ * restore lost a rotation after a leak, or the kind's error if it does not support this type of rotation.
+ */
 async function checkAnyStart(hub: Using<'evidence'>, db: Db, input: StartInput): Promise<Rotation | null> {
   const { secret, reason, value } = input;
   assertRecordWritable(hub, reason);
@@ -92,12 +107,20 @@ async function checkAnyStart(hub: Using<'evidence'>, db: Db, input: StartInput):
 
 const capabilityFor = { planned: 'rotate', leak: 'leak', rehearsal: 'rehearse' } as const;
 
+/** Throws `trust_record_unwritable` if the last write to the trust record failed, unless the reason is a leak. */
 export function assertRecordWritable({ trust }: Basics, reason: Rotation['reason']): void {
   if (trust.writeFailure !== null && startNeedsRecord(reason))
     throw new RollcallError('trust_record_unwritable', { system: trust.writeFailure });
 }
 
-/** Takes the next step of every running rotation that needs no operator. Returns whether anything changed. */
+/**
+ * Runs one round of the rotation job. For each secret, it disables or destroys the versions that are due for that, or
+ * else performs the next step of its running rotation that needs no operator. Returns whether anything changed. A
+ * failure for one secret does not stop the others: the first error is thrown at the end.
+ *
+ * `fence` aborts a transaction if this replica is no longer the leader. With `skipsResting`, a rotation is skipped
+ * while it rests, which it does for a while after a round found nothing to do.
+ */
 export async function stepRotations(hub: Deps, fence?: Fence, { skipsResting = false } = {}): Promise<boolean> {
   const { secrets, running } = await pollRunning(hub);
   hub.samples.forget((secret) => !running.has(secret));
@@ -111,7 +134,8 @@ export async function stepRotations(hub: Deps, fence?: Fence, { skipsResting = f
 }
 
 /**
- * Takes at most one action: enforces the deadline, switches the next batch, reissues assignments, or ends the phase.
+ * Performs at most one action for the secret's running rotation, such as enforcing the deadline, switching the next
+ * batch, reissuing assignments, or finishing the phase. Returns whether anything changed.
  */
 export async function stepRotation(hub: Deps, secret: string, fence?: Fence): Promise<boolean> {
   let changed = await storeStep(hub, secret, fence, false);
@@ -126,25 +150,30 @@ export async function stepRotation(hub: Deps, secret: string, fence?: Fence): Pr
 }
 
 /**
- * `rotation advance`: starts the next phase if nothing blocks the current one. `expected`: the phase that the operator
- * saw.
+ * Implements `rotation advance`: starts the next phase if nothing blocks the current one. `expected` is the phase that
+ * the operator saw, and defaults to the current phase. Throws `rotation_unknown`, `rotation_paused`, `phase_blocked`,
+ * and `rotation_moved_on` or `phase_not_reached` if the rotation has finished or is not in the expected phase.
  */
 export async function advanceRotation(hub: Deps, id: string, expected: Phase | undefined, actor: Actor): Promise<void> {
   if (advanceNeedsRecord(await readRotation(hub, hub.db, id))) await hub.trust.testWrite();
   try {
-    await act(hub, id, async (tx, rotation) => {
+    await commitDecision(hub, id, async (tx, rotation) => {
       const [rotator, view] = await viewRunning(hub, tx, rotation);
       await advance(hub, tx, rotator, view, expected ?? view.rotation.phase, actor);
     });
   } catch (error) {
+    // An authority rotation may have left the accept phase by itself, because it did not need to wait for readers of
+    // its JWT keys. An operator's command to leave that phase then succeeds without a change.
     const isLate = expected === 'accept' && isRollcallError(error, 'rotation_moved_on');
     if (!isLate || !(await hasSkippedJwtWait(hub, await readRotation(hub, hub.db, id)))) throw error;
   }
 }
 
 /**
- * Callers go back to the old version first. Verifiers accept both until then. If the rotation has finished, verifiers must
- * accept the old version again before that.
+ * Implements `rotation rollback`. Callers return to the old version first, and verifiers accept both versions until
+ * then. If the rotation is already done, verifiers must accept the old version again before callers return (see
+ * `reopenRotation`). Throws `rotation_unknown`, `rotation_moved_on` if the rotation is already rolled back, and
+ * `no_rollback` if its phase allows no rollback. For `overwrite`, see `RollbackInput`.
  */
 export async function rollBackRotation(
   hub: Deps,
@@ -153,7 +182,7 @@ export async function rollBackRotation(
   actor: Actor,
   { overwrite = false } = {},
 ): Promise<void> {
-  await act(hub, id, async (tx, rotation) => {
+  await commitDecision(hub, id, async (tx, rotation) => {
     const input = { because: reason, actor, overwrite };
     if (rotation.phase === 'done') return reopenRotation(hub, tx, rotation, input);
     const [rotator, view] = await viewRunning(hub, tx, rotation);
@@ -163,12 +192,17 @@ export async function rollBackRotation(
   });
 }
 
-async function act(hub: Deps, id: string, decide: (tx: Tx, rotation: Rotation) => Promise<void>): Promise<void> {
+/** Reads the rotation and runs `decide` in one transaction, and then wakes the rotation job. */
+async function commitDecision(
+  hub: Deps,
+  id: string,
+  decide: (tx: Tx, rotation: Rotation) => Promise<void>,
+): Promise<void> {
   await commitChange(hub, async (tx) => decide(tx, await readRotation(hub, tx, id)));
   hub.nudgeRotation();
 }
 
-/** Throws `rotation_moved_on` if the rotation has ended. */
+/** Returns the rotation's rotator and its current view. Throws `rotation_moved_on` if the rotation has finished. */
 async function viewRunning(hub: Deps, tx: Tx, rotation: Rotation): Promise<readonly [Rotator, ObservedRotation]> {
   if (!isRunning(rotation)) throw new RollcallError('rotation_moved_on', { phase: rotation.phase });
   const rotator = rotatorOf(rotation.secret);

@@ -1,4 +1,8 @@
-/** Chooses the rotator for a name. This is the only place where the engine's subjects are told apart. */
+/**
+ * Selects the rotator for a name. A rotator implements the steps of a rotation for one subject: a stored secret, the
+ * master key, the certificate authority, or the disabling of an auth method. The rotation engine distinguishes between
+ * these subjects only here.
+ */
 import { disablings } from '@rollcall/core/auth-methods';
 import { AUTHORITY, findRecordBlockers, findReplicaBlockers, isHalfOver, phases } from '@rollcall/core/rotation';
 import { masterRotator } from '../../secrets/master-key/master-rotator.ts';
@@ -9,10 +13,13 @@ import { authorityRotator } from './authority-rotator.ts';
 import { findPoolBlockers } from './pool-blockers.ts';
 import { secretRotator } from './secret-rotator.ts';
 
-/** Rotations that are not about a stored secret. */
+/** The names of the rotations that concern no stored secret: the authority, and the disabling of each auth method. */
 export const NAMED_ROTATIONS: readonly string[] = [AUTHORITY, ...disablings];
 
-/** Every rotation also waits for the other replicas, the trust record and pools, so the result adds those blockers. */
+/**
+ * Returns the rotator for `secret`. Its `view` also reports the blockers that apply to every subject: those from an
+ * unwritable trust record, from other replicas of the hub, and from host pools.
+ */
 export function rotatorOf(secret: string): Rotator {
   const byKind = { master_key: masterRotator, authority: authorityRotator, auth_method: authMethodRotator };
   const own = findOwnKind(secret);
@@ -21,7 +28,8 @@ export function rotatorOf(secret: string): Rotator {
   return {
     ...rotator,
     async view(hub, db, rotation) {
-      // In this order, because a replica's row says up to when its evidence is stored.
+      // Read the replicas' rows before the evidence, because each row states up to when that replica has stored its
+      // evidence.
       await hub.replicas.read(db);
       if (!db.isTransaction) await hub.updates.catchUp();
       const view = await rotator.view(hub, db, rotation);

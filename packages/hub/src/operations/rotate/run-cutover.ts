@@ -1,4 +1,10 @@
-/** Runs the switch and the rollback of a secret with the policy `--switch together`, by the decisions in `core/rotation/cutover`. */
+/**
+ * Runs the switch and the rollback of a secret with the policy `--switch together`. In such a cutover, all hosts change
+ * to the new version at the same moment, because the server accepts only one value. Callers are briefly interrupted.
+ *
+ * The decisions are made in `core/rotation/cutover`. `secretRotator` calls this file to add them to its view of the
+ * rotation, and to store each step together with its assignments and its audit record.
+ */
 import {
   awaitsReturn,
   beginCutover,
@@ -24,17 +30,23 @@ import { switchesTogether } from '../../secrets/shared-tokens/switches-together.
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import type { PolicyView } from './apply-policy.ts';
 
-type Inner = TokenView & PolicyView;
+type BaseView = TokenView & PolicyView;
 
-export interface CutoverView extends Inner {
-  /** Set from the switch phase until the checks or the rollback have nothing left to coordinate. */
+export interface CutoverView extends BaseView {
+  /**
+   * The stored state of the cutover and its next decision. Set only in `switch`, `observe` and `reverting`, until the
+   * checks or the rollback have nothing left to coordinate.
+   */
   readonly cutover?: { readonly state: Cutover; readonly decision: CutoverDecision };
 }
 
 const COORDINATED_PHASES: ReadonlySet<Phase> = new Set(['switch', 'observe', 'reverting']);
 
-/** Adds the state of the cutover and its next decision, and replaces the blockers while the cutover is in charge. */
-export async function addCutover(hub: Using<'evidence'>, db: Db, view: Inner): Promise<CutoverView> {
+/**
+ * Returns the view with the state of the cutover and its next decision. While the cutover controls the phase, its
+ * blockers replace those of an ordinary switch. In the accept phase, adds only what would obstruct the cutover.
+ */
+export async function addCutover(hub: Using<'evidence'>, db: Db, view: BaseView): Promise<CutoverView> {
   const { rotation } = view;
   if (rotation.phase === 'accept') return withObstacles(hub, view);
   const isCoordinated = COORDINATED_PHASES.has(rotation.phase) && !view.isReenabling;
@@ -67,8 +79,11 @@ export async function beginCutoverIfDue(hub: Using<'evidence'>, tx: Tx, after: R
     await storeCutover(tx, hub.vault, after.secret, beginCutover(after, hub.clock.now()));
 }
 
-/** Shows in the accept phase already what the switch would wait for. A deadline leaves that wait to the cutover, which limits it. */
-function withObstacles(hub: Using<'evidence'>, view: Inner): Inner {
+/**
+ * Adds the problems that the cutover would wait for to the blockers of the accept phase, so that they show early. Adds
+ * none to a rotation with a deadline: that rotation waits in the cutover instead, which limits the waiting time.
+ */
+function withObstacles(hub: Using<'evidence'>, view: BaseView): BaseView {
   const { rotation, participants, blockers } = view;
   if (!switchesTogether(hub, rotation.secret, rotation) || rotation.terms.deadlineMs !== null) return view;
   const { heldUntilMs: _heldUntilMs, ...unheld } = view;
@@ -76,7 +91,8 @@ function withObstacles(hub: Using<'evidence'>, view: Inner): Inner {
   return obstacles.length === 0 ? view : { ...unheld, blockers: distinct([...blockers, ...obstacles]) };
 }
 
-function withDecision(hub: Using<'evidence'>, view: Inner, state: Cutover): CutoverView {
+/** Adds the cutover's next decision to the view, and replaces the blockers while the cutover controls the phase. */
+function withDecision(hub: Using<'evidence'>, view: BaseView, state: Cutover): CutoverView {
   const { rotation, participants, opensMs } = view;
   const decision = decideCutover(state, {
     rotation,
@@ -95,14 +111,14 @@ function withDecision(hub: Using<'evidence'>, view: Inner, state: Cutover): Cuto
   const place = isReturning
     ? 'runs the set command, if any, and then switches all hosts back'
     : cutoverActivities[state.step.name];
-  // This blocker keeps the phase from ending, so those of an ordinary switch can be left out.
+  // This blocker prevents the phase from finishing, so the blockers of an ordinary switch can be omitted.
   const pending: Blocker = { who: rotation.secret, code: 'cutover_pending', place, sinceMs: state.sinceMs };
   const afterRestore = view.blockers.filter(({ code }) => code === 'host_ahead' || code === 'report_missing');
   const { heldUntilMs: _heldUntilMs, ...unheld } = view;
-  const isHeld = isPreparation(state.step) && opensMs !== undefined;
+  const waitsForAllowedHours = isPreparation(state.step) && opensMs !== undefined;
   return {
     ...unheld,
-    ...(isHeld && { heldUntilMs: opensMs }),
+    ...(waitsForAllowedHours && { heldUntilMs: opensMs }),
     cutover,
     blockers: distinct([...afterRestore, ...awaited, pending]),
   };
@@ -112,6 +128,10 @@ function distinct(blockers: readonly Blocker[]): Blocker[] {
   return [...new Map(blockers.map((one) => [`${one.who} ${one.code} ${one.place}`, one])).values()];
 }
 
+/**
+ * Stores the cutover's next state, and issues assignments to the hosts that it moves or asks. Writes an audit record if
+ * the step's name changes, or if any host is moved or asked to test.
+ */
 async function takeStep(
   hub: Using<'evidence'>,
   tx: Tx,

@@ -1,4 +1,9 @@
-/** The rotator of every stored secret. Each function lists, in order, what restores, stored data, policies and cutovers add to `tokenRotator`. */
+/**
+ * The rotator for every stored secret except the master key. A rotator supplies the rotation engine with the
+ * observations and writes for one subject. This one wraps `tokenRotator`, which implements the basic rotation of a
+ * shared token. Each method adds, in a fixed order, the rules for a hub that was restored from a backup, for keys that
+ * encrypt stored data, for policies, and for cutovers (switches in which all hosts change at the same moment).
+ */
 import { assertNoRestoreGap, type Batch } from '@rollcall/core/rotation';
 import { findRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Rotator } from '../../secrets/rotation/rotator.ts';
@@ -41,14 +46,16 @@ export const secretRotator: Rotator<RestoredView & EndingView & CutoverView> = {
     const started = await tokenRotator.start(hub, tx, latest, input);
     const details = { ...started.details, ...describeUnreported(gap) };
     if (started.rotation.reason === requested.reason) return { ...started, details };
-    // The leak of an encryption key starts a planned rotation, whose row does not show the leak.
+    // The leak of an encryption key starts a planned rotation. Its row does not show the leak, so record that
+    // separately.
     await recordLeak(hub, tx, input.secret, started.rotation.to - 1);
     return { ...started, details: { ...details, because: requested.reason } };
   },
 
   async view(hub, db, rotation) {
     const policy = await readRunPolicy(hub, db, rotation);
-    // Before the hosts, or one that reports during the pass could leave the gap while the view still has its restored report.
+    // Read the restore gap (the hosts that have not reported since a restore) before the hosts. Otherwise a host that
+    // reports in between could be missing from the gap while the view still contains its report from the backup.
     const gap = await findRestoreGap(hub, db, rotation.secret, rotation);
     const observed = addRestoreGap(await tokenRotator.view(hub, db, rotation), gap);
     const withEnding = await addEnding(hub, db, observed);
@@ -62,11 +69,11 @@ export const secretRotator: Rotator<RestoredView & EndingView & CutoverView> = {
   },
 
   planBatch(view, nowMs, heartbeatMs) {
-    const nobody: Batch = { kind: 'switch', participants: [], canary: view.rotation.canary };
-    if (view.cutover !== undefined) return nobody;
+    const emptyBatch: Batch = { kind: 'switch', participants: [], canary: view.rotation.canary };
+    if (view.cutover !== undefined) return emptyBatch;
     const batch = tokenRotator.planBatch(view, nowMs, heartbeatMs);
     const isOutsideHours = view.opensMs !== undefined;
-    return isOutsideHours && switchesHosts(batch) ? nobody : batch;
+    return isOutsideHours && switchesHosts(batch) ? emptyBatch : batch;
   },
 
   continuesAutomatically: (view) => view.heldUntilMs === undefined && isReady(view),

@@ -1,4 +1,8 @@
-/** Shows operators a rotation: its progress, its blockers, and who still uses the old version. */
+/**
+ * Builds the responses for `rotation status`, `rotation list` and the readiness route. The status shows a rotation's
+ * progress, who still uses the old version, its blockers (what prevents the phase from finishing) and its unverified
+ * items (what Rollcall cannot observe, and an operator must confirm).
+ */
 
 import { createGrouping, type Grouping } from '@rollcall/core/internal/group-blockers';
 import { findOutlook, listActions } from '@rollcall/core/internal/outlook';
@@ -40,19 +44,24 @@ import { showReopenAction } from './reopen-rotation.ts';
 import { hostsDeadlineWouldCutOff, rotatorOf } from './rotator-of.ts';
 import { showCutover } from './show-cutover.ts';
 
+/**
+ * Returns the status of the rotation with this id, or of the newest rotation of the secret with this name. Throws
+ * `rotation_unknown` if there is none. `perKind` limits how many blockers and unverified items of each kind are listed.
+ * With a limit, the status also contains them in groups.
+ */
 export async function showRotation(
   hub: Using<'evidence' | 'replicas'>,
   id: string,
   perKind = Number.POSITIVE_INFINITY,
 ): Promise<RotationStatus> {
   const rotation = await readRotation(hub, hub.db, id);
-  // Parts of the status come from the cache, which follows a commit only after a moment.
+  // Parts of the status come from the cache, which lags briefly behind a commit.
   const cached = hub.secrets.rotation(rotation.secret);
   if (cached?.id === rotation.id && cached.phase !== rotation.phase) await hub.secrets.catchUp();
   const rotator = rotatorOf(rotation.secret);
   const view = await rotator.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = rotator.describeProgress(view, hub);
-  // Only one replica runs the rotation job, so the others learn the waiting times from these requests.
+  // Only the leader runs the rotation job, so the other replicas measure waiting times from these status requests.
   if (isRunning(view.rotation)) hub.waitTimes.record(view, hub.clock.now());
   const toRow = (one: Blocker): BlockerRow => {
     const stuckSinceMs = hub.waitTimes.findStuckSinceMs(rotation.secret, one, hub.settings.heartbeatMs);
@@ -105,7 +114,10 @@ export async function showRotation(
   };
 }
 
-/** Lists at least one blocker of each kind, because an empty list means that the phase can end. */
+/**
+ * Converts blockers to rows, with at most `perKind` rows of each kind. The last row of a kind counts the omitted ones
+ * in `unlisted`. At least one of each kind is always listed, because an empty list means that the phase can finish.
+ */
 async function listRows<T extends Unverified, Row extends { unlisted?: number }>(
   { clock }: Basics,
   blockers: readonly T[],
@@ -128,7 +140,10 @@ async function listRows<T extends Unverified, Row extends { unlisted?: number }>
   return rows;
 }
 
-/** A client cannot tell from a shortened list which blocker is unusual. */
+/**
+ * Groups all blockers. The hub must do this, because a client cannot tell from a shortened list which blocker is
+ * unusual.
+ */
 async function listGroups<T, Row extends BlockerRow>(
   { clock }: Basics,
   blockers: readonly T[],
@@ -140,10 +155,12 @@ async function listGroups<T, Row extends BlockerRow>(
   return grouping.list(Math.max(1, most));
 }
 
+/** Converts a blocker to its API form, with the verdict `blocked` if it needs a fix, and `waiting` otherwise. */
 export function toEvaluatedRow(blocker: Blocker): BlockerRow {
   return { ...toBlockerRow(blocker), verdict: needsFix(blocker) ? 'blocked' : 'waiting' };
 }
 
+/** Converts an unverified item to its API form, including an operator's acceptance of it, if any. */
 export function toUnverifiedRow({ accepted, ...item }: Unverified): UnverifiedRow {
   const row = toBlockerRow(item);
   return accepted === undefined
@@ -151,6 +168,7 @@ export function toUnverifiedRow({ accepted, ...item }: Unverified): UnverifiedRo
     : { ...row, accepted: { reason: accepted.reason, by: accepted.by, at: toTime(accepted.atMs) } };
 }
 
+/** Converts a blocker or an unverified item to its API form, in which times are text instead of milliseconds. */
 export function toBlockerRow({ sinceMs, atMs, untilMs, ...blocker }: Omit<Unverified, 'accepted'>): BlockerRow {
   return {
     ...blocker,
@@ -160,6 +178,7 @@ export function toBlockerRow({ sinceMs, atMs, untilMs, ...blocker }: Omit<Unveri
   };
 }
 
+/** Returns the response of `GET /v1/readiness`, from the hub's own `checks` and every host's master key state. */
 export async function showReadiness(hub: Using<'evidence'>, checks: readonly HubCheck[]): Promise<ReadinessAnswer> {
   const running = (await findRunning(hub.db, hub.vault, MASTER)) ?? null;
   const { sweep } = await viewRegistry(hub, hub.db, running);
@@ -171,7 +190,9 @@ export async function showReadiness(hub: Using<'evidence'>, checks: readonly Hub
   };
 }
 
-/** For `rotation list`, newest first. */
+/**
+ * Returns the newest 1,000 rotations for `rotation list`. A rotation that is done also shows whether it was verified.
+ */
 export async function listRotationsWithResults(hub: Basics): Promise<(RotationRow & { verified?: boolean })[]> {
   const rotations = await listRotations(hub.db, hub.vault);
   const verified = await listVerified(hub, rotations);
@@ -181,6 +202,7 @@ export async function listRotationsWithResults(hub: Basics): Promise<(RotationRo
   }));
 }
 
+/** Converts a rotation to its API form. The row of a master key rotation has no `terms`. */
 export function toRotationRow(rotation: Rotation): RotationRow {
   const { id, secret, from, to, phase, reason, startedAtMs, excluded, pausedBecause, terms } = rotation;
   const row = {
@@ -199,7 +221,10 @@ export function toRotationRow(rotation: Rotation): RotationRow {
   return { ...row, terms: { auto: terms.auto, ...describeBatch(terms.batch), deadline } };
 }
 
-/** Lets the blocker of an absent host name its store, which another agent can take over. */
+/**
+ * Adds the stores that a host writes the secret to, if the blocker says that the host is offline or suspended. This
+ * tells the operator which stores another agent could take over.
+ */
 function withStores(hub: Pick<Hub, 'clock' | 'registry' | 'reports'>, secret: string, blocker: Blocker): Blocker {
   const isAbsent = blocker.code === 'host_offline' || blocker.code === 'host_suspended';
   const entry = isAbsent ? hub.registry.get(blocker.who) : undefined;

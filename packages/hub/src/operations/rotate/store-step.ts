@@ -1,4 +1,8 @@
-/** One round of one rotation. A sample of its hosts shows whether work may be due, and only the view of all hosts decides. */
+/**
+ * Runs one round of the rotation job for one rotation, in one transaction. Evaluating every host is expensive in a
+ * large fleet, so the round first evaluates a sample of hosts (see `secrets/rotation/samples.ts`). It evaluates all
+ * hosts only if the sample shows that work may be due. A step is always decided from all hosts, never from the sample.
+ */
 import { findGroupKeys, restMs } from '@rollcall/core/internal/samples';
 import type { Clock } from '@rollcall/core/ports';
 import type { Rotation } from '@rollcall/core/rotation';
@@ -18,8 +22,12 @@ import { rotatorOf } from './rotator-of.ts';
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
 
 /**
- * Returns whether anything changed. Asks for a test of the trust record only when the step is due, because a phase can
- * last for days.
+ * Performs the next due step of the secret's running rotation, or reissues outdated assignments. Returns whether
+ * anything changed.
+ *
+ * Returns `'needs_record'` without a change if the due step requires a writable trust record and `isRecordTested` is
+ * false. The caller must then test the record and call again. The test is requested only when the step is due, because
+ * a phase can last for days.
  */
 export function storeStep(
   hub: Deps,
@@ -49,7 +57,10 @@ export function storeStep(
   });
 }
 
-/** Whether a step or a new assignment would be due if the fleet had only these hosts. Writes nothing. */
+/**
+ * Returns the view that the rotation would have if the fleet consisted only of `hosts` (`undefined` means all hosts),
+ * and whether a step or a new assignment would then be due. Writes nothing.
+ */
 export async function lookForWork(
   hub: Deps,
   tx: Tx,
@@ -65,13 +76,17 @@ export async function lookForWork(
   return { view, hasWork };
 }
 
+/** Records that the round found nothing to do, with the hosts' groups and how long the rotation may rest. */
 function keepWaiting({ samples, registry, clock, settings }: Deps, sample: Sample, view: ObservedRotation): false {
   const keys = findGroupKeys(view, (host) => registry.get(host)?.pool);
   samples.settle(view.rotation, sample, keys, restMs(view, clock.now(), settings.heartbeatMs));
   return false;
 }
 
-/** A registry whose passes visit only these hosts. No step may follow from such a pass (the whole registry guarantee). */
+/**
+ * Returns a registry that iterates over only these hosts. No step may be performed on the basis of it (the whole
+ * registry guarantee).
+ */
 function narrowRegistry(
   { registry, clock }: { readonly registry: Registry; readonly clock: Pick<Clock, 'monotonic' | 'sleep'> },
   hosts: Iterable<string>,

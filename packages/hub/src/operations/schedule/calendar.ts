@@ -1,4 +1,7 @@
-/** The calendar: when each schedule runs next, and why a run is late. */
+/**
+ * Builds the calendar, which shows when each scheduled rotation or rehearsal (a trial rotation that always rolls back)
+ * runs next, and why a run is late. Operator routes, metrics and webhook alerts read these rows.
+ */
 
 import { type Capability, whyUnsupported } from '@rollcall/core/internal/capabilities';
 import type { ScheduledWork } from '@rollcall/core/internal/schedule';
@@ -17,21 +20,26 @@ import { rotatorOf } from '../rotate/rotator-of.ts';
 import { type EvaluatedSchedule, listSchedules } from './schedules.ts';
 import { showRehearsal } from './show-rehearsals.ts';
 
+/** Returns the code of the problem that delays a secret's running rotation, or `null` if there is none. */
 type Explain = (secret: string, isOverdue: boolean) => Promise<string | null>;
 
+/** Returns the calendar, with the rehearsals in `schedules` and the scheduled rotations, if any, in `rotations`. */
 export async function showCalendar(hub: Using<'evidence' | 'replicas'>): Promise<Calendar> {
   const rotations = await listRows(hub, 'rotation', (secret, isOverdue) => explainRun(hub, secret, isOverdue));
   const schedules = await withRefusals(hub, await listRehearsalRows(hub), 'rehearse');
   return { schedules, ...(rotations.length > 0 && { rotations: await withRefusals(hub, rotations, 'schedule') }) };
 }
 
-/** The calendar's row for the rotations of one secret. */
+/** Returns the calendar row for the rotations of one secret, or `undefined` if it has no rotation schedule. */
 export async function findRotationRow(hub: Using<'evidence' | 'replicas'>, name: string): Promise<Row | undefined> {
   const explain: Explain = async (secret, isOverdue) => (secret === name ? explainRun(hub, secret, isOverdue) : null);
   return (await listRows(hub, 'rotation', explain)).find(({ secret }) => secret === name);
 }
 
-/** The kind of credential may have changed since its schedule was set. That must show before the run is due. */
+/**
+ * Sets `problem` on each row whose kind of credential does not support the scheduled work. The kind may have changed
+ * since the schedule was set, and the operator must see that before the run is due.
+ */
 async function withRefusals(hub: Caches, rows: readonly Row[], capability: Capability): Promise<Row[]> {
   const checked: Row[] = [];
   for (const row of rows) {
@@ -42,21 +50,27 @@ async function withRefusals(hub: Caches, rows: readonly Row[], capability: Capab
   return checked;
 }
 
-/** Leaves out what holds up a running rotation, because finding that visits every host. */
+/**
+ * Returns a row for each rotation schedule. The rows do not say what blocks a running rotation, because finding that
+ * requires evaluating every host.
+ */
 export function listRotationRows(hub: Caches): Promise<Row[]> {
   return listRows(hub, 'rotation');
 }
 
-/** Also lists a secret without a schedule if its rehearsal is stuck, so that the calendar explains every alert. */
+/**
+ * Returns a row for each rehearsal schedule. Also returns a row for a secret without a schedule if its rehearsal is
+ * overdue, so that the calendar explains every alert.
+ */
 export async function listRehearsalRows(hub: Caches): Promise<Row[]> {
   const rows = new Map((await listRows(hub, 'rehearsal')).map((row) => [row.secret, row]));
   for (const [secret, run] of await listRunning(hub.db, hub.vault)) {
     if (run === 'unreadable' || !isRehearsal(run) || rows.get(secret)?.cron === null) continue;
     const { overdue } = await showRehearsal(hub, run.id);
     const cron = rows.get(secret)?.cron ?? null;
-    const held = rows.get(secret)?.problem === 'rotation_running' ? 'rotation_running' : null;
+    const waitReason = rows.get(secret)?.problem === 'rotation_running' ? 'rotation_running' : null;
     if (cron !== null || overdue)
-      rows.set(secret, { secret, cron, due: null, overdue, problem: overdue ? 'phase_blocked' : held });
+      rows.set(secret, { secret, cron, due: null, overdue, problem: overdue ? 'phase_blocked' : waitReason });
   }
   return [...rows.values()];
 }
@@ -71,7 +85,10 @@ async function listRows(hub: Caches, work: ScheduledWork, explain?: Explain): Pr
   return rows;
 }
 
-/** The list of secrets calls such a secret overdue. Its run is not late, so it raises no alert. */
+/**
+ * Returns whether the current version is overdue by its age, given the period `every`. The list of secrets shows such a
+ * secret as overdue even if its scheduled run is not late. That case raises no alert.
+ */
 function hasOutlived({ secrets, clock }: Caches, secret: string, every: string): boolean {
   const facts = {
     versions: secrets.versions(secret),
@@ -99,6 +116,10 @@ async function toRow(hub: Caches, secret: string, found: EvaluatedSchedule, expl
   return { ...row, problem: unfinished };
 }
 
+/**
+ * Returns the code of the problem for which a running rotation needs an operator, or `null` if there is none. For an
+ * overdue run, falls back to its first blocker.
+ */
 async function explainRun(
   hub: Using<'evidence' | 'replicas'>,
   secret: string,

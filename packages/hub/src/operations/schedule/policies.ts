@@ -1,4 +1,8 @@
-/** Reads and changes the policy of a secret, including its schedule of rotations. */
+/**
+ * Reads and changes the policy of a secret: the settings that say when and how the secret rotates. A policy is stored
+ * in two records. The rotation schedule contains `every`, `schedule`, `auto` and `batch`, and the policy record
+ * contains the other fields.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import { allowsCutover } from '@rollcall/core/internal/cutover';
 import {
@@ -26,6 +30,9 @@ import { findRotationRow } from './calendar.ts';
 import { findNextMatchMs } from './cron.ts';
 import { scheduleRecords, storeRotationSchedule } from './schedules.ts';
 
+/**
+ * Validates a policy, including its cron expression, and returns the problems. The list is empty for a valid policy.
+ */
 export function listPolicyProblems(secret: string, policy: SecretPolicy, nowMs: number): PolicyProblem[] {
   const problems = findPolicyProblems(secret, policy);
   if (policy.schedule === undefined || findNextMatchMs(policy.schedule, nowMs) !== undefined) return problems;
@@ -34,14 +41,19 @@ export function listPolicyProblems(secret: string, policy: SecretPolicy, nowMs: 
   return [...problems, { field: 'schedule', text }];
 }
 
-/** Without the fields that have their default. Throws `store_unreadable`. */
+/**
+ * Returns the stored policy, without the fields that have their default. Throws `store_unreadable` if it is damaged.
+ */
 export async function readPolicy({ vault }: Pick<Basics, 'vault'>, db: Db, secret: string): Promise<SecretPolicy> {
   const stored = await policyRecord.find(db, vault, secret);
   const plan = await scheduleRecords.rotation.find(db, vault, secret);
   return normalizePolicy({ ...stored, ...plan?.terms, every: plan?.every, schedule: plan?.cron });
 }
 
-/** Replaces the whole policy, even a damaged one. Returns whether that changed it. Refresh the caches afterwards. */
+/**
+ * Replaces the whole policy, even a damaged one, and audits the changed fields. Returns whether anything changed.
+ * Throws `secret_unknown` or `policy_invalid`. The caller must refresh the caches after the commit.
+ */
 export async function writePolicy(
   hub: Basics,
   tx: Tx,
@@ -74,6 +86,9 @@ export async function writePolicy(
   return true;
 }
 
+/**
+ * Throws `policy_invalid` unless this kind of secret allows a cutover, in which all hosts switch at the same moment.
+ */
 async function assertAllowsCutover(hub: Basics, tx: Tx, secret: string): Promise<void> {
   const profile = findProfileNamed(await readCredentialKind(hub, tx, secret));
   if (profile !== undefined && allowsCutover(profile)) return;
@@ -83,6 +98,10 @@ async function assertAllowsCutover(hub: Basics, tx: Tx, secret: string): Promise
   throw new RollcallError('policy_invalid', { hint });
 }
 
+/**
+ * Sets and unsets individual fields of a policy, and wakes the rotation job. Throws like `writePolicy`. If the stored
+ * policy is damaged, throws `store_unreadable` unless the request unsets every field.
+ */
 export async function changePolicy(hub: Caches, secret: string, body: PolicyBody, actor: Actor): Promise<void> {
   const { set = {}, unset = [] } = body;
   await commitChange(hub, async (tx) => {
@@ -92,6 +111,10 @@ export async function changePolicy(hub: Caches, secret: string, body: PolicyBody
   hub.nudgeRotation();
 }
 
+/**
+ * Returns a secret's policy, its quiet window and its next scheduled run. Throws `secret_unknown` or
+ * `store_unreadable`.
+ */
 export async function showPolicy(hub: Using<'evidence' | 'replicas'>, secret: string): Promise<PolicyAnswer> {
   await readSecret(hub, hub.db, secret);
   await hub.secrets.catchUp();
@@ -104,6 +127,7 @@ export async function showPolicy(hub: Using<'evidence' | 'replicas'>, secret: st
   };
 }
 
+/** Like `readPolicy`, but the error for a damaged policy tells the operator how to replace it. */
 async function readOrAdvise(hub: Basics, db: Db, secret: string): Promise<SecretPolicy> {
   const policy = await awaitOrUnreadable(readPolicy(hub, db, secret));
   if (policy !== 'unreadable') return policy;

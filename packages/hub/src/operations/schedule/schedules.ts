@@ -1,4 +1,8 @@
-/** Sets, reads and removes the schedules of rotations and rehearsals. */
+/**
+ * Stores, reads and removes the schedules of rotations and of rehearsals (trial rotations that always roll back). A
+ * secret can have one schedule of each type. A schedule uses either a cron expression or a period, and each rotation or
+ * rehearsal that it counts is called a run. Reading a schedule also evaluates whether a run is due or overdue.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import { firstPassIdOf, isSecondPass } from '@rollcall/core/internal/passes';
 import { nextAllowedMs, type Policy } from '@rollcall/core/internal/policy';
@@ -24,19 +28,20 @@ import { listVersions, MASTER, readSecret } from '../../secrets/versions/secrets
 import { findNextMatchMs } from './cron.ts';
 import { readTerms } from './rehearse.ts';
 
+/** The part of a schedule that the operator sets. */
 interface Plan extends Partial<RehearsalTerms> {
-  /** Absent with a period. */
+  /** The cron expression. Absent if the schedule uses a period. */
   readonly cron?: string | undefined;
-  /** Of `cron`; UTC by default. */
+  /** The time zone of `cron`, UTC by default. */
   readonly timeZone?: string | undefined;
-  /** The period. */
+  /** The period between runs, as a duration such as `30d`. */
   readonly every?: string | undefined;
-  /** Of rotations. Empty for the master key, which always advances by itself. */
+  /** The settings with which scheduled rotations start. Empty for the master key, which always advances by itself. */
   readonly terms?: { readonly auto?: Auto; readonly batch?: number };
 }
 
 export interface Schedule extends Plan, ScheduleState {
-  /** The error code of the last attempt to start. */
+  /** The error code of the last attempt to start a run, or `null` if there was no error. */
   readonly problem: string | null;
 }
 
@@ -45,6 +50,7 @@ export const scheduleRecords: Readonly<Record<ScheduledWork, KeyedRecord<Schedul
   rehearsal: keyedRecord('schedule'),
 };
 
+/** Sets or replaces the cron schedule for a secret's rotations, and audits it. Throws like `storeRotationSchedule`. */
 export function scheduleRotations(hub: Basics, request: RotationScheduleBody, actor: Actor): Promise<void> {
   const { secret, cron } = request;
   const terms = termsOf(secret, request);
@@ -56,8 +62,11 @@ export function scheduleRotations(hub: Basics, request: RotationScheduleBody, ac
 }
 
 /**
- * With `keepsTimes`, only the terms change, so a run that is due stays due.
- * With `keepsRun`, the schedule still follows its running rotation.
+ * Stores the rotation schedule that `policy` specifies. Throws `secret_unknown`, `schedule_invalid`, or the kind's
+ * error if it cannot be scheduled.
+ *
+ * With `keepsTimes`, an existing schedule keeps its due time, so a run that is due stays due. With `keepsRun`, the new
+ * schedule continues to track a rotation that is still running as the old schedule's last run.
  */
 export async function storeRotationSchedule(
   hub: Basics,
@@ -82,6 +91,9 @@ function termsOf(secret: string, { auto = 'to_disable', batch }: Policy): NonNul
   return secret === MASTER ? {} : { auto, ...(batch !== undefined && { batch }) };
 }
 
+/**
+ * Sets or replaces the cron schedule for a secret's rehearsals, and audits it. Throws `schedule_invalid` for bad cron.
+ */
 export function scheduleRehearsals(hub: Caches, request: ScheduleBody, actor: Actor): Promise<void> {
   return transact(hub.db, async (tx) => {
     const plan = { cron: request.cron, ...(await readTerms(hub, tx, request)) };
@@ -90,6 +102,7 @@ export function scheduleRehearsals(hub: Caches, request: ScheduleBody, actor: Ac
   });
 }
 
+/** Stores a schedule with a newly computed due time, which is never in the past. */
 async function replaceSchedule(
   hub: Basics,
   tx: Tx,
@@ -98,13 +111,14 @@ async function replaceSchedule(
   plan: Plan & Pick<Schedule, 'lastRun'>,
 ): Promise<void> {
   const nowMs = hub.clock.now();
-  // The first period began with the current version.
+  // The first period counts from the creation of the current version.
   const versions = plan.every === undefined ? [] : await listVersions(tx, hub.vault, secret);
   const sinceMs = Math.min(nowMs, versions.find(({ state }) => state === 'current')?.createdAtMs ?? nowMs);
   const dueMs = Math.max(nowMs, nextRunMs(plan, sinceMs));
   return scheduleRecords[work].write(tx, hub.vault, secret, { ...plan, dueMs, problem: null });
 }
 
+/** Deletes a schedule, even a damaged one, and audits that. Throws `schedule_unknown` if there is none. */
 export function removeSchedule(hub: Basics, work: ScheduledWork, secret: string, actor: Actor): Promise<void> {
   return transact(hub.db, async (tx) => {
     if (!(await scheduleRecords[work].listIds(tx)).includes(secret)) throw new RollcallError('schedule_unknown');
@@ -115,11 +129,14 @@ export function removeSchedule(hub: Basics, work: ScheduledWork, secret: string,
 
 export interface EvaluatedSchedule extends Omit<ScheduleVerdict, 'state'> {
   readonly schedule: Schedule;
-  /** Whether `schedule` counts a run that the stored record does not count yet. */
+  /** Whether `schedule` differs from the stored record, because it already counts the newest run. */
   readonly hasMoved: boolean;
 }
 
-/** Throws `store_unreadable`. */
+/**
+ * Reads and evaluates one schedule in a transaction. Returns `undefined` if the secret has none. Throws
+ * `store_unreadable` if the schedule, the policy or the newest rotation is damaged.
+ */
 export async function findSchedule(
   hub: Caches,
   tx: Tx,
@@ -130,11 +147,16 @@ export async function findSchedule(
   if (policyOf(hub, secret).isUnreadable)
     throw new RollcallError('store_unreadable', { table: 'meta', row: `policy ${secret}` });
   return (
-    stored && judge(hub, work, secret, stored, await asWholeRun(hub, tx, await findRotation(tx, hub.vault, secret)))
+    stored &&
+    evaluateStored(hub, work, secret, stored, await asWholeRun(hub, tx, await findRotation(tx, hub.vault, secret)))
   );
 }
 
-/** Takes two statements and one for each way back. Ended rotations come from the cache, so decide by `findSchedule`. */
+/**
+ * Returns all schedules of one type, evaluated, with `'unreadable'` for those that depend on a damaged row. Finished
+ * rotations come from the cache, so use `findSchedule` for decisions. Runs two SQL statements, plus one for each secret
+ * whose newest rotation is a second pass.
+ */
 export async function listSchedules(
   hub: Caches,
   work: ScheduledWork,
@@ -142,26 +164,30 @@ export async function listSchedules(
   const records = await scheduleRecords[work].list(hub.db, hub.vault);
   if (records.length === 0) return [];
   const running = await listRunning(hub.db, hub.vault);
-  const judged: (readonly [string, Readable<EvaluatedSchedule>])[] = [];
+  const evaluated: (readonly [string, Readable<EvaluatedSchedule>])[] = [];
   for (const [secret, stored] of records) {
     const newest = running.get(secret) ?? hub.secrets.rotation(secret);
     const isDamaged = stored === 'unreadable' || newest === 'unreadable' || policyOf(hub, secret).isUnreadable;
-    judged.push([
+    evaluated.push([
       secret,
-      isDamaged ? 'unreadable' : judge(hub, work, secret, stored, await asWholeRun(hub, hub.db, newest)),
+      isDamaged ? 'unreadable' : evaluateStored(hub, work, secret, stored, await asWholeRun(hub, hub.db, newest)),
     ]);
   }
-  return judged;
+  return evaluated;
 }
 
-/** Two legs are one run, which began with the first. A rollback of the second does not undo the first. */
+/**
+ * Returns the newest rotation as a schedule counts it. A database rotation has two passes (to a temporary login and
+ * back), which count as one run that began with the first pass. A second pass that was rolled back is returned
+ * unchanged, because its rollback does not undo the first pass.
+ */
 async function asWholeRun({ vault }: Basics, db: Db, newest: Rotation | undefined): Promise<Rotation | undefined> {
   if (newest === undefined || !isSecondPass(newest) || newest.phase === 'rolled_back') return newest;
   const first = await awaitOrUnreadable(findRotation(db, vault, firstPassIdOf(newest.id)));
   return typeof first === 'object' ? { ...newest, from: first.from, startedAtMs: first.startedAtMs } : newest;
 }
 
-function judge(
+function evaluateStored(
   hub: Caches,
   work: ScheduledWork,
   secret: string,
@@ -181,12 +207,17 @@ function judge(
   return { ...verdict, hasMoved, schedule: hasMoved ? { ...stored, ...state, problem: null } : stored };
 }
 
-/** Why the last attempt to start failed. Waiting for another run is no attempt. */
+/**
+ * Returns the error code of the last failed attempt to start a run, or `null`. Waiting for another rotation to finish
+ * does not count as a failure.
+ */
 export function failureOf({ problem }: Schedule): string | null {
   return problem === 'rotation_running' ? null : problem;
 }
 
-/** The first time of the plan after `afterMs`. Throws `schedule_invalid`, also if there is no such time. */
+/**
+ * Returns the plan's first run time after `afterMs`. Throws `schedule_invalid` if the cron is invalid or never matches.
+ */
 function nextRunMs({ cron = '', timeZone, every }: Plan, afterMs: number): number {
   const nextMs = every === undefined ? findNextMatchMs(cron, afterMs, timeZone) : afterMs + parseDuration(every);
   if (nextMs === undefined) throw new RollcallError('schedule_invalid');

@@ -1,4 +1,8 @@
-/** Serves `GET /v1/events` and `GET /v1/changes` as server-sent events. */
+/**
+ * Serves two streams of server-sent events to operators. `GET /v1/events` reports changes to individual hosts, and `GET
+ * /v1/changes` tells the dashboard which topics to fetch again. Each stream polls the hub's state, less often in a
+ * large fleet, and closes when the operator's token is no longer accepted.
+ */
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { isRollcallError } from '@rollcall/core/errors';
@@ -30,6 +34,7 @@ interface Source {
   readonly pauseMs: (streams: number) => number;
 }
 
+/** Returns the sources of the two streams, to be passed to `registerEventRoute`. */
 export function eventSources(
   hub: Using<'liveness' | 'leases' | 'evidence' | 'replicas'>,
   fleet: FleetView,
@@ -49,6 +54,11 @@ export function eventSources(
   ];
 }
 
+/**
+ * Registers the route of one stream. The route rejects a request as too many if the operator already has
+ * `limits.eventStreamsPerOperator` streams open on it. A stream stays open until the client disconnects, the server
+ * closes, or an error occurs, such as a revoked token.
+ */
 export function registerEventRoute(
   app: FastifyInstance,
   identify: Identify,
@@ -61,7 +71,7 @@ export function registerEventRoute(
   const streams = new Map<ServerResponse, string>();
   const pauseMs = () => source.pauseMs(streams.size);
 
-  // The server waits for open responses before it closes.
+  // Destroy the streams at shutdown, because the server would otherwise wait for them forever.
   let isClosing = false;
   app.addHook('preClose', async () => {
     isClosing = true;
@@ -104,6 +114,7 @@ interface Stream {
   readonly signal: AbortSignal;
 }
 
+/** Polls the source and writes its events until `signal` aborts. Checks the operator's token before each write. */
 async function sendEvents(
   hub: Basics,
   { response, signal }: Stream,
@@ -125,7 +136,10 @@ async function sendEvents(
   }
 }
 
-/** Rejects once the token is revoked. A reader that has stopped gets no comments, so its socket times out. */
+/**
+ * Periodically checks the operator's token again and sends a comment line. Rejects once the token is revoked. A client
+ * that has stopped reading receives no comments, so its socket times out.
+ */
 async function keepAlive({ clock }: Basics, { response, signal }: Stream, identify: () => Promise<unknown>) {
   while (true) {
     await clock.sleep(EVENT_KEEP_ALIVE_MS, signal);

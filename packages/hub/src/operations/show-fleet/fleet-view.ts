@@ -1,4 +1,7 @@
-/** Serves windows of the host list, and tells the dashboard what to fetch again. Both share one survey of the fleet. */
+/**
+ * Serves filtered pages ("windows") of the host list, and tells the dashboard which topics to fetch again. Both use the
+ * same survey, a snapshot that reduces each host's state to a bit mask (see `survey-fleet.ts`).
+ */
 import { limits } from '@rollcall/core/limits';
 import type { HubTime } from '@rollcall/core/rotation';
 import { type ChangeEvent, changeTopics, type FleetAnswer, type FleetQuery, type FleetRow } from '@rollcall/protocol';
@@ -14,6 +17,7 @@ import { attentionOf, maskOf, type Survey, surveyFleet } from './survey-fleet.ts
 
 const FLEET_WINDOW_HOSTS = 100;
 
+/** Answers host list queries and produces change events. Keeps the latest survey for reuse in a large fleet. */
 export class FleetView {
   readonly #hub: Using<'liveness' | 'evidence' | 'replicas'>;
   #last: { readonly survey: Survey; readonly atMs: number } | undefined;
@@ -22,7 +26,10 @@ export class FleetView {
     this.#hub = hub;
   }
 
-  /** The rows are current. In a large fleet, the totals and the selection may be `limits.fleetSurveyKeptMs` old. */
+  /**
+   * Returns one page of the hosts that match `query`, with the totals. `visiblePools` restricts both to those pools.
+   * The rows are current, but in a large fleet, the totals and the selection may be `limits.fleetSurveyKeptMs` old.
+   */
   async window(query: FleetQuery, visiblePools?: readonly string[]): Promise<FleetAnswer> {
     const hub = this.#hub;
     const { entries, states, totals } =
@@ -54,7 +61,10 @@ export class FleetView {
     };
   }
 
-  /** Each call of the result yields the topics that have changed since the previous call. */
+  /**
+   * Returns a polling function for one change stream. Each call yields the topics that have changed since the previous
+   * call. It yields all topics after any new audit record, and at least every `limits.changeRepeatMs`.
+   */
   watch(): () => AsyncGenerator<readonly ChangeEvent[]> {
     const hub = this.#hub;
     const survey = () => this.#survey();
@@ -73,7 +83,10 @@ export class FleetView {
     };
   }
 
-  /** An open change stream keeps the survey recent, so that scrolling never waits for one. */
+  /**
+   * Returns the last survey if the fleet is large and the survey is recent, and otherwise `undefined`. An open change
+   * stream keeps the survey recent, so that scrolling in the dashboard never waits for a new one.
+   */
   #recentSurvey(): Survey | undefined {
     const { clock, registry } = this.#hub;
     if (this.#last === undefined || registry.size < limits.sharedReadHosts) return undefined;

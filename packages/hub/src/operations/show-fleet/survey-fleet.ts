@@ -1,4 +1,7 @@
-/** Reduces each host to one number, so that filters and totals need no further look at the hosts. */
+/**
+ * Creates a survey: a snapshot of the fleet that reduces each host's state to a bit mask, with one bit for each filter
+ * value. The host list (`fleet-view.ts`) filters and counts these masks without evaluating the hosts again.
+ */
 import { authMethods } from '@rollcall/core/auth-methods';
 import type { HubTime } from '@rollcall/core/rotation';
 import { attentionReasons, type FleetQuery, type FleetTotals } from '@rollcall/protocol';
@@ -9,8 +12,12 @@ import { hasPendingKey, hostFlags, livenessAt } from './show-host.ts';
 
 type Deps = Using<'liveness' | 'evidence' | 'replicas'>;
 
-/** Longer, because a person waits for the survey of the fleet, and each pause takes a millisecond. */
+/**
+ * How long the survey runs before it yields to other work. This is longer than usual, because an operator is waiting
+ * for the result, and each pause takes a millisecond.
+ */
 const SURVEY_SLICE_MS = 8;
+/** The number of buckets in the histogram of remaining certificate lifetimes. */
 const CERTIFICATE_EXPIRY_STEPS = 24;
 
 export interface Survey {
@@ -18,7 +25,7 @@ export interface Survey {
   /** For each entry, one bit for each filter value that selects it. */
   readonly states: Int32Array;
   readonly totals: FleetTotals;
-  /** Changes when a state does. */
+  /** A hash of `states`, for detecting that a host's state has changed. */
   readonly checksum: number;
 }
 
@@ -40,7 +47,7 @@ const attentionChecks = attentionReasons.map((reason) => ({
   holds: reason === 'pending_key' ? hasPendingKey : hostFlags[reason],
 }));
 
-/** With `pools`, covers only their hosts. */
+/** Returns a survey of all hosts, or of only the hosts in `pools` if that is given. */
 export async function surveyFleet(hub: Deps, pools?: readonly string[]): Promise<Survey> {
   await hub.registry.catchUp();
   const all = hub.registry.entries();
@@ -69,6 +76,7 @@ export function maskOf(query: FleetQuery): number {
   return filters.reduce((mask, filter) => mask | bitOf(filter, query[filter]), 0);
 }
 
+/** Returns the reasons why a host needs an operator's attention. The list is empty for a host that is not active. */
 export function attentionOf(hub: Deps, entry: HostEntry, time: HubTime) {
   const state = stateOf(hub, entry, time);
   return attentionReasons.filter((reason) => (state & bitOf('attention', reason)) !== 0);
@@ -77,7 +85,7 @@ export function attentionOf(hub: Deps, entry: HostEntry, time: HubTime) {
 function stateOf(hub: Deps, entry: HostEntry, time: HubTime): number {
   const status = statusOf(entry);
   let state = bitOf('status', status) | bitOf('authMethod', entry.authMethod ?? 'none');
-  // Other hosts are silent on purpose.
+  // A host that is not active is expected to be silent, so liveness and attention do not apply to it.
   if (status !== 'active') return state;
   for (const check of attentionChecks) if (check.holds(hub, entry, time)) state |= check.bits;
   return state | bitOf('liveness', livenessAt(hub, entry, time.monotonicMs));

@@ -1,5 +1,7 @@
 /**
- * Rotations in the database. An update succeeds only if the rotation is still in the phase that the caller has seen.
+ * Reads and writes the `rotations` table. Rows are sealed when they are written and verified when they are read, and a
+ * row that fails verification is called damaged. Unless a function says otherwise, reading a damaged row throws
+ * `store_unreadable`. An update succeeds only if the rotation is still in the phase that the caller has seen.
  */
 import { isRunning, type PauseReason, type Rotation } from '@rollcall/core/rotation';
 import { sql } from 'kysely';
@@ -11,15 +13,18 @@ import { openRow, type Readable, readOrUnreadable, sealRow } from '../../databas
 import type { Vault } from '../../database/vault.ts';
 
 /**
- * The running rotation of a secret, if there is one. Only the newest rotation can run. Whether it runs is checked after
- * its row is verified, not in the query.
+ * Returns the running rotation of a secret, or `undefined` if there is none. Only the newest rotation can be running.
+ * Its phase is checked after the row is verified, and not in the query.
  */
 export async function findRunning(db: Db, vault: Vault, secret: string): Promise<Rotation | undefined> {
   const newest = await findRotation(db, vault, secret);
   return newest !== undefined && isRunning(newest) ? newest : undefined;
 }
 
-/** Like `findRunning`, for all secrets with one statement. Includes a secret whose newest rotation is damaged. */
+/**
+ * Returns the running rotation of every secret, using one SQL statement. A secret whose newest rotation is damaged is
+ * included as `'unreadable'`.
+ */
 export async function listRunning(db: Db, vault: Vault): Promise<Map<string, Readable<Rotation>>> {
   const running = new Map<string, Readable<Rotation>>();
   for (const row of await selectNewest(db)) {
@@ -34,14 +39,14 @@ const selectNewest = compileOnce((db) =>
   db.selectFrom('rotations').selectAll().where(isNewest).orderBy('secret').modifyEnd(keptUntilChanged('rotations')),
 );
 
-/** Finds a rotation by id, or the latest rotation of the named secret. Throws `store_unreadable` for a damaged row. */
+/** Returns the rotation with this id or the newest rotation of the secret with this name, or else `undefined`. */
 export const findRotation: KeyedReader<Rotation | undefined> = keyedReader(
   compileOnce((db, keys: readonly string[]) =>
     db
       .selectFrom('rotations')
       .selectAll()
       .where((e) => e.or([e('id', 'in', keys), e('secret', 'in', keys)]))
-      // By version and not by time, because the clock may have been set back since an earlier rotation.
+      // Sort by version and not by time, because the clock may have been set back since an earlier rotation.
       .orderBy('to_version', 'desc')
       .$if(keys.length === 1, (query) => query.limit(sql.lit(1)))
       .modifyEnd(keptUntilChanged('rotations')),
@@ -50,6 +55,7 @@ export const findRotation: KeyedReader<Rotation | undefined> = keyedReader(
   ([row], vault) => row && decode(vault, row),
 );
 
+/** Returns the 1,000 most recently started rotations of all secrets, newest first. */
 export async function listRotations(db: Db, vault: Vault): Promise<Rotation[]> {
   const rows = await db
     .selectFrom('rotations')
@@ -61,7 +67,7 @@ export async function listRotations(db: Db, vault: Vault): Promise<Rotation[]> {
   return rows.map((row) => decode(vault, row));
 }
 
-/** Newest first: all rehearsals, those of one secret, or the one with this id. */
+/** Returns up to `most` rehearsals, newest first: of all secrets, of one secret, or the one with this id. */
 export async function listRehearsals(db: Db, vault: Vault, most: number, idOrSecret?: string): Promise<Rotation[]> {
   const all = db.selectFrom('rotations').selectAll().where('reason', '=', 'rehearsal');
   const chosen =
@@ -71,11 +77,11 @@ export async function listRehearsals(db: Db, vault: Vault, most: number, idOrSec
   return (await chosen.orderBy('to_version', 'desc').limit(most).execute()).map((row) => decode(vault, row));
 }
 
-/** The newest rotations of one secret that reached `done`. */
+/** Returns up to `most` rotations of one secret that reached `done`, newest first. Omits damaged rows. */
 export async function listCompleted(db: Db, vault: Vault, secret: string, most: number): Promise<Rotation[]> {
   const done = db.selectFrom('rotations').selectAll().where('secret', '=', secret).where('phase', '=', 'done');
   const rows = await done.orderBy('to_version', 'desc').limit(most).execute();
-  // A damaged row of the past must not stop a running rotation.
+  // The damaged row of an earlier rotation must not stop a running rotation.
   return rows.map((row) => readOrUnreadable(() => decode(vault, row))).filter((one) => one !== 'unreadable');
 }
 
@@ -91,16 +97,18 @@ export async function listCompletedForCurrent(db: Db, vault: Vault): Promise<Rot
   return rows.map((row) => readOrUnreadable(() => decode(vault, row))).filter((one) => one !== 'unreadable');
 }
 
-/** All rotations of one secret. Throws `store_unreadable` for a damaged row. */
+/** Returns all rotations of one secret, in no particular order. */
 export async function listRotationsOf(db: Db, vault: Vault, secret: string): Promise<Rotation[]> {
   const rows = await db.selectFrom('rotations').selectAll().where('secret', '=', secret).execute();
   return rows.map((row) => decode(vault, row));
 }
 
+/** Deletes all rotations of one secret, including a running one. */
 export async function deleteRotationsOf(tx: Tx, secret: string): Promise<void> {
   await tx.deleteFrom('rotations').where('secret', '=', secret).execute();
 }
 
+/** Seals and stores a new rotation. */
 export async function insertRotation(tx: Tx, vault: Vault, rotation: Rotation): Promise<void> {
   await tx.insertInto('rotations').values(encode(vault, rotation)).execute();
 }
@@ -132,7 +140,7 @@ function encode(vault: Vault, rotation: Rotation): RotationsTable {
     reason: rotation.reason,
     started_at: rotation.startedAtMs,
     excluded_hosts: JSON.stringify(rotation.excluded),
-    paused_because: encodeHold(rotation),
+    paused_because: encodePauseState(rotation),
     canary: rotation.canary,
     auto: rotation.terms.auto,
     batch: rotation.terms.batch,
@@ -152,35 +160,38 @@ function decode(vault: Vault, stored: RotationsTable): Rotation {
     reason: row.reason,
     startedAtMs: row.started_at,
     excluded: JSON.parse(row.excluded_hosts) as string[],
-    ...decodeHold(row.paused_because),
+    ...decodePauseState(row.paused_because),
     canary: row.canary,
     terms: { auto: row.auto, batch: row.batch, deadlineMs: row.deadline },
   };
 }
 
-type Hold = Pick<Rotation, 'pausedBecause' | 'lacksValue'>;
+type PauseState = Pick<Rotation, 'pausedBecause' | 'lacksValue'>;
 
-/** To a replica of 0.3, a rotation without a value looks paused, so that replica does not advance it. */
-function encodeHold({ phase, pausedBecause, lacksValue }: Rotation): string | null {
+/**
+ * Returns the value of the `paused_because` column, which also records that a rotation still lacks its new version. To
+ * a replica that runs Rollcall 0.3, such a rotation therefore looks paused, so that replica does not advance it.
+ */
+function encodePauseState({ phase, pausedBecause, lacksValue }: Rotation): string | null {
   if (lacksValue && phase !== 'done') return JSON.stringify({ reason: 'no new version', lacksValue, pausedBecause });
   return pausedBecause === null ? null : JSON.stringify(pausedBecause);
 }
 
-function decodeHold(text: string | null): Hold {
-  const stored = text === null ? null : (JSON.parse(text) as PauseReason | Required<Hold>);
+function decodePauseState(text: string | null): PauseState {
+  const stored = text === null ? null : (JSON.parse(text) as PauseReason | Required<PauseState>);
   if (stored === null || !('lacksValue' in stored)) return { pausedBecause: stored };
   return { pausedBecause: stored.pausedBecause, lacksValue: true };
 }
 
-/** Does not verify the rows, so use it for no decision. */
+/** Returns whether any rotation is running. Does not verify the rows, so no decision may depend on the result. */
 export async function isAnyRunning(db: Db): Promise<boolean> {
   const query = db.selectFrom('rotations').select('id').where('phase', 'not in', ['done', 'rolled_back']);
   return (await query.limit(1).executeTakeFirst()) !== undefined;
 }
 
 /**
- * A participant that was excluded when it was removed may come back during the rotation. The rotation then waits for it
- * again.
+ * Removes these participants from the exclusions of the running rotations of `secrets`. A participant that was excluded
+ * when it was removed may return during the rotation, which must then wait for it again.
  */
 export async function includeAgain(
   hub: { readonly vault: Vault },

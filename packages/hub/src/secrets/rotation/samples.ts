@@ -1,65 +1,78 @@
 /**
- * Chooses the hosts that a round of the rotation job must judge: those that have changed, and a few of each group of like
- * hosts (docs/design/rotation.md#the-cost-of-a-round). A sample only says when to look at all hosts, and never allows a step.
+ * Chooses the hosts that a round of the rotation job evaluates first, so that a waiting rotation stays cheap in a large
+ * fleet (docs/design/rotation.md#the-cost-of-a-round). The sample contains the hosts that have changed, and a few from
+ * each group of hosts in the same state. A sample only shows when to evaluate all hosts, and never allows a step.
+ *
+ * After a round that finds nothing to do, the rotation may rest, which means that the job skips it for a while. All of
+ * this state is kept only in memory.
  */
 import { findNamedHosts, HostGroups } from '@rollcall/core/internal/samples';
 import type { Rotation } from '@rollcall/core/rotation';
 
-/** Bounds the delay if a change has escaped every notice. */
+/** How often all hosts are evaluated in any case. This limits the delay if a change was never recorded. */
 export const WHOLE_VIEW_EVERY_MS = 600_000;
 
 export interface Sample {
-  /** `undefined`: all hosts. */
+  /** The hosts to evaluate, or `undefined` for all hosts. */
   readonly hosts: ReadonlySet<string> | undefined;
-  /** The last change that the sample includes. */
+  /** The sequence number of the last change that the sample includes. */
   readonly change: number;
 }
 
 /** What the job knows about one rotation between two rounds. */
-interface Standing {
+interface SamplingState {
+  /** The serialized rotation. When it differs, this state is discarded. */
   readonly terms: string;
-  /** The number of each host's last change. */
+  /** For each changed host that has not been evaluated since, the sequence number of its last change. */
   readonly changed: Map<string, number>;
+  /** The hosts, grouped by their state. `undefined` until all hosts have been evaluated once. */
   groups: HostGroups | undefined;
+  /** The monotonic time at which all hosts were last evaluated. */
   wholeAtMs: number;
+  /** The sequence number of the last call to `wake`. */
   wokenAtChange: number;
   restsUntilMs: number;
 }
 
+/** Tracks, for each running rotation, which hosts need to be evaluated and whether the rotation is resting. */
 export class Samples {
   hostsPerGroup = 8;
   readonly #clock: { monotonic(): number };
-  readonly #standings = new Map<string, Standing>();
+  readonly #states = new Map<string, SamplingState>();
   #change = 0;
 
   constructor(clock: { monotonic(): number }) {
     this.#clock = clock;
   }
 
-  /** Concerns the rotations that the host is in, and those of the secrets that it `has` now. */
+  /**
+   * Adds a changed host to the next sample of each rotation in which it takes part, and of each secret for which `has`
+   * returns true.
+   */
   recordChange(host: string, has?: (secret: string) => boolean): void {
     this.#change += 1;
-    for (const [secret, { groups, changed }] of this.#standings)
+    for (const [secret, { groups, changed }] of this.#states)
       if (groups === undefined || groups.keyOf(host) !== undefined || has?.(secret)) changed.set(host, this.#change);
   }
 
-  /** Ends the rest of this secret's rotation, because a verifier has answered differently. */
+  /** Stops the rest period of this secret's rotation. Called when a verifier's response has changed. */
   wake(secret: string): void {
-    const standing = this.#standings.get(secret);
-    if (standing === undefined) return;
+    const state = this.#states.get(secret);
+    if (state === undefined) return;
     this.#change += 1;
-    standing.wokenAtChange = this.#change;
-    standing.restsUntilMs = -Infinity;
+    state.wokenAtChange = this.#change;
+    state.restsUntilMs = -Infinity;
   }
 
+  /** Returns whether the job may skip this rotation. A change to the rotation, except to its canary, stops the rest. */
   isResting(rotation: Rotation): boolean {
-    const standing = this.#standings.get(rotation.secret);
-    return standing?.terms === termsOf(rotation) && this.#clock.monotonic() < standing.restsUntilMs;
+    const state = this.#states.get(rotation.secret);
+    return state?.terms === termsOf(rotation) && this.#clock.monotonic() < state.restsUntilMs;
   }
 
-  /** Call before the view is read, so that no change falls between the two. */
+  /** Returns the sample for the next round. Call it before reading the view, so that no change is missed in between. */
   choose(rotation: Rotation): Sample {
-    const { groups, changed, wholeAtMs } = this.#standingOf(rotation);
+    const { groups, changed, wholeAtMs } = this.#stateOf(rotation);
     const change = this.#change;
     if (groups === undefined || this.#clock.monotonic() - wholeAtMs >= WHOLE_VIEW_EVERY_MS)
       return { hosts: undefined, change };
@@ -67,44 +80,50 @@ export class Samples {
     return { hosts: new Set([...changed.keys(), ...unchanged, ...findNamedHosts(rotation)]), change };
   }
 
-  /** Whether every sampled host is still in its recorded group. Time and evidence move hosts without notice. */
+  /**
+   * Returns whether every sampled host without a recorded change is still in its recorded group. `keys` contains each
+   * host's current group. The passage of time and new evidence can move a host without a call to `recordChange`.
+   */
   isFaithful(rotation: Rotation, { hosts = new Set() }: Sample, keys: ReadonlyMap<string, string>): boolean {
-    const { groups, changed } = this.#standingOf(rotation);
+    const { groups, changed } = this.#stateOf(rotation);
     return [...hosts].every((host) => changed.has(host) || groups?.keyOf(host) === keys.get(host));
   }
 
-  /** Call when the sample has shown neither a step nor an outdated assignment. */
+  /**
+   * Records a round that found neither a due step nor an outdated assignment. Updates the hosts' groups from `keys`,
+   * and lets the rotation rest for `restMs`, unless it was woken meanwhile or a host changed its group unexpectedly.
+   */
   settle(rotation: Rotation, sample: Sample, keys: ReadonlyMap<string, string>, restMs: number): void {
-    const standing = this.#standingOf(rotation);
+    const state = this.#stateOf(rotation);
     const nowMs = this.#clock.monotonic();
-    const mayRest = standing.wokenAtChange <= sample.change && this.isFaithful(rotation, sample, keys);
-    standing.restsUntilMs = mayRest ? nowMs + restMs : -Infinity;
+    const mayRest = state.wokenAtChange <= sample.change && this.isFaithful(rotation, sample, keys);
+    state.restsUntilMs = mayRest ? nowMs + restMs : -Infinity;
     if (sample.hosts === undefined) {
-      standing.groups = new HostGroups();
-      standing.wholeAtMs = nowMs;
+      state.groups = new HostGroups();
+      state.wholeAtMs = nowMs;
     }
-    for (const host of sample.hosts ?? keys.keys()) standing.groups?.file(host, keys.get(host));
-    for (const [host, change] of standing.changed) if (change <= sample.change) standing.changed.delete(host);
+    for (const host of sample.hosts ?? keys.keys()) state.groups?.file(host, keys.get(host));
+    for (const [host, change] of state.changed) if (change <= sample.change) state.changed.delete(host);
   }
 
-  /** The next round of these secrets judges all hosts. */
+  /** Drops the state of each secret for which `isForgotten` is true, so that its next round evaluates all hosts. */
   forget(isForgotten: (secret: string) => boolean): void {
-    for (const secret of this.#standings.keys()) if (isForgotten(secret)) this.#standings.delete(secret);
+    for (const secret of this.#states.keys()) if (isForgotten(secret)) this.#states.delete(secret);
   }
 
-  #standingOf(rotation: Rotation): Standing {
+  #stateOf(rotation: Rotation): SamplingState {
     const terms = termsOf(rotation);
-    let standing = this.#standings.get(rotation.secret);
-    if (standing?.terms !== terms) {
+    let state = this.#states.get(rotation.secret);
+    if (state?.terms !== terms) {
       const times = { wholeAtMs: -Infinity, restsUntilMs: -Infinity };
-      standing = { terms, changed: new Map(), groups: undefined, wokenAtChange: 0, ...times };
-      this.#standings.set(rotation.secret, standing);
+      state = { terms, changed: new Map(), groups: undefined, wokenAtChange: 0, ...times };
+      this.#states.set(rotation.secret, state);
     }
-    return standing;
+    return state;
   }
 }
 
-/** Any other change of a rotation may move every host to another group. */
+/** Serializes the rotation without its canary. A change to any other field may move every host to another group. */
 function termsOf(rotation: Rotation): string {
   return JSON.stringify({ ...rotation, canary: null });
 }

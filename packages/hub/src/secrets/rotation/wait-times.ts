@@ -1,6 +1,7 @@
 /**
- * Measures how long each blocker that should clear within minutes has lasted, so that the status can report it as stuck.
- * The times are only in memory, so they start again when the hub restarts. No step of a rotation depends on them.
+ * Measures how long a rotation has waited for each blocker that should clear within minutes, such as a pending restart
+ * or scan, so that `rotation status` can report the blocker as stuck. The times are kept only in memory, so they reset
+ * when the hub restarts. No step of a rotation depends on them.
  */
 import { HEALING_HEARTBEATS, listBriefWaits } from '@rollcall/core/internal/causes';
 import type { Blocker, Rotation } from '@rollcall/core/rotation';
@@ -8,7 +9,9 @@ import { WHOLE_VIEW_EVERY_MS } from './samples.ts';
 
 /** After a longer gap between two observations, a blocker may have cleared and returned. */
 const LONGEST_GAP_MS = 1.5 * WHOLE_VIEW_EVERY_MS;
-/** A short heartbeat interval does not make a restart or a scan faster. */
+/**
+ * The minimum time before a blocker counts as stuck. A short heartbeat interval does not speed up a restart or scan.
+ */
 const SHORTEST_STUCK_MS = 300_000;
 
 interface PhaseWaits {
@@ -18,6 +21,7 @@ interface PhaseWaits {
   readonly sinceMs: ReadonlyMap<string, number>;
 }
 
+/** Stores, for each secret, when each short-lived blocker of the current phase was first observed. */
 export class WaitTimes {
   readonly #bySecret = new Map<string, PhaseWaits>();
 
@@ -36,7 +40,10 @@ export class WaitTimes {
     else this.#bySecret.set(rotation.secret, { phase, observedAtMs: nowMs, sinceMs });
   }
 
-  /** Returns when a recorded blocker began, or `undefined` unless it has lasted far longer than expected. */
+  /**
+   * Returns when the blocker was first observed, if it has lasted for at least `HEALING_HEARTBEATS` heartbeat intervals
+   * and at least five minutes. Otherwise returns `undefined`.
+   */
   findStuckSinceMs(secret: string, blocker: Blocker, heartbeatMs: number): number | undefined {
     const waits = this.#bySecret.get(secret);
     const sinceMs = waits?.sinceMs.get(keyOf(blocker));
