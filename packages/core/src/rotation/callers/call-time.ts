@@ -1,6 +1,10 @@
 /**
- * When a call happened. The program that checks the token dates the call on its own monotonic clock. Each receiver of a report
- * converts that time to its own clock. A conversion can only widen the bounds, so no delay and no wall clock swaps two calls.
+ * Represents when a call (a request that carries a token) happened, as an earliest and a latest possible time. The hub
+ * uses this to decide whether a caller's last call had the old or the new version.
+ *
+ * The program that checks the token times the call on its own monotonic clock. Each receiver of a report converts that
+ * time to its own clock. A conversion can only widen the bounds, so neither a delayed report nor a wrong wall clock can
+ * reverse the order of two calls.
  */
 import * as decode from '../../decode.ts';
 
@@ -8,7 +12,10 @@ export interface CallTime {
   /** Absent if the call may be of any age. */
   readonly earliestMs?: number;
   readonly latestMs: number;
-  /** The process or log that saw the call knows its order exactly, whatever the bounds say. */
+  /**
+   * The call's position in its source, the process or log that saw it. Within one source, this gives the exact order of
+   * calls, regardless of the time bounds.
+   */
   readonly order?: {
     readonly source: string;
     readonly position: number;
@@ -17,7 +24,7 @@ export interface CallTime {
   };
 }
 
-/** The time of the last of several calls. The first one had happened by `firstMs`. */
+/** Several calls. The inherited fields describe the last call, and the first call happened no later than `firstMs`. */
 export interface CallSpan extends CallTime {
   readonly firstMs: number;
 }
@@ -27,22 +34,28 @@ interface Readings {
   readonly receiverMs: number;
 }
 
-/** When the sender's clock showed `senderMs`, the receiver's showed at least, or at most, `receiverMs`. */
+/**
+ * Relates two clocks. When the sender's clock showed `senderMs`, the receiver's clock showed at least (`atLeast`) or at
+ * most (`atMost`) `receiverMs`.
+ */
 export interface ClockBounds {
   readonly atLeast: Readings | undefined;
   readonly atMost: Readings;
 }
 
-/** The most by which the rates of two clocks differ. NTP corrects up to this much. */
+/** The largest assumed difference between the rates of two clocks. NTP corrects up to this much. */
 const DRIFT = 0.0005;
 
-/** Whether `call` is known to have happened after `other`. */
+/** Returns whether `call` is known to have happened after `other`. Returns `false` if their order is unknown. */
 export function follows(call: CallTime, other: CallTime): boolean {
   const distance = distanceInOrder(call, other);
   return distance === undefined ? (call.earliestMs ?? -Infinity) > other.latestMs : distance > 0;
 }
 
-/** The time of whichever call was later. Two reports of one call narrow its bounds, so a repetition never makes it newer. */
+/**
+ * Returns the time of the later call. If their order is unknown, it returns bounds that are true of whichever was
+ * later. Two reports of the same call narrow its bounds, so a repeated report never makes a call appear newer.
+ */
 export function laterOf(a: CallTime, b: CallTime): CallTime {
   const earliestMs = Math.max(a.earliestMs ?? -Infinity, b.earliestMs ?? -Infinity);
   const first = distanceInOrder(a, b) !== undefined && { first: Math.min(firstPosition(a), firstPosition(b)) };
@@ -56,10 +69,12 @@ export function laterOf(a: CallTime, b: CallTime): CallTime {
   return timeOf(follows(b, a) ? b : { latestMs: Math.max(a.latestMs, b.latestMs) });
 }
 
+/** Returns the span from the first call of both spans to the last. */
 export function joinSpans(a: CallSpan, b: CallSpan): CallSpan {
   return { ...laterOf(a, b), firstMs: Math.min(a.firstMs, b.firstMs) };
 }
 
+/** Returns a span that contains only the last call of the given span. */
 export function lastOfSpan({ order, ...bounds }: CallSpan): CallSpan {
   return {
     ...bounds,
@@ -68,7 +83,10 @@ export function lastOfSpan({ order, ...bounds }: CallSpan): CallSpan {
   };
 }
 
-/** Whether one of the joined `calls` came before `other` in their source, and perhaps by more than `ms`. */
+/**
+ * Returns whether one of the joined `calls` came before `other` in the same source, while the time of `other` is so
+ * uncertain that the two may be more than `ms` apart.
+ */
 export function mayLongPrecede(calls: CallTime, other: CallTime, ms: number): boolean {
   const isVague = other.latestMs - (other.earliestMs ?? -Infinity) > ms;
   return (
@@ -79,7 +97,9 @@ export function mayLongPrecede(calls: CallTime, other: CallTime, ms: number): bo
   );
 }
 
-/** The last call of each source, newest first. The sources that do not fit share the last place. */
+/**
+ * Returns the last call of each source, newest first. If there are more than `most`, the oldest are merged into one.
+ */
 export function lastOfEachSource(calls: readonly CallTime[], most: number = Infinity): CallTime[] {
   const last = [...Map.groupBy(calls, ({ order }) => order?.source).values()]
     .map((same) => same.reduce(laterOf))
@@ -87,12 +107,15 @@ export function lastOfEachSource(calls: readonly CallTime[], most: number = Infi
   return last.length <= most ? last : [...last.slice(0, most - 1), last.slice(most - 1).reduce(laterOf)];
 }
 
-/** One call that this process sees itself. Reports have only whole numbers. */
+/** Returns the span of one call that this process sees itself. It is rounded outward, because reports use integers. */
 export function seenAt(nowMs: number, order: NonNullable<CallTime['order']>): CallSpan {
   return { earliestMs: Math.floor(nowMs), latestMs: Math.ceil(nowMs), firstMs: Math.ceil(nowMs), order };
 }
 
-/** Converts from the sender's clock to the receiver's. Bounds that contradict each other leave the age unknown. */
+/**
+ * Converts a span from the sender's clock to the receiver's, and widens it to allow for drift. The result has no
+ * `earliestMs` if there is no lower bound, or if the bounds contradict each other.
+ */
 export function convertSpan(span: CallSpan, { atLeast, atMost }: ClockBounds): CallSpan {
   const convert = (ms: number, { senderMs, receiverMs }: Readings, drift: number): number =>
     receiverMs + (ms - senderMs) + Math.trunc(drift * Math.abs(ms - senderMs));
@@ -108,13 +131,13 @@ export function convertSpan(span: CallSpan, { atLeast, atMost }: ClockBounds): C
   };
 }
 
-/** Counts from `nowMs`, for a receiver that does not know this clock. */
+/** Returns the span with its times relative to `nowMs`, for a receiver that does not know this process's clock. */
 export function relativeTo(nowMs: number, span: CallSpan): CallSpan {
   const readings = { senderMs: nowMs, receiverMs: 0 };
   return convertSpan(span, { atLeast: readings, atMost: readings });
 }
 
-/** Far from the limit of exact integers, so that sums stay exact. */
+/** The largest accepted clock reading. It is far below the largest exact integer, so that sums stay exact. */
 const MAX_READING_MS = 2 ** 48;
 export const clockReading: decode.Decoder<number> = decode.where(
   decode.integer(-MAX_READING_MS),
@@ -136,6 +159,9 @@ function firstPosition({ order }: CallTime): number {
   return order?.first ?? order?.position ?? Infinity;
 }
 
+/**
+ * Returns how many positions the first call comes after the second, or `undefined` unless they have the same source.
+ */
 function distanceInOrder({ order: a }: CallTime, { order: b }: CallTime): number | undefined {
   return a !== undefined && a.source === b?.source ? a.position - b.position : undefined;
 }

@@ -1,4 +1,11 @@
-/** All that the hub remembers of one caller, in bounded memory. Merging is repeatable, so replicas can add to one stored list. */
+/**
+ * Records the history of each caller (a program that sends a secret) in limited memory. The hub uses the histories to
+ * decide which callers still block a rotation. Merging the same calls twice changes nothing, so several replicas can
+ * add to one stored list.
+ *
+ * A history consists of "runs", which are series of calls with one version and without a long pause. A caller is
+ * "behind" if it has sent the version that the running rotation retires.
+ */
 
 import { limits } from '../../limits.ts';
 import type { CallerRule } from '../evidence/caller-list.ts';
@@ -9,19 +16,19 @@ import { isRunning, type Rotation } from '../model/phases.ts';
 import { type CallTime, follows, lastOfEachSource } from './call-time.ts';
 import { breakMs, joinRuns, lastCallsOf, longPauses, type Run, type Timing } from './rhythm.ts';
 
-/** `verifier` has seen the last call. */
+/** The recorded calls of one caller. `verifier` is the service or other verifier that saw the last call. */
 export interface History extends Pick<Caller, 'address' | 'userAgent' | 'host' | 'pod' | 'verifier'> {
   /** The latest runs, ordered by their end. Never empty. */
   readonly runs: readonly Run[];
-  /** The result of `breakMs` at the last call. */
+  /** The length of a pause that ends a run, as `breakMs` returned it at the last call. */
   readonly breakMs: number;
-  /** The last calls that two different hosts have reported, newest first. Empty if it calls only the hub. */
+  /** The last call from each of up to two reporting hosts, newest first. Empty if the caller calls only the hub. */
   readonly reports: readonly Pick<Caller, 'verifier' | 'version' | 'atMs'>[];
-  /** When its machine left its pool. */
+  /** When the caller's machine left its pool. */
   readonly goneAtMs?: number | undefined;
 }
 
-/** Without `time`, the call happened exactly at `atMs`. */
+/** A reported call. If `time` is absent, the call happened exactly at `atMs`. */
 export interface Call extends Caller {
   readonly time?: CallTime;
 }
@@ -30,7 +37,7 @@ export interface Call extends Caller {
 export const MAX_CALLERS_BEHIND: number = 2 * limits.callersPerSecret;
 const RUNS_KEPT = 12;
 
-/** The history of one call. `rotation`: the newest rotation of the secret. */
+/** Returns a history that contains only this call. `rotation` is the newest rotation of the secret, if any. */
 export function historyOf(call: Call, timing: Timing, rotation?: Rotation): History {
   const { address, userAgent, host, pod, verifier, version, atMs, sinceMs = atMs, time } = call;
   const during = rotation !== undefined &&
@@ -51,12 +58,15 @@ export function historyOf(call: Call, timing: Timing, rotation?: Rotation): Hist
   };
 }
 
-/** Marks the runs of a rotation. Calls while it was only planned do not count in its later phases. */
+/**
+ * Returns the tag that marks the runs during a rotation. The `planned` phase has its own tag, so that calls from that
+ * phase do not count in later phases.
+ */
 export function tagOf({ id, phase }: Rotation): string {
   return phase === 'planned' ? `${id} planned` : id;
 }
 
-/** Whether the caller has sent the retiring version during this rotation. */
+/** Returns whether the caller has sent the retiring version during this rotation, or `false` if it is not running. */
 export function wasBehindIn(rotation: Rotation | undefined, { runs }: History): boolean {
   if (rotation === undefined || !isRunning(rotation)) return false;
   return runs.some(({ during, wasRetiring }) => wasRetiring && during === tagOf(rotation));
@@ -67,7 +77,10 @@ export function lastCallOf({ address, userAgent, host, pod, verifier, runs }: Hi
   return { address, userAgent, host, ...(pod !== undefined && { pod }), verifier, version, atMs };
 }
 
-/** Its last call with this version, unless a call with another one is known to be later. */
+/**
+ * Returns the caller's last call with this version. Returns `undefined` if there is none, or if a call with another
+ * version is known to be later.
+ */
 export function lastCallWith(version: number, history: History): Caller | undefined {
   const own = history.runs.filter((run) => run.version === version);
   const others = history.runs.filter((run) => run.version !== version);
@@ -82,17 +95,21 @@ export function endsAfter(later: readonly Run[], earlier: readonly Run[]): boole
   return lastOfEachSource(earlier.flatMap(lastCallsOf)).every((one) => calls.some((call) => follows(call, one)));
 }
 
-/** The last calls at services and issuers, newest first. */
+/** Returns the last calls at services and issuers, newest first, up to `limits.recentCallers`. */
 export function recentCalls(histories: readonly History[]): readonly Caller[] {
   const calls = histories.flatMap((history) => history.reports.map((one) => ({ ...lastCallOf(history), ...one })));
   return latestCallers(calls, limits.recentCallers);
 }
 
-/** The user agent without release numbers, which a deployment changes. */
+/**
+ * Returns the key that groups callers of the same program: the host, if known, and the user agent without release
+ * numbers, which change with each deployment.
+ */
 export function workloadOf({ userAgent, host }: Pick<Caller, 'userAgent' | 'host'>): string {
   return `${host ?? ''}\n${userAgent.replaceAll(/\/v?\d\S*/g, '')}`;
 }
 
+/** Returns the rule by which a `CallerList` identifies, merges and drops histories. */
 export function historyRule(
   rotationOf: () => Rotation | undefined,
   networkOf: (address: string) => string,
@@ -105,12 +122,15 @@ export function historyRule(
   };
 }
 
-/** The pods of a workload share its name as their address, but each can have another version. */
+/**
+ * Returns the key of a caller's history. It includes the pod, because the pods of a workload all have the workload's
+ * name as their address, but can each have a different version.
+ */
 export function historyKey(caller: History | Caller): string {
   return `${callerKey(caller)}\n${caller.pod ?? ''}`;
 }
 
-/** Of two runs with the same end, the one in `later` is listed last. */
+/** Merges two histories of one caller. If two runs end at the same time, the run from `later` is listed last. */
 function mergeHistories(earlier: History, later: History): History {
   const kindOf = ({ version, during, wasRetiring }: Run): string => `${version} ${during} ${wasRetiring}`;
   const all = [...earlier.runs, ...later.runs].sort((a, b) => a.untilMs - b.untilMs);
@@ -125,8 +145,8 @@ function mergeHistories(earlier: History, later: History): History {
 }
 
 /**
- * Keeps the latest runs, and the last one with a retiring version. Until that rotation ends, its runs before that one stay
- * too, because only they show that two programs have alternated.
+ * Keeps the latest runs, and the last run with a retiring version. While the latest run belongs to a rotation, that
+ * rotation's runs just before the retiring run are kept too, because only they show that two programs have alternated.
  */
 function keepRuns(runs: readonly Run[]): Run[] {
   const lastRetiring = runs.findLastIndex(({ wasRetiring }) => wasRetiring);
@@ -136,7 +156,10 @@ function keepRuns(runs: readonly Run[]): Run[] {
   return runs.filter((run, at) => at >= runs.length - RUNS_KEPT || at === lastRetiring || isEvidence(run, at));
 }
 
-/** Each kind of caller has its own room, so that neither a flood of names nor the pods of a deployment displace a job. */
+/**
+ * Chooses the histories to keep when there are too many. Recent callers, callers with long pauses, and callers that are
+ * behind each have their own quota, so that neither a flood of names nor the pods of a deployment displace a rare job.
+ */
 function keepHistories(
   all: readonly History[],
   rotation: Rotation | undefined,
@@ -151,7 +174,8 @@ function keepHistories(
   ]);
   const others = newestFirst.filter((one) => !kept.has(one));
   for (const one of keepFairly(others, limits.callersPerSecret - kept.size, workloadOf)) kept.add(one);
-  // The room is above the limit. So a record that has dropped such a caller is over the limit, and needs no flag.
+  // This quota exceeds `MAX_CALLERS_BEHIND`. A list that has dropped such a caller is therefore over that limit, and
+  // needs no separate flag to report the loss.
   const behind = newestFirst.filter((one) => wasBehindIn(rotation, one));
   for (const one of keepFairly(behind, 1.25 * MAX_CALLERS_BEHIND, ({ address }) => networkOf(address))) kept.add(one);
   return [...kept];

@@ -1,6 +1,9 @@
 /**
- * Replaces the address of a pod with the name of its workload. A call can be reported before its pod, so the hub names
- * callers both when it notes them and when it reads them. A second naming changes nothing.
+ * Replaces the IP address of a calling pod with the name of its Kubernetes workload, such as `shop/cronjob/report`,
+ * because pod addresses change. Agents report "directories", which list which pod had which address, and when.
+ *
+ * A call can be reported before its pod, so the hub applies the names both when it records callers and when it reads
+ * them. Applying them twice changes nothing.
  */
 import type { Caller } from '../evidence/callers.ts';
 import { type History, lastCallOf } from './history.ts';
@@ -8,27 +11,31 @@ import type { PodAddress, PodDirectory } from './pod-directory.ts';
 
 export interface ReportedDirectory {
   readonly directory: PodDirectory;
-  /** After this time, its agent was silent, and the running pods may have lost their addresses. */
+  /** The agent has been silent since this time, so the pods that were running may since have lost their addresses. */
   readonly untilMs: number;
-  /** The URIs of the stores in which its agent keeps the secret. */
+  /** The URIs of the stores to which the agent writes the secret. */
   readonly stores?: readonly string[];
 }
 
-/** How much later than a call its verifier may date it. */
+/** Returns how much later than the actual call this verifier may record its time. */
 export function datingLagMs(verifier: string): number {
   return verifier.startsWith('issuer:') ? 120_000 : 10_000;
 }
 
-/** Whether the address is the name of a Kubernetes workload that outlives its pods. Jobs and bare pods get new names. */
+/**
+ * Returns whether the address is the name of a Kubernetes workload that outlives its pods: a Deployment, StatefulSet,
+ * DaemonSet or CronJob. Jobs and bare pods get a new name each time.
+ */
 export function isLastingName(address: string): boolean {
   return /^[a-z0-9-]+\/(?:deployment|statefulset|daemonset|cronjob)\//.test(address);
 }
 
-/** Kubernetes rounds its times down to seconds, and the clocks of nodes differ. */
+/** How long before a pod's start a call may seem to be. Kubernetes rounds times down, and node clocks differ. */
 const EARLY_MS = 2_000;
 
 const indexes = new WeakMap<PodDirectory, ReadonlyMap<string, readonly PodAddress[]>>();
 
+/** Looks up pods and workloads in the directories of all agents. */
 export class PodNames {
   readonly #sources: readonly ReportedDirectory[];
 
@@ -36,12 +43,15 @@ export class PodNames {
     this.#sources = sources;
   }
 
-  /** Changes with the directories. Empty without any. */
+  /** A string that changes whenever a directory changes. It is empty if there are no directories. */
   get stamp(): string {
     return this.#sources.map(({ directory }) => `${directory.id};`).join('');
   }
 
-  /** The address stays if no workload had it then, or if several may have, as in two clusters with one network. */
+  /**
+   * Returns the name of the workload whose pod had the address at `atMs`. Returns the address unchanged if no workload
+   * had it, or if several may have, as in two clusters with the same pod network.
+   */
   of(address: string, atMs: number, verifier: string): string {
     const near = this.#sources
       .flatMap(({ directory, untilMs }) => podsAt(directory, address).map((pod) => ({ untilMs, ...pod })))
@@ -50,11 +60,12 @@ export class PodNames {
     return (names.size === 1 ? near[0]?.workload : undefined) ?? address;
   }
 
+  /** Returns the call with its workload's name as its address, if that name is known. */
   caller<Use extends Pick<Caller, 'address' | 'atMs' | 'verifier' | 'pod'>>(use: Use): Use {
     return withName(use, this.of(use.address, use.atMs, use.verifier));
   }
 
-  /** Splits the runs of each address among the workloads that had it. */
+  /** Returns the histories with the runs of each address split among the workloads that had the address. */
   histories(all: readonly History[]): readonly History[] {
     if (this.#sources.length === 0) return all;
     return all.flatMap((history) => {
@@ -67,7 +78,10 @@ export class PodNames {
     });
   }
 
-  /** Whether this named call came from a job that started before `switchedMs`, and reads a Secret that Rollcall keeps. */
+  /**
+   * Returns whether every pod that can have made this call started by `switchedMs`, and reads a Secret that Rollcall
+   * updates. Returns `false` if no such pod is known. The call's address must already be a workload's name.
+   */
   isEarlierJob({ address, atMs, verifier }: Caller, switchedMs: number): boolean {
     if (!address.includes('/')) return false;
     const uriOf = (name: string): string => `kubernetes://${address.split('/', 1)[0]}/${name}`;
@@ -82,7 +96,10 @@ export class PodNames {
     return verdicts.length > 0 && verdicts.every(Boolean);
   }
 
-  /** When the last pod ended that can have made this named call. `undefined` if one runs, or if that is unknown. */
+  /**
+   * Returns when the last pod that can have made this call terminated. Returns `undefined` if such a pod is still
+   * running, or if no directory covers the namespace. The call's address must already be a workload's name.
+   */
   endOf({ address, pod, atMs }: Caller): number | undefined {
     const namespace = address.slice(0, Math.max(0, address.indexOf('/')));
     if (!this.#sources.some(({ directory }) => directory.namespaces.includes(namespace))) return undefined;
@@ -94,7 +111,10 @@ export class PodNames {
   }
 }
 
-/** The pods of a workload stay apart, because each can have another version. The runs of a CronJob are one program. */
+/**
+ * Replaces the address with a workload's name, and keeps the IP address in `pod`, because each pod can have a different
+ * version. The runs of a CronJob count as one program, so they get no `pod`.
+ */
 function withName<Use extends Pick<Caller, 'address' | 'pod'>>(use: Use, address: string): Use {
   if (address === use.address) return use;
   return { ...use, address, ...(!address.includes('/cronjob/') && { pod: use.address }) };

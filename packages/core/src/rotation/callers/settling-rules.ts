@@ -1,9 +1,11 @@
 /**
- * When a caller of the old version is settled, and so stops holding a rotation. The first row that applies decides.
- * `caller-facts.ts` defines each fact. The status and docs/concepts/callers.md print these names and sentences.
+ * The rules that decide when a caller of the old version is "settled": the hub no longer expects it to send that
+ * version, so it stops blocking the rotation. The first rule that applies decides. `caller-facts.ts` defines each fact.
+ * `rotation status` and docs/concepts/callers.md print the names and sentences of these rules.
  *
- * A caller that is not settled becomes an unverified item (`secret-kinds/sent-token/token-items.ts`). That stops the hub
- * from advancing, but not an operator. The quiet window after its last call is a separate blocker, which stops both.
+ * A caller that is not settled becomes an unverified item (`secret-kinds/sent-token/token-items.ts`). That stops the
+ * hub from advancing the rotation, but not an operator. The quiet window after the caller's last call is a separate
+ * blocker, which stops both.
  */
 
 import type { CallerFacts } from './caller-facts.ts';
@@ -15,18 +17,18 @@ export interface SettlingRule {
   /** Says what `applies` tests, given that no earlier row applies. */
   readonly condition: string;
   readonly applies: (caller: CallerFacts) => boolean;
-  /** How long the caller holds the rotation. */
+  /** How long the caller blocks the rotation. */
   readonly wait: Wait;
-  /** How long the hub lets that wait pass before it asks a person. Without this, it never asks. */
+  /** How long the hub waits silently before it asks an operator to decide. If this is absent, the hub never asks. */
   readonly patience?: Wait;
-  /** The status has the item `caller_ambiguous` instead of `caller_not_switched`. */
+  /** If set, the status shows the item `caller_ambiguous` instead of `caller_not_switched`. */
   readonly isAmbiguous?: true;
 }
 
 interface Wait {
-  /** Ends the sentence "It holds the rotation …", or for patience "The hub asks you …". */
+  /** Completes the sentence "It blocks the rotation …", or for `patience`, "The hub asks you …". */
   readonly text: string;
-  /** Counts from the caller's last call with the old version. */
+  /** The duration, counted from the caller's last call with the old version. */
   readonly ms: (caller: CallerFacts) => number;
 }
 
@@ -39,7 +41,7 @@ const untilOverdueAnd = (leastMs: number): Wait => ({
   ms: (caller) => Math.max(caller.overdueMs, leastMs),
 });
 
-/** Like any forgotten job, a proven second program needs a fix. */
+/** Alternating versions prove that a second program exists. Like any forgotten job, an operator must fix it. */
 const asksAfterAlternating: Wait = {
   text: 'for one quiet window, if it alternated between the versions',
   ms: (caller) => (caller.hasAlternated && caller.isRecent ? 0 : Infinity),
@@ -65,19 +67,20 @@ export const settlingRules: readonly SettlingRule[] = [
     name: 'stopped_service',
     condition:
       'The caller is a stopped Compose service that would start with the new version. It has not sent the old version since all hosts switched.',
-    // A late call shows that it gets the old version from somewhere else.
+    // A late call shows that the service gets the old version from somewhere else.
     applies: (caller) => caller.isStoppedService && !caller.wasLate,
     wait: none,
   },
 
-  // Its last call had the new version. A removed copy only ends the minimum, because another job may have a copy too.
+  // Rules for a caller whose last call had the new version. Removing a copy lifts only the 35-day minimum, and not the
+  // whole wait, because another job may also have a copy.
   {
     name: 'alternated',
     condition:
       'The caller has alternated between the old and the new version, no copy of the old version has since been removed from its host, and the rotation is attended by an operator.',
     applies: (caller) =>
       caller.mayBeTwoPrograms && caller.hasAlternated && !caller.isCopyRemoved && !caller.isUnattended,
-    // The person who attends can end this wait.
+    // The operator who attends the rotation can end this wait.
     wait: untilOverdueAnd(OVER_A_MONTH_MS),
     patience: asksAfterAlternating,
     isAmbiguous: true,
@@ -115,7 +118,7 @@ export const settlingRules: readonly SettlingRule[] = [
     wait: none,
   },
 
-  // Another caller of its workload sends the new version. But this one may be a job between two runs.
+  // Rules for a caller whose workload now sends the new version. The caller itself may still be a job between two runs.
   {
     name: 'restarted',
     condition:
@@ -129,9 +132,9 @@ export const settlingRules: readonly SettlingRule[] = [
     condition:
       'The caller was replaced by another caller of the same program, but it did not call steadily, and it sent the old version during this rotation.',
     applies: (caller) => caller.isReplaced && !caller.isSteady && caller.wasSeenInRotation,
-    // A pod that lived for an hour looks the same.
+    // The first run of a weekly job looks the same as a pod that lived for an hour.
     wait: untilOverdueAnd(OVER_A_WEEK_MS),
-    // A late call was a blocker that named the caller, so the hub does not ask about it a second time.
+    // A late call has already appeared as a blocker that listed the caller, so the hub does not ask a second time.
     patience: {
       text: 'once it is overdue, unless it sent the old version after all hosts had switched',
       ms: (caller) => (caller.wasLate ? Infinity : caller.overdueMs),
@@ -144,11 +147,11 @@ export const settlingRules: readonly SettlingRule[] = [
     wait: untilOverdue,
   },
 
-  // Nothing shows that it has the new version.
+  // Rules for a caller with no sign that it has the new version.
   {
     name: 'idle',
     condition: 'The caller sent the old version only before this rotation started, and the rotation is unattended.',
-    // An attended rotation does not judge such a caller at all: see `findOldCallers`.
+    // An attended rotation does not evaluate such a caller at all: see `findOldCallers`.
     applies: (caller) => !caller.wasSeenInRotation,
     wait: untilOverdue,
   },
@@ -163,11 +166,12 @@ export const settlingRules: readonly SettlingRule[] = [
   notSwitched,
 ];
 
+/** Returns the first rule that applies to the caller. The last rule, `not_switched`, always applies. */
 export function findSettlingRule(caller: CallerFacts): SettlingRule {
   return settlingRules.find((rule) => rule.applies(caller)) ?? notSwitched;
 }
 
-/** The condition and the wait of the row with this name. `undefined` for a row that only a newer hub has. */
+/** Returns a rule's condition and wait as text, or `undefined` for an unknown name, such as one from a newer hub. */
 export function explainSettlingRule(name: string): string | undefined {
   const rule = settlingRules.find((one) => one.name === name);
   return rule && `${rule.condition} It blocks the rotation ${rule.wait.text}.`;

@@ -1,6 +1,11 @@
 /**
- * A cutover moves all hosts of a secret to another version at the same moment (docs/reference/cutovers.md). It runs within
- * the phases `switch` and `reverting`. This file has its states, and what each means for assignments and restart slots.
+ * Defines the steps of a cutover, and what each step means for hosts. A cutover moves all hosts of a secret to another
+ * version at the same moment, for servers that accept only one value (docs/reference/cutovers.md). It briefly
+ * interrupts their callers.
+ *
+ * In the phase `switch`, the steps are `testing`, `preparing`, `setting`, `switching`, `verifying` and `verified`. A
+ * rollback, in the phase `reverting`, ends with `setting`, `returning` and `returned`. A "set command" changes the
+ * value that a server stores. The "restart budget" limits how many instances of a service may be down at once.
  */
 import type { KindProfile } from '../../secret-kinds/profile.ts';
 import type { Blocker } from '../model/blocker.ts';
@@ -18,16 +23,23 @@ export type CutoverStep =
   /** Every host confirms again that it is online, can write its files, and passes its checks. */
   | { readonly name: 'preparing' }
   /**
-   * Only the hosts with a set command have switched, or in a rollback returned. After a failed trial, that rollback keeps to
-   * the budget. `hasFailedTrial` is absent if the switch has entered this step, also once a rollback continues it.
+   * Only the hosts with a set command have switched (or, in a rollback, returned to the old version). If
+   * `hasFailedTrial` is true, the rollback's trial restart failed, and programs restart within the budget. The field is
+   * absent if the forward switch entered this step, even once a rollback continues from it.
    */
   | { readonly name: 'setting'; readonly hasFailedTrial?: boolean }
-  /** All hosts have switched, and restart. `confirmedAfterMs` is the time from the first change until the last restart began. */
+  /**
+   * All hosts have switched, and their programs restart. `confirmedAfterMs` is the time from the first change until the
+   * last restart began.
+   */
   | { readonly name: 'switching'; readonly beganAtMs: number; readonly confirmedAfterMs?: number | undefined }
   /** Every program has loaded the new version, and the checks run again. */
   | { readonly name: 'verifying' }
   | { readonly name: 'verified' }
-  /** All hosts have the old version again, and restart. In a rollback, any earlier step means that they have yet to return. */
+  /**
+   * All hosts have the old version again, and their programs restart. In a rollback, any earlier step means that the
+   * hosts have not returned yet.
+   */
   | { readonly name: 'returning' }
   | { readonly name: 'returned' };
 
@@ -35,7 +47,9 @@ export interface Cutover {
   /** The id of its rotation. */
   readonly rotation: string;
   readonly step: CutoverStep;
-  /** Identifies the latest round of trial restarts. An earlier trial says nothing about later edits. */
+  /**
+   * Identifies the latest round of trial restarts. Earlier trials do not count, as files may have been edited since.
+   */
   readonly trialId: string;
   /** When the step began. */
   readonly sinceMs: number;
@@ -69,8 +83,9 @@ export function awaitsReturn({ phase }: Pick<Rotation, 'phase'>, { step }: Cutov
 }
 
 /**
- * Returns whether the agent must start a program that has exited during the rotation, on a host whose assignment sends `send`.
- * That includes a rollback that restarts programs within the budget, because the cutover has caused those exits too.
+ * Returns whether the agent must start programs that have exited during the rotation. `send` is the version that the
+ * host is assigned to send. This also applies in a rollback that restarts programs within the budget, because the
+ * cutover has caused those exits too.
  */
 export function startsExitedPrograms(rotation: Rotation, cutover: Cutover, send: number): boolean {
   const hasReturned = rotation.phase === 'reverting' && cutover.step.name === 'returned' && send === rotation.from;
@@ -78,8 +93,9 @@ export function startsExitedPrograms(rotation: Rotation, cutover: Cutover, send:
 }
 
 /**
- * Returns how the cutover changes the restart budget on a host whose assignment sends `send`.
- * `together`: its programs restart at once. `withheld`: they wait until the set commands have run.
+ * Returns how the cutover overrides the restart budget on a host that is assigned to send the version `send`. With
+ * `together`, the host's programs restart at once. With `withheld`, they wait until the set commands have run. With
+ * `undefined`, the normal budget applies.
  */
 export function findSlotRule(rotation: Rotation, cutover: Cutover, send: number): 'together' | 'withheld' | undefined {
   const { phase, from, to } = rotation;

@@ -1,4 +1,15 @@
-/** Decides the next step of a cutover from the reports of its hosts. */
+/**
+ * The state machine of a cutover, in which all hosts switch to the new version at the same moment. From the hosts'
+ * reports, it decides whether the hub waits, enters the next step, or rolls back. The steps are:
+ *
+ * 1. `testing`: one instance of each service with several instances restarts with its present version (a "trial").
+ * 2. `preparing`: every host confirms that it is ready.
+ * 3. `setting`: the hosts with a "set command", which changes the value that a server stores, switch and run it.
+ * 4. `switching`: all other hosts switch, and all programs restart together.
+ * 5. `verifying`: the check commands run again. When they pass, the step is `verified`.
+ *
+ * `decideRollbackStep` handles the rollback, and `requirements.ts` lists what each step waits for.
+ */
 import type { Blocker } from '../model/blocker.ts';
 import type { Participant } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
@@ -31,24 +42,32 @@ export interface CutoverFacts {
   readonly heartbeatMs: number;
   /** How long this hub has been running. */
   readonly hubUptimeMs: number;
-  /** The allowed hours forbid a switch now. */
+  /** Whether the policy's allowed hours forbid a switch now. */
   readonly isOutsideHours: boolean;
-  /** The trust record rejects the old version. */
+  /** Whether the trust record rejects the old version, which rules out an automatic rollback. */
   readonly isOldRevoked: boolean;
 }
 
 export type CutoverDecision =
-  /** `blockers` may be empty while an operator's pause or the allowed hours hold the cutover. */
+  /** `blockers` may be empty, for example while an operator's pause or the allowed hours delay the cutover. */
   | { readonly is: 'waiting'; readonly blockers: readonly Blocker[] }
-  /** `moves`: the hosts that get the version that stays. `asksAll`: every host gets a new revision, and reports on it again. */
+  /**
+   * The hub stores the new state. `moves` lists the hosts that must now send the target version: the new one, or the
+   * old one in a rollback. With `asksAll`, every host gets a new revision of its assignment, and must report on it
+   * again.
+   */
   | { readonly is: 'next'; readonly cutover: Cutover; readonly moves?: readonly string[]; readonly asksAll?: true }
+  /** The hub rolls the rotation back. */
   | { readonly is: 'failed'; readonly failure: Blocker };
 
 /** For how long a trial restart and the confirmations of the hosts count. After a longer wait, the hub repeats them. */
 export const PREPARED_FOR_MS = 300_000;
-/** A check repeats after 3 and 15 seconds, and a server may need that long to answer again. */
+/**
+ * How long a check may fail with both versions before the cutover fails. A check repeats after 3 and 15 seconds, and a
+ * server may need that long to answer again.
+ */
 export const ANSWERS_WITHIN_MS = 30_000;
-/** An agent tries to reach a hub that was down at least once a minute. */
+/** How long hosts have to reconnect after the hub starts. An agent retries at least once a minute. */
 export const RECONNECTS_WITHIN_MS = 90_000;
 
 /** Returns the first state of the cutover of a rotation that enters the switch phase. */
@@ -56,55 +75,59 @@ export function beginCutover({ id }: Rotation, nowMs: number): Cutover {
   return { rotation: id, step: { name: 'testing', trials: [] }, trialId: `${id}.${Math.floor(nowMs)}`, sinceMs: nowMs };
 }
 
-/** Returns what follows for a cutover in the phase `switch`, `observe` or `reverting`. */
+/**
+ * Returns the next decision for a cutover whose rotation is in the phase `switch`, `observe` or `reverting`. Even a
+ * verified cutover fails if a server is later seen to accept only the old version.
+ */
 export function decideCutover(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
-  if (facts.rotation.phase === 'reverting') return goBack(cutover, facts);
+  if (facts.rotation.phase === 'reverting') return decideRollbackStep(cutover, facts);
   const { step } = cutover;
   switch (step.name) {
     case 'testing':
-      return test(cutover, step.trials, facts);
+      return decideTesting(cutover, step.trials, facts);
     case 'preparing':
-      return prepare(cutover, facts);
+      return decidePreparing(cutover, facts);
     case 'setting':
-      return set(cutover, facts);
+      return decideSetting(cutover, facts);
     case 'switching':
       return awaitPrograms(cutover, step, { ...facts, participants: listAffected(facts.participants) });
     case 'verifying':
-      return verify(cutover, { ...facts, participants: listAffected(facts.participants) });
+      return decideVerifying(cutover, { ...facts, participants: listAffected(facts.participants) });
     default:
       return failOrWait(facts, findLostVersion(facts)[0], []);
   }
 }
 
-function test(cutover: Cutover, ordered: readonly TrialRestart[], facts: CutoverFacts): CutoverDecision {
+function decideTesting(cutover: Cutover, requested: readonly TrialRestart[], facts: CutoverFacts): CutoverDecision {
   const { rotation, participants } = facts;
   if (mustBeginNow(facts)) return beginSwitch(cutover, facts);
   const obstacles = findObstacles(rotation, participants);
   // A trial interrupts a program, so none begins unless the switch could follow.
-  if (isHeld(facts) || obstacles.length > 0) return orderTrials(cutover, ordered, [], obstacles);
-  if (ordered.length === 0 && isOutdated(cutover, facts)) return testAgain(cutover, facts);
-  return awaitTrials(cutover, ordered, facts) ?? { ...enter(cutover, { name: 'preparing' }, facts), asksAll: true };
+  if (isDelayed(facts) || obstacles.length > 0) return requestTrials(cutover, requested, [], obstacles);
+  if (requested.length === 0 && isOutdated(cutover, facts)) return testAgain(cutover, facts);
+  return awaitTrials(cutover, requested, facts) ?? { ...enter(cutover, { name: 'preparing' }, facts), asksAll: true };
 }
 
-/** Returns `undefined` once no trial restart is missing. */
+/** Requests the trial restarts that are still needed, or waits for them. Returns `undefined` once none is needed. */
 function awaitTrials(
   cutover: Cutover,
-  ordered: readonly TrialRestart[],
+  requested: readonly TrialRestart[],
   { rotation, participants }: CutoverFacts,
 ): CutoverDecision | undefined {
-  const needed = chooseTrials(rotation, participants, cutover.trialId, ordered);
+  const needed = chooseTrials(rotation, participants, cutover.trialId, requested);
   const hosts = participants.filter(({ id }) => needed.some(({ host }) => host === id));
   const blockers = findUnloaded(rotation, hosts);
-  return needed.length === 0 ? undefined : orderTrials(cutover, ordered, needed, blockers);
+  return needed.length === 0 ? undefined : requestTrials(cutover, requested, needed, blockers);
 }
 
-function orderTrials(
+/** Stores `trials` as the requested trial restarts, or waits with the blockers if they are already requested. */
+function requestTrials(
   cutover: Cutover,
-  ordered: readonly TrialRestart[],
+  requested: readonly TrialRestart[],
   trials: readonly TrialRestart[],
   blockers: readonly Blocker[],
 ): CutoverDecision {
-  if (JSON.stringify(trials) === JSON.stringify(ordered)) return { is: 'waiting', blockers };
+  if (JSON.stringify(trials) === JSON.stringify(requested)) return { is: 'waiting', blockers };
   return { is: 'next', cutover: { ...cutover, step: { name: 'testing', trials } } };
 }
 
@@ -116,7 +139,7 @@ function isOutdated({ sinceMs }: Cutover, { nowMs }: CutoverFacts): boolean {
   return Math.abs(nowMs - sinceMs) > PREPARED_FOR_MS;
 }
 
-function prepare(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
+function decidePreparing(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const { rotation, participants } = facts;
   if (mustBeginNow(facts)) return beginSwitch(cutover, facts);
   const blockers = [
@@ -125,36 +148,43 @@ function prepare(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
     ...findStarting(rotation, participants),
     ...findLostVersion(facts),
   ];
-  if (blockers.length > 0 || isHeld(facts)) return { is: 'waiting', blockers };
+  if (blockers.length > 0 || isDelayed(facts)) return { is: 'waiting', blockers };
   const hasNewInstance = chooseTrials(rotation, participants, cutover.trialId).length > 0;
   return isOutdated(cutover, facts) || hasNewInstance ? testAgain(cutover, facts) : beginSwitch(cutover, facts);
 }
 
-/** After a restore of the hub, hosts can have switched already. Waiting would then only prolong the interruption. */
+/**
+ * Returns whether to skip the rest of the preparation, because the deadline is near or a host has already switched. The
+ * latter can happen after the hub was restored from a backup, and waiting would then only prolong the interruption.
+ */
 function mustBeginNow({ rotation, participants, nowMs, heartbeatMs }: CutoverFacts): boolean {
   const isOutOfTime = isLastChance(rotation, nowMs, heartbeatMs) && rotation.pausedBecause === null;
   return isOutOfTime || participants.some(({ switched }) => switched);
 }
 
-function isHeld({ rotation, isOutsideHours }: CutoverFacts): boolean {
+function isDelayed({ rotation, isOutsideHours }: CutoverFacts): boolean {
   return isOutsideHours || rotation.pausedBecause !== null;
 }
 
 function beginSwitch(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const setting = enter(cutover, { name: 'setting' }, facts);
-  const next = set(setting.cutover, facts);
+  const next = decideSetting(setting.cutover, facts);
   return next.is === 'next' ? next : setting;
 }
 
-function set(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
+function decideSetting(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const blockers = findUnset(facts.rotation, facts.participants);
-  // An absent host may have changed its server or not, so only that host can tell which way to go.
+  // An offline host is not a failure. Its set command may or may not have run, so only that host can tell whether to
+  // continue or roll back.
   const failure = blockers.find(({ code }) => code === 'set_command_failed');
   if (blockers.length > 0) return failOrWait(facts, failure, blockers);
   return moveSetters(cutover, facts) ?? moveAll(cutover, { name: 'switching', beganAtMs: cutover.sinceMs }, facts);
 }
 
-/** One host goes first. If the others have a command for the same server, their checks then show that it is not needed. */
+/**
+ * Switches the hosts that have a set command, or returns `undefined` if all have switched. One host goes first. If the
+ * others have a command for the same server, their checks then show that they need not run it.
+ */
 function moveSetters(cutover: Cutover, { rotation, participants }: CutoverFacts): CutoverDecision | undefined {
   const setters = listSetters(rotation, participants).filter(isAssignable);
   const waiting = hostsOf(setters.filter((one) => !hasMoved(rotation, one)));
@@ -162,7 +192,10 @@ function moveSetters(cutover: Cutover, { rotation, participants }: CutoverFacts)
   return { is: 'next', cutover, moves: setters.some((one) => hasMoved(rotation, one)) ? waiting : waiting.slice(0, 1) };
 }
 
-/** The new revision also wakes the hosts that have moved already, whose programs may now restart. */
+/**
+ * Enters the step, and switches all remaining hosts. The new revision also wakes the hosts that have already switched,
+ * whose programs may now restart.
+ */
 function moveAll(cutover: Cutover, step: CutoverStep, facts: CutoverFacts): CutoverDecision {
   return { ...enter(cutover, step, facts), moves: listUnmoved(facts), asksAll: true };
 }
@@ -172,6 +205,7 @@ function listUnmoved({ rotation, participants }: CutoverFacts): string[] {
   return hostsOf(participants.filter((one) => isMovable(one) && !hasMoved(rotation, one)));
 }
 
+/** Decides the step `switching`: waits until every host has confirmed the version and every program has loaded it. */
 function awaitPrograms(
   cutover: Cutover,
   step: Extract<CutoverStep, { readonly name: 'switching' }>,
@@ -180,7 +214,8 @@ function awaitPrograms(
   const { rotation, participants, nowMs, hubUptimeMs } = facts;
   const unconfirmed = findUnconfirmed(rotation, participants);
   const unloaded = findUnloaded(rotation, participants);
-  // A host that has confirmed the order finishes it by itself. One that has not may still run with the old version.
+  // A host that has confirmed the instruction completes it by itself. A host that has not may still be running with the
+  // old version, so the cutover fails if it is offline, unless the hub itself has only just restarted.
   const mayStillReconnect = hubUptimeMs < RECONNECTS_WITHIN_MS && hubUptimeMs < nowMs - cutover.sinceMs;
   const missed = unconfirmed.find((one) => needsFix(one) && !(one.code === 'host_offline' && mayStillReconnect));
   const failure = missed ?? unloaded.find(isFaultOfFile);
@@ -195,11 +230,11 @@ function awaitPrograms(
     };
   if (unloaded.length > 0) return { is: 'waiting', blockers: unloaded };
   const interruptionMs = Math.ceil(confirmedAfterMs + findSlowestRestartMs(rotation, participants));
-  // A check that has run so far may have met a peer that was still restarting.
+  // Run all checks again, because an earlier check may have reached a peer that was still restarting.
   return { ...enter({ ...cutover, interruptionMs }, { name: 'verifying' }, facts), asksAll: true };
 }
 
-function verify(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
+function decideVerifying(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const { rotation, participants, nowMs } = facts;
   const absent = findObstacles(rotation, participants).filter(({ code }) => code === 'host_offline');
   const unloaded = findUnloaded(rotation, participants);
@@ -207,7 +242,8 @@ function verify(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const unconfirmed = findUnconfirmed(rotation, participants);
   const blockers = [...unconfirmed, ...unloaded, ...unchecked, ...findLostVersion(facts)];
   if (blockers.length === 0) return enter(cutover, { name: 'verified' }, facts);
-  // While a host is away, a check may fail only because its server is on that host. Before a host has confirmed, its problem is outdated.
+  // A check that fails with both versions counts as a failure only if all hosts are online and have confirmed. Its
+  // server may be on an offline host, and the problem reported by a host that has not confirmed is outdated.
   const isSilenceFinal =
     absent.length + unconfirmed.length === 0 && Math.abs(nowMs - cutover.sinceMs) >= ANSWERS_WITHIN_MS;
   const isFailedCheck = ({ code, problem }: Blocker): boolean =>
@@ -215,7 +251,10 @@ function verify(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   return failOrWait(facts, blockers.find(isFailedCheck) ?? unloaded.find(isFaultOfFile), blockers);
 }
 
-/** A paused program could not return with the others, so the cutover waits for its operator. */
+/**
+ * Returns whether a program has failed to load its file in a way that fails the cutover. A paused program does not
+ * count: it could not roll back with the others, so the cutover waits for its operator.
+ */
 function isFaultOfFile(blocker: Blocker): boolean {
   return blocker.code === 'token_file_not_reloaded' && blocker.problem !== 'service_paused' && needsFix(blocker);
 }
@@ -225,22 +264,29 @@ function findLostVersion({ rotation, participants }: CutoverFacts): Blocker[] {
   return findRefusals(rotation, answersOf(rotation, participants));
 }
 
-/** A deadline would lock out the hosts that have returned, and an operator who has paused the rotation is in charge. */
+/**
+ * Fails the cutover if there is a failure and an automatic rollback is allowed, and waits otherwise. There is no
+ * automatic rollback with a deadline, which would lock out the hosts that had returned to the old version. There is
+ * also none if the old version is revoked, or if an operator has paused the rotation and so is in charge.
+ */
 function failOrWait(facts: CutoverFacts, failure: Blocker | undefined, blockers: readonly Blocker[]): CutoverDecision {
   const { rotation, isOldRevoked } = facts;
   const mayRollBack = mayReturn(rotation) && !isOldRevoked && rotation.pausedBecause === null;
   return failure !== undefined && mayRollBack ? { is: 'failed', failure } : { is: 'waiting', blockers };
 }
 
-/** A rollback takes the same order as the switch: a trial restart unless there just was one, the set commands, and then all hosts. */
-function goBack(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
+/**
+ * Decides the next step of a rollback. It follows the same sequence as the switch: a trial restart unless there was a
+ * recent one, then the set commands, and then all hosts.
+ */
+function decideRollbackStep(cutover: Cutover, facts: CutoverFacts): CutoverDecision {
   const { rotation, participants } = facts;
   const { step } = cutover;
   if (!awaitsReturn(rotation, cutover)) {
     const pending = [...findUnconfirmed(rotation, participants), ...findUnloaded(rotation, participants)];
     const hasReturned = step.name === 'returning' && pending.length === 0;
     if (!hasReturned) return { is: 'waiting', blockers: [] };
-    // A check that has run so far may have met a peer that had yet to return.
+    // Run all checks again, because an earlier check may have reached a peer that had not returned yet.
     return { ...enter(cutover, { name: 'returned' }, facts), asksAll: true };
   }
   if (isPreparation(step) && listUnmoved(facts).length === 0) return enter(cutover, { name: 'returned' }, facts);

@@ -1,4 +1,11 @@
-/** What each step of a cutover waits for. */
+/**
+ * Finds what each step of a cutover waits for, for `decide-cutover.ts`. In a cutover, all hosts switch to another
+ * version at the same moment.
+ *
+ * The "version that stays" is the new version, or the old one during a rollback. A "set command" changes the value that
+ * a server stores. In a "trial restart", one instance restarts with its present version, to show that its service can
+ * still start.
+ */
 import { hasEnded } from '../../run/programs.ts';
 import { hostOfParticipant } from '../evidence/turnover.ts';
 import type { Blocker, Reason } from '../model/blocker.ts';
@@ -19,7 +26,11 @@ type Instance = NonNullable<NonNullable<Participant['tokenFiles']>[number]['prog
   readonly host: string;
 };
 
-/** Returns what keeps the hosts from switching together, whatever the phase: an absent host, or a program that cannot take part. */
+/**
+ * Returns what prevents the hosts from switching together, in any phase: a host that is offline or otherwise
+ * unavailable, a program with a drain command, a service that cannot have a trial restart, or the exclusion of all set
+ * commands.
+ */
 export function findObstacles(rotation: Rotation, participants: Participants): Blocker[] {
   const sinceMs = rotation.phaseStartedAtMs;
   const unsupported = ({ host, service }: Instance, code: Blocker['code']): Blocker => ({
@@ -37,14 +48,20 @@ export function findObstacles(rotation: Rotation, participants: Participants): B
   ];
 }
 
-/** Without any set command, all callers would switch while their server keeps the old version. */
+/**
+ * Returns a blocker for each set command if the rotation excludes all of them. All callers would otherwise switch while
+ * their server keeps the old version.
+ */
 function findExcludedSetters(rotation: Rotation, participants: Participants): Blocker[] {
   const excluded =
     listSetters(rotation, participants).length > 0 ? [] : listSetters({ ...rotation, excluded: [] }, participants);
   return excluded.map(({ id }) => ({ who: id, code: 'set_command_excluded', sinceMs: rotation.phaseStartedAtMs }));
 }
 
-/** Returns the participants that a switch can interrupt. A host without files and checks must not delay the verification. */
+/**
+ * Returns the participants that a switch can interrupt. It leaves out hosts that have not joined, and hosts without
+ * files and services, so that those do not delay the verification.
+ */
 export function listAffected(participants: Participants): Participant[] {
   const withService = new Set(hostsOf(participants.filter(({ kind }) => kind === 'service')));
   const isIdle = ({ id, kind, status, tokenFiles }: Participant): boolean =>
@@ -52,7 +69,7 @@ export function listAffected(participants: Participants): Participant[] {
   return participants.filter((one) => !isIdle(one));
 }
 
-/** Returns what is missing before the first change. Only reports about each host's latest assignment count. */
+/** Returns the blockers of the step `preparing`. Only reports about each host's latest assignment count. */
 export function findUnprepared(rotation: Rotation, participants: Participants): Blocker[] {
   const acceptsOld = everyVerifierAcceptsBoth(rotation);
   // The accept phase has probed the other verifiers, and their probes repeat by themselves.
@@ -70,8 +87,9 @@ export function findUnprepared(rotation: Rotation, participants: Participants): 
 }
 
 /**
- * Returns the trial restarts that are still needed: one for each service with several instances, none of which has restarted
- * for this `trialId`. An instance in `ordered` keeps its order.
+ * Returns the trial restarts that are still needed: one for each service that has several instances, none of which has
+ * passed a trial for this `trialId`. `ordered` lists the trials that were already requested, whose instances are chosen
+ * again.
  */
 export function chooseTrials(
   rotation: Rotation,
@@ -112,7 +130,10 @@ export function findUnconfirmed(rotation: Rotation, participants: Participants):
   return checkRequirements(rotation, participants, [everyHostConfirmed(stayingVersion(rotation))]);
 }
 
-/** Returns the hosts whose programs have not loaded their files. A job that is still running keeps its version, and delays nothing. */
+/**
+ * Returns the hosts whose programs have not loaded their files. A job that is still running does not count, because it
+ * keeps its version.
+ */
 export function findUnloaded(rotation: Rotation, participants: Participants): Blocker[] {
   const loaded = everyTokenFileReloaded(rotation);
   const findMissing = (host: Participant): Reason | null => {
@@ -129,7 +150,10 @@ export function findUnchecked(rotation: Rotation, participants: Participants): B
   return checkRequirements(rotation, participants, [everyCheckPassed(rotation)]);
 }
 
-/** Returns the programs that have only just started. A wrapper would not restart them yet, and they may be in a crash loop. */
+/**
+ * Returns the programs that have only just started. `rollcall run` would not restart them yet, and they may be in a
+ * crash loop.
+ */
 export function findStarting(rotation: Rotation, participants: Participants): Blocker[] {
   return listInstances(rotation, participants)
     .filter(({ state }) => state === 'starting')
@@ -139,7 +163,7 @@ export function findStarting(rotation: Rotation, participants: Participants): Bl
     }));
 }
 
-/** Returns whether every program that is behind has begun its restart. */
+/** Returns whether every program that still needs a restart has begun it. */
 export function haveRestartsBegun(rotation: Rotation, participants: Participants): boolean {
   return listInstances(rotation, participants).every(({ isBehind, state }) => !isBehind || state === 'restarting');
 }
@@ -149,7 +173,7 @@ export function findSlowestRestartMs(rotation: Rotation, participants: Participa
   return listInstances(rotation, participants).reduce((slowest, { restartMs = 0 }) => Math.max(slowest, restartMs), 0);
 }
 
-/** Returns the hosts of these participants, each once and in order. */
+/** Returns the distinct hosts of these participants, sorted. */
 export function hostsOf(participants: Participants): string[] {
   return [...new Set(participants.map(({ id }) => hostOfParticipant(id)))].sort();
 }
@@ -193,7 +217,7 @@ function hasSetCommand({ setCommand }: Participant): boolean {
   return setCommand !== undefined;
 }
 
-/** Only a connected unit reports its trials. */
+/** Returns whether the instance reports its trial restarts, which only connected units and Compose services do. */
 function canPassTrial({ passedTrials }: Instance): boolean {
   return passedTrials !== undefined;
 }

@@ -1,4 +1,11 @@
-/** Evidence from verifiers about a retiring version: whether it is still in use, and by which callers. */
+/**
+ * Tracks whether a retiring version is still in use at one verifier (a program that checks the token), and by which
+ * callers. The hub may disable the version only after it has been unused for the "quiet window".
+ *
+ * The "quiet period" is the time since the last use, counting only time during which the verifier was recording. A gap
+ * in the recording either does not count toward the period, or restarts it. The functions return new evidence, and do
+ * not change their arguments.
+ */
 import { limits as bounds } from '../../limits.ts';
 import type { Reason } from '../model/blocker.ts';
 import { keepFairly } from './keep-fairly.ts';
@@ -9,15 +16,15 @@ export interface Evidence {
   readonly recorder: string;
   /** Changes when the recorder keeps its count, but may have missed uses. See `noteSession`. */
   readonly session?: string | undefined;
-  /** From here to `untilMs`, the recorder missed no use. */
+  /** The start of the period, up to `untilMs`, in which the recorder has missed no use. */
   readonly fromMs: number;
   readonly untilMs: number;
   /** The recorder's cumulative count, which may include uses from before this evidence began. */
   readonly count: number;
-  /** Since this evidence began. */
+  /** The number of uses since this evidence began. */
   readonly uses: number;
   readonly lastUseMs: number | null;
-  /** Newest first; bounded. */
+  /** The sources of recent uses, newest first. The length of the list is limited. */
   readonly sources: readonly UseSource[];
   /** The last use by a source that was dropped from the list; `null` if none was dropped. */
   readonly forgottenMs: number | null;
@@ -30,7 +37,7 @@ export interface UseSource {
   readonly route: string;
   /** The claimed or verified host, if any. */
   readonly host: string | null;
-  /** `host` was verified. */
+  /** Set if `host` was authenticated, and not only claimed. */
   readonly proven?: true;
   readonly atMs: number;
 }
@@ -41,12 +48,16 @@ export interface SourceLimits {
   readonly networkOf: (address: string) => string;
 }
 
+/** Returns evidence that begins at `nowMs`, without any use. `count` is the recorder's count so far. */
 export function startEvidence(recorder: string, nowMs: number, count = 0): Evidence {
   const nothing = { uses: 0, lastUseMs: null, sources: [], forgottenMs: null };
   return { recorder, fromMs: nowMs, untilMs: nowMs, count, ...nothing };
 }
 
-/** The start of the quiet period: the last use by anyone but `excluded` hosts, or the start of recording if later. */
+/**
+ * Returns the start of the quiet period: the last use by anyone except the `excluded` hosts, or the start of the
+ * recording if that is later. A use whose source was dropped from the list always counts.
+ */
 export function quietSinceMs(evidence: Evidence, excluded: readonly string[] = []): number {
   const { fromMs, lastUseMs, sources, forgottenMs } = evidence;
   if (excluded.length === 0) return Math.max(fromMs, lastUseMs ?? fromMs);
@@ -54,19 +65,24 @@ export function quietSinceMs(evidence: Evidence, excluded: readonly string[] = [
   return Math.max(fromMs, forgottenMs ?? fromMs, ...others.map(({ atMs }) => atMs));
 }
 
-/** Whether the hub's own recording misses a part of the time since `sinceMs`. It may start a moment late. */
+/**
+ * Returns whether the hub's own recording misses part of the time since `sinceMs`. The recording may start up to
+ * `limits.freshMinMs` late. Returns `false` if there is no evidence.
+ */
 export function hasGapSince(evidence: Evidence | null, sinceMs: number): boolean {
   return evidence !== null && evidence.fromMs > sinceMs + bounds.freshMinMs;
 }
 
-/** False if a time is unreadable. */
+/**
+ * Returns whether the quiet period has lasted at least `windowMs`. Returns `false` if a time is not a finite number.
+ */
 export function wasQuiet(evidence: Evidence, windowMs: number, excluded: readonly string[] = []): boolean {
   const sinceMs = quietSinceMs(evidence, excluded);
   if (!Number.isFinite(sinceMs) || !Number.isFinite(windowMs)) return false;
   return evidence.untilMs - sinceMs >= Math.max(windowMs, 0);
 }
 
-/** When the quiet window ends if the version is not used again. Empty if a time is unreadable. */
+/** Returns when the quiet window ends if the version is not used again, or `{}` if a time is not a finite number. */
 export function endOfQuiet(
   evidence: Evidence,
   windowMs: number,
@@ -82,6 +98,10 @@ export function noteUse(before: Evidence, source: UseSource, limits: SourceLimit
   return noteSources({ ...after, untilMs: source.atMs, lastUseMs: source.atMs }, [source], limits);
 }
 
+/**
+ * Adds sources, newest first, which replace earlier entries for the same source. If the list is then too long, it drops
+ * some, and records the time of the latest dropped use in `forgottenMs`.
+ */
 export function noteSources(before: Evidence, sources: readonly UseSource[], limits: SourceLimits): Evidence {
   if (sources.length === 0) return before;
   const all = [...sources, ...before.sources.filter((old) => !sources.some((source) => isSameSource(source, old)))];
@@ -98,8 +118,9 @@ export function noteSources(before: Evidence, sources: readonly UseSource[], lim
 }
 
 /**
- * The verifier reports its cumulative count from time to time. The version was quiet only while one recorder reported
- * the same count. A gap between two reports is not part of the quiet period.
+ * Records a verifier's periodic report of its cumulative count. The quiet period continues only if the same recorder
+ * reports the same count. Otherwise it restarts. If two reports are more than `reportedWithinMs` apart, the time
+ * between them does not count toward the quiet period.
  */
 export function noteReport(
   before: Evidence | null,
@@ -114,9 +135,9 @@ export function noteReport(
   if (isSame && gapMs >= 0 && quietSinceMs(before) <= nowMs) {
     return skipGap(before, gapMs > reportedWithinMs ? gapMs : 0, nowMs);
   }
-  const rose = before.recorder === recorder ? Math.max(0, count - before.count) : count;
-  const uses = Math.min(before.uses + rose, Number.MAX_SAFE_INTEGER);
-  const lastUseMs = rose > 0 ? nowMs : before.lastUseMs;
+  const newUses = before.recorder === recorder ? Math.max(0, count - before.count) : count;
+  const uses = Math.min(before.uses + newUses, Number.MAX_SAFE_INTEGER);
+  const lastUseMs = newUses > 0 ? nowMs : before.lastUseMs;
   return { ...before, recorder, count, uses, fromMs: nowMs, untilMs: nowMs, lastUseMs };
 }
 
@@ -140,7 +161,10 @@ export function mergeEvidence(a: Evidence, b: Evidence, limits: SourceLimits): E
   );
 }
 
-/** Shifts all times past a short outage, so that the quiet period keeps its length whichever hosts are excluded. */
+/**
+ * Moves all times forward by the length of a short outage, `stopMs`, so that the outage does not count as quiet. The
+ * quiet period keeps its length, whichever hosts are excluded.
+ */
 export function moveOverStop(before: Evidence, stopMs: number, nowMs: number): Evidence {
   const move = (ms: number) => Math.min(ms + stopMs, nowMs);
   const moveIfAny = (ms: number | null) => (ms === null ? null : move(ms));
@@ -170,9 +194,13 @@ export function skipGap(before: Evidence, gapMs: number, nowMs: number): Evidenc
 }
 
 /**
- * Call this before `noteReport`. Uses between two sessions may be lost, and a nightly restart could hide every run of a nightly job.
- * So the quiet period survives a new session only if it already covers half the window: one run of each job that the window is meant
- * to find. `reportedWithinMs` is added because counts arrive late.
+ * Records the verifier's current session. Call this before `noteReport`. A new session restarts the quiet period,
+ * unless the period already covers half the quiet window plus `reportedWithinMs` (or the whole window, if that is
+ * less).
+ *
+ * Uses between two sessions may be lost, so a nightly restart could hide every run of a nightly job. Half the window is
+ * long enough to contain one run of each job that the window is meant to find. `reportedWithinMs` is added because
+ * counts arrive late.
  */
 export function noteSession(
   before: Evidence,
