@@ -1,26 +1,33 @@
-/** Reads files as people save them. Byte-order marks, UTF-16 and the kind of line end make no difference. */
+/**
+ * Reads the text files and standard input that users supply, and describes the failures. UTF-8 and UTF-16 are both
+ * accepted, with or without a byte-order mark, and with Unix or Windows line endings.
+ */
 import { concatBytes, utf8 } from './bytes.ts';
 import { RollcallError } from './errors.ts';
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
-/** What `decodeLossyText` puts in the place of a byte that it cannot decode. */
+/** The replacement character that `decodeLossyText` substitutes for a byte that it cannot decode. */
 export const UNDECODED = '\ufffd';
 
-/** The text with `\n` as its line end, or `undefined` unless the bytes are text in UTF-8 or UTF-16. */
+/**
+ * Decodes UTF-8 or UTF-16, removes byte-order marks, and converts all line endings to `\n`. Returns `undefined` if the
+ * bytes are not valid in the detected encoding, or contain a NUL character.
+ */
 export function decodeText(bytes: Uint8Array): string | undefined {
   return decode(bytes, true);
 }
 
 /**
- * Also reads legacy code pages, such as Excel's, so that an accent in a comment does no harm. The caller must refuse values that
- * contain `UNDECODED`. Returns `undefined` for a binary file.
+ * Like `decodeText`, but replaces undecodable bytes with `UNDECODED`, and returns `undefined` only for a binary file.
+ * An accent in a comment then does no harm in a file with a legacy code page, such as one saved by Excel. The caller
+ * must reject values that contain `UNDECODED`.
  */
 export function decodeLossyText(bytes: Uint8Array): string | undefined {
   return decode(bytes, false);
 }
 
-/** Why the bytes are not text, and what to do. */
+/** Returns the part of an error message that says why the bytes could not be decoded, and how to convert the file. */
 export function whyNotText(bytes: Uint8Array): string {
   const start = Buffer.from(bytes.subarray(0, 4)).toString('hex');
   if (start === '504b0304' || start === 'd0cf11e0') return 'it is a workbook or an archive; save it as CSV or text';
@@ -28,7 +35,7 @@ export function whyNotText(bytes: Uint8Array): string {
   return 'it is not text in UTF-8 or UTF-16; save it as UTF-8';
 }
 
-/** Throws `EFBIG` as soon as the stream exceeds `maxBytes`. */
+/** Reads a whole stream into memory. Throws an error with the code `EFBIG` as soon as it exceeds `maxBytes`. */
 export async function readAtMost(chunks: Chunks, maxBytes: number): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   let length = 0;
@@ -41,40 +48,45 @@ export async function readAtMost(chunks: Chunks, maxBytes: number): Promise<Uint
 }
 
 /**
- * The lines of a file of any size in UTF-8, without their LF or CRLF. Yields them in batches, because a promise for each line is slow.
- * Throws `EFBIG` for a line above the limit.
+ * Yields the lines of a stream of any size as UTF-8, without their LF or CRLF. Throws an error with the code `EFBIG`
+ * for a line longer than `maxLineBytes`. The lines come in batches, because one promise per line is slow.
  */
 export async function* readLines(chunks: Chunks, maxLineBytes: number): AsyncGenerator<Buffer[]> {
-  let begun: Buffer[] = [];
-  let begunBytes = 0;
+  let partialLine: Buffer[] = [];
+  let partialBytes = 0;
   for await (const chunk of toUtf8(chunks)) {
     const bytes = Buffer.from(chunk);
     const lines: Buffer[] = [];
     let start = 0;
     for (let end = bytes.indexOf(LF); end !== -1; end = bytes.indexOf(LF, start)) {
-      if (begunBytes + end - start > maxLineBytes) throw tooLarge();
-      const line = begunBytes === 0 ? bytes.subarray(start, end) : Buffer.concat([...begun, bytes.subarray(0, end)]);
+      if (partialBytes + end - start > maxLineBytes) throw tooLarge();
+      const line =
+        partialBytes === 0 ? bytes.subarray(start, end) : Buffer.concat([...partialLine, bytes.subarray(0, end)]);
       lines.push(line.at(-1) === CR ? line.subarray(0, -1) : line);
-      [begun, begunBytes, start] = [[], 0, end + 1];
+      [partialLine, partialBytes, start] = [[], 0, end + 1];
     }
     yield lines;
-    begun.push(bytes.subarray(start));
-    begunBytes += bytes.length - start;
-    if (begunBytes > maxLineBytes) throw tooLarge();
+    partialLine.push(bytes.subarray(start));
+    partialBytes += bytes.length - start;
+    if (partialBytes > maxLineBytes) throw tooLarge();
   }
-  if (begunBytes > 0) yield [Buffer.concat(begun)];
+  if (partialBytes > 0) yield [Buffer.concat(partialLine)];
 }
 
-/** `/dev/stdin` cannot be opened if it is a socket, as under SSH, or another user's pipe, as under sudo. */
+/**
+ * Returns whether a path means standard input. The caller must then read the existing stream, because `/dev/stdin`
+ * cannot be opened if it is a socket, as under SSH, or another user's pipe, as under sudo.
+ */
 export function isStandardInput(path: string): boolean {
   return path === '-' || path === '/dev/stdin';
 }
 
+/** Returns the `EFBIG` error for input that exceeds a size limit. */
 export function tooLarge(): Error {
   return Object.assign(new Error('input too large'), { code: 'EFBIG' });
 }
 
-/** The error for a failed read of the file at `path`, or of standard input for `-`. */
+/** Returns the `file_unreadable` error for a failed read of the file at `path`, or of standard input for `-`. */
 export function unreadableFile(path: string, cause: unknown, maxBytes: number): RollcallError<'file_unreadable'> {
   const file = path === '-' ? 'standard input' : path;
   const { code = 'without a code' } = cause as { readonly code?: string };
@@ -85,7 +97,7 @@ export function unreadableFile(path: string, cause: unknown, maxBytes: number): 
   return new RollcallError('file_unreadable', { file, ...details }, { cause });
 }
 
-/** System errors that a wrong path, owner or mode causes. */
+/** Readable descriptions of the system errors that a wrong path, owner or mode causes, by error code. */
 export const pathProblems: ReadonlyMap<string, string> = new Map([
   ['ENOENT', 'no such file'],
   ['EACCES', 'permission denied'],
@@ -112,13 +124,16 @@ function decode(bytes: Uint8Array, fatal: boolean): string | undefined {
   }
 }
 
-/** UTF-16 without a byte-order mark shows in the zero bytes of its first two characters. */
+/** Detects the encoding from a byte-order mark or, without one, from zero bytes in the first two characters. */
 function encodingOf([a, b, c, d]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if ((a === 0xff && b === 0xfe) || (a !== 0 && b === 0 && d === 0)) return 'utf-16le';
   return (a === 0xfe && b === 0xff) || (a === 0 && b !== 0 && c === 0) ? 'utf-16be' : 'utf-8';
 }
 
-/** UTF-8 passes through without decoding, so a caller that hashes lines sees every changed byte. */
+/**
+ * Converts a stream to UTF-8 without a leading byte-order mark. UTF-8 input is not decoded, so that a caller that
+ * hashes lines notices every changed byte.
+ */
 async function* toUtf8(chunks: Chunks): AsyncGenerator<Uint8Array> {
   let head: Uint8Array = new Uint8Array();
   let decoder: InstanceType<typeof TextDecoder> | undefined;

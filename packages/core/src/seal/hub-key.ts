@@ -1,6 +1,9 @@
 /**
- * The signing keys of the hub. Hosts pin the public half of the hub root. The private half is kept offline; it signs
- * hub keys with increasing serials. A hub key signs deliveries and statements.
+ * Creates and verifies the Ed25519 keys with which the hub signs its messages to hosts.
+ *
+ * The hub root is the trust anchor: hosts pin its public half, and its private half is kept offline. The root certifies
+ * hub keys, each with a higher serial than the previous one. The running hub uses a hub key to sign deliveries
+ * (encrypted messages that carry secrets to a host) and statements (messages that are signed but not encrypted).
  */
 import type { KeyObject } from 'node:crypto';
 import { encodeBase64url, equalBytes, joinNul } from '../bytes.ts';
@@ -20,7 +23,7 @@ import { revealAs, SecretBytes } from '../keys/secret-bytes.ts';
 import { sha256Hex } from '../keys/sha256.ts';
 import { withErrorCode } from '../with-error-code.ts';
 
-/** The public half of a hub key with the signature of the root. It is part of everything that the key signs. */
+/** The public half of a hub key with the root's signature, as JSON. Every message that the key signs includes it. */
 export interface HubKeyRecord extends JsonObject {
   /** Lowercase hex of SHA-256(public). */
   readonly kid: string;
@@ -97,17 +100,22 @@ export class HubKey {
   }
 }
 
+/** Generates a new hub root key pair. `random` must return the requested number of random bytes. */
 export function createHubRoot(random: (n: number) => Uint8Array): HubRoot {
   return new HubRoot(random(ED25519_KEY_BYTES));
 }
 
-/** Creates a random hub key and signs it with the root. `serial` must be above all earlier ones. */
+/** Generates a hub key and certifies it with the root. The caller must choose a `serial` above all earlier ones. */
 export function createHubKey(random: (n: number) => Uint8Array, root: HubRoot, serial: number): HubKey {
   const seed = random(ED25519_KEY_BYTES);
   return new HubKey(seed, certifyHubKey(root, ed25519PublicKey(seed), serial));
 }
 
-/** Signs a hub key with the root, which needs only the public half. */
+/**
+ * Signs the public half of a hub key with the root, and returns the key's record. The private half of the hub key is
+ * not needed. Throws `malformed_key` for an invalid public key, and `TypeError` if `root` is not a `HubRoot` or
+ * `serial` is not a positive integer.
+ */
 export function certifyHubKey(root: HubRoot, publicKey: Uint8Array, serial: number): HubKeyRecord {
   if (!(root instanceof HubRoot)) throw new TypeError('certifyHubKey: root must be a hub root');
   if (!Number.isSafeInteger(serial) || serial < 1) throw new TypeError('certifyHubKey: serial must be 1 or more');
@@ -116,8 +124,9 @@ export function certifyHubKey(root: HubRoot, publicKey: Uint8Array, serial: numb
 }
 
 /**
- * Returns the hub key if the pinned root signed it and its serial is not below `minSerial`, the highest that the host
- * knows. Otherwise throws `unknown_hub_key`.
+ * Returns the hub key if the pinned root signed the record and its serial is at least `minSerial`, the highest serial
+ * that the host has seen. Otherwise throws `unknown_hub_key`. The serial check keeps a host from trusting a hub key
+ * that has been replaced.
  */
 export function verifyHubKeyRecord(record: JsonValue, root: Uint8Array, minSerial: number): VerifiedHubKey {
   return withErrorCode('unknown_hub_key', () => {
@@ -129,13 +138,17 @@ export function verifyHubKeyRecord(record: JsonValue, root: Uint8Array, minSeria
   });
 }
 
-/** Checks only the syntax, not the signature; throws `malformed_json` or `malformed_key`. */
+/**
+ * Decodes a hub key record and checks that `kid` matches the public key. It does not verify the root's signature.
+ * Throws `malformed_json` or `malformed_key`.
+ */
 export function parseRecord(record: JsonValue | undefined): UnverifiedHubKey {
   const key = unverifiedHubKey(record, 'hubKey');
   if (key.kid !== sha256Hex(key.public)) throw new RollcallError('malformed_key', { what: 'kid' });
   return key;
 }
 
+/** Returns the JSON record of a hub key, with the key and the signature in base64url. */
 export function encodeRecord(publicKey: Uint8Array, serial: number, rootSig: Uint8Array): HubKeyRecord {
   return {
     kid: sha256Hex(publicKey),
@@ -145,7 +158,9 @@ export function encodeRecord(publicKey: Uint8Array, serial: number, rootSig: Uin
   };
 }
 
-/** "rollcall/hub-key/v1" 0 kid 0 public 0 serial, with the kid in hex. */
+/**
+ * Returns the message that the root signs: a label, the kid in hex, the key and the serial, separated by zero bytes.
+ */
 function signedByRoot(publicKey: Uint8Array, serial: number): Uint8Array {
   return joinNul('rollcall/hub-key/v1', sha256Hex(publicKey), publicKey, serial);
 }

@@ -1,6 +1,10 @@
 /**
- * Decodes a text in which a secret is sought, for the search for copies, managed files, stores and Compose settings.
- * Each function removes one layer of encoding, in linear time. None of them sees a token, so their timing reveals none.
+ * Decodes text so that a secret can be found in it, whether it is escaped, in base64 or in UTF-16. The scan for copies
+ * of a secret uses these functions, and so does the code that locates a secret in managed files (the user's own
+ * configuration files), in secret stores and in Compose settings.
+ *
+ * Each function removes one layer of encoding, in linear time. None of them receives the secret that is sought, so
+ * their timing cannot reveal it.
  */
 
 type Range = readonly [from: number, to: number];
@@ -8,22 +12,27 @@ type Range = readonly [from: number, to: number];
 const TEXT = byteTable(/[\t\n\r -~]/);
 const BASE64 = byteTable(/[\w+/-]/);
 
+/** The shortest sequence of ASCII characters that is treated as text when it appears in binary data. */
 export const MIN_TEXT_BYTES = 12;
 const NOTHING = Buffer.alloc(0);
 const MIN_BASE64_CHARACTERS = 16;
 const MIN_UTF16_CHARACTERS = 8;
-/** Random bytes contain this much text at about one position in two billion. */
+/** Text of this length is almost never accidental: random bytes contain it at about one position in two billion. */
 const UNAMBIGUOUS_TEXT_BYTES = 22;
-/** Encoders wrap their lines at 60 to 80 characters. The first line may also hold a key. */
+/**
+ * The shortest line of base64 that may continue on the next line. Encoders wrap at 60 to 80 characters, but the first
+ * line may also contain the name of a setting.
+ */
 export const MIN_WRAPPED_LINE = 32;
 
-/** One way to read a text, or a part of it. */
+/** One interpretation of a text, or of a part of it. */
 export interface Decoding {
   readonly encoding: 'plain' | Escaping | 'base64';
-  /** One character for each byte, if the encoded text has that form. */
+  /** The decoded text. It has one character per byte if the input does. */
   readonly text: string;
 }
 
+/** A base64 value in a text: its range in characters, including padding, and its decoded bytes. */
 export interface Base64Value {
   readonly from: number;
   readonly to: number;
@@ -36,7 +45,10 @@ const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>',
 
 export type Escaping = 'percent' | 'quoted' | 'backslash' | 'web';
 
-/** `percent` and `quoted` interpret less than `web` and `backslash`, and so preserve a secret that itself looks like an escape. */
+/**
+ * The escape sequences that each kind of escaping decodes. `percent` and `quoted` decode fewer sequences than `web` and
+ * `backslash`, so they preserve a secret that itself looks like an escape sequence.
+ */
 const ESCAPES: Readonly<Record<Escaping, RegExp>> = {
   percent: /%[\da-fA-F]{2}/g,
   // Any character after a backslash stands for itself.
@@ -47,12 +59,12 @@ const ESCAPES: Readonly<Record<Escaping, RegExp>> = {
   web: /%%?[\da-fA-F]{2}|&#(?:x[\da-fA-F]{1,4}|\d{1,4});|&(?:amp|lt|gt|quot|apos);/g,
 };
 
-/** Returns the text without one level of these escapes. */
+/** Returns the text with one level of the given escaping decoded. */
 export function decodeEscapes(text: string, escaping: Escaping): string {
-  return text.replace(ESCAPES[escaping], escaping === 'quoted' ? (escaped) => escaped.charAt(1) : meaningOf);
+  return text.replace(ESCAPES[escaping], escaping === 'quoted' ? (escaped) => escaped.charAt(1) : decodeSequence);
 }
 
-function meaningOf(escaped: string): string {
+function decodeSequence(escaped: string): string {
   const second = escaped.charAt(1);
   if (escaped.startsWith('%')) return characterOf(`0x${escaped.slice(-2)}`);
   if (escaped.startsWith('&'))
@@ -60,17 +72,17 @@ function meaningOf(escaped: string): string {
   return second === 'u' || second === 'x' ? characterOf(`0x${escaped.slice(2)}`) : (CONTROLS[second] ?? second);
 }
 
-/** Tokens are ASCII, so any other character only has to remain a delimiter. */
+/** Returns the character with this code, capped at 0xff. Tokens are ASCII, so other characters are only delimiters. */
 function characterOf(code: string): string {
   return String.fromCharCode(Math.min(Number(code), 0xff));
 }
 
-/** Lists the text as each kind of escaping reads it, beginning with the most literal. */
+/** Returns the text as decoded with each kind of escaping, beginning with the kinds that decode the least. */
 export function listUnescaped(text: string): Decoding[] {
   return (Object.keys(ESCAPES) as Escaping[]).map((encoding) => ({ encoding, text: decodeEscapes(text, encoding) }));
 }
 
-/** Lists the values in standard base64, each within one line, with their positions. */
+/** Lists the standard base64 values of at least 16 characters, with their positions. Wrapped lines are not joined. */
 export function listBase64Values(text: string): Base64Value[] {
   return [...text.matchAll(BASE64_VALUE)].map(({ 0: encoded, index: from }) => ({
     from,
@@ -89,7 +101,10 @@ export function listDecodings(text: string): Decoding[] {
   ];
 }
 
-/** If all of `bytes` is UTF-16, returns the conversion between its byte order and little endian. */
+/**
+ * Returns a function that converts between the byte order of `bytes` and little endian, in either direction. Returns
+ * `undefined` unless all of `bytes` is well-formed UTF-16. The first four bytes determine the byte order.
+ */
 export function findUtf16Order(bytes: Buffer): ((bytes: Buffer) => Buffer) | undefined {
   const start = bytes.toString('hex', 0, 4);
   const isBig = /^(?:feff|00..00)/.test(start);
@@ -98,12 +113,15 @@ export function findUtf16Order(bytes: Buffer): ((bytes: Buffer) => Buffer) | und
   return order(bytes).toString('utf16le').isWellFormed() ? order : undefined;
 }
 
-/** The ASCII text in `bytes`, as `strings` finds it, separated by zero bytes. */
+/** Returns the ASCII strings in `bytes`, as the `strings` command finds them, each followed by a zero byte. */
 export function extractText(bytes: Buffer): Buffer {
   return joinRanges(bytes, findRuns(bytes, TEXT, MIN_TEXT_BYTES));
 }
 
-/** The ASCII texts of at least `shortest` characters that are stored as UTF-16, in either byte order. It needs no byte order mark. */
+/**
+ * Finds the ASCII strings of at least `shortest` characters that are stored as UTF-16, and returns them as ASCII, each
+ * followed by a zero byte. It accepts either byte order and needs no byte order mark.
+ */
 export function extractUtf16(bytes: Buffer, shortest: number = MIN_UTF16_CHARACTERS): Buffer {
   if (!bytes.includes(0)) return NOTHING;
   let text = NOTHING;
@@ -111,7 +129,8 @@ export function extractUtf16(bytes: Buffer, shortest: number = MIN_UTF16_CHARACT
   let end = 0;
   const view = viewOf(bytes);
   const span = 2 * shortest - 2;
-  // In any four neighboring bytes of such a text, characters and zeros alternate. So most bytes of other data are never read.
+  // In any four adjacent bytes of such a string, characters and zeros alternate. It is therefore enough to sample four
+  // bytes at intervals, and most bytes of other data are never read.
   for (let probe = 0; probe + 4 <= bytes.length; probe += span - 2) {
     const four = view.getInt32(probe, true);
     const isZeroFirst = (four & 0x80ff80ff) === 0;
@@ -133,8 +152,9 @@ export function extractUtf16(bytes: Buffer, shortest: number = MIN_UTF16_CHARACT
 }
 
 /**
- * Lists everything that may be a base64 value, in either alphabet. Without a parser for the file, it is unclear where a
- * wrapped value ends. So the list has each line alone, the joined lines, and the joined lines without the last one.
+ * Lists everything that may be a base64 value, in the standard or the URL-safe alphabet. Without a parser for the file,
+ * it is unclear where a wrapped value ends. The list therefore contains each line alone, the joined lines, and the
+ * joined lines without the last one.
  */
 export function findBase64(text: string): readonly string[] {
   const bytes = Buffer.from(text, 'latin1');
@@ -161,13 +181,14 @@ export function findBase64(text: string): readonly string[] {
 }
 
 /**
- * The text in these base64 values. Binary data is left out: most bytes of a decoded private key are delimiters, so a
- * hostile hub could guess the few letters between them.
+ * Decodes the base64 values and returns the strings of text in them, separated by zero bytes. Binary data is omitted:
+ * most bytes of a decoded private key count as delimiters, so a compromised hub could use searches to guess the few
+ * letters between them.
  */
 export function decodeBase64(values: readonly string[]): Buffer {
   // `A` stands for zero bits, so one call decodes all values and leaves zero bytes between them.
   const joined = `AAAA${values.map((value) => value + 'AAAAAAAA'.slice(value.length % 4)).join('')}`;
-  // A value may follow other characters of the alphabet, as in the path of a URL.
+  // A value may directly follow other base64 characters, as in the path of a URL, so try all four alignments.
   const texts = [0, 1, 2, 3].flatMap((offset) => {
     const bytes = Buffer.from(joined.slice(offset), 'base64');
     const isWholeValue = (from: number, to: number) => offset === 0 && bytes[from - 1] === 0 && bytes[to] === 0;
@@ -179,7 +200,10 @@ export function decodeBase64(values: readonly string[]): Buffer {
   return Buffer.concat(texts);
 }
 
-/** The ranges of at least `shortest` bytes from `table`. It tests the last byte first, and so skips most other data. */
+/**
+ * Yields the ranges of at least `shortest` consecutive bytes that `table` marks. It tests the last byte of a candidate
+ * first, which lets it skip most other data.
+ */
 function* findRuns(bytes: Buffer, table: Uint8Array, shortest: number): Generator<Range> {
   for (let from = 0; from + shortest <= bytes.length; ) {
     let at = from + shortest - 1;
@@ -208,7 +232,7 @@ function joinRanges(bytes: Buffer, ranges: Iterable<Range>): Buffer {
   return joined.subarray(0, length);
 }
 
-/** Returns a view that reads several bytes at once. */
+/** Returns a `DataView` on the same memory as `bytes`, for reading several bytes at once. */
 export function viewOf(bytes: Buffer): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }

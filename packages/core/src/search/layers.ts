@@ -1,6 +1,10 @@
 /**
- * Unwraps the content of a file, layer by layer. The search decodes the file instead of encoding the token, so the rule
- * that only whole words match also protects the other secrets in a Kubernetes Secret.
+ * Decodes the content of a file layer by layer (gzip, base64, escape sequences, UTF-16, SQLite values), so that the
+ * scan for copies of a secret can search every decoded form. Large content is processed in overlapping pieces.
+ *
+ * The scan decodes the file instead of searching for encoded forms of the token. The rule that only whole words match
+ * (see `createWordSearch`) then applies to the decoded text, and also keeps a compromised hub from guessing the other
+ * values in a Kubernetes Secret.
  */
 import { constants, gunzipSync } from 'node:zlib';
 import { limits } from '../limits.ts';
@@ -9,46 +13,59 @@ import { decodeBase64, decodeEscapes, extractText, extractUtf16, findBase64, MIN
 import { type Cuts, keepLongWords } from './long-words.ts';
 import { extractSqliteValues } from './sqlite-values.ts';
 
-/** What `visitLayers` decodes, as a scan reports it. */
+/** The encodings that `visitLayers` decodes, under the names that a scan reports. */
 export const searchedEncodings: readonly string[] = ['plain', 'json', 'url', 'xml', 'base64', 'gzip', 'utf16'];
 
-/** A Helm release has four: base64, base64, gzip, and the base64 of its Secrets. */
+/** The deepest nesting that is decoded. A Helm release has four layers: base64, base64, gzip, and base64 again. */
 const MAX_LAYERS = 6;
-/** Decoding makes several copies of a piece, so this bounds the memory. */
+/** The size of one piece. Decoding makes several copies of a piece, so this limits the memory in use. */
 const PIECE_BYTES = 2_097_152;
-/** Holds the longest token with every character escaped. It is fixed, so that a hub cannot move the end of a piece. */
+/**
+ * The overlap between consecutive pieces, which fits the longest token with every character escaped. It does not depend
+ * on the tokens that are sought, so that the hub cannot influence where a piece ends.
+ */
 const OVERLAP_BYTES = 65_536;
-/** Decoded bytes per byte of the file, so that the time is linear for any content. Gzip has its own limit. */
+/** The most bytes to decode per byte of the file, which keeps the time linear. Gzip has its own limit. */
 const MAX_GROWTH = 32;
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b, 0x08]);
 const NEWLINE = Buffer.from('\n');
 
-/** The shortest base64 of a gzip stream that can inflate to a long token. So longer tokens do not make the filter stricter. */
+/**
+ * The length, in base64, of the shortest gzip stream that can inflate to a long token. The filter for long words must
+ * keep words of this length, however long the tokens are.
+ */
 const MIN_COMPRESSED_CHARACTERS = 19;
 
 interface LayerOptions {
   /**
-   * A promise that the caller seeks only words of visible ASCII characters, with at least this length. `visit` then gets only the parts of
-   * each form that can contain such a word, between zero bytes.
+   * Set this only if all words that the caller seeks consist of visible ASCII and have at least this length. `visit`
+   * then receives only the parts of each form that can contain such a word, separated by zero bytes.
    */
   readonly shortest?: number | undefined;
-  /** Called with each piece of each layer, before anything is left out of it. */
+  /** Called with each piece of each layer, before the piece is filtered. */
   readonly onPiece?: ((piece: Buffer) => void) | undefined;
 }
 
+/** The state of one call to `visitLayers`. */
 interface Unwrapping {
-  /** Unset if the words are too short for the filters. */
+  /** The minimum word length for the filters, or `undefined` if the sought words are too short for filtering. */
   readonly shortest: number | undefined;
   readonly onPiece: LayerOptions['onPiece'];
   readonly visit: (piece: Buffer) => boolean;
+  /** The remaining budget for decoded content, across all layers. */
   decodableBytes: number;
+  /** The remaining budget for the output of gzip. */
   inflatableBytes: number;
+  /** Whether a limit has left a part of the content undecoded. */
   isPartial: boolean;
 }
 
 /**
- * Calls `visit` with the content and with each decoded form of it, in overlapping pieces, until it returns `true`. A
- * newline is added before and after each form. `too_large`: a limit left a part of the content undecoded.
+ * Calls `visit` with the content and with each decoded form of it, in overlapping pieces, until `visit` returns `true`.
+ * A delimiter (a newline, or a zero byte when filtering) is added before and after each form.
+ *
+ * Returns `too_large` if a limit left a part of the content undecoded and `visit` never returned `true`. Otherwise
+ * returns `read`.
  */
 export function visitLayers(
   content: Buffer,
@@ -66,6 +83,7 @@ export function visitLayers(
   return visitLayer(state, content, 0) || !state.isPartial ? 'read' : 'too_large';
 }
 
+/** Visits one layer and all layers inside it. Returns `true` if `visit` has stopped the search. */
 function visitLayer(state: Unwrapping, content: Buffer, depth: number): boolean {
   if (content.length === 0) return false;
   state.decodableBytes -= content.length;
@@ -90,13 +108,16 @@ function visitLayer(state: Unwrapping, content: Buffer, depth: number): boolean 
   return visitLayer(state, values, depth + 1);
 }
 
-/** Visits a piece and its unescaped forms. Returns the text in which to look for base64, or `undefined` if the search is over. */
+/**
+ * Visits a piece and its unescaped forms. Returns the text in which to look for base64, or `undefined` if `visit` has
+ * stopped the search.
+ */
 function visitAll(state: Unwrapping, piece: Buffer, { atStart, atEnd }: Cuts): string | undefined {
   if (state.visit(Buffer.concat([...(atStart ? [] : [NEWLINE]), piece, ...(atEnd ? [] : [NEWLINE])]))) return undefined;
   return visitUnescaped(state, extractText(piece).toString('latin1'));
 }
 
-/** Like `visitAll`, but leaves out what cannot contain a word of this length. */
+/** Like `visitAll`, but skips the text that cannot contain a word of `shortest` bytes. */
 function visitLongWords(state: Unwrapping, piece: Buffer, cuts: Cuts, shortest: number): string | undefined {
   const { literal, escaped } = keepLongWords(piece, shortest, cuts);
   if (literal.length > 0 && state.visit(literal)) return undefined;
@@ -106,10 +127,11 @@ function visitLongWords(state: Unwrapping, piece: Buffer, cuts: Cuts, shortest: 
   return `${keepBase64Text(literal, shortest)}\0${keepBase64Text(Buffer.from(unescaped, 'latin1'), shortest)}`;
 }
 
-/** Returns the last form, or `undefined` if the search is over. */
+/** Visits each unescaped form of a text. Returns the last form, or `undefined` if `visit` has stopped the search. */
 function visitUnescaped(state: Unwrapping, escaped: string): string | undefined {
   let text = escaped;
-  // Twice, for JSON in JSON and a URL in a URL. Each step is searched, because a token may itself look like an escape.
+  // Each escaping is decoded twice, for JSON inside JSON and a URL inside a URL. The result of every step is searched,
+  // because a token may itself look like an escape sequence.
   for (const escaping of ['backslash', 'web', 'backslash', 'web'] as const) {
     const decoded = decodeEscapes(text, escaping);
     if (decoded.length < text.length && state.visit(Buffer.from(`\n${decoded}\n`, 'latin1'))) return undefined;
@@ -118,7 +140,7 @@ function visitUnescaped(state: Unwrapping, escaped: string): string | undefined 
   return text;
 }
 
-/** Visits the UTF-16 in a piece, and the base64 in its unescaped text. */
+/** Visits the UTF-16 in a piece and the base64 in its unescaped text. Returns `true` if the search has stopped. */
 function visitInner(state: Unwrapping, piece: Buffer, text: string, depth: number, { atEnd }: Cuts): boolean {
   const values = text.length > 1 ? findBase64(text) : [];
   const compressed = values.filter((value) => value.startsWith(GZIP_MAGIC.toString('base64')));
@@ -135,7 +157,10 @@ function visitInner(state: Unwrapping, piece: Buffer, text: string, depth: numbe
 /** Deflate cannot compress by more than this factor. */
 const MAX_GZIP_RATIO = 1_032;
 
-/** Also reads a file that is still being written. `undefined`: the content is not gzip, or is damaged or too large. */
+/**
+ * Decompresses gzip, including a file that is still being written. Returns `undefined` if the content is not gzip, is
+ * damaged, or exceeds the remaining budget.
+ */
 function inflate(state: Unwrapping, content: Buffer): Buffer | undefined {
   if (!content.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return undefined;
   if (state.inflatableBytes <= 0) {

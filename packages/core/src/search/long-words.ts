@@ -1,6 +1,7 @@
 /**
- * Drops the text that cannot contain a token in any encoding, because its words are too short. Most bytes are never read.
- * The filter sees no token, so its timing reveals none.
+ * A filter that speeds up the scan for copies of a secret. `visitLayers` uses it to drop text whose words are too short
+ * to contain a token in any encoding. Most bytes are never read. The filter does not receive the token, so its timing
+ * cannot reveal the token.
  *
  * - A **run** is a sequence of visible ASCII characters.
  * - A **joint** is white space after a run that a decoder may remove, as at the end of a continued line.
@@ -15,7 +16,7 @@ export interface LongWords {
   readonly escaped: Buffer;
 }
 
-/** Whether the text is a piece that was cut from a longer one. A word gets no delimiter at a cut. */
+/** The ends at which the text was cut from a longer text. No delimiter is added there, because a word may continue. */
 export interface Cuts {
   readonly atStart: boolean;
   readonly atEnd: boolean;
@@ -24,7 +25,7 @@ export interface Cuts {
 const VISIBLE = 1;
 const SPACE = 2;
 const BEGINS_ESCAPE = 4;
-/** The last character of an escape for a backslash or for white space, however often it is escaped again. */
+/** Marks the characters that can end an escape sequence for a backslash or white space, at any level of escaping. */
 const ENDS_ESCAPE = 8;
 const BACKSLASH = 0x5c;
 
@@ -47,12 +48,13 @@ interface Output {
   length: number;
 }
 
-/** Reused, because a search calls the filter for every file. */
+/** The output buffers. They are reused, because a search calls the filter for every file. */
 let outputs: Readonly<Record<keyof LongWords, Output>> | undefined;
 
 /**
- * Returns the words of at least `shortest` bytes, each with the short line that may end it as wrapped base64. The next call overwrites
- * the result.
+ * Returns the words of at least `shortest` bytes. Each word includes the lines that may continue it as wrapped base64,
+ * even if the last line is short. The result points into shared buffers, which the next call overwrites. `shortest`
+ * must be at least 4.
  */
 export function keepLongWords(text: Buffer, shortest: number, cuts: Cuts): LongWords {
   const room = text.length + 8;
@@ -78,7 +80,10 @@ function createOutput(size: number): Output {
   return { bytes, view: viewOf(bytes), length: 0 };
 }
 
-/** Returns the start of the next word of at least `shortest` bytes, or -1. It tests the last bytes first, and reads backward. */
+/**
+ * Returns the start of the next word of at least `shortest` bytes, or -1 if there is none. It tests the last bytes of a
+ * candidate first and reads backward, which lets it skip most of the text.
+ */
 function findLongWord(text: Buffer, view: DataView, start: number, shortest: number): number {
   const last = text.length - shortest;
   for (let from = start; from <= last; ) {
@@ -127,7 +132,10 @@ function skipSpaceBackward(text: Buffer, from: number, at: number): number {
   return back;
 }
 
-/** Whether the run that ends with the byte at `last` may end in an escape. No word begins before `from`. */
+/**
+ * Returns whether the run that ends with the byte at `last` may end in an escape sequence, which makes the white space
+ * after it a joint. Bytes before `from` are not examined.
+ */
 function isBeforeJoint(text: Buffer, from: number, last: number): boolean {
   if (last < from || ((CLASSES[text[last] as number] as number) & ENDS_ESCAPE) === 0) return false;
   for (let at = last; at >= from; at -= 1) {

@@ -1,9 +1,11 @@
 /**
- * Finds secrets in text that an attacker may have written and can time. `indexOf` and `replaceAll` are unsafe for that: their
- * time depends on how much of the secret matches, which reveals it character by character.
+ * Finds secrets in text without revealing them through timing. Use it where an attacker may have written the text and
+ * can measure the search. `indexOf` and `replaceAll` are unsafe there: their duration depends on how much of the secret
+ * matches, which reveals the secret character by character.
  *
- * This search compares a rolling hash of each position, whose key depends on the secrets. So its time depends only on the text,
- * the lengths of the secrets, and complete matches. With many secrets, it also depends on where a table keeps their keyed hashes.
+ * This search compares a rolling hash at each position, and the key of that hash is derived from the secrets. Its
+ * duration therefore depends only on the text, the lengths of the secrets, and complete matches. With many secrets, it
+ * also depends on the positions of their keyed hashes in a lookup table.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { sha256 } from '../keys/sha256.ts';
@@ -24,15 +26,17 @@ interface Group {
   readonly length: number;
   readonly members: readonly Buffer[];
   readonly hashes: Int32Array;
-  /** Marks the highest bits of the hashes. */
+  /** A table indexed by the highest 16 bits of a hash, with 1 for each of `hashes`. Only large groups have one. */
   readonly lookup: Uint8Array | undefined;
-  /** The factor by which the bytes before a secret count in the hash after it. */
+  /** `base` to the power of `length`: the multiplier needed to subtract the preceding bytes from a rolling hash. */
   readonly weight: number;
 }
 
 /**
- * Returns a function that lists every occurrence of these secrets, none of which may be empty. `mayFollow` marks the bytes that may
- * follow a secret, and spares the comparisons at all other positions.
+ * Returns a function that lists every occurrence of the secrets in a text. No secret may be empty.
+ *
+ * `mayFollow` is a table with 1 for each byte value that may follow a secret. Occurrences that are followed by any
+ * other byte are not listed, which saves the comparisons at those positions.
  */
 export function createSecretSearch(
   secrets: readonly Buffer[],
@@ -45,7 +49,8 @@ export function createSecretSearch(
     .sort((a, b) => a.length - b.length);
   const shortest = groups[0]?.length ?? Number.POSITIVE_INFINITY;
   const hasSpaces = secrets.some((secret) => secret.some((byte) => byte <= SPACE));
-  // The hash of a range follows from the hashes up to its two ends, so one pass serves all lengths.
+  // The hash of a range can be computed from the rolling hashes at its two ends, so one pass serves all lengths. This
+  // ring buffer stores the rolling hash at each recent position.
   const hashesUpTo = new Int32Array(2 ** (32 - Math.clz32(groups.at(-1)?.length ?? 0)));
   const ring = hashesUpTo.length - 1;
 
@@ -55,8 +60,8 @@ export function createSecretSearch(
       const group = groups[index] as Group;
       const at = end - group.length;
       if (at < from) return;
-      const own = (hash - Math.imul(hashesUpTo[at & ring] as number, group.weight)) | 0;
-      if (hasHash(group, own)) addMatches(group, text, at, matches);
+      const rangeHash = (hash - Math.imul(hashesUpTo[at & ring] as number, group.weight)) | 0;
+      if (hasHash(group, rangeHash)) addMatches(group, text, at, matches);
     }
   };
 
@@ -107,7 +112,10 @@ function addMatches({ length, members }: Group, text: Buffer, at: number, matche
   for (const secret of members) if (timingSafeEqual(candidate, secret)) matches.push({ secret, at });
 }
 
-/** Returns the start of the next `shortest` bytes without a space or control character, or -1. Most of a typical file is never read. */
+/**
+ * Returns the start of the next run, which is at least `shortest` bytes without a space or control character, or -1 if
+ * there is none. It reads backward from the end of each candidate, so most of a typical file is never read.
+ */
 function findRun(text: Buffer, start: number, shortest: number): number {
   for (let from = start; from + shortest <= text.length; ) {
     let back = from + shortest - 1;

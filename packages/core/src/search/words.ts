@@ -1,18 +1,29 @@
-/** Matches a token as a whole word, and redacts it. */
+/**
+ * Finds tokens in text as whole words, and redacts tokens from text. The scan for copies and the code that updates
+ * managed files use the whole-word rules. The hub chooses the tokens that agents search for, so these rules also keep a
+ * compromised hub from using searches to guess other passwords on a host.
+ */
 import { limits } from '../limits.ts';
 import { createSecretSearch } from './secret-search.ts';
 
-/** Encodings of a token that a file may contain: verbatim, JSON, URL, and base64 as in a Kubernetes secret. */
+/**
+ * Returns the forms in which a text may contain a token: verbatim, escaped for JSON, escaped for a URL, and in base64
+ * as in a Kubernetes Secret, with and without a trailing newline.
+ */
 export function spellingsOf(token: string): readonly string[] {
   const base64 = [token, `${token}\n`].map((text) => Buffer.from(text).toString('base64'));
   return [...new Set([token, JSON.stringify(token).slice(1, -1), encodeURIComponent(token), ...base64])];
 }
 
-/** A credential that Rollcall issued. Its prefix identifies it, even where its value is unknown. */
+/** Matches any credential that Rollcall has generated in its own format, by its prefix. */
 const ISSUED = /rc[a-z]_[\w-]{48,}/g;
 const ISSUED_CHARACTERS = 52;
 
-/** Returns a function that removes these tokens and issued credentials from a text. Call it before truncating the text. */
+/**
+ * Returns a function that replaces these tokens, in every form of `spellingsOf`, with `[redacted]`. It also redacts
+ * anything that looks like a credential in Rollcall's own format. Redact a text before you truncate it, because a
+ * truncated token is no longer recognized.
+ */
 export function createRedactor(tokens: readonly string[]): (text: string) => string {
   const spellings = tokens.filter((token) => token !== '').flatMap(spellingsOf);
   const search = createSecretSearch(spellings.map((spelling) => Buffer.from(spelling)));
@@ -30,10 +41,12 @@ export function createRedactor(tokens: readonly string[]): (text: string) => str
 }
 
 /**
- * Returns a function that lists the words that a text contains between two boundaries. The text must begin and end with a newline.
+ * Returns a function that lists which of `words` occur in a text as whole words, with a boundary on both sides. The
+ * text must begin and end with a newline.
  *
- * A match at any position would let a hostile hub send guesses as tokens, and find out a password in a file character by character.
- * A minimum length alone does not prevent that, because a guess can begin with known text, such as the name of a setting.
+ * If a match could be anywhere, a compromised hub could send guesses as tokens and discover a password in a file
+ * character by character. A minimum length alone does not prevent that, because a guess can begin with known text, such
+ * as the name of a setting.
  */
 export function createWordSearch(words: readonly Buffer[]): (text: Buffer) => Set<Buffer> {
   const search = createSecretSearch(words, NOT_ALPHANUMERIC);
@@ -48,13 +61,16 @@ export function createWordSearch(words: readonly Buffer[]): (text: Buffer) => Se
   };
 }
 
-/** Returns whether `createWordSearch` would find the word that is at this position. */
+/** Returns whether the `length` bytes at `at` are a whole word by the rules of `createWordSearch`. */
 export function isWholeWordAt(text: Buffer, at: number, length: number): boolean {
   const { before, after } = continuingCharactersOf(text.subarray(at, at + length));
   return isDelimiter(text[at + length], after) && beginsWord(text, at, before);
 }
 
-/** Includes every part of `text` with this length that `createWordSearch` would find. */
+/**
+ * Yields the parts of `text` with this length that contain no space or control character and satisfy `isWordAt`. They
+ * include every such word that `createWordSearch` could find, and possibly more.
+ */
 export function* wordsOfLength(text: Buffer, length: number): Generator<Buffer> {
   let lastSpace = -1;
   for (let end = 0; end < text.length; end += 1) {
@@ -65,7 +81,11 @@ export function* wordsOfLength(text: Buffer, length: number): Generator<Buffer> 
   }
 }
 
-/** Whether a token can be at this position: it begins with a printable character, and touches no letter or digit. */
+/**
+ * Returns whether a token could be at this position: the first byte is not a space or control character, and no letter
+ * or digit is adjacent, except as part of syntax such as `\n` or `-p` before it. This is less strict than
+ * `isWholeWordAt`.
+ */
 export function isWordAt(text: Buffer, at: number, length: number): boolean {
   return (
     (text[at] as number) > SPACE && isDelimiter(text[at + length], ALPHANUMERIC) && beginsWord(text, at, ALPHANUMERIC)
@@ -85,8 +105,11 @@ const WITHOUT_SEPARATOR = /^(?!.*%(?:3[ad]|40))[\w.~+!$%^*#/-]+={0,2}$/i;
 type ContinuingCharacters = Readonly<Record<'before' | 'after', ReadonlySet<number>>>;
 
 /**
- * Any punctuation may delimit an end of a word that is too long to guess. That end must not contain a separator such as
- * `=` or `@`, even URL-encoded, or most of its length could be the known text next to the password.
+ * Returns, for each end of a word, the characters that would continue the word and so do not count as a boundary.
+ *
+ * Normally these are letters, digits and the punctuation that is common in passwords. If the 22 characters at that end
+ * are too many to guess, only letters and digits continue the word. For that, those characters must not include a
+ * separator such as `=` or `@`, even URL-encoded, because most of them could then be known text next to a password.
  */
 function continuingCharactersOf(word: Buffer): ContinuingCharacters {
   const length = limits.importedTokenMinCharacters;
@@ -95,7 +118,10 @@ function continuingCharactersOf(word: Buffer): ContinuingCharacters {
   return { before: nextTo(word.subarray(0, length)), after: nextTo(word.subarray(-length)) };
 }
 
-/** Syntax that a value follows directly: an escape (`\n`, `\x20`, `%20`), a short option (`-p`), or a shell default (`${NAME:-`). */
+/**
+ * Syntax that a value may follow without a delimiter: an escape sequence (`\n`, `\x20`, `%20`), a short option (`-p`),
+ * or a shell default (`${NAME:-`).
+ */
 const SYNTAX_BEFORE_VALUE = /(?:\\[nrt]|(?:\\x|\\u00|%|%25)[\da-f]{2}|[\s\0"'=]-[a-z]|\$\{\w{1,64}:?[-+])$/i;
 
 function beginsWord(text: Buffer, at: number, continuing: ReadonlySet<number>): boolean {

@@ -1,4 +1,8 @@
-/** Applies a change to a declaration, and checks that its fields fit each other and the secret's values. */
+/**
+ * Merges and validates the declaration of a secret. The declaration is the operator's description of the secret: its
+ * `use`, the `format` of generated values, the `lifetime` of what it signs, the `list` in which a program receives
+ * several keys, and the date on which a vendor's key `expires`.
+ */
 
 import { durationMsOf } from '../duration.ts';
 import { RollcallError } from '../errors.ts';
@@ -12,19 +16,26 @@ import { chooseProfile, nameUsesTaking } from './profiles.ts';
 
 const LIFETIME_MAX_MS = 3_650 * 86_400_000;
 
-/** Omitted fields stay while they apply, and `none` removes one. */
+/**
+ * Returns the declaration with `change` applied, without validating it. The value `none` removes a field. A field that
+ * `change` omits keeps its value unless it no longer applies: `lifetime` and `list` are dropped if the use does not
+ * allow them, and `format` is dropped if `expires` is set.
+ */
 export function mergeDeclaration(before: Declaration, change: Declaration): Declaration {
   const both = { ...before, ...pickDeclaration(change) };
   const merged = pickDeclaration({
     ...both,
-    ...(!takes(both, 'lifetime') && { lifetime: change.lifetime }),
-    ...(!takes(both, 'list') && { list: change.list }),
+    ...(!allowsField(both, 'lifetime') && { lifetime: change.lifetime }),
+    ...(!allowsField(both, 'list') && { list: change.list }),
     ...((both.expires ?? 'none') !== 'none' && { format: change.format }),
   });
   return Object.fromEntries(Object.entries(merged).filter(([, text]) => text !== 'none'));
 }
 
-/** Throws `declaration_invalid`, `format_invalid` or `format_guessable`. */
+/**
+ * Checks that the fields of a declaration are valid and consistent with each other. Throws `declaration_invalid`,
+ * `format_invalid` or `format_guessable`.
+ */
 export function assertDeclaration(declared: Declaration): void {
   assertLifetime(declared);
   assertList(declared);
@@ -40,14 +51,14 @@ export function assertDeclaration(declared: Declaration): void {
 
 function assertLifetime(declared: Declaration): void {
   const { lifetime } = declared;
-  const needsOne = takes(declared, 'lifetime');
+  const needsLifetime = allowsField(declared, 'lifetime');
   const hint =
     'Set the lifetime to how long a session or anything else made with the secret stays valid, such as `--lifetime 14d`.';
   if (lifetime === undefined) {
-    if (needsOne) throw invalid('use', `a ${chooseProfile(declared).words.label} needs a lifetime`, hint);
+    if (needsLifetime) throw invalid('use', `a ${chooseProfile(declared).words.label} needs a lifetime`, hint);
     return;
   }
-  if (!needsOne) throw notTaken('lifetime');
+  if (!needsLifetime) throw fieldNotAllowed('lifetime');
   const ms = durationMsOf(lifetime) ?? 0;
   if (ms <= 0 || ms > LIFETIME_MAX_MS)
     throw invalid('lifetime', 'the lifetime must be a duration above 0, and at most 3650d', hint);
@@ -55,7 +66,7 @@ function assertLifetime(declared: Declaration): void {
 
 function assertList(declared: Declaration): void {
   if (declared.list === undefined) return;
-  if (!takes(declared, 'list')) throw notTaken('list');
+  if (!allowsField(declared, 'list')) throw fieldNotAllowed('list');
   if (parseKeyList(declared.list) === undefined)
     throw invalid(
       'list',
@@ -66,7 +77,7 @@ function assertList(declared: Declaration): void {
 
 function assertExpiry(declared: Declaration): void {
   if (declared.expires === undefined) return;
-  if (!takes(declared, 'expires') || declared.format !== undefined)
+  if (!allowsField(declared, 'expires') || declared.format !== undefined)
     throw invalid(
       'expires',
       'a vendor’s key with an expiry date cannot have a format, and cannot be declared to sign or encrypt',
@@ -75,7 +86,11 @@ function assertExpiry(declared: Declaration): void {
   expiryMsOf(declared.expires);
 }
 
-/** Returns `undefined` for `never` and `unknown`. Refuses a duration, which would move each time a file is applied. */
+/**
+ * Returns the expiry as a timestamp, or `undefined` for `never` and `unknown`. Throws `declaration_invalid` for
+ * anything else that is not a date or time. That includes a duration, because the expiry would then move each time a
+ * fleet file is applied.
+ */
 export function expiryMsOf(expires: string): number | undefined {
   if (expires === 'never' || expires === 'unknown') return undefined;
   const refusal = (): RollcallError =>
@@ -92,9 +107,12 @@ export function expiryMsOf(expires: string): number | undefined {
   }
 }
 
-/** For each value that programs may get. */
+/**
+ * Checks a value that programs may receive against the declaration. Throws `declaration_invalid` if a key's value is
+ * already a list of several keys, or if it contains a comma and the declared list is separated by commas.
+ */
 export function assertValueFits(declared: Declaration, value: string): void {
-  if (takes(declared, 'list') && isListOfKeys(value))
+  if (allowsField(declared, 'list') && isListOfKeys(value))
     throw invalid(
       'use',
       'the value is already a list of several keys',
@@ -108,16 +126,19 @@ export function assertValueFits(declared: Declaration, value: string): void {
     );
 }
 
-/** No value has a space, and JSON escapes its separators. */
+/**
+ * Returns whether the text contains the separator of the declared list. Only commas matter, because values never
+ * contain spaces and JSON quotes its items.
+ */
 function hasSeparator({ list = '' }: Declaration, text: string): boolean {
   return parseKeyList(list)?.format === 'comma' && text.includes(',');
 }
 
-function takes(declared: Declaration, field: KindProfile['takes'][number]): boolean {
+function allowsField(declared: Declaration, field: KindProfile['takes'][number]): boolean {
   return chooseProfile(declared).takes.includes(field);
 }
 
-function notTaken(field: 'lifetime' | 'list'): RollcallError {
+function fieldNotAllowed(field: 'lifetime' | 'list'): RollcallError {
   const uses = nameUsesTaking(field);
   return invalid(
     field,

@@ -16,17 +16,17 @@ describe.for(secretKinds)('$name', (kind) => {
     return findBlockersOf(kind, tokenRotation(phase), observations, policy, 0).map(({ code }) => code);
   };
 
-  it('waits for a search in exactly the phases in which the hub orders one', () => {
+  it('waits for a scan in exactly the phases in which the hub requests one', () => {
     expect(running.filter((phase) => codesIn(phase).includes('scan_pending'))).toEqual(
       running.filter((phase) => kind.searchedIn.includes(phase)),
     );
   });
 
-  it('searches before a version ends', () => {
+  it('scans for copies before a version is disabled', () => {
     expect(kind.searchedIn).toEqual(expect.arrayContaining(running.filter((phase) => isEndingPhase({ phase }))));
   });
 
-  it('is scheduled only if no person must create its versions', () => {
+  it('can be scheduled only if the hub or an issuer creates its versions', () => {
     expect(kind.unsupported.schedule === undefined).toBe(kind.source === 'hub' || kind.source === 'issuer');
   });
 

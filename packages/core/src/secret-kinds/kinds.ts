@@ -1,4 +1,7 @@
-/** Joins the profile of each kind with its rules. */
+/**
+ * Builds the list of secret kinds, such as shared token and signing key, by joining each kind's profile (plain data)
+ * with its rotation rules. `kind.ts` defines the interface.
+ */
 import { encryptionRules } from './encryption-key/rules.ts';
 import type { KindRules, SecretKind } from './kind.ts';
 import { chooseProfile, type KindFacts, profiles, type SecretKindName } from './profiles.ts';
@@ -9,7 +12,7 @@ const rulesOf: Readonly<Record<SecretKindName, KindRules>> = {
   shared_token: tokenRules,
   signing_key: signingRules,
   encryption_key: encryptionRules,
-  // It never rotates, but its plan says who has it.
+  // A fixed value never rotates, but its plan still lists the hosts that use it.
   fixed: tokenRules,
   issued: tokenRules,
   issued_by_hand: tokenRules,
@@ -17,6 +20,7 @@ const rulesOf: Readonly<Record<SecretKindName, KindRules>> = {
 
 export const secretKinds: readonly SecretKind[] = profiles.map((profile) => ({ ...profile, ...rulesOf[profile.name] }));
 
+/** Returns the profile and rotation rules of a secret. `chooseProfile` makes the choice. */
 export function chooseKind(facts: KindFacts): SecretKind {
   return secretKinds[profiles.indexOf(chooseProfile(facts))] as SecretKind;
 }

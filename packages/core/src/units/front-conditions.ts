@@ -1,8 +1,17 @@
-/** Evaluates the settings of a unit that matter to a front beside it. Connecting, the agent, the front and `rollcall doctor` all ask here. */
+/**
+ * Evaluates the settings of a systemd unit that affect its front. A front is a small Rollcall proxy in a unit of its
+ * own. The kernel diverts the connections for the server's port to the front, which forwards them over loopback. The
+ * command that connects a unit, the agent, the front and `rollcall doctor` all use these checks.
+ *
+ * `server` is always the properties of the server's unit, as `systemctl show` reports them.
+ */
 import { containsRange, isIPv6Range, reduceRanges } from './address-ranges.ts';
 import type { Properties } from './unit-kind.ts';
 
-/** Returns whether the unit is down because its last start failed the assertion that its front's diversion exists. */
+/**
+ * Returns whether the server is down because its last start failed an assertion, while it has the front's drop-in. That
+ * drop-in asserts that the diversion of the port to the front exists.
+ */
 export function isKeptDownByFront(server: Properties): boolean {
   const { ActiveState, AssertResult, AssertTimestampMonotonic = '0', DropInPaths = '', Job } = server;
   // systemd also shows `no` for a unit that it has never tried to start.
@@ -22,8 +31,9 @@ export interface PresentFront {
 const SOURCES = { IPv4: '127.83.0.0/29', IPv6: '::1/128' } as const;
 
 /**
- * Resolves to the unit's properties with the address filters of its slices, which systemd adds to the unit's own. It leaves
- * out `system.slice`, because the front is in that slice too. Resolves to `undefined` if `show` does for a slice.
+ * Returns the unit's properties with the IP address filters of its slices added, as systemd applies them. It omits
+ * `system.slice`, because the front is in that slice too. `show` reads the properties of a slice. If it returns
+ * `undefined` for any slice, so does this function.
  */
 export async function withSliceFilters<Shown extends Properties | undefined>(
   server: Properties,
@@ -42,22 +52,26 @@ export async function withSliceFilters<Shown extends Properties | undefined>(
   return merged;
 }
 
-/** Returns why a front cannot stand beside this unit, or `undefined` if it can. */
+/** Returns why this unit cannot have a front, as a clause for a message, or `undefined` if it can. */
 export function findFrontConflict(server: Properties, front?: PresentFront): string | undefined {
   const { TriggeredBy = '', DefaultDependencies, PrivateNetwork, NetworkNamespacePath } = server;
   const filter = findMissingFilter(server, front);
   const conflicts = [
     [filter !== undefined, `a front would not be covered by its ${filter}`],
     [/\.socket\b/.test(TriggeredBy), 'a socket unit listens on its port'],
-    [PrivateNetwork === 'yes' || NetworkNamespacePath !== undefined, 'it has a network namespace of its own'],
+    [
+      PrivateNetwork === 'yes' || NetworkNamespacePath !== undefined,
+      'it has a network namespace of its allowedLocalRanges',
+    ],
     [DefaultDependencies === 'no', 'it starts earlier at boot than a front can'],
   ] as const;
   return conflicts.find(([applies]) => applies)?.[1];
 }
 
 /**
- * Returns the name of a network filter that the server has, and that its front lacks or has with other values. systemd applies
- * a filter to the sockets of a unit, and callers connect to the socket of the front.
+ * Returns the name of a network filter that the server has, and that its front lacks or has with other values. Returns
+ * `undefined` if there is none. systemd applies a filter to the sockets of one unit, and callers connect to the front's
+ * socket, so they would bypass the server's filter.
  */
 export function findMissingFilter(server: Properties, front: PresentFront | undefined): string | undefined {
   const { properties = {}, localRanges = [] } = front ?? {};
@@ -76,14 +90,17 @@ export function findMissingFilter(server: Properties, front: PresentFront | unde
 /**
  * Returns the drop-in that gives a front the network filters of its server, or `undefined` if the server has none.
  *
- * The front connects to the address that its caller has used, so it must also allow this host's own addresses. That admits
- * nobody new in an address family in which the server allows loopback, because local programs can use that.
+ * The front connects to the address that its caller has used, so the drop-in must also allow this host's own addresses.
+ * It does so only for the address families in which the server allows loopback. That admits no new callers, because
+ * local programs can already connect over loopback.
  */
 export function formatFilterDropIn(server: Properties, localRanges: readonly string[]): string | undefined {
   const denied = readList(server, 'IPAddressDeny');
   const interfaces = readList(server, 'RestrictNetworkInterfaces');
-  const own = localRanges.filter((range) => !deniesRange(server, isIPv6Range(range) ? SOURCES.IPv6 : SOURCES.IPv4));
-  const allowed = [readList(server, 'IPAddressAllow'), ...own.sort()];
+  const allowedLocalRanges = localRanges.filter(
+    (range) => !deniesRange(server, isIPv6Range(range) ? SOURCES.IPv6 : SOURCES.IPv4),
+  );
+  const allowed = [readList(server, 'IPAddressAllow'), ...allowedLocalRanges.sort()];
   const replace = (setting: string, value: string): string => `${setting}=\n${setting}=${value}\n`;
   const settings = [
     denied && replace('IPAddressDeny', denied) + replace('IPAddressAllow', allowed.join(' ').trim()),

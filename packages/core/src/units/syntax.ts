@@ -1,13 +1,17 @@
-/** Reads and writes the command lines and environment files of systemd. See systemd.syntax(7) and systemd.service(5). */
+/**
+ * Parses and writes systemd's syntax for unit files, `ExecStart=` command lines and environment files. Rollcall uses it
+ * to find out how a service is started, and to write a command line that systemd reads as intended. See
+ * systemd.syntax(7) and systemd.service(5).
+ */
 
 import { type Account, localNameOf, specifiersOf } from './user-unit.ts';
 
 export type Variables = ReadonlyMap<string, string>;
 
 export interface Command {
-  /** Such as `-`, which ignores a failure. */
+  /** The special characters before the executable, such as `-`, which makes systemd ignore a failure. */
   readonly prefix: string;
-  /** Without quotes and backslashes, but still with specifiers and variables. */
+  /** The executable and its arguments. Quotes and escapes are decoded, but specifiers and variables are not. */
   readonly words: readonly string[];
 }
 
@@ -29,7 +33,7 @@ function unquote(word: string): string {
   return word.replaceAll(QUOTED, (all, double?: string, single?: string) => double ?? single ?? all);
 }
 
-/** An unknown escape keeps its backslash. */
+/** Decodes C-style escape sequences. An unknown sequence keeps its backslash. */
 function decodeEscapes(text: string): string {
   return text.replaceAll(ESCAPE, (_all, bytes: string | undefined, point: string | undefined, letter: string) => {
     if (point !== undefined) return String.fromCodePoint(Number.parseInt(point.slice(1), 16));
@@ -39,22 +43,22 @@ function decodeEscapes(text: string): string {
   });
 }
 
-/** Splits the value of a `$VARIABLE`, or a list of `systemctl show`. */
+/** Splits the value of a `$VARIABLE`, or a list from `systemctl show`, into words, and removes their quoting. */
 export function splitWords(text: string): string[] {
   return (text.match(WORD) ?? []).map((word) => unquote(word).replaceAll(/\\(.)/gs, '$1'));
 }
 
-/** The values of `ExecStart=` in one file. */
+/** Returns the values of `ExecStart=` in one unit file or drop-in, including empty values. */
 export function execStartsOf(text: string): string[] {
   return serviceSettingsOf(text).flatMap(([key, value]) => (key === 'ExecStart' ? value : []));
 }
 
-/** The lines of the section `[Service]` in one file. */
+/** Returns the settings in the `[Service]` section of one file, in order. */
 export function serviceSettingsOf(text: string): (readonly [key: string, value: string])[] {
   return sectionOf(text, 'Service');
 }
 
-/** The lines of one section in one file, without comments, and with continued lines joined. */
+/** Returns the settings in one section of a file, in order. Comments are removed, and continued lines are joined. */
 export function sectionOf(text: string, name: string): (readonly [key: string, value: string])[] {
   const lines = text.split(/\r\n?|\n/).filter((line) => !/^\s*[#;]/.test(line));
   const joined = `${lines.join('\n')}\n`.replaceAll(/\\./gs, (pair) => (pair === '\\\n' ? ' ' : pair));
@@ -65,7 +69,10 @@ export function sectionOf(text: string, name: string): (readonly [key: string, v
     .map(([, key = '', value = '']) => [key, value.trim()]);
 }
 
-/** `texts` are the unit file and its drop-ins, in order. */
+/**
+ * Returns the effective `ExecStart=` commands of a unit. `texts` are the contents of the unit file and its drop-ins, in
+ * the order in which systemd applies them. An empty `ExecStart=` discards all earlier commands.
+ */
 export function parseCommands(texts: readonly string[]): Command[] {
   const values = texts.flatMap(execStartsOf);
   const commands: string[][] = [];
@@ -81,6 +88,7 @@ export function parseCommands(texts: readonly string[]): Command[] {
   });
 }
 
+/** Returns a command as the value of `ExecStart=`, with quotes where needed. It does not escape `%` or `$`. */
 export function formatCommand({ prefix, words }: Command): string {
   const hex = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
   const quote = (word: string): string =>
@@ -88,10 +96,17 @@ export function formatCommand({ prefix, words }: Command): string {
   return words.map((word, at) => quote(at === 0 ? prefix + word : word)).join(' ');
 }
 
-/** No argument can have this character. It marks a specifier or variable whose value only systemd knows. */
+/** Marks a specifier or variable whose value only systemd knows. No real argument can contain this character. */
 const UNKNOWN = '\0';
 
-/** The arguments that the program gets for a word. The prefix `:` turns variables off. `owner` is the user of a user unit. */
+/**
+ * Expands the specifiers and variables in one word of a command, and returns the arguments that the program receives. A
+ * word that is only `$NAME` can become any number of arguments. An unknown specifier or `${NAME}` is kept with a NUL
+ * marker, from which `toWord` restores it.
+ *
+ * `id` is the name of the unit, and `owner` is the user of a user unit. If `prefix` contains `:`, variables are not
+ * expanded.
+ */
 export function expandWord(word: string, prefix: string, id: string, variables: Variables, owner?: Account): string[] {
   const unit = localNameOf(id);
   const N = unit.replace(/\.service$/, '');
@@ -116,7 +131,7 @@ export function expandWord(word: string, prefix: string, id: string, variables: 
   ];
 }
 
-/** The reverse of `expandWord` for one argument. */
+/** Reverses `expandWord` for one argument: it escapes `%` and `$`, and restores unknown specifiers and variables. */
 export function toWord(argument: string, prefix: string): string {
   return argument
     .replaceAll(prefix.includes(':') ? /%/g : /[%$]/g, '$&$&')
@@ -126,7 +141,10 @@ export function toWord(argument: string, prefix: string): string {
 
 const ASSIGNMENT = /^[ \t]*(\w+)[ \t]*=[ \t]*((?:(?:'[^']*'|"(?:[^"\\]|\\.)*")[ \t]*)*)((?:[^\\\r\n]|\\.)*)/gms;
 
-/** Unlike a shell, systemd ignores `export`, and keeps spaces, `#` and `$` in a value. */
+/**
+ * Returns the assignments in an `EnvironmentFile=`, in order. Unlike a shell, systemd ignores a line that begins with
+ * `export`, and keeps spaces, `#` and `$` in a value.
+ */
 export function parseEnvironmentFile(text: string): [name: string, value: string][] {
   return [...text.matchAll(ASSIGNMENT)].map(([, name = '', quoted = '', rest = '']) => {
     const parts = [...quoted.matchAll(/'([^']*)'|"((?:[^"\\]|\\.)*)"/gs)].map(

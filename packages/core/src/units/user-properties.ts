@@ -1,14 +1,18 @@
-/** Limits what Rollcall believes about a user unit. The user can replace their systemd, and so chooses every answer. */
+/**
+ * Sanitizes the properties that `systemctl --user show` reports for a user unit, a service under a user's own systemd
+ * instance. The user can replace that instance and so control every answer, which makes the properties untrusted input.
+ */
 import type { Properties } from './unit-kind.ts';
 import { type Account, formatUserUnit, parseUserControlGroup } from './user-unit.ts';
 
 const WORD = /^[a-z-]{1,40}$/;
 const NUMBER = /^\d{1,20}$/;
 const TIME = /^[\w :.+-]{1,60}$/;
-/** Whoever opens such a path must apply the user's own permissions. */
+/** Accepts any value. Code that opens a path from such a property must do so with the user's own permissions. */
 const ANY = /^/;
 
 const withForm = (form: RegExp, keys: string): [string, RegExp][] => keys.split(' ').map((key) => [key, form]);
+/** The properties that are kept, each with the pattern that its value must match. */
 const FORMS: ReadonlyMap<string, RegExp> = new Map([
   ...withForm(WORD, 'LoadState ActiveState SubState Type Restart RemainAfterExit KillMode CanReload NeedDaemonReload'),
   ...withForm(WORD, 'RefuseManualStart RefuseManualStop Transient Result ReloadResult UnitFileState'),
@@ -21,8 +25,9 @@ const FORMS: ReadonlyMap<string, RegExp> = new Map([
 ]);
 
 /**
- * Returns the properties of the user's service `name` as those of a system unit that runs as this user. It keeps only
- * the properties that Rollcall needs and that have their usual form, and only a control group of that service.
+ * Returns the properties of the user's service `name` as if it were a system unit that runs as this user. It keeps only
+ * the properties that Rollcall needs and whose values have the expected form. `ControlGroup` is kept only if it belongs
+ * to that service of that user.
  */
 export function restrictUserProperties(shown: Properties, owner: Account, name: string): Properties {
   const { Id = name, ControlGroup = '' } = shown;
@@ -39,7 +44,7 @@ export function restrictUserProperties(shown: Properties, owner: Account, name: 
 /** The `LoadState` of a user unit while its systemd is not running. */
 export const MANAGER_STOPPED = 'user manager stopped';
 
-/** Returns the properties of a user unit whose systemd is not running. It counts as stopped. */
+/** Returns substitute properties for a user unit whose systemd is not running. They describe a stopped unit. */
 export function stoppedUserProperties(unit: string): Properties {
   return { Id: unit, LoadState: MANAGER_STOPPED, ActiveState: 'inactive', SubState: 'dead', Type: 'simple' };
 }

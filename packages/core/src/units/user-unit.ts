@@ -1,12 +1,15 @@
 /**
- * Names the units of a user's own systemd, and says where such a unit differs from one of the system. The name is
- * `user:USER:NAME.service`. It has no slash, so it is no file argument, and hubs of 0.6 accept it as the name of a unit.
+ * Names, paths and commands for user units, which are services under a user's own systemd instance (`systemctl
+ * --user`).
+ *
+ * Rollcall calls such a unit `user:USER:NAME.service`. That name contains no slash, so commands do not mistake it for a
+ * file, and hubs of release 0.6 accept it as a unit name.
  */
 
 export interface UserUnit {
-  /** The name of the user, or the id of one whose name does not fit. */
+  /** The user's name, or the numeric id if the name is too long or contains unsupported characters. */
   readonly user: string;
-  /** As `systemctl --user` takes it. */
+  /** The name of the service, as `systemctl --user` expects it. */
   readonly name: string;
 }
 
@@ -33,18 +36,24 @@ export function isUserUnit(unit: string): boolean {
   return UNIT.test(unit);
 }
 
-/** Returns Rollcall's name for a service of this user, or `undefined` if the user has given it a name that does not fit. */
+/**
+ * Returns Rollcall's name for a service of this user, or `undefined` if the service's name is too long, contains
+ * unsupported characters or does not end in `.service`.
+ */
 export function formatUserUnit({ name: user, uid }: Pick<Account, 'name' | 'uid'>, name: string): string | undefined {
   const unit = `user:${USER.test(user) ? user : uid}:${name}`;
   return isUserUnit(unit) ? unit : undefined;
 }
 
-/** Returns the name by which the unit's own systemd knows it. */
+/** Returns the name by which systemd knows a unit: without `user:USER:` for a user unit, and otherwise unchanged. */
 export function localNameOf(unit: string): string {
   return parseUserUnit(unit)?.name ?? unit;
 }
 
-/** Returns the user id and the service of a control group below a user's systemd, or `undefined` for any other group. */
+/**
+ * Returns the user id and the service name of a control group under a user's systemd, or `undefined` for any other
+ * control group.
+ */
 export function parseUserControlGroup(path: string): { readonly uid: number; readonly name: string } | undefined {
   const [, uid, name] = CONTROL_GROUP.exec(path) ?? [];
   return name === undefined ? undefined : { uid: Number(uid), name };
@@ -82,7 +91,7 @@ export function userUnitDirectoriesOf(account: Account): string[] {
 /** The values of the specifiers `%E`, `%S` and `%t`, and of any others that are known. See systemd.unit(5). */
 export type Specifiers = Readonly<Record<'E' | 'S' | 't', string>> & Readonly<Record<string, string | undefined>>;
 
-/** Returns the specifiers that depend on who runs the systemd: this user, or without one the system. */
+/** Returns the specifiers whose values depend on the systemd instance: that of `owner`, or by default the system's. */
 export function specifiersOf(owner?: Account): Specifiers {
   if (owner === undefined) return { E: '/etc', S: '/var/lib', t: '/run' };
   const { home, name, uid } = owner;
@@ -112,8 +121,8 @@ export function journalctlWords(unit: string): string[] {
 }
 
 /**
- * Returns a command for root that makes the user's systemd read its unit files again, and succeeds if that is not running.
- * It becomes that user before it contacts the user's systemd.
+ * Returns a command, to be run as root, that makes the user's systemd reload its unit files. The command succeeds
+ * without doing anything if that systemd is not running. It drops to the user's privileges before it connects.
  */
 export function userDaemonReloadOf(owner: Account): string[] {
   const asUser = `setpriv --reuid=${owner.uid} --regid=${owner.gid} --clear-groups`;

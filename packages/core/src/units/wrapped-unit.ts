@@ -1,8 +1,12 @@
-/** A unit with a wrapper: whether it can have one, its drop-in, and the settings that a restart by the wrapper leaves out. */
+/**
+ * Helpers for systemd units whose program is started by the wrapper, `rollcall run`, which passes the program its
+ * secret and restarts it during a rotation. They decide whether a unit can be wrapped, locate the drop-in that wraps
+ * it, and list the settings that systemd would apply in a restart but the wrapper does not.
+ */
 import type { Command } from './syntax.ts';
 import type { Properties } from './unit-kind.ts';
 
-/** Why `rollcall run` cannot start the program of a unit, or `undefined` if it can. */
+/** Returns why `rollcall run` cannot start the unit's program, as a clause for a message, or `undefined` if it can. */
 export function findWrapperObstacle(properties: Properties, commands: readonly Command[]): string | undefined {
   const { Type, RootDirectory, RootImage, RemainAfterExit } = properties;
   const obstacles: (readonly [applies: boolean, reason: string])[] = [
@@ -18,11 +22,15 @@ export function findWrapperObstacle(properties: Properties, commands: readonly C
   return obstacles.find(([applies]) => applies)?.[1];
 }
 
-/** systemd applies drop-ins in the order of their names, and this one must follow override.conf. */
+/**
+ * Returns the path of the drop-in that wraps a unit. Its name begins with `zz` because systemd applies drop-ins in the
+ * order of their names, and this one must come after override.conf.
+ */
 export function wrapperDropInOf(unit: string): string {
   return `/etc/systemd/system/${unit}.d/zz-rollcall.conf`;
 }
 
+/** The settings that take effect only when systemd itself starts or stops the unit. */
 const SETTINGS = [
   'LoadCredential',
   'LoadCredentialEncrypted',
@@ -33,11 +41,15 @@ const SETTINGS = [
   'ExecStopPost',
 ];
 
+/**
+ * Returns the names of the unit's settings that the wrapper does not apply when it restarts the program. `settings` are
+ * the lines of `[Service]`, in order. A setting whose last value is empty has been reset, and is not listed.
+ */
 export function listUnhonored(settings: readonly (readonly [key: string, value: string])[]): string[] {
   return SETTINGS.filter((name) => settings.findLast(([key]) => key === name)?.[1]);
 }
 
-/** It ends with a command. */
+/** Returns the warning about those settings. It ends with a command, so do not append punctuation. */
 export function describeUnhonored(unit: string, names: readonly string[]): string {
   const word = unit.includes('\\') ? `'${unit}'` : unit;
   return `The wrapper of ${unit} restarts its program without applying ${names.map((name) => `${name}=`).join(' and ')}. To let systemd restart it, run this on its host: rollcall service connect ${word} --unwrap`;

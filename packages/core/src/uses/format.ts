@@ -1,8 +1,11 @@
-/** The formats that an operator can declare for generated values. */
+/**
+ * Parses the formats that an operator can declare for a secret, such as `hex:32` or `uuid`, and generates random values
+ * in them. The hub uses the format when it creates the next version of the secret.
+ */
 import { limits } from '../limits.ts';
 import type { Random } from '../ports.ts';
 
-/** For each position of a value, the characters that it can have. */
+/** A format has one entry per character of a value. Each entry lists the characters allowed at that position. */
 export type Format = readonly string[];
 
 export const DIGITS = '0123456789';
@@ -11,7 +14,7 @@ export const UPPER: string = LOWER.toUpperCase();
 export const ALPHANUMERIC: string = UPPER + LOWER + DIGITS;
 export const HEX: string = `${DIGITS}abcdef`;
 
-/** A random UUID has 122. */
+/** The minimum entropy of a format. It is low enough for a random UUID, which has 122 bits. */
 const MIN_BITS = 120;
 const MAX_SIZE = 512;
 
@@ -20,6 +23,7 @@ export const UUID: Format = Array.from(
   (mark) => ({ x: HEX, y: '89ab' })[mark] ?? mark,
 );
 
+/** The formats that take a size. The size is in bytes for hex and base64, and in characters for `alphanumeric`. */
 const sized: ReadonlyMap<string, (size: number) => Format> = new Map<string, (size: number) => Format>([
   ['hex', (bytes) => repeat(HEX, bytes * 2)],
   ['HEX', (bytes) => upperCase(repeat(HEX, bytes * 2))],
@@ -30,7 +34,10 @@ const sized: ReadonlyMap<string, (size: number) => Format> = new Map<string, (si
   ['alphanumeric', (length) => repeat(ALPHANUMERIC, length)],
 ]);
 
-/** Reads `[PREFIX+]KIND[:SIZE[:ALPHABET]]`. Returns `undefined` for any other text. */
+/**
+ * Parses `[PREFIX+]KIND[:SIZE[:ALPHABET]]`, such as `sk_+hex:32` or `chars:40:a-z0-9`. Returns `undefined` for any
+ * other text, and for a size above 512. It does not check that the format is strong enough; `isGuessable` does.
+ */
 export function parseFormat(text: string): Format | undefined {
   const whole = parseKind(text);
   if (whole !== undefined) return whole;
@@ -49,7 +56,7 @@ function parseKind(text: string): Format | undefined {
   return kind === 'chars' ? repeat(expandRanges(alphabet), size) : undefined;
 }
 
-/** Drops repeated characters, which would be more likely than the others. */
+/** Expands ranges such as `a-z`, and removes repeated characters, which would be more likely than the others. */
 function expandRanges(alphabet: string): string {
   const expanded = alphabet.replaceAll(/[a-z]-[a-z]|[A-Z]-[A-Z]|\d-\d/g, (range) => {
     const first = ALPHANUMERIC.indexOf(range.charAt(0));
@@ -59,15 +66,20 @@ function expandRanges(alphabet: string): string {
   return [...new Set(expanded)].join('');
 }
 
+/** Returns a format of `length` characters, all from the same alphabet. */
 export function repeat(alphabet: string, length: number): Format {
   return Array.from({ length }, () => alphabet);
 }
 
+/** Returns the format with all letters in upper case. */
 export function upperCase(format: Format): Format {
   return format.map((alphabet) => alphabet.toUpperCase());
 }
 
-/** The characters with which unpadded base64 of this length can end, if it has unused bits. Strict decoders check them. */
+/**
+ * Returns the characters with which unpadded base64 of this length can end, or `undefined` if there is no such
+ * restriction. The unused bits of the last character must be zero, and strict decoders check that.
+ */
 export function lastOfBase64(length: number): string | undefined {
   return [undefined, undefined, 'AQgw', 'AEIMQUYcgkosw048'][length % 4];
 }
@@ -82,11 +94,13 @@ function padded(format: Format): Format {
   return [...format, ...repeat('=', (4 - (format.length % 4)) % 4)];
 }
 
+/** Returns whether a format is too weak: it has less than 120 bits of entropy, or fewer than 22 characters. */
 export function isGuessable(format: Format): boolean {
   const bits = format.reduce((sum, { length }) => sum + Math.log2(length), 0);
   return bits < MIN_BITS || format.length < limits.importedTokenMinCharacters;
 }
 
+/** Returns whether a value has the length of the format, and an allowed character at every position. */
 export function hasFormat(value: string, format: Format): boolean {
   return value.length === format.length && format.every((alphabet, at) => alphabet.includes(value.charAt(at)));
 }
@@ -96,12 +110,15 @@ export function generateValue(format: Format, random: Random): string {
   return format.map((alphabet, at) => pick(at === 0 ? withoutHyphen(alphabet) : alphabet, random)).join('');
 }
 
-/** Many programs take an argument that begins with a hyphen for an option, and then fail to start. */
+/**
+ * Removes the hyphen, unless it is the only character. Many programs treat an argument that begins with a hyphen as an
+ * option, and then fail to start.
+ */
 function withoutHyphen(alphabet: string): string {
   return alphabet.replace('-', '') || alphabet;
 }
 
-/** Skips the highest bytes, which would favor the start of the alphabet. */
+/** Picks a character uniformly at random. The highest byte values are discarded to avoid modulo bias. */
 function pick(alphabet: string, random: Random): string {
   for (;;) {
     const byte = random(1)[0] as number;

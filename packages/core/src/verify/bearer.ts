@@ -1,6 +1,8 @@
 /**
- * Verifies heartbeat bearers: host tokens that are derived from the master key for one host and incarnation. Every
- * request takes the same work, and all failures give the same error.
+ * Verifies heartbeat bearers, the `rcb_` tokens with which hosts can authenticate. A bearer is derived from the
+ * fleet-wide master key, the host's id and its incarnation (a counter that invalidates the host's earlier credentials
+ * when it increases). Every verification does the same work and all failures give the same error, so an attacker learns
+ * nothing from a rejection.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { joinNul, utf8 } from '../bytes.ts';
@@ -10,9 +12,16 @@ import { isHostId } from '../keys/names.ts';
 import { HmacSha256, SHA256_BYTES, sha256Hex, writeLatin1 } from '../keys/sha256.ts';
 import { limits } from '../limits.ts';
 
-/** Returns the version of the master key that the bearer was derived from; throws `unauthenticated`. */
+/**
+ * Returns the version of the master key from which `presented` was derived for this host and incarnation. Throws
+ * `unauthenticated` if no version matches or an argument is malformed.
+ */
 export type BearerVerifier = (host: string, incarnation: number, presented: string) => { readonly version: number };
 
+/**
+ * Returns a verifier that accepts bearers derived from any of these versions of the master key. Throws `TypeError` for
+ * more than two versions, or for a duplicate version.
+ */
 export function createBearerVerifier(masterVersions: readonly MasterVersion[]): BearerVerifier {
   if (masterVersions.length > limits.acceptedVersions) throw new TypeError('bearer verifier: more than two versions');
   if (new Set(masterVersions.map(({ version }) => version)).size !== masterVersions.length) {
@@ -36,7 +45,7 @@ export function createBearerVerifier(masterVersions: readonly MasterVersion[]): 
   };
 }
 
-/** Verifies a single bearer. For more, use `createBearerVerifier`. */
+/** Verifies a single bearer, as a `BearerVerifier` does. To verify many, reuse the result of `createBearerVerifier`. */
 export function verifyBearer(
   masterVersions: readonly MasterVersion[],
   host: string,
@@ -46,10 +55,14 @@ export function verifyBearer(
   return createBearerVerifier(masterVersions)(host, incarnation, presented);
 }
 
+/** The id that is used in place of an invalid host id, so that the verification still does the same work. */
 const DECOY_HOST = '0';
 const MAX_INCARNATION_DIGITS = 16;
 
-/** Computes `deriveHostKey(master, 'heartbeat', host, incarnation)` for one version, without allocating memory. */
+/**
+ * Creates the reusable state for one version of the master key. Its `derive` writes the equivalent of
+ * `deriveHostKey(master, 'heartbeat', host, incarnation)` to `expected`, without allocating memory.
+ */
 function createSlot(masterVersion: MasterVersion) {
   assertMasterVersion(masterVersion);
   const { prefix, hasIncarnation } = messageForm(masterVersion);
@@ -96,7 +109,7 @@ function createBearerReader() {
   const checked = prefixed.subarray(0, PREFIX.length + SHA256_BYTES);
   return {
     value: prefixed.subarray(PREFIX.length, PREFIX.length + SHA256_BYTES),
-    /** Whether `presented` is a well-formed bearer with a correct checksum. */
+    /** Decodes `presented` into `value`, and returns whether it is well formed and has a correct checksum. */
     read(presented: unknown): boolean {
       const text = typeof presented === 'string' ? presented.trim() : '';
       const isWellFormed = BEARER.test(text);

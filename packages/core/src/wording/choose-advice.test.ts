@@ -27,7 +27,7 @@ function explain(finding: Finding): string {
   return fillFacts(`${cause} ${advice}`, problem, 'api', Date.parse(NOW));
 }
 
-it('advises waiting exactly for the blockers that the verdict lets wait', () => {
+it('advises waiting for exactly those blockers that the verdict expects to clear by themselves', () => {
   const disagree = (finding: Finding) => (remedyOf(finding).kind === 'wait') === needsFix(finding);
   const unlessReported = errors.filter(({ problem }) => problem !== 'token_file_restart_waiting');
   expect([...blockers, ...unlessReported].filter(disagree)).toEqual([]);
@@ -74,7 +74,7 @@ it('names the error of a file as the cause, with its path and its own remedy', (
 describe('a blocker that is stuck', () => {
   const finding = { code: 'scan_pending', who: 'web-1' };
 
-  it('says for how long, and gets a command', () => {
+  it('says how long it has been stuck, and suggests a command', () => {
     expect(toRemedyRow(finding, 'api')).toEqual({ kind: 'wait', commands: [], options: [] });
     expect(explain({ ...finding, ...STUCK })).toMatch(/^Stuck for 47 min,/);
     expect(toRemedyRow({ ...finding, ...STUCK }, 'api')).toMatchObject({
@@ -84,7 +84,7 @@ describe('a blocker that is stuck', () => {
   });
 });
 
-it('offers to settle a single request, and quotes the name of its caller', () => {
+it('offers to accept a single request, and quotes the name of its caller', () => {
   const call = { code: 'caller_not_switched', who: 'web-1/api', address: '192.0.2.7', at: NOW, until: NOW };
   const optionsFor = (userAgent: string) => toRemedyRow({ ...call, userAgent }, 'api').options.map(formatFix);
   expect(optionsFor('curl/8.5.0')).toEqual([
@@ -97,7 +97,7 @@ it('offers to settle a single request, and quotes the name of its caller', () =>
   expect(optionsFor('x` `rm')).toEqual(['rollcall rotation accept api caller_not_switched CALL --reason TEXT']);
 });
 
-it('wraps a caller on its own host, and not on that of the service', () => {
+it('advises wrapping a caller on its own host, and not on the host of the service', () => {
   const call = { code: 'old_version_used', who: 'control/api', address: '192.0.2.7' };
   expect(toRemedyRow({ ...call, place: 'web-1' }, 'api').options).toMatchObject([{ command: 'run', host: 'web-1' }]);
   expect(toRemedyRow(call, 'api').options[0]).not.toHaveProperty('host');

@@ -1,4 +1,8 @@
-/** Chooses the cause and the one remedy of a blocker or an unverified item. */
+/**
+ * Chooses the advice to show for a problem in a rotation: one sentence about its cause, and one remedy. A problem is
+ * either a blocker, which keeps a phase from finishing, or an unverified item, which Rollcall cannot observe and an
+ * operator must confirm. The texts are templates with placeholders in braces, which `problems.ts` fills in.
+ */
 
 import { agentRows } from '../error-rows/agent.ts';
 import { checkRows } from '../error-rows/checks.ts';
@@ -25,7 +29,10 @@ import { fixOfClusterCopy, isWorkload, WORKLOAD_FIX } from './workloads.ts';
 type ErrorRow = readonly [status: number, exit: number, text: string, hint: string | Remedy, retry?: 'retry'];
 type ErrorRows = Readonly<Record<string, ErrorRow>>;
 
-/** The errors that an agent reports as the cause of a blocker, and the repair that a hint without commands needs. */
+/**
+ * The tables of errors that an agent can report as the cause of a blocker. Each comes with the kind of repair that
+ * applies if an error's hint is plain text without commands.
+ */
 const causeRows: readonly (readonly [ErrorRows, Repair])[] = [
   [agentRows, 'host'],
   [checkRows, 'program'],
@@ -38,7 +45,7 @@ const causeRows: readonly (readonly [ErrorRows, Repair])[] = [
   [unitRows, 'host'],
 ];
 
-/** These blockers are only the symptom of an error in a token file or a service, if the agent reports one. */
+/** Blockers that are only a symptom if the agent also reports an error for the token file or the service. */
 const SYMPTOMS: ReadonlySet<string> = new Set(['token_file_outdated', 'token_file_not_reloaded', 'service_not_probed']);
 
 const awaitedCaller: Advice = [
@@ -60,10 +67,16 @@ const ACCEPT_CALL = option(
     ...WITH_REASON,
   ),
 );
-/** Only an operator can tell one request from the first run of a weekly job. */
+/** Offers to accept one call. Only an operator can tell a single request from the first run of a weekly job. */
 const SINGLE_REQUEST = text`If {version} came from a single request, such as a test with curl, run ${ACCEPT_CALL}.`;
 
-/** Returns the cause of a problem, with facts in braces, and its remedy. A code of a newer hub gets general advice. */
+/**
+ * Returns the cause of a problem, with placeholders in braces, and its remedy.
+ *
+ * An error that the agent has reported as the root cause takes precedence over the problem's own code. An unknown code
+ * from a newer hub gets general advice. The remedy is adjusted if a wait has lasted far too long, if the problem is in
+ * Kubernetes, or if the version has leaked.
+ */
 export function adviceOf(problem: Problem): Advice {
   const [cause, ofCode] = adviceOfError(problem) ?? adviceOfCode(problem);
   const mayBeSingleRequest = problem.accepted === undefined && nameLastCall(problem) !== undefined;
@@ -74,7 +87,10 @@ export function adviceOf(problem: Problem): Advice {
   return [cause, problem.isLeaked === true ? remedyAfterLeak(problem.code, remedy) : remedy];
 }
 
-/** Returns the advice for the error that the agent has reported, which is the root cause of the blocker. */
+/**
+ * Returns the advice for the error that the agent has reported as the root cause of a blocker, or `undefined` if there
+ * is no such error.
+ */
 function adviceOfError({ code, problem = '', place, tokenFile, path }: Problem): Advice | undefined {
   const error = findError(problem);
   if (error === undefined) return undefined;
@@ -102,6 +118,7 @@ function findError(code: string): Advice | undefined {
   return undefined;
 }
 
+/** Turns the hint of an error that normally clears by itself into the remedy for when it does not. */
 function toRepair(hint: Remedy): Remedy {
   return repair('program')`${hint.text} For details, run ${AGENT_STATUS} on {host}.`;
 }
@@ -110,7 +127,7 @@ const REVOKE_OR_RELOAD = repair(
   'external',
 )`If you supplied the new version, revoke {version} in the system that issued it. Otherwise, make the server reload its files. Then run ${SERVICE_CHECK} on the host that runs the check.`;
 
-/** Returns the advice for a failed check. The cause of a wrong answer also names the version. */
+/** Returns the advice for a failed check command. If a version was wrongly accepted or rejected, the cause says so. */
 function adviceOfCheck(code: string, problem: string, [cause, remedy]: Advice): Advice {
   const answer = code === 'version_rejected' || code === 'version_accepted' ? serviceAdvice[code]?.[0] : undefined;
   return [answer ?? cause, code === 'version_accepted' && problem === 'check_failed' ? REVOKE_OR_RELOAD : remedy];
@@ -140,11 +157,14 @@ function adviceOfBlocker(problem: Problem): Advice {
       `${cause} This host writes the store {place}.`,
       { ...remedy, text: text`${remedy.text} ${TAKE_OVER_STORE}` },
     ];
-  // Time does not clear an error, even one that this release does not know.
+  // Waiting does not clear an error, even one that this release does not know.
   return [cause, remedy.kind === 'wait' && needsFix(problem) ? (remedy.ifStuck ?? remedy) : remedy];
 }
 
-/** Returns the remedy for a copy or a caller in Kubernetes, where the commands for a host do not apply. */
+/**
+ * Returns the remedy for a copy or a caller in Kubernetes, where the commands for a host do not apply. Returns
+ * `undefined` for any other problem.
+ */
 function remedyInCluster({ code, place = '', until, address = '' }: Problem): Remedy | undefined {
   const inManifest = repair('program');
   if (code === 'copy_found') {
@@ -155,7 +175,7 @@ function remedyInCluster({ code, place = '', until, address = '' }: Problem): Re
   if (code === 'old_version_used')
     return inManifest`${WORKLOAD_FIX} If {version} stays unused, the phase can end at {until}.`;
   if (code !== 'caller_not_switched') return undefined;
-  // The search or the store may already know why the workload is behind.
+  // The scan or the store may already show why the workload still sends the old version.
   return until === undefined
     ? inManifest`${WORKLOAD_FIX} This item clears when the workload next calls with the new version.`
     : wait`If a copy or an old pod of this workload is listed, fix that. The hub waits for the workload’s next call until {until}.`;

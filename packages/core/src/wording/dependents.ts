@@ -1,4 +1,8 @@
-/** A dependent of a secret in words. */
+/**
+ * Describes the dependents of a secret and their problems in words, for the command line and the dashboard. A dependent
+ * is a service, a secret store or an issuer (the agent component that manages a database login or an API key) that
+ * relies on the secret.
+ */
 import { type Dependent, dependentId, UNLISTED } from '../dependents/dependent.ts';
 import { agentRows } from '../error-rows/agent.ts';
 import { checkRows } from '../error-rows/checks.ts';
@@ -17,7 +21,7 @@ import { subjectOfCause } from './subjects.ts';
 
 type Row = Omit<Dependent, 'sinceMs'>;
 
-/** Such as `service api on web-1`. Contains text from hosts. */
+/** Returns a dependent's display name, such as `service api on web-1`. It contains untrusted text from hosts. */
 export function nameDependent({ kind, name, path, host, pool, uri, count }: Row): string {
   if (host === null && name === UNLISTED)
     return `${count === undefined ? 'unlisted dependents' : `${count} more ${kind}s`}${pool === null ? '' : ` of pool ${pool}`}`;
@@ -29,6 +33,7 @@ const retire = '`rollcall secret retire-dependent SECRET DEPENDENT --reason TEXT
 const askAgent = 'Run `rollcall agent status` on HOST.';
 const probe = 'Run `rollcall agent probe` on HOST, and make the service check requests against its token file.';
 
+/** The description and the fix for each problem code. `describeDependent` fills in SECRET, HOST and DEPENDENT. */
 const texts: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new Map([
   [
     'store_orphaned',
@@ -86,7 +91,10 @@ const texts: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new
   ['report_missing', ['Its host has not reported since it rejoined.', askAgent]],
 ]);
 
-/** The errors that a dependent can have. The whole table would be a fifth of the dashboard's size. */
+/**
+ * The description and the fix for each error that an agent can report for a dependent. Only these tables are imported,
+ * because the complete table of errors would be a fifth of the dashboard's size.
+ */
 const reported: ReadonlyMap<string, readonly [sentence: string, fix: string | Remedy]> = new Map(
   Object.entries({
     ...agentRows,
@@ -103,7 +111,10 @@ const reported: ReadonlyMap<string, readonly [sentence: string, fix: string | Re
   }).map(([code, row]) => [code, [row[2], row[3]]]),
 );
 
-/** What is wrong, and the next step; `undefined` if nothing is. Commands are in backticks. */
+/**
+ * Returns a sentence about a dependent's problem and the fix for it, or `undefined` if it has no problem. Commands are
+ * in backticks. An unknown problem code gets a general description.
+ */
 export function describeDependent(row: Row): { readonly sentence: string; readonly fix: string } | undefined {
   const { problem, cause, health } = row;
   if (problem === null) return undefined;

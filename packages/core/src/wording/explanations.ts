@@ -1,4 +1,11 @@
-/** Gives the cause and the remedy of each blocker of a rotation, and of each problem that keeps a fleet from being ready. */
+/**
+ * The texts that explain each blocker of a rotation, and each problem that keeps a fleet from being ready to rotate. A
+ * blocker keeps a phase from finishing. `choose-advice.ts` selects an entry by its code.
+ *
+ * Each entry is a cause and a remedy. The template tag of the remedy says what resolves the problem: `wait` (time),
+ * `waitOr` (time, with another remedy if it is stuck), `run` (the commands), `repair` (manual work by an operator), or
+ * `decide` (an operator's choice).
+ */
 
 import type { Advice } from '../remedies/remedy.ts';
 import { decide, repair, run, wait, waitOr } from '../remedies/remedy.ts';
@@ -36,7 +43,7 @@ const askAgent = repair('host')`Run ${AGENT_STATUS} on the host, and fix what it
 const awaitAgent = waitOr(askAgent)`Wait a few heartbeats.`;
 const probeListener = repair('host')`Check which program listens on that port: run ${AGENT_PROBE} on the host.`;
 
-/** `fillFacts` replaces the words in braces. */
+/** The cause and the remedy for each code. `fillFacts` replaces the placeholders in braces. */
 export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
   host_not_joined: [
     'The host has not joined yet.',
@@ -414,7 +421,7 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
   token_unassigned: ['This token is not assigned to any host or caller.', decide`Assign it: ${ASSIGN}.`],
 };
 
-/** Replaces `blockerAdvice` for a service, which has no listener of the agent. */
+/** Overrides `blockerAdvice` if the blocker concerns a service. The general texts refer to the agent's listener. */
 export const serviceAdvice: Partial<typeof blockerAdvice> = {
   any_token_accepted: [
     'The service accepts any token.',
@@ -434,7 +441,10 @@ export const serviceAdvice: Partial<typeof blockerAdvice> = {
   ],
 };
 
-/** Completes "Waiting for". A program that waits for its turn to re-encrypt is named instead. */
+/**
+ * For each blocker that lasts for a period, the words that complete "Waiting for". `reencryption_pending` has no entry,
+ * because the text identifies the program that is waiting to re-encrypt instead.
+ */
 export const periods: Readonly<Record<Exclude<TimedCode, 'reencryption_pending'>, string>> = {
   quiet_window: 'late uses of the old credential',
   pool_hosts_returning: 'hosts that joined after the backup',

@@ -21,7 +21,7 @@ function copies(who: string, pid: number, ...places: string[]): Groupable {
   };
 }
 
-it('lists each place once, and the rarest first', () => {
+it('lists each location once, and the rarest first', () => {
   expect(say('{place}{more}', [copies('a', 7, '/app.env'), copies('b', 8, '/app.env', CRON)])).toEqual([
     `b: ${CRON}`,
     'a,b: process app',
@@ -29,7 +29,7 @@ it('lists each place once, and the rarest first', () => {
   ]);
 });
 
-it('keeps the unusual place among thousands, also if each host has a path of its own', () => {
+it('keeps the unusual location among thousands, even if each host has a path of its own', () => {
   const grouping = createGrouping<Groupable>();
   for (let n = 1; n <= 3_000; n += 1) grouping.add(copies(`web-${n}`, n, `/releases/${n}/.env`));
   grouping.add(copies('worker', 1, CRON));
@@ -42,7 +42,7 @@ it('counts the names that it leaves out', () => {
   expect(grouping.list(2).groups).toMatchObject([{ names: ['a', 'b'], size: 3 }]);
 });
 
-it('names the id of a single process only', () => {
+it('includes a process id only for a single process', () => {
   const workers = { ...copies('a', 7), more: 1, others: [{ place: 'app', pid: 8 }] };
   expect(say('{place}', [copies('a', 7)])).toEqual(['a: process app (PID 7)']);
   expect(say('{place}', [workers])).toEqual(['a: process app']);

@@ -1,4 +1,10 @@
-/** Groups blockers by cause and place. The rarest group comes first, because operators are most likely to overlook it. */
+/**
+ * Groups the blockers of a rotation by cause and location, so that a problem on many hosts is shown once. It also
+ * groups unverified items, which are things that Rollcall cannot observe.
+ *
+ * Groups that need an operator come first. Within that order the rarest group comes first, because operators are most
+ * likely to overlook it.
+ */
 import { needsFix } from '../rotation/model/verdict.ts';
 import { isServiceName, type Problem } from './problem.ts';
 
@@ -8,39 +14,46 @@ export interface Groupable extends Omit<Problem, 'names'> {
   readonly accepted?: { readonly at: string };
 }
 
-/** `at` and `until` are the latest of the group. Only a single process has a `pid`. */
+/**
+ * The rows that share a cause, with the affected hosts or services in `names`. `at` and `until` are the latest times in
+ * the group. `pid` is set only if the group consists of a single row.
+ */
 export type Group<Row extends Groupable> = Omit<Row, 'who' | 'others'> & {
   names: string[];
-  /** The number of names, which stays when the hub shortens the list. */
+  /** The total number of names, even if the hub has shortened the list. */
   size: number;
   isProcess?: boolean;
   earliestAt?: string;
 };
 
+/** Builds groups incrementally. */
 export interface Grouping<Row extends Groupable> {
   readonly add: (row: Row) => void;
-  /** The first `most` groups, each with at most as many names. */
+  /** Returns the first `most` groups, each with at most `most` names, and the total number of groups. */
   readonly list: (most?: number) => { groups: Group<Row>[]; total: number };
 }
 
+/** What has been collected for one group so far. */
 interface Tally {
   latest: Groupable;
   earliestAt: string | undefined;
   until: string | undefined;
   rows: number;
   readonly names: Set<string>;
+  /** 1 if the problem needs an operator or is stuck, and has not been accepted. Otherwise 0. */
   readonly urgency: number;
-  /** Shared by the groups that look alike. */
+  /** The number of hosts or programs in all groups with the same `patternOf`. Those groups share this object. */
   readonly alike: { count: number };
 }
 
+/** Returns all groups of these rows, in display order. */
 export function groupBlockers<Row extends Groupable>(rows: readonly Row[]): Group<Row>[] {
   const grouping = createGrouping<Row>();
   for (const row of rows) grouping.add(row);
   return grouping.list().groups;
 }
 
-/** Takes one row at a time, so that the hub can answer heartbeats in between. */
+/** Returns an empty grouping. It accepts one row at a time, so that the hub can answer heartbeats in between. */
 export function createGrouping<Row extends Groupable>(): Grouping<Row> {
   const tallies = new Map<string, Tally>();
   const patterns = new Map<string, Tally['alike']>();
@@ -87,7 +100,10 @@ export function createGrouping<Row extends Groupable>(): Grouping<Row> {
   };
 }
 
-/** A host has one blocker for all of its copies. An older hub names only the first copy. */
+/**
+ * Splits a blocker into one row per copy of the secret, because a host has a single blocker for all its copies. Copies
+ * that are counted but not listed become one `many_copies` row. An older hub lists only the first copy.
+ */
 function splitByPlace(row: Groupable): Groupable[] {
   if (row.others === undefined) return [row];
   const { others, more = 0, ...first } = row;
@@ -96,7 +112,7 @@ function splitByPlace(row: Groupable): Groupable[] {
   return [first, ...others.map((copy) => ({ ...shared, ...copy })), ...unnamed];
 }
 
-/** Everything that changes the sentence or its fix, except for times and process ids. */
+/** Returns the key of a row's group: everything that affects its description or fix, except times and process ids. */
 function keyOf(row: Groupable): string {
   const { who, code, version, address, userAgent, accepted, until, stuckSince } = row;
   const cause = [code, version, accepted?.at, until === undefined, stuckSince === undefined];
@@ -106,7 +122,10 @@ function keyOf(row: Groupable): string {
   return JSON.stringify([cause, form, problem, tokenFile, place, waitsFor, count, more]);
 }
 
-/** Paths that differ only in a number or in the host's name come from one playbook, so none of them is unusual. */
+/**
+ * Returns a key that similar groups share, for judging how rare a group is. Paths that differ only in a number or in
+ * the host's name probably come from one playbook, so none of them is unusual.
+ */
 function patternOf({ who, code, problem, tokenFile, place = '', userAgent }: Groupable): string {
   const path = place.replaceAll(`/${who}`, '/').replaceAll(/\d+/g, '0');
   return JSON.stringify([code, problem, tokenFile, userAgent ?? path]);

@@ -1,4 +1,8 @@
-/** The plan of a rotation in words, for the command line and the dashboard. */
+/**
+ * Describes the plan of a rotation in words, for the command line and the dashboard. A plan is the hub's prediction of
+ * a rotation that would start now: who uses the secret, what restarts, what would block it, and how long it takes. The
+ * file also describes the results of a rehearsal, a trial rotation that always rolls back.
+ */
 
 import { runRows } from '../error-rows/run.ts';
 import { formatText } from '../remedies/fill.ts';
@@ -19,7 +23,7 @@ import { nameOf, type Problem } from './problem.ts';
 import { readinessWords } from './summary.ts';
 import { describeUnconnectedCallers, type ShownCaller } from './unconnected-callers.ts';
 
-/** `planAnswer` in protocol describes the fields. */
+/** The hub's plan for a rotation. `planAnswer` in the protocol package describes the fields. */
 export interface Plan {
   readonly secret: string;
   readonly kind?: string;
@@ -55,6 +59,7 @@ export interface Plan {
   };
 }
 
+/** Returns one sentence that says whether a rotation of the secret is ready to start. */
 export function describeOutcome(plan: Plan): string {
   const readiness = evaluatePlan(plan);
   if (readiness === 'fixed') return `${printable(plan.secret)} is a fixed value, and is never rotated.`;
@@ -64,23 +69,30 @@ export function describeOutcome(plan: Plan): string {
   return `A rotation of ${printable(plan.secret)} ${readinessWords[readiness].replace('warnings', warnings)}${but}.`;
 }
 
-/** Whether only Rollcall's agents have the credential. */
+/**
+ * Returns whether the plan is for a credential that only Rollcall uses: the master key, the certificate authority or an
+ * auth method.
+ */
 export function isOfAgents({ secret, kind }: Plan): boolean {
   return secret === 'master' || kind === 'authority' || kind === 'auth_method';
 }
 
-/** Whether programs have the secret without sending it to each other. */
+/** Returns whether programs use the secret without sending it to each other, as with a signing or encryption key. */
 export function isOnlyHeld({ kind }: Plan): boolean {
   return findProfileNamed(kind)?.isSent === false;
 }
 
-/** Whether programs send the secret to the fleet's own services. */
+/** Returns whether the secret is a token that the hub generates, and that programs send to the fleet's own services. */
 export function isFleetToken({ kind }: Plan): boolean {
   const profile = findProfileNamed(kind);
   return profile?.isSent === true && profile.source === 'hub';
 }
 
-/** A text without a label continues the one before it. The texts contain names that hosts and callers chose. */
+/**
+ * Returns the plan as rows of a label and a text, without the rows whose text is empty. A row with an empty label
+ * continues the previous row. `formatNames` joins a list of names for display. The texts contain untrusted names from
+ * hosts and callers.
+ */
 export function describePlan(
   plan: Plan,
   formatNames: (names: readonly string[]) => string,
@@ -120,7 +132,7 @@ export function describePlan(
     ...labeled('refused', isFleetToken(plan) ? describeRefusals(restarts, plan.duration.switchMs) : []),
     ...describeWrappers(plan, list),
     ['login', describeLogin(plan)],
-    ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],
+    ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_PASS : ''],
     ['duration', `${plan.originalLogin?.legs === 2 ? 'for each pass, ' : ''}${describeDuration(plan)}`],
     [
       'destroys',
@@ -146,6 +158,7 @@ function describeFormatChange({ secret, formatChange, formatRisk }: Plan): strin
   return `${to === 'rcf' ? 'rcf_…' : to}, which differs from the current format. If programs need a particular format: \`${command}\``;
 }
 
+/** Returns one row per text, with the label on the first row only. */
 function labeled(label: string, texts: readonly string[]): (readonly [string, string])[] {
   return texts.map((text, at) => [at === 0 ? label : '', text]);
 }
@@ -168,7 +181,7 @@ function describeWrappers({ wrapped = [] }: Plan, list: (names: readonly string[
 const OTHER_LOGINS =
   'the program also checks credentials of its own. Those that it derives from this secret stop working when it restarts. If it then rejects such callers, the rotation stops unless you accept the risk callers_dropped';
 
-const SECOND_LEG =
+const SECOND_PASS =
   'the second pass starts automatically with `--auto all`, an unattended policy or the issuer setting `alternate: false`. Otherwise programs stay on the second login until the next rotation';
 
 function describeLogin({ originalLogin }: Plan): string {
@@ -181,6 +194,7 @@ function describeLogin({ originalLogin }: Plan): string {
     : `two passes: to a temporary login, then back to ${name} with a new password`;
 }
 
+/** Returns whether an operator must supply the new value for this kind of secret. */
 function needsValue(kind: Plan['kind']): boolean {
   return findProfileNamed(kind)?.source === 'operator';
 }
@@ -194,12 +208,12 @@ export function startFixOf({ kind, secret, hasExpiry }: Plan): Fix {
   return { command: 'rotation start', args: [secret, '--value-file', 'FILE', ...expiry], needsPerson: true };
 }
 
-/** Like `startFixOf`, as a command line. */
+/** Returns the command that starts the rotation of a plan, as a command line. */
 export function startOf(plan: Plan): string {
   return formatFix(startFixOf(plan));
 }
 
-/** Only for the kinds that `rotation start SECRET` alone does not start. */
+/** Returns how to start the rotation, or the empty string if `rollcall rotation start SECRET` is enough. */
 function describeStart(plan: Plan): string {
   const { kind } = plan;
   if (needsValue(kind)) return `create the new version, and run \`${startOf(plan)}\``;
@@ -225,19 +239,25 @@ function describeDuration({
 
 const DAY_MS = 86_400_000;
 
-/** In days, the default of 50 hours would be rounded down. */
+/**
+ * Formats a waiting time. Above one day, it uses hours unless the time is a whole number of days, because the default
+ * quiet window of 50 hours would otherwise be rounded down.
+ */
 function formatWindow(ms: number): string {
   return ms > DAY_MS && ms % DAY_MS !== 0 ? `${Math.ceil((24 * ms) / DAY_MS)} h` : formatSpan(ms);
 }
 
-/** The result of a rehearsal in words, for the command line and the dashboard. */
+/** Returns the result of a rehearsal in words, such as "passed" or "2 findings". A `null` outcome means running. */
 export function resultOf({ outcome, found }: { readonly outcome: string | null; readonly found: number }): string {
   if (outcome === 'completed') return found === 0 ? 'passed' : countOf(found, 'finding');
   const result = printable(outcome ?? 'running');
   return found === 0 ? result : `${result}, ${countOf(found, 'finding')}`;
 }
 
-/** Replaces the usual text for a caller, which says when the phase can end. Other findings keep their text. */
+/**
+ * Returns the text for a caller that sent the old version during a rehearsal. It replaces the usual text, which says
+ * when the phase can finish. Returns `undefined` for other findings, which keep their usual text.
+ */
 export function describeFinding({ code, userAgent, address, version }: Problem): string | undefined {
   if (code !== 'old_version_used') return undefined;
   const caller = `${userAgent || 'A program'} at ${address}`;

@@ -1,4 +1,8 @@
-/** Describes a blocker or an unverified item in words, for the command line, the dashboard and reports. */
+/**
+ * Describes a problem of a rotation in words, for the command line, the dashboard and reports. A problem is a blocker,
+ * which keeps a phase from finishing, or an unverified item, which Rollcall cannot observe. `describeProblem` chooses
+ * the templates, and `fillFacts` replaces their placeholders, such as `{version}`, with the problem's details.
+ */
 
 import { formatText, type Subject } from '../remedies/fill.ts';
 import type { Remedy } from '../remedies/remedy.ts';
@@ -11,15 +15,16 @@ import { formatRestart, onlyHostOf, subjectOf } from './subjects.ts';
 
 export interface Description {
   readonly remedy: Remedy;
-  /** The cause, with facts in braces for `fillFacts`. */
+  /** The cause, with placeholders in braces for `fillFacts`. */
   readonly cause: string;
-  /** The text of the remedy, with its commands in backticks, and facts in braces for `fillFacts`. */
+  /** The text of the remedy, with its commands in backticks, and placeholders in braces for `fillFacts`. */
   readonly advice: string;
 }
 
 /**
- * Returns the cause and the remedy of a problem. The commands are complete, but the facts are not filled in yet. Facts can
- * contain backticks, so a page must find the code spans first. `start` is set if no rotation is running.
+ * Returns the cause and the remedy of a problem. The commands are complete, but the placeholders are not filled in yet.
+ * Their values can contain backticks, so a page must find the code spans before it calls `fillFacts`. Pass `start` if
+ * no rotation is running, so that the advice uses the command that starts one.
  */
 export function describeProblem(problem: Problem, secret: string, start?: Subject['start']): Description {
   const [cause, remedy] = adviceOf(problem);
@@ -31,7 +36,10 @@ export function describeCause(problem: Problem, secret: string, nowMs: number): 
   return fillFacts(adviceOf(problem)[0], problem, secret, nowMs);
 }
 
-/** Replaces the facts in braces. The result contains text from hosts and callers, which may include control characters. */
+/**
+ * Replaces the placeholders in a template with the problem's details, and leaves unknown placeholders unchanged. The
+ * result contains untrusted text from hosts and callers, which may include control characters.
+ */
 export function fillFacts(template: string, problem: Problem, secret: string, nowMs: number): string {
   const { version, until, address, userAgent, tokenFile, problem: cause, stuckSince } = problem;
   const { place = '', pid, isProcess = pid !== undefined, more = 0 } = problem;

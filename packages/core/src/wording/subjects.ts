@@ -1,4 +1,9 @@
-/** Reads the names that a finding supplies for its commands, such as its host, unit and file. */
+/**
+ * Extracts the names that the commands in a remedy need, such as the host, unit and file, from a finding (a blocker of
+ * a rotation, an unverified item, or an error). Together those names are the `Subject` of the remedy. Many are parsed
+ * from `place`, the text in which a finding describes its location. The file also builds the remedies whose commands
+ * depend on that text.
+ */
 import type { Subject } from '../remedies/fill.ts';
 import { type Advice, type Placeholder, type Remedy, repair } from '../remedies/remedy.ts';
 import { connect, FILE as FILE_NAME, option, SCAN, UNIT as UNIT_NAME } from '../remedies/steps.ts';
@@ -17,11 +22,12 @@ interface Program {
   readonly file?: string | undefined;
 }
 
-// Hosts choose these names, so only plain ones count: none is a flag or closes a quote.
+// These names come from hosts and end up in shell commands, so only plain names match. None of them can be a flag or
+// close a quote.
 const UNIT = String.raw`compose:\w[\w-]*/\w[\w.-]*|(?:user:\w[\w@.-]*:)?\w[\w@.-]*\.service`;
 const FILE = String.raw`/[\w./@+-]+`;
 
-/** The forms in which the hub and the agent write `place`. */
+/** The form of `place` for each code, as the hub and the agent write it. Other codes use `OF_CAUSE`. */
 const PLACES: ReadonlyMap<string, RegExp> = new Map([
   ['reader_unconnected', new RegExp(`^(?<unit>${UNIT})(?:, from (?<file>${FILE}))?$`)],
   ['edit_pending', new RegExp(`^(?<unit>${UNIT}) \\(`)],
@@ -32,10 +38,10 @@ const OF_CAUSE = new RegExp(`^(?<unit>${UNIT}): `);
 const ONLY_FILE = new RegExp(`^${FILE}$`);
 const SOME_UNIT = new RegExp(`(?:^|, )(?:${UNIT})(?:,| and |$)`);
 
-/** The command must not name a unit's own files, or a map and its source. */
+/** Paths that must not be suggested to `service connect`: a unit's own files, and a Postfix map or its source. */
 const NOT_AN_ARGUMENT = /^\/run\/|\/systemd\/|\/postfix/;
 
-/** Returns the names for the commands of a problem. A name is missing if the problem has none, or several. */
+/** Returns the names for a problem's commands. A name is `undefined` if the problem has none, or several. */
 export function subjectOf(problem: Problem, secret: string): Subject {
   const { code, names, place, waitsFor, tokenFile } = problem;
   const host = onlyHostOf(problem, secret);
@@ -68,11 +74,15 @@ export function onlyHostOf({ names }: Problem, secret: string): string | undefin
   return others.length === 0 ? host : undefined;
 }
 
+/** Returns the unit and the file that a finding mentions, if any. */
 function programOf({ code, place = '', path = '' }: Finding): Program {
   return { ...(ONLY_FILE.test(path) && { file: path }), ...(PLACES.get(code) ?? OF_CAUSE).exec(place)?.groups };
 }
 
-/** Returns the remedy for unconnected readers, or `undefined` if none is a unit or a Compose service. */
+/**
+ * Returns the remedy for `reader_unconnected`, which reports programs that use the secret but are not connected to
+ * Rollcall. Returns `undefined` if none of them is a systemd unit or a Compose service.
+ */
 export function remedyOfReaders(finding: Finding): Remedy | undefined {
   const { unit, file } = programOf(finding);
   const connectWith = (...args: readonly Placeholder[]): Remedy =>
@@ -89,7 +99,7 @@ export function remedyOfReaders(finding: Finding): Remedy | undefined {
   return file === undefined || unit.startsWith('compose:') ? connectWith(UNIT_NAME) : connectWith(UNIT_NAME, FILE_NAME);
 }
 
-/** Returns the command that makes a unit load its pending edit. */
+/** Returns the shell command that restarts a unit or Compose service, so that it loads a pending configuration edit. */
 export function formatRestart(finding: Finding): string {
   const { unit = 'UNIT' } = programOf(finding);
   const [, project, service] = /^compose:(.+)\/(.+)/.exec(unit) ?? [];
@@ -99,7 +109,10 @@ export function formatRestart(finding: Finding): string {
 }
 
 const MISPLACED = /^(port \d+), in ((?:the|a) [A-Za-z -]+)$/;
-/** A front reports the name of a header, but of no parameter, cookie or user. */
+/**
+ * The flag for each part of a request in which a token was found. The values are placeholders, because a front
+ * (Rollcall's proxy for a server) can report the name of a header, but not of a parameter, cookie or user.
+ */
 const FLAGS: ReadonlyMap<string, string> = new Map([
   ['the query', '--query-parameter NAME'],
   ['the header cookie', '--cookie NAME'],
@@ -108,8 +121,9 @@ const FLAGS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Returns the advice for a token in the wrong part of a request, or `undefined` if the host does not say where it was.
- * The hub does not know the front's other flags, so it cannot print a complete command.
+ * Returns the advice for a token that a caller sends in a part of the request that Rollcall does not check. Returns
+ * `undefined` if the host did not report which part. The advice contains only the flag to add, and no complete command,
+ * because the hub does not know the front's other flags.
  */
 export function adviceOfMisplaced(place: string = ''): Advice | undefined {
   const [, port = '', where] = MISPLACED.exec(place) ?? [];

@@ -1,4 +1,11 @@
-/** Gives the cause of each item that Rollcall cannot verify, and the remedy that makes it verifiable. */
+/**
+ * The texts that explain each unverified item: something that a phase of a rotation depends on, but that Rollcall
+ * cannot observe. `choose-advice.ts` selects an entry by its code.
+ *
+ * Each entry is a cause and a remedy, which makes the item verifiable where possible. The template tag of the remedy
+ * says what resolves the item: `wait` (time), `run` (the commands), `repair` (manual work by an operator), or `decide`
+ * (an operator's choice).
+ */
 import type { Advice } from '../remedies/remedy.ts';
 import { decide, repair, run, wait } from '../remedies/remedy.ts';
 import {
@@ -20,10 +27,11 @@ import {
   WRAP_PROGRAM,
 } from '../remedies/steps.ts';
 
+/** A sentence for remedies in which the unavailable host is the one that writes a secret store. */
 export const TAKE_OVER_STORE: string =
   'If the host does not return, another agent can take over the store: see docs/guides/secret-stores.md#move-a-store.';
 
-/** `fillFacts` replaces the words in braces. */
+/** The cause and the remedy for each code. `fillFacts` replaces the placeholders in braces. */
 export const unverifiedAdvice: Readonly<Record<string, Advice>> = {
   no_service: [
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',

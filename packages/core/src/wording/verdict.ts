@@ -1,4 +1,7 @@
-/** The verdict of a phase in words. */
+/**
+ * Describes in words whether the current phase of a rotation can finish (its verdict), and what it is waiting for. The
+ * command line and the dashboard use these texts.
+ */
 
 import { formatText } from '../remedies/fill.ts';
 import { EXPIRE_POOL } from '../remedies/steps.ts';
@@ -20,7 +23,11 @@ interface Row {
   readonly stuckSince?: string;
 }
 
-/** Completes a sentence whose subject is the phase. */
+/**
+ * Returns the rest of a sentence whose subject is the phase, such as "is blocked" (an operator must fix something), "is
+ * waiting" (only time is needed), "is stuck" (a wait has lasted far too long) or "is unverified" (an operator must
+ * confirm something that Rollcall cannot observe).
+ */
 export function describeVerdict(status: {
   readonly blockers: readonly Row[];
   readonly unverified?: readonly Row[];
@@ -34,6 +41,7 @@ export function describeVerdict(status: {
   return unverified.length > 0 ? 'is unverified' : `can end, with ${countOf(accepted.length, kind)}`;
 }
 
+/** For each blocker code, the words that complete "Waiting for HOST to". The default is "report". */
 const steps: Readonly<Record<string, string>> = {
   switch_pending: 'switch',
   version_unused: 'switch',
@@ -54,6 +62,7 @@ function periodOf(code: string): string | undefined {
   return (periods as Readonly<Record<string, string>>)[code];
 }
 
+/** Returns the words that complete "Waiting for HOST to" for a wait in Kubernetes, and otherwise `undefined`. */
 function stepOfPods(problem: string | undefined, place = ''): string | undefined {
   if (problem === 'jobs_running') return `finish running jobs (${printable(place)})`;
   return problem === 'rollout_unfinished' || problem === 'pods_updating'
@@ -61,7 +70,10 @@ function stepOfPods(problem: string | undefined, place = ''): string | undefined
     : undefined;
 }
 
-/** Returns one sentence for everything that needs only time, and one for each wait that an operator can shorten. */
+/**
+ * Describes the blockers that only need time. The text has up to three sentences: the state of a cutover, everything
+ * else that is awaited, and the command with which an operator can shorten the wait, if there is one.
+ */
 export function describeWaiting(waiting: readonly Row[], nowMs: number): string {
   const cutover = waiting.find(isCutover);
   const rest = waiting.filter((one) => one !== cutover);
@@ -84,6 +96,7 @@ function isCutover({ code }: Row): boolean {
   return code === 'cutover_pending';
 }
 
+/** Returns one phrase per kind of wait: a period with its end, or the first host or service with what it must do. */
 function listAwaited(waiting: readonly Row[], nowMs: number): string[] {
   const job = waiting.find(({ problem }) => problem === 'run_process_running');
   const groups = Map.groupBy(waiting, ({ code, problem, place }) =>
@@ -101,6 +114,7 @@ function listAwaited(waiting: readonly Row[], nowMs: number): string[] {
   });
 }
 
+/** Returns the sentence that says how to stop waiting for the hosts of a pool, or nothing if no pool is awaited. */
 function listShortcuts(waiting: readonly Row[]): string[] {
   const commands = waiting
     .filter(({ code }) => code === 'pool_hosts_returning')

@@ -1,6 +1,9 @@
 /**
- * The old version of an encryption key ends when each program has re-encrypted its data, and never at a deadline:
- * `uses/key-gate.ts` has that rule.
+ * The rotation rules for an encryption key (`--use encrypts`). The old version is disabled when every program has
+ * re-encrypted its data, and never merely because a deadline has passed. `uses/key-gate.ts` enforces that.
+ *
+ * A rotation cannot start unless the secret declares a key list, through which programs receive both versions, and at
+ * least one program that is not excluded has the `--reencrypt` and `--verify` commands.
  */
 import { everyHostSearchedFor } from '../../rotation/requirements/token-requirements.ts';
 import { endKey } from '../keys/key-ending.ts';
@@ -28,6 +31,7 @@ export const encryptionRules: KindRules = {
       watching: new Set(),
       evaluateFiles: (files) => [...findMissingLists(files), ...findUncoveredData(files)],
     }),
-  // Any copy counts. A job may have used one in a file, and that only costs another `--verify`.
+  // Any copy of the retiring version restarts the wait, even one in a file. A job may have encrypted with it, and a
+  // restart is cheap, because it only repeats `--verify`.
   ending: endKey({ mayHaveWritten: () => true, advance: nextTurn, findBlockers: awaitReencryption }),
 };

@@ -1,4 +1,11 @@
-/** Dates an issuer's reports by the hub's clock, and decides what they leave open in each phase. */
+/**
+ * Turns the reports of an issuer into evidence on the hub, and derives the blockers of a rotation from that evidence.
+ *
+ * An issuer is the component of one agent that creates and disables the credentials of a database login or an API key.
+ * The hub sends it a desired state (`IssuerOrder`), and it reports which versions work and who uses them. Reports
+ * contain no timestamps, so the hub dates them by its own clock. The retiring version is the one that the rotation
+ * disables, and the staying version is the one that remains in use.
+ */
 
 import { limits } from '../../limits.ts';
 import { callerKey } from '../../rotation/evidence/callers.ts';
@@ -15,17 +22,23 @@ import type { IssuerCaller, IssuerReport } from './report.ts';
 
 export type { DatedCaller, IssuerEvidence };
 
-/** Longer than the steps of one order take if each runs into its timeout. */
+/** The grace period for a late report. It exceeds the time for applying one desired state if every step times out. */
 const SILENT_AFTER_MS = 180_000;
-/** After this time, a step that only waits is a problem. */
+/** How long an issuer may report that a step is waiting before the wait counts as a problem. */
 const PATIENCE_MINUTES = 5;
+/** The most callers that are listed as blockers with the same code. */
 const NAMED_CALLERS = 5;
 
+/** Returns the id under which the issuer on this host appears in blockers and exclusions. */
 export function issuerId(host: string): string {
   return `issuer:${host}`;
 }
 
-/** A use counts from when the hub learns of it, which is never too early. */
+/**
+ * Returns the evidence to store for a report, given the previous evidence and the desired state that the report
+ * answers. Each use of a version is dated when the hub first learns of it, so its time is never too early. If the
+ * report contains no usage, the previous usage is kept.
+ */
 export function dateReport(
   before: IssuerEvidence | undefined,
   {
@@ -73,18 +86,21 @@ export function dateReport(
   };
   if (usage === undefined) return { ...evidence, usage: before?.usage };
   const known = before?.usage?.session === usage.session ? before.usage : undefined;
-  // A new session restarts the quiet window, but its list repeats the earlier uses.
+  // A new session restarts the quiet window, but its list repeats the earlier uses, which must keep their times.
   const useOf = ({ serial, version, address, userAgent }: IssuerCaller): string =>
     [serial, version, address, userAgent].join('\n');
   const times = new Map(before?.usage?.callers.map((caller) => [useOf(caller), caller.atMs]));
-  // An issuer before 0.4 takes the tests of hosts for callers.
+  // An issuer older than 0.4 reports the login tests that hosts run as if they were callers.
   const callers = usage.callers
     .filter((caller) => !isNamedTest(caller, { phase, versions }))
     .map((caller) => ({ ...caller, atMs: times.get(useOf(caller)) ?? nowMs }));
   return { ...evidence, usage: { ...usage, callers, sinceMs: known?.sinceMs ?? nowMs, untilMs: atMs } };
 }
 
-/** A time outlasts a report that could not test the version. A refusal that an earlier release stored stays undated. */
+/**
+ * Records when the issuer first reported each version as refused. The time is kept until the version is accepted again,
+ * even across reports that could not test it. A refusal that an earlier release stored without a time stays undated.
+ */
 function dateRefusals(
   before: IssuerEvidence | undefined,
   { accepts, refuses }: Pick<IssuerReport, 'accepts' | 'refuses'>,
@@ -99,11 +115,16 @@ function dateRefusals(
   return times.length === 0 ? {} : { refusedAtMs: Object.fromEntries(times) };
 }
 
+/** Returns whether the issuer has never reported, or its next report is more than 3 minutes overdue. */
 export function isSilent(evidence: IssuerEvidence | undefined, nowMs: number): boolean {
   return evidence === undefined || nowMs - evidence.atMs > evidence.everyMs + SILENT_AFTER_MS;
 }
 
-/** No deadline clears these, because only the issuer can make the old version stop working. */
+/**
+ * Returns the blockers that the issuer's evidence implies for the current phase of a running rotation. Excluding the
+ * issuer removes them, except in `planned` and `accept`. A deadline does not clear them, because only the issuer can
+ * make the old version stop working.
+ */
 export function findIssuerBlockers(
   rotation: Rotation,
   issuer: IssuerState,
@@ -111,7 +132,7 @@ export function findIssuerBlockers(
   nowMs: number,
 ): Blocker[] {
   const who = issuerId(issuer.host);
-  // Hosts never switch to an untested version.
+  // Hosts never switch to a version that the issuer has not tested, so an exclusion has no effect in these phases.
   const needsIssuer = rotation.phase === 'planned' || rotation.phase === 'accept';
   if (!isRunning(rotation) || (!needsIssuer && rotation.excluded.includes(who))) return [];
   const place = issuer.evidence?.problem;
@@ -124,6 +145,16 @@ export function findIssuerBlockers(
   }));
 }
 
+/**
+ * Returns why the phase cannot finish.
+ *
+ * - `planned` waits for the issuer to create the new value, if that is missing.
+ * - `switch` needs nothing from the issuer.
+ * - All other phases need a recent report for this phase, in which the staying version works.
+ * - `observe` and `reverting` also need a quiet window without uses of the retiring version, and no open connections
+ *   with it.
+ * - `disable` and `withdrawing` also need the retiring version to be refused, and no open connections with it.
+ */
 function findReasons(rotation: Rotation, issuer: IssuerState, policy: EvidencePolicy, nowMs: number): Reason[] {
   const { id, phase } = rotation;
   const { evidence } = issuer;
@@ -131,7 +162,8 @@ function findReasons(rotation: Rotation, issuer: IssuerState, policy: EvidencePo
   if (evidence === undefined || isSilent(evidence, nowMs)) return [{ code: 'issuer_silent' }];
   if (phase === 'planned') return [whyNoValue(rotation, issuer)];
   if (evidence.rotation !== id || evidence.phase !== phase) return [{ code: 'issuer_report_pending' }];
-  // The deadline ends the old version at every server, so one that lags must not keep hosts there.
+  // At the deadline, the old version is disabled on every server. Once half of the time has passed, a server that lags
+  // behind must therefore no longer keep hosts on the old version.
   if (phase === 'accept' && evidence.waiting !== undefined && isHalfOver(rotation, rotation.terms.deadlineMs, nowMs))
     return [];
   if (evidence.problem !== undefined) return [{ code: 'issuer_problem', place: evidence.problem }];
@@ -142,9 +174,9 @@ function findReasons(rotation: Rotation, issuer: IssuerState, policy: EvidencePo
   if (phase === 'accept') return [];
   const version = retiringVersion(rotation);
   const callers = usage.callers.filter((caller) => caller.version === version);
-  const name = (code: Reason['code'], list: readonly DatedCaller[]): Reason[] =>
+  const reasonsFor = (code: Reason['code'], list: readonly DatedCaller[]): Reason[] =>
     list.slice(0, NAMED_CALLERS).map(({ address, userAgent, atMs }) => ({ code, version, address, userAgent, atMs }));
-  const connected = name(
+  const connected = reasonsFor(
     'old_login_connected',
     callers.filter(({ open }) => open > 0),
   );
@@ -156,16 +188,19 @@ function findReasons(rotation: Rotation, issuer: IssuerState, policy: EvidencePo
   const windowMs = policy.quietWindowMs + usage.delayMs;
   const untilMs = Math.max(rotation.phaseStartedAtMs, usage.sinceMs, ...callers.map(({ atMs }) => atMs)) + windowMs;
   if (connected.length === 0 && usage.untilMs >= untilMs) return [];
-  // The first reports of the phase still contain the uses of hosts before they switched.
+  // The first reports of the phase still contain uses from before the hosts switched, which are not worth listing.
   const switchedMs = rotation.phaseStartedAtMs + policy.reportedWithinMs + usage.delayMs;
   const recent = callers
     .filter((caller) => !policy.excused?.has(callerKey({ ...caller, host: null })))
     .filter(({ open, isLatest, atMs }) => open === 0 && atMs + windowMs > nowMs && (isLatest || atMs > switchedMs));
-  const reasons = [...connected, ...name('old_version_used', recent).map((reason) => ({ ...reason, untilMs }))];
+  const reasons = [...connected, ...reasonsFor('old_version_used', recent).map((reason) => ({ ...reason, untilMs }))];
   return reasons.length > 0 ? reasons : [{ code: 'quiet_window', untilMs }];
 }
 
-/** A leak includes the version of a superseded rotation. */
+/**
+ * Returns a version that must be refused but is not yet, or `undefined` if there is none. After a leak, that covers
+ * every disabled version and not only the retiring one, so it includes the version of a superseded rotation.
+ */
 function findUnrefused(rotation: Rotation, { refuses, unrefused }: IssuerEvidence): number | undefined {
   if (!refuses.includes(retiringVersion(rotation))) return retiringVersion(rotation);
   return rotation.reason === 'leak' ? unrefused?.[0] : undefined;

@@ -11,7 +11,7 @@ it('carries any text in visible ASCII, as JSON that other programs can read', ()
   expect(fieldsOf(withWrongSecret(value))).toEqual({ ...fields, password: "it's 01" });
 });
 
-it('takes a token that only looks like JSON for a token', () => {
+it('treats a token that merely looks like JSON as a plain token', () => {
   expect(secretOf('{"password":"x"}')).toBe('{"password":"x"}');
 });
 

@@ -1,7 +1,9 @@
 /**
- * A version with named fields, such as user and password. Its value is JSON in visible ASCII, so everything that stores
- * or delivers a token can carry it. The first member marks the format, and names the field that is secret.
- * These functions also read the values of `shaped.ts`.
+ * Encodes and reads credentials that consist of named fields, such as a user and a password.
+ *
+ * Such a credential is stored as JSON in visible ASCII, so everything that stores or delivers a token can carry it. The
+ * first member, `rollcallSecretField`, identifies the encoding and specifies which field is the secret. These functions
+ * also read shaped values (see `shaped.ts`), which keep the form in which they were imported.
  */
 import { limits } from '../../limits.ts';
 import { malformed, secretIn, shapedOf, toVisibleJson, urlWithPassword, withMembers } from './shaped.ts';
@@ -10,10 +12,16 @@ export type Fields = Readonly<Record<string, string>>;
 
 const MARK = 'rollcallSecretField';
 const MOST_FIELDS = 16;
-/** In the order of preference. Stored values open only with this order. */
+/**
+ * The field names that indicate the secret, in order of preference. Do not change the order: a stored value is
+ * recognized only if encoding its fields again gives the same text.
+ */
 const SECRET_NAMES = [/password$/i, /secret(?!.*id$)/i, /token$/i, /key$/i];
 
-/** Takes a token, or an object of strings. Throws `credential_malformed`. */
+/**
+ * Returns the value to store for a token or for an object of strings. Throws `credential_malformed` if the result would
+ * be too long, a token is not visible ASCII, a field is invalid, or no field is named like a secret.
+ */
 export function encodeCredential(credential: unknown): string {
   const value = typeof credential === 'string' ? credential : encodeFields(credential);
   if (value.length > limits.importedTokenMaxCharacters) throw malformed('it is too long');
@@ -21,7 +29,10 @@ export function encodeCredential(credential: unknown): string {
   return value;
 }
 
-/** `undefined` for a plain token. */
+/**
+ * Returns the fields of a stored value, or `undefined` for a plain token. If the secret of a shaped value is inside a
+ * URL, the result also contains the parts of that URL, such as `user` and `host`.
+ */
 export function fieldsOf(value: string): Fields | undefined {
   const shaped = shapedOf(value);
   if (shaped !== undefined) return { ...urlWithPassword(shaped.members[shaped.secret])?.login, ...shaped.members };
@@ -34,7 +45,10 @@ export function fieldsOf(value: string): Fields | undefined {
   }
 }
 
-/** The part of a value to search for and to redact. */
+/**
+ * Returns the secret part of a value, such as the password, or all of a plain token. Scans search for this part, and
+ * logs redact it.
+ */
 export function secretOf(value: string): string {
   const shaped = shapedOf(value);
   if (shaped !== undefined) return secretIn(shaped.members[shaped.secret]);
@@ -42,7 +56,10 @@ export function secretOf(value: string): string {
   return fields?.[secretNameOf(fields)] ?? value;
 }
 
-/** A control for tests. It keeps its form, so that it is refused for being wrong and not for being malformed. */
+/**
+ * Returns the value with one character of its secret changed, as a negative control for login tests. The form stays the
+ * same, so that a server refuses the value because it is wrong and not because it is malformed.
+ */
 export function withWrongSecret(value: string): string {
   const secret = secretOf(value);
   const at = Math.floor(secret.length * 0.75);
@@ -60,7 +77,11 @@ export function withWrongSecret(value: string): string {
   return fields === undefined ? wrong : encodeFields({ ...fields, [secretNameOf(fields)]: wrong });
 }
 
-/** Templates need their fields. And fields become environment variables, so an issuer must not add any. */
+/**
+ * Checks that `next` can replace `current`: it must have the same field names and structure, and a different secret.
+ * Throws `credential_malformed` otherwise. Templates depend on the existing fields, and an issuer must not add any,
+ * because fields become environment variables.
+ */
 export function assertSuccessor(current: string, next: string): void {
   const namesOf = (value: string) => Object.keys(fieldsOf(value) ?? {}).join(', ');
   if (namesOf(current) !== namesOf(next))
@@ -72,7 +93,7 @@ export function assertSuccessor(current: string, next: string): void {
   if (secretOf(current) === secretOf(next)) throw malformed('it has the same secret as the current version');
 }
 
-/** All that decides the names of a shaped version's variables. */
+/** Returns a text that describes everything that determines the variable names of a shaped value, for comparison. */
 function layoutOf(value: string): string | undefined {
   const shaped = shapedOf(value);
   if (shaped === undefined) return undefined;

@@ -1,18 +1,30 @@
-/** The login in a credential of any shape, and the same credential with another login. */
+/**
+ * Extracts the database login (user, password, host and so on) from a stored credential, and builds the same credential
+ * with another user and password. Issuers, which create the versions of a login, and the hosts that test and write
+ * those versions both use it.
+ *
+ * A stored value is a plain token, a set of named fields (`fields.ts`), or a shaped value (`shaped.ts`), which keeps
+ * the URL, variables or JSON in which it was imported.
+ */
 import { namesFor, prefixOf, type Role, rankOf } from './field-names.ts';
 import { encodeCredential, fieldsOf } from './fields.ts';
 import { type Account, type Login, type LoginUrl, parseLoginUrl, type System, systemNamedBy } from './login-url.ts';
 import { type Members, malformed, type Shaped, secretIn, shapedOf, urlWithPassword, withMembers } from './shaped.ts';
 
 export type Database = Exclude<System, 'other'>;
+/** The fields of a credential, and the name of the field that contains the secret. */
 type Named = Pick<Shaped, 'members' | 'secret'>;
 
 export const LOGIN_NAMES = ['user', 'password', 'host', 'port', 'dbname', 'parameters'] as const;
 const PORTS: Readonly<Record<Database, string>> = { postgres: '5432', mysql: '3306', redis: '6379' };
-/** A shorter password can be part of another field by chance. */
+/** The shortest password that is looked for in other fields. A shorter one can appear there by chance. */
 const DISTINCT_CHARACTERS = 12;
 
-/** Also for a credential that names no system. */
+/**
+ * Returns the login in a credential, with the system's default port and, for Redis, the user `default`. Returns
+ * `undefined` for a plain token, a credential for another system, or one without a user. A credential that specifies no
+ * system is assumed to be for `system`.
+ */
 export function loginOf(value: string, system: Database): Login | undefined {
   const named = namedOf(value);
   if (named === undefined || (declaredSystemOf(value) ?? system) !== system) return undefined;
@@ -22,7 +34,11 @@ export function loginOf(value: string, system: Database): Login | undefined {
   return user === '' ? undefined : { ...login, user, port: login.port || PORTS[system] };
 }
 
-/** The login for which hosts get that system's own files. Other fields that 0.3 could store keep the files that they had. */
+/**
+ * Returns the login for which hosts write the client files of that database system, or `undefined` if they write none.
+ * That is a shaped value for this system that includes a host, or the fields of a PostgreSQL URL. Other sets of fields,
+ * which release 0.3 could already store, do not qualify, so that their files stay the same.
+ */
 export function addressedLoginOf(value: string, system: Database): Login | undefined {
   if (hasLoginFields(value))
     return /postgres|pgsql/i.test(fieldsOf(value)?.['scheme'] ?? 'postgres') ? loginOf(value, system) : undefined;
@@ -30,11 +46,13 @@ export function addressedLoginOf(value: string, system: Database): Login | undef
   return login?.host ? login : undefined;
 }
 
+/** Returns the database system that a credential is for, or `undefined` if it is unknown or not supported. */
 export function systemOf(value: string): Database | undefined {
   const system = declaredSystemOf(value);
   return system === 'other' ? undefined : system;
 }
 
+/** Returns whether the credential asks for TLS, through a scheme such as `rediss` or a parameter such as `sslmode`. */
 export function wantsTls(value: string): boolean {
   const named = namedOf(value);
   if (named === undefined) return false;
@@ -48,7 +66,11 @@ export function wantsTls(value: string): boolean {
   );
 }
 
-/** Changes every field that has the user or the password. Throws `credential_malformed`. */
+/**
+ * Returns the credential with another user and password, changed in every field that contains them. Throws
+ * `credential_malformed` for a plain token, for a credential without a user unless the new user is `default`, and if an
+ * unrecognized field would still contain the old password.
+ */
 export function withLogin(value: string, next: Account): string {
   const named = namedOf(value);
   if (named === undefined) throw malformed('it is a single value, not a user name and password');
@@ -57,12 +79,13 @@ export function withLogin(value: string, next: Account): string {
   const before = loginIn(named);
   if (before.user === '' && next.user !== 'default')
     throw malformed('it has no user name, so programs cannot switch to another user; import it with its user name');
-  const holders = Object.keys(members).filter(
+  const passwordFields = Object.keys(members).filter(
     (name) => name === secret || (secretIn(members[name]) === before.password && rankOf(name, members[name]) >= 0),
   );
-  const partsOf = (role: Role): string[] => holders.flatMap((holder) => namesFor(role, members, holder));
+  const partsOf = (role: Role): string[] =>
+    passwordFields.flatMap((passwordField) => namesFor(role, members, passwordField));
   const change = (name: string, text: string): string => {
-    if (holders.includes(name)) return urlWithPassword(text)?.withAccount(next) ?? next.password;
+    if (passwordFields.includes(name)) return urlWithPassword(text)?.withAccount(next) ?? next.password;
     if (partsOf('user').includes(name) && text === before.user) return text && next.user;
     const url = partsOf('url').includes(name) ? parseLoginUrl(text) : undefined;
     if (url?.login.user === before.user && url.login.password === '') return url.withAccount(next);
@@ -75,7 +98,7 @@ export function withLogin(value: string, next: Account): string {
   return shaped === undefined ? encodeCredential(changed) : withMembers(shaped, changed);
 }
 
-/** Without any defaults. */
+/** Collects the login from the fields, without applying defaults. A part of a URL takes precedence over a field. */
 export function loginIn(named: Named): Login {
   const url = urlIn(named)?.login;
   const given = textFor('host', named);
@@ -94,7 +117,10 @@ export function loginIn(named: Named): Login {
   };
 }
 
-/** By the scheme, the engine, the names or the port. */
+/**
+ * Infers the database system from the URL scheme, the engine field, the name of the secret field, or the port, in that
+ * order. Returns `other` for an unknown scheme or engine, and `undefined` if nothing indicates a system.
+ */
 export function inferSystem(named: Named): System | undefined {
   const engine = textFor('engine', named);
   const { port } = loginIn(named);
@@ -115,13 +141,13 @@ function declaredSystemOf(value: string): System | undefined {
   return named && inferSystem(named);
 }
 
-/** Whether the value has no shape, and the fields of a PostgreSQL URL. */
+/** Returns whether the value is not shaped and has all the fields in which a PostgreSQL URL is stored. */
 export function hasLoginFields(value: string): boolean {
   const fields = shapedOf(value) === undefined ? fieldsOf(value) : undefined;
   return fields !== undefined && LOGIN_NAMES.every((name) => name in fields);
 }
 
-/** `undefined` for one word. */
+/** Returns the fields of a value and the name of its secret field, or `undefined` for a plain token. */
 export function namedOf(value: string): Named | undefined {
   const members = fieldsOf(value);
   if (members === undefined) return undefined;
@@ -134,6 +160,7 @@ function urlIn(named: Named): LoginUrl | undefined {
   return urls.find((url) => url?.login.password === secretIn(members[secret])) ?? parseLoginUrl(textFor('url', named));
 }
 
+/** Returns the first nonempty field that has this role, such as `host` or `user`, or the empty string. */
 function textFor(role: Role, { members, secret }: Named): string {
   return (
     namesFor(role, members, secret)

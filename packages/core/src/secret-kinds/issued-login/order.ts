@@ -1,23 +1,40 @@
-/** An order tells an issuer the state that each version should have. It names no steps, so it is safe to repeat. */
+/**
+ * Computes the desired state (`IssuerOrder`) that the hub sends to an issuer, the agent component that creates and
+ * disables the credentials of a database login or an API key. The desired state lists a goal for each version. It
+ * contains no steps, so the issuer can safely apply it any number of times.
+ */
 
 import { retiringVersion, stayingVersion } from '../../rotation/model/participant.ts';
 import { isRunning, phases, type Rotation } from '../../rotation/model/phases.ts';
 import { isEnabled, isLeaked, type TokenVersion } from '../../rotation/versions/disabled-versions.ts';
 import type { OldPasswords } from './detour.ts';
 
-/** `working` is tested. `retiring` is left alone, because a test would count as a use. */
+/**
+ * The state that a version should have in the database or the vendor's system.
+ *
+ * - `working`: it must work, and the issuer tests it.
+ * - `retiring`: the issuer leaves it alone, because a test would count as a use.
+ * - `enabled`: an operator has temporarily enabled this disabled version.
+ * - `disabled`: it must be refused.
+ * - `destroyed`: it must be removed permanently.
+ */
 export type Goal = 'working' | 'retiring' | 'enabled' | 'disabled' | 'destroyed';
 
 export interface OrderedVersion {
   readonly version: number;
-  /** Unlike the number, this is not reused after a secret was deleted. */
+  /**
+   * Identifies the version. Unlike the version number, it is not reused after a secret is deleted and created again.
+   */
   readonly id: string;
   readonly goal: Goal;
-  /** The hub has no value for a destroyed version. */
+  /** The credential. It is absent if the goal is `destroyed`. */
   readonly value?: string | undefined;
-  /** Ends open connections, and does not wait until the other version works. */
+  /** Whether disabling the version closes its open connections, without waiting until the other version works. */
   readonly isUrgent: boolean;
-  /** The login has had another password since. Such a version has a new `id`, because its earlier one stays destroyed. */
+  /**
+   * Whether this is an old password that was enabled again after its login had another one. Such a version has a new
+   * `id`, because its earlier `id` stays destroyed.
+   */
   readonly isRestored?: boolean;
 }
 
@@ -26,18 +43,19 @@ export interface IssuerOrder {
   /** The id of the newest rotation, and its phase. Each phase needs new tests. */
   readonly rotation: string | null;
   readonly phase: string | null;
-  /** Set while a rotation asks for a new value. */
+  /** The id of the request for a new value, or `null` if no rotation needs one. */
   readonly request: string | null;
-  /** When this changes, the issuer checks whether it could create a value. */
+  /** Whenever this value changes, the issuer checks whether it would be able to create a new value. */
   readonly check?: string | undefined;
-  /** Rotations end on the original login, unless the issuer's settings say otherwise. */
+  /** Whether rotations finish on the original login. The issuer's own settings can override this. */
   readonly returns?: boolean;
-  /** The running rotation follows a leak. */
+  /** Whether the running rotation is the response to a leak. */
   readonly isLeak?: boolean;
-  /** Absent for a secret or a hub of 0.3, whose rotations a disconnected standby did not hold. */
+  /** Whether a disconnected standby blocks rotations. It is absent for a secret or a hub from release 0.3. */
   readonly isStrict?: boolean;
   /** How long hosts may delay their tests of the new login, rounded down. */
   readonly testSpreadMs?: number;
+  /** The interval at which the issuer should report. */
   readonly everyMs: number;
 }
 
@@ -46,7 +64,7 @@ export interface OrderFacts {
   readonly rotation: Rotation | undefined;
   /** The old versions of the last rotations that were completed. */
   readonly replaced?: readonly number[];
-  /** The versions that the trust record rejects. */
+  /** The versions that are revoked in the trust record, a file that restoring the hub's database does not roll back. */
   readonly revoked: readonly number[];
   readonly request: { readonly id: string; readonly isLeak: boolean } | undefined;
   readonly check?: string | undefined;
@@ -57,12 +75,21 @@ export interface OrderFacts {
   readonly heartbeatMs: number;
 }
 
-/** The spread follows the size of the fleet, and the order must not change with each host that joins. */
+/**
+ * `testSpreadMs` is rounded down to this step. It grows with the fleet, and the desired state must not change with each
+ * host that joins.
+ */
 const SPREAD_STEP_MS = 10_000;
+/** The number of heartbeat intervals between reports while no rotation is running and no value is requested. */
 const IDLE_INTERVALS = 6;
-/** Bounds the size of an order. Versions in use are always included. */
+/** Limits the disabled and destroyed versions in a desired state. Versions in use are always included. */
 const ENDED_VERSIONS = 6;
 
+/**
+ * Returns the desired state for an issuer. A displaced version (a disabled one whose login is given to another version)
+ * has the goal `destroyed`, although the hub keeps its value. A version is urgent after a leak, or if it is the old
+ * version of a running rotation with a deadline.
+ */
 export function decideOrder(facts: OrderFacts, nowMs: number): IssuerOrder {
   const { rotation, request, heartbeatMs } = facts;
   const running = rotation !== undefined && isRunning(rotation) ? rotation : undefined;
@@ -75,7 +102,7 @@ export function decideOrder(facts: OrderFacts, nowMs: number): IssuerOrder {
     return {
       version,
       id: [version, one.createdAtMs, restoredAtMs ?? []].flat().join('-'),
-      // A restored database must not enable a version that was disabled since.
+      // Restoring the hub's database from a backup must not enable a version that was disabled after the backup.
       goal: goal === 'enabled' && facts.revoked.includes(version) ? 'disabled' : goal,
       value: isDisplaced ? undefined : one.text,
       ...(restoredAtMs !== undefined && { isRestored: true }),
@@ -97,7 +124,11 @@ export function decideOrder(facts: OrderFacts, nowMs: number): IssuerOrder {
   };
 }
 
-/** After many rehearsals, the version that has ended last has one of the lowest numbers. */
+/**
+ * Chooses the disabled and destroyed versions to include: the newest ones, and the old versions of recent rotations.
+ * The second group is needed because, after many rehearsals, the version that was disabled last has one of the lowest
+ * numbers.
+ */
 function chooseEnded(versions: readonly OrderedVersion[], { rotation, replaced = [] }: OrderFacts): OrderedVersion[] {
   const ended = versions.filter(hasEnded);
   const disabled = ended.filter(({ goal }) => goal === 'disabled');
@@ -106,6 +137,7 @@ function chooseEnded(versions: readonly OrderedVersion[], { rotation, replaced =
   return ended.filter((one) => newest.has(one) || one.version === rotation?.from || replaced.includes(one.version));
 }
 
+/** Returns whether the goal of a version is `disabled` or `destroyed`. */
 export function hasEnded({ goal }: Pick<OrderedVersion, 'goal'>): boolean {
   return goal === 'disabled' || goal === 'destroyed';
 }

@@ -88,7 +88,7 @@ it('keeps the default database of PostgreSQL when the user changes', () => {
   expect(sentTextOf(next)).toBe('postgis://app_b:q@db/app');
 });
 
-it('leaves the other variables of a file behind', () => {
+it('omits the unrelated variables of a file', () => {
   const text = 'PATH=$PATH:/x\nDB_USER=u\nDB_PASSWORD=s\nSMTP_USER=m\nSMTP_PASSWORD=t';
   expect(fieldsOf(parseCredential(text, { secretField: 'DB_PASSWORD' }))).toEqual({ DB_USER: 'u', DB_PASSWORD: 's' });
 });
@@ -125,7 +125,7 @@ it.each([
   ['postgis://u:a@db/x', 'postgis://u:b@db/x?sslkey=/x', 'postgis://u:b@db/x'],
   ['mysql://u:a@db/x', 'postgis://u:b@db/x', 'mysql://v:b@db/x'],
   ['word', parseCredential('LD_PRELOAD=x'), 'other'],
-])('lets no issuer change the names of %s', (text, bad, good) => {
+])('rejects a next version that changes the names of %s', (text, bad, good) => {
   const value = parseCredential(text);
   const created = parseSuccessor(value, bad);
   expect(() => assertSuccessor(value, created)).toThrow(refused('credential_malformed'));
@@ -160,12 +160,12 @@ describe('values of 0.3', () => {
     expect(sentTextOf(parseCredential(text, { database: system }))).toBe(text);
   });
 
-  it('open even if an import would now choose another field', () => {
+  it('are still decoded even if an import would now choose another field', () => {
     const stored = '{"rollcallSecretField":"secret_name","api_key":"s","secret_name":"n"}';
     expect(fieldsOf(stored)).toEqual({ api_key: 's', secret_name: 'n' });
   });
 
-  it.each(['mysql://u:old@db/x', 'S3_KEY=old'])('the word %s stays one', (stored) => {
+  it.each(['mysql://u:old@db/x', 'S3_KEY=old'])('the single token %s stays a single token', (stored) => {
     const next = stored.replace('old', 'new');
     expect([parseCredential(stored, { literal: true }), commandInputOf(stored)]).toEqual([stored, stored]);
     expect([parseSuccessor(stored, next), parseGivenSuccessor(stored, next)]).toEqual([next, next]);

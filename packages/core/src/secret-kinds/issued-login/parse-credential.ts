@@ -1,4 +1,11 @@
-/** Reads a credential as people have it: one word, a URL, variables or JSON. No error repeats a value. */
+/**
+ * Parses a credential in the forms in which operators supply it (a single token, a URL, environment variables or JSON),
+ * and returns the value that the hub stores. No error message includes any part of the credential's values.
+ *
+ * The result is unshaped, which is a plain token or a set of fields (`fields.ts`), wherever that represents the input
+ * correctly, because agents of release 0.3 understand only those forms. Otherwise it is a shaped value (`shaped.ts`),
+ * which records the form of the input.
+ */
 import { utf8 } from '../../bytes.ts';
 import { isRollcallError, RollcallError } from '../../errors.ts';
 import { isEnvFile, parseEnvFile, parseTokenFile } from '../../keys/index.ts';
@@ -19,21 +26,29 @@ import {
   urlWithPassword,
 } from './shaped.ts';
 
-/** `credential_ambiguous` names the missing one in `question`, and its possible values in `choices`. */
+/**
+ * The operator's answers to ambiguities in the input. The error `credential_ambiguous` specifies the missing answer in
+ * `question`, and its possible values in `choices`.
+ */
 export interface Answers {
+  /** The name of the field that contains the secret. */
   readonly secretField?: string | undefined;
   readonly database?: System | undefined;
-  /** Whether all of `abc=def` is the secret. */
+  /** Whether all of a text such as `abc=def` is the secret, and not the assignment of a variable. */
   readonly literal?: boolean | undefined;
 }
 
-/** `null` for a value that programs read in different ways. */
+/** Environment variables by name. The value is `null` if different programs would parse it differently. */
 export type Variables = ReadonlyMap<string, string | null>;
 
 const MOST_VARIABLES = 1_000;
 const URL_FORM = 'write SCHEME://USER:PASSWORD@HOST:PORT/DATABASE, with one host and with %XX for special characters';
 
-/** Throws `credential_malformed`, `malformed_file` or `credential_ambiguous`. */
+/**
+ * Parses text in any supported form, and returns the value to store. `name` is the field name that a bare URL receives.
+ * Throws `credential_malformed` or `malformed_file` for invalid input, and `credential_ambiguous` if one of `answers`
+ * is needed.
+ */
 export function parseCredential(given: string, answers: Answers = {}, name: string = UNNAMED): string {
   const text = given.trim();
   if (answers.literal === true || text.startsWith('{')) return parseValue(text, answers);
@@ -45,12 +60,15 @@ export function parseCredential(given: string, answers: Answers = {}, name: stri
   return parseVariables(parseEnvFile(utf8(text)), undefined, answers);
 }
 
-/** For the value of a variable or of a store's key, in which `=` has no meaning. */
+/**
+ * Like `parseCredential`, but for the value of a variable or of a key in a secret store, where `=` is an ordinary
+ * character and never an assignment.
+ */
 export function parseValue(text: string, answers: Answers = {}, name: string = UNNAMED): string {
   if (answers.literal === true || fieldsOf(text) !== undefined) return parseUnshaped(text);
   const plain = unlessMalformed(() => parseUnshaped(text));
   if (text.startsWith('{'))
-    return plain !== undefined && isEnough(plain, answers) ? plain : parseJsonCredential(text, answers);
+    return plain !== undefined && isUnshapedSufficient(plain, answers) ? plain : parseJsonCredential(text, answers);
   if (plain !== undefined && hasLoginFields(plain) && answers.database === undefined) return plain;
   if (isDatabaseUrl(text) || urlWithPassword(text) !== undefined) {
     const member = MEMBER_NAME.test(name) ? name : UNNAMED;
@@ -61,7 +79,11 @@ export function parseValue(text: string, answers: Answers = {}, name: string = U
   return parseUnshaped(text);
 }
 
-/** The forms that agents of 0.3 know: a plain PostgreSQL URL, JSON with strings and whole numbers, or one word. */
+/**
+ * Parses only the forms that agents of release 0.3 understand: a plain PostgreSQL URL, JSON with strings and integers,
+ * or a single token. A value that is already encoded is returned unchanged. Throws `credential_malformed` or
+ * `malformed_file`.
+ */
 export function parseUnshaped(text: string): string {
   if (fieldsOf(text) !== undefined) return text;
   if (/^postgres(?:ql)?:\/\//.test(text)) return encodeCredential(parsePostgresLogin(text));
@@ -73,14 +95,18 @@ export function parseUnshaped(text: string): string {
   }
 }
 
+/** Returns a shaped value for a JSON object. Throws `credential_malformed` or `credential_ambiguous`. */
 export function parseJsonCredential(json: string, answers: Answers = {}): string {
   return encode('json', json, chooseSecret(membersOf(json), answers), answers);
 }
 
-/** Without `names`, takes the secret and the variables that belong to it. */
+/**
+ * Returns a shaped value for the variables in `names`. Without `names`, it selects the secret and the variables that
+ * belong to it, such as the user and the host. Throws `credential_malformed` or `credential_ambiguous`.
+ */
 export function parseVariables(all: Variables, names: readonly string[] | undefined, answers: Answers = {}): string {
   if (all.size > MOST_VARIABLES) throw malformed(`it has more than ${MOST_VARIABLES} variables`);
-  // A value in doubt may be the secret, so its name takes part in the choice.
+  // A variable with an ambiguous value may be the secret, so keep it as a candidate, with its name as a placeholder.
   const offered =
     names === undefined
       ? Object.fromEntries([...all].map(([name, text]) => [name, text ?? name]))
@@ -91,6 +117,7 @@ export function parseVariables(all: Variables, names: readonly string[] | undefi
   return encode(isUrl ? 'url' : 'variables', JSON.stringify(members), secret, answers);
 }
 
+/** Returns the variables in `names`. Throws `credential_malformed` if one is missing or has an ambiguous value. */
 export function pickVariables(all: Variables, names: readonly string[]): Members {
   const read = (name: string): string => {
     const text = all.get(name);
@@ -103,14 +130,15 @@ export function pickVariables(all: Variables, names: readonly string[]): Members
   return Object.fromEntries(names.map((name) => [name, read(name)]));
 }
 
-/** Whether the text sets variables, and is not one word with an inner `=`. */
+/** Returns whether the text clearly sets variables, as opposed to being a single token that contains `=`. */
 export function isAssignment(text: string): boolean {
   if (!isEnvFile(utf8(text))) return false;
   const [name = ''] = text.split('=', 1);
-  const isTelling = /^[A-Z\d]+_[A-Z\d_]+$/.test(name) || rankOf(name, text.slice(name.length + 1)) >= 0;
-  return /\s/.test(text) || (isPlainName(name) && isTelling);
+  const looksLikeVariableName = /^[A-Z\d]+_[A-Z\d_]+$/.test(name) || rankOf(name, text.slice(name.length + 1)) >= 0;
+  return /\s/.test(text) || (isPlainName(name) && looksLikeVariableName);
 }
 
+/** Returns the result of `read`, or `undefined` if it throws `credential_malformed` or `malformed_file`. */
 export function unlessMalformed<T>(read: () => T): T | undefined {
   try {
     return read();
@@ -120,8 +148,12 @@ export function unlessMalformed<T>(read: () => T): T | undefined {
   }
 }
 
-/** JSON that 0.3 read correctly keeps that form, and with it its files, its variables and its agents. */
-function isEnough(plain: string, { secretField, database }: Answers): boolean {
+/**
+ * Returns whether the unshaped value `plain` represents the JSON correctly: its secret field is the right one, and is
+ * not a URL. Such JSON stays unshaped, so that it keeps the same files and variables, and works with agents of release
+ * 0.3.
+ */
+function isUnshapedSufficient(plain: string, { secretField, database }: Answers): boolean {
   const { members = {}, secret = '' } = namedOf(plain) ?? {};
   const text = members[secret];
   if (database !== undefined || secretIn(text) !== text) return false;
@@ -131,6 +163,10 @@ function isEnough(plain: string, { secretField, database }: Answers): boolean {
   return rank >= 0 && !likelySecrets(members).some(isRival);
 }
 
+/**
+ * Returns the name of the field that contains the secret. Throws `credential_ambiguous` if there are several candidates
+ * or the operator's choice is unusable, and `credential_malformed` if the secret is missing or empty.
+ */
 function chooseSecret(members: Members, { secretField }: Answers): string {
   const filled = Object.keys(members).filter((name) => members[name] !== '');
   if (secretField !== undefined && filled.includes(secretField)) return secretField;
@@ -156,7 +192,10 @@ function encode(shape: Shape['shape'], json: string, secret: string, { database 
   return encodeShaped({ shape, secret, system, json });
 }
 
-/** Made of short words. Other text before `=` may be a secret, such as a line of base64. */
+/**
+ * Returns whether a name consists of short words, and is therefore safe to show in a message. Other text before a `=`
+ * may be a secret, such as a line of base64.
+ */
 export function isPlainName(name: string): boolean {
   const isWord = (word: string): boolean => /^(?:[A-Z]{0,14}|[A-Z]?[a-z]{1,14})\d{0,2}$/.test(word);
   return MEMBER_NAME.test(name) && name.split(/[_.-]|(?<=[a-z]{2})(?=[A-Z])/).every(isWord);

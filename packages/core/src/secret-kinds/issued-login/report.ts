@@ -1,4 +1,8 @@
-/** What an issuer reports after it has worked on an order. It contains no times, so the host's clock decides nothing. */
+/**
+ * Defines and parses the report that an issuer sends to the hub. An issuer is the agent component that creates and
+ * disables the credentials of a database login or an API key. It reports after each attempt to apply the hub's desired
+ * state (`IssuerOrder`). A report contains durations but no timestamps, so the host's clock affects no decision.
+ */
 
 import * as decode from '../../decode.ts';
 import type { JsonValue } from '../../json.ts';
@@ -6,6 +10,7 @@ import { limits } from '../../limits.ts';
 import { type IssuerRefusal, parseRefusals } from './refusals.ts';
 import { REPORTED_UNKNOWN, type UnknownCredential } from './unknown-credentials.ts';
 
+/** The most callers that one report may list. */
 export const REPORTED_CALLERS = 40;
 
 export const usageGapCodes = [
@@ -19,27 +24,29 @@ export const usageGapCodes = [
   'login_unproven',
 ] as const;
 
+/** A reason why the issuer may not see every use of the credential. `place` identifies what is affected. */
 export interface UsageGap {
   readonly code: (typeof usageGapCodes)[number];
   readonly place?: string;
 }
 
+/** A client that has used one version of the credential. */
 export interface IssuerCaller {
   readonly version: number;
   readonly address: string;
   readonly userAgent: string;
-  /** Changes with each use. */
+  /** A number that changes with each use, by which the hub recognizes a new use. */
   readonly serial: number;
-  /** Open connections. */
+  /** The number of connections that the caller has open with this version. */
   readonly open: number;
-  /** The caller has not used another version since. */
+  /** Whether this is the version that the caller has used most recently. */
   readonly isLatest: boolean;
 }
 
 export interface IssuerUsage {
-  /** Changes when uses may have been missed. */
+  /** Identifies a period of uninterrupted observation. It changes when uses may have been missed. */
   readonly session: string;
-  /** How late a use can appear. */
+  /** The longest time between a use and its appearance in a report. */
   readonly delayMs: number;
   readonly callers: readonly IssuerCaller[];
   readonly gaps: readonly UsageGap[];
@@ -47,37 +54,42 @@ export interface IssuerUsage {
 }
 
 export interface IssuerReport {
-  /** `postgres`, `command` or `manual`. */
+  /** The kind of issuer, such as `postgres`, `command` or `manual`. */
   readonly kind: string;
-  /** How long ago the issuer finished. */
+  /** How long ago the issuer finished the work that it reports. */
   readonly ageMs: number;
+  /** The versions that the issuer has found to work. */
   readonly accepts: readonly number[];
+  /** The versions that the issuer has found to be refused. */
   readonly refuses: readonly number[];
   readonly problem?: string | undefined;
   readonly usage?: IssuerUsage | undefined;
-  /** The value that the order asked for. */
+  /** The new credential, if the desired state requested one. */
   readonly created?: string | undefined;
-  /** What would make the creation of a value fail. Agents before 0.4 do not check. */
+  /** What would make the creation of a new credential fail. Agents older than 0.4 do not check this. */
   readonly obstacle?: string | undefined;
-  /** Credentials that work in the other system, and that the order does not list. */
+  /** Credentials that work in the database or the vendor's system, but that the desired state does not list. */
   readonly unknown?: readonly UnknownCredential[] | undefined;
-  /** What a rotation would break, each with its remedy. Absent if the issuer has not looked this time. */
+  /** What a rotation would break, each with its remedy. It is absent if the issuer has not checked this time. */
   readonly warnings?: readonly string[] | undefined;
   /** Why a step needs more time. */
   readonly waitsFor?: string | undefined;
-  /** The login that suits programs best, whether rotations end there, and the versions in use that have another one. */
+  /**
+   * The original login, which is the one that programs should normally use. `returns` says whether rotations finish on
+   * it, and `away` lists the versions in use that have another login.
+   */
   readonly original?:
     | {
         readonly login: string;
         readonly returns: boolean;
         readonly away: readonly number[];
-        /** The issuer can give the login an old password again. Agents before 0.5 cannot. */
+        /** Whether the issuer can give the login an old password again. Agents older than 0.5 cannot. */
         readonly restores?: boolean;
       }
     | undefined;
 }
 
-/** Ten years, which keeps every date valid. */
+/** The cap on `delayMs`. Ten years is small enough that every date computed from it is valid. */
 const LONGEST_DELAY_MS = 315_360_000_000;
 
 const versions = decode.list(decode.integer(), 16);
@@ -94,7 +106,7 @@ const caller: decode.Decoder<IssuerCaller> = decode.object({
 });
 
 const gap: decode.Decoder<UsageGap> = decode.object({
-  // A gap of a newer agent is still a gap.
+  // An unknown code from a newer agent must still count as a gap.
   code: decode.map(decode.ifOneOf(usageGapCodes), (code) => code ?? 'usage_unsupported'),
   place: decode.map(decode.optional(sentence), (place) => place ?? ''),
 });
@@ -125,7 +137,7 @@ const report: decode.Decoder<IssuerReport> = decode.object({
   original: decode.optional(original),
 });
 
-/** Throws `malformed_json`. */
+/** Validates and decodes an issuer's report. Throws `malformed_json`. */
 export function parseIssuerReport(json: JsonValue): IssuerReport {
   return report(json, 'report');
 }

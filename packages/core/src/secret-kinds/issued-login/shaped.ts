@@ -1,6 +1,10 @@
 /**
- * A version that remembers the shape in which it was imported. Its value records which member is the secret, so it opens
- * the same way whatever a later import would choose. Agents before 0.4 would take the whole value for a token.
+ * Encodes and decodes shaped values. A shaped value is a stored credential that records the form in which it was
+ * imported (a URL, environment variables or JSON), so that programs receive later versions in the same form. Its fields
+ * are called members.
+ *
+ * The value also records which member is the secret, so it always decodes the same way, whichever member a later import
+ * would choose. Agents older than 0.4 do not know this encoding, and would treat the whole value as a token.
  */
 import * as decode from '../../decode.ts';
 import { RollcallError } from '../../errors.ts';
@@ -13,10 +17,13 @@ const shapes = ['url', 'variables', 'json'] as const;
 
 export interface Shape {
   readonly shape: (typeof shapes)[number];
-  /** The member that is the secret, or is a URL with it. */
+  /** The name of the member that is the secret, or that is a URL which contains the secret. */
   readonly secret: string;
   readonly system?: System | undefined;
-  /** The members as JSON. Imported JSON keeps its spelling, so that an agent recognizes it in the store that it came from. */
+  /**
+   * The members as JSON. Imported JSON keeps its exact text, so that an agent can recognize it in the secret store that
+   * it came from.
+   */
   readonly json: string;
 }
 
@@ -24,16 +31,20 @@ export interface Shaped extends Shape {
   readonly members: Members;
 }
 
-/** The member of a URL that came without a variable. */
+/** The member name for a URL that was imported without a variable name. */
 export const UNNAMED = 'url';
 export const MEMBER_NAME: RegExp = /^[A-Za-z][\w.-]{0,63}$/;
 
 const START = '{"rollcallShape":';
 const MOST_MEMBERS = 32;
-/** In valid JSON without arrays, each match is a name and its value, or the name of an object. */
+/** In valid JSON without arrays, each match is either a name with its value, or the name of a nested object. */
 const MEMBER = /("(?:[^"\\]|\\.)*")(\s*:\s*)("(?:[^"\\]|\\.)*"|[\w.+-]+)?/g;
 
-/** Throws `credential_malformed`. */
+/**
+ * Returns the value to store, as JSON in visible ASCII. Throws `credential_malformed` if the members are invalid, the
+ * secret is missing or empty, a `url` is not a single URL with a password, two members would become the same
+ * environment variable, or the value is too long.
+ */
 export function encodeShaped({ shape, secret, system, json }: Shape): string {
   const members = membersOf(json);
   const names = Object.keys(members);
@@ -47,6 +58,7 @@ export function encodeShaped({ shape, secret, system, json }: Shape): string {
   return value;
 }
 
+/** Decodes a shaped value. Returns `undefined` for any text that is not exactly what `encodeShaped` produces. */
 export function shapedOf(value: string): Shaped | undefined {
   if (!value.startsWith(START)) return undefined;
   try {
@@ -59,7 +71,11 @@ export function shapedOf(value: string): Shaped | undefined {
   }
 }
 
-/** Reads a flat object, which may be the only member of another, as in `{"AccessKey": {…}}`. Throws `credential_malformed`. */
+/**
+ * Returns the members of a flat JSON object as strings, with `null` as the empty string. The object may be the only
+ * member of an outer object, as in `{"AccessKey": {…}}`. Throws `credential_malformed` for other nesting, more than 32
+ * members, duplicate or invalid names, and control characters.
+ */
 export function membersOf(json: string): Members {
   if (json.length > limits.importedTokenMaxCharacters) throw malformed('it is too long');
   const outer = Object.values(parseObject(json));
@@ -79,7 +95,10 @@ export function membersOf(json: string): Members {
   return Object.fromEntries(entries);
 }
 
-/** The same shape with other values. Numbers and booleans keep their type. */
+/**
+ * Returns the encoded value with the given members replaced, and the rest of its JSON text unchanged. A number or
+ * boolean stays unquoted if its replacement is also a number or boolean. Throws `credential_malformed`.
+ */
 export function withMembers(shaped: Shape, members: Members): string {
   const json = shaped.json.replaceAll(MEMBER, (whole, name: string, colon: string, written?: string) => {
     const next = members[textOf(name)];
@@ -90,20 +109,23 @@ export function withMembers(shaped: Shape, members: Members): string {
   return encodeShaped({ ...shaped, json });
 }
 
+/** Returns the environment variable for a member. `.` and `-` become `_`, and JSON names become upper case. */
 export function variableFor(shape: Shape['shape'], name: string): string {
   return (shape === 'json' ? name.toUpperCase() : name).replaceAll(/[.-]/g, '_');
 }
 
+/** Returns the parsed URL, or `undefined` if the text is not a URL that contains a password. */
 export function urlWithPassword(text = ''): LoginUrl | undefined {
   const url = parseLoginUrl(text);
   return url?.login.password ? url : undefined;
 }
 
-/** The password if the text is a URL with one. */
+/** Returns the password if the text is a URL that contains one, and otherwise the whole text. */
 export function secretIn(text = ''): string {
   return urlWithPassword(text)?.login.password ?? text;
 }
 
+/** Serializes to JSON in visible ASCII, by escaping every other character, including the space. */
 export function toVisibleJson(value: object): string {
   return JSON.stringify(value).replaceAll(
     /[^\x21-\x7e]/g,
@@ -111,6 +133,7 @@ export function toVisibleJson(value: object): string {
   );
 }
 
+/** Returns a `credential_malformed` error with this explanation. */
 export function malformed(cause: string): RollcallError {
   return new RollcallError('credential_malformed', { cause });
 }

@@ -1,6 +1,7 @@
 /**
- * The old version of a token ends once probes show that every service accepts the new one, and no service has seen the
- * old one for a quiet window.
+ * The rotation rules for a token that callers send in requests. Callers switch to the new version once probes (test
+ * requests) show that every verifier, a program that checks the token, accepts both versions. The old version can be
+ * disabled once no verifier has seen it for the length of the quiet window.
  */
 import type { Participant } from '../../rotation/model/participant.ts';
 import type { Requirements } from '../../rotation/requirements/check-requirements.ts';
@@ -21,7 +22,10 @@ import {
 import type { KindRules } from '../kind.ts';
 import { findTokenItems } from './token-items.ts';
 
-/** Verifiers are the replicas of the hub and the listeners of hosts. Callers are hosts and declared callers. */
+/**
+ * The requirements for finishing each phase. Besides the user's services, the verifiers include the hub's replicas and
+ * the agents' listeners. The callers are hosts, and declared callers that have no agent.
+ */
 export const ofToken: Requirements<Participant> = {
   planned: [everyCallerReturned, everyTokenFileReloaded],
   accept: [everyVerifierAcceptsBoth, everyTokenFileReloaded, everyHostAdmitted, everyReaderKnown],
@@ -47,7 +51,10 @@ export const ofToken: Requirements<Participant> = {
   withdrawing: [everyVerifierRefusesRetiring, everyTokenFileReloaded],
 };
 
-/** A rehearsal reports every caller of the old version in observe, so programs must have reloaded before that phase. */
+/**
+ * The requirements for a rehearsal, a trial rotation that always rolls back. It reports every caller of the old version
+ * during `observe`, so programs must have reloaded the token before that phase.
+ */
 const ofRehearsal: Requirements<Participant> = {
   ...ofToken,
   switch: [everyCallerSwitched, everyCheckPassed, everyTokenFileReloaded],

@@ -1,4 +1,8 @@
-/** What Rollcall cannot see of the services, senders and callers of a token. */
+/**
+ * Finds the unverified items in the rotation of a token: things about its services, hosts and callers that a phase
+ * depends on, but that Rollcall cannot observe. An example is a program that checks the token but has no probe (test
+ * request). A gap is a limitation in an agent's evidence, which the agent reports itself.
+ */
 import { POOL_PREFIX } from '../../keys/participant.ts';
 import { findBlindSpot } from '../../rotation/evidence/accepted-blockers.ts';
 import type { Caller } from '../../rotation/evidence/callers.ts';
@@ -17,6 +21,15 @@ import {
 import type { Rotation } from '../../rotation/model/phases.ts';
 import { isEvicted } from '../../rotation/model/registry.ts';
 
+/**
+ * Lists the unverified items for `claim`, which is what finishing the phase asserts:
+ *
+ * - `accepted`: callers can send the new version.
+ * - `unused`: nothing needs the retiring version.
+ * - `ended`: the retiring version no longer gives access.
+ *
+ * Participants that are excluded or evicted, or from which the token was unassigned, are not examined.
+ */
 export function findTokenItems(
   claim: Claim,
   rotation: Pick<Rotation, 'secret' | 'excluded'>,
@@ -28,7 +41,8 @@ export function findTokenItems(
     participants.filter((one) => one.kind === 'service' && !isHealthCheck(one)).map(({ id }) => id),
   );
   const items: Item[] = [];
-  // The hub and the listeners of agents say nothing about the programs that read token files.
+  // Only probes of services count. That the hub and the agents' listeners accept a version says nothing about the
+  // programs that read token files.
   const isProbed = [...services].some((id) => !isExcluded(id, excluded));
   if (claim !== 'ended' && !isProbed && participants.some(({ tokenFiles }) => tokenFiles?.length)) {
     items.push({ who: rotation.secret, code: 'no_service' });
@@ -59,14 +73,20 @@ export function findTokenItems(
   return [...items, ...ofBlindSpots(awaited, evidence), ...evidence.callersBehind.map(ofCaller)];
 }
 
-/** A service that reports no callers does not report the agent's probes either, which is no further risk. */
+/**
+ * Returns the items for a participant's gaps. It omits `usage_incomplete` if `ofBlindSpots` reports the participant: a
+ * service that reports no callers does not report the agent's probes either, which is not an additional risk.
+ */
 function ofOwnGaps(participant: Participant, evidence: RiskEvidence): Item[] {
   return ofGaps(participant.id, participant.gaps).filter(
     ({ code }) => code !== 'usage_incomplete' || ofBlindSpots([participant], evidence).length === 0,
   );
 }
 
-/** Without an acceptance, these are blockers. */
+/**
+ * Returns an item for each participant whose use of the token cannot be observed, if an operator has accepted that
+ * risk. Without such an acceptance, the participant is reported as a blocker instead.
+ */
 function ofBlindSpots(participants: readonly Participant[], evidence: RiskEvidence): Item[] {
   const findRisk = findRiskIn(evidence);
   return participants.flatMap((one) => {
@@ -75,6 +95,10 @@ function ofBlindSpots(participants: readonly Participant[], evidence: RiskEviden
   });
 }
 
+/**
+ * Returns the items for a caller without an agent, or for a host with its scan and its token files. `coverage_unknown`
+ * means that the host's agent is too old to report what its evidence covers.
+ */
 function ofSender(claim: Claim, { id, kind, tokenFiles, scan }: Participant, services: ReadonlySet<string>): Item[] {
   if (kind === 'caller') return claim === 'unused' ? [{ who: id, code: 'caller_unseen' }] : [];
   if (kind !== 'host') return [];
@@ -91,10 +115,12 @@ function ofSender(claim: Claim, { id, kind, tokenFiles, scan }: Participant, ser
   return isOutdated ? [...items, { who: id, code: 'coverage_unknown' }] : items;
 }
 
+/** Converts gaps to items, except those that disappear once the agent has caught up with an access log. */
 function ofGaps(who: string, gaps: readonly CoverageGap[] = []): Item[] {
   return gaps.filter((gap) => !isCatchingUp(gap)).map((gap) => ({ ...copyGap(gap), who }));
 }
 
+/** Returns the item for a caller that was last seen with the retiring version. */
 function ofCaller(caller: Caller): Item {
   const { verifier: who, version, address, userAgent, atMs, isAmbiguous, untilMs, place, runCount } = caller;
   return {

@@ -1,4 +1,11 @@
-/** The old version of a signing key ends one lifetime after the last process has signed with it. */
+/**
+ * The rotation rules for a signing key (`--use signs`). The old version can be disabled one lifetime after the last
+ * process has stopped signing with it. The lifetime is the declared time for which a signature, such as a session
+ * cookie, stays valid.
+ *
+ * If a wrapper (`rollcall run --listen`) verifies signatures for a program, it also reports the callers that still
+ * present old signatures, and the rotation additionally waits for a quiet window without such calls.
+ */
 import { listWrapped } from '../../rotation/evidence/wrapped-services.ts';
 import type { Blocker } from '../../rotation/model/blocker.ts';
 import type { HostScan, Participant } from '../../rotation/model/participant.ts';
@@ -29,14 +36,19 @@ export const signingRules: KindRules = {
     });
   },
   ending: endKey({
-    // Only a process counts. A job may have used a copy in a file, but that is too unlikely to cost another lifetime.
+    // Only a copy in a running process restarts the wait. A job may have signed with a copy in a file, but that is too
+    // unlikely to justify waiting for another lifetime.
     mayHaveWritten: ({ pid, others = [] }) => [{ pid }, ...others].some((copy) => copy.pid !== undefined),
     advance: (_view, progress) => progress,
     findBlockers: awaitExpiry,
   }),
 };
 
-/** In accept, processes do not count on a host where a program has no list: it rightly has only the old version until the switch. */
+/**
+ * Returns the scan with only the copies that block the phase. During `accept`, copies in processes are ignored on a
+ * host where a program receives no key list, because that program correctly has only the old version until the switch.
+ * Otherwise, processes that have both versions are ignored.
+ */
 function selectCopies(scan: HostScan, rotation: Rotation, { tokenFiles }: Participant): HostScan {
   const keepsOld = rotation.phase === 'accept' && tokenFiles?.some(({ hasList }) => hasList === false);
   return keepsOld
@@ -44,6 +56,10 @@ function selectCopies(scan: HostScan, rotation: Rotation, { tokenFiles }: Partic
     : withoutLists(scan, rotation);
 }
 
+/**
+ * Returns a `signatures_valid` blocker until one lifetime after the start of the wait, or until the rotation's deadline
+ * if that is earlier. The blocker is always returned if the wait has not started.
+ */
 function awaitExpiry(
   { rotation }: EndingView,
   progress: EndingProgress | undefined,
