@@ -59,10 +59,7 @@ export function findFrontConflict(server: Properties, front?: PresentFront): str
   const conflicts = [
     [filter !== undefined, `a front would not be covered by its ${filter}`],
     [/\.socket\b/.test(TriggeredBy), 'a socket unit listens on its port'],
-    [
-      PrivateNetwork === 'yes' || NetworkNamespacePath !== undefined,
-      'it has a network namespace of its allowedLocalRanges',
-    ],
+    [PrivateNetwork === 'yes' || NetworkNamespacePath !== undefined, 'it has a network namespace of its own'],
     [DefaultDependencies === 'no', 'it starts earlier at boot than a front can'],
   ] as const;
   return conflicts.find(([applies]) => applies)?.[1];
