@@ -1,3 +1,7 @@
+/**
+ * The confirmation dialog for every change that an operator makes in the dashboard. An `Action` describes one such
+ * change: the question, its effects, any input, and the hub route to call.
+ */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { HubError, toHubError } from '../api/hub-error.ts';
 import { type Session, useServices } from '../app/services.ts';
@@ -17,6 +21,11 @@ const outdated = new HubError({
   hint: 'Nothing was sent. Close the dialog, and check the page again.',
 });
 
+/**
+ * Shows an action in a modal dialog. When the operator confirms, it validates the input, checks that the situation
+ * shown is still current, and calls the hub. On success it calls `onDone` and closes. On failure it shows the error and
+ * stays open. There is no confirm button if the action is unavailable or the session's role may not act.
+ */
 export function ActionDialog({ action, onDone, onClose }: Props) {
   const { hub, session } = useServices();
   const dialog = useRef<HTMLDialogElement>(null);
@@ -30,9 +39,9 @@ export function ActionDialog({ action, onDone, onClose }: Props) {
   const submit = async (form: HTMLFormElement) => {
     const read = (name: string): string => form.querySelector<HTMLInputElement>(`[name=${name}]`)?.value.trim() ?? '';
     const value = read('value');
-    const found = action.field?.problemWith?.(value);
-    setProblem(found);
-    if (found !== undefined || isSending) return;
+    const inputProblem = action.field?.problemWith?.(value);
+    setProblem(inputProblem);
+    if (inputProblem !== undefined || isSending) return;
     setError(null);
     setIsSending(true);
     try {
@@ -88,6 +97,7 @@ export function ActionDialog({ action, onDone, onClose }: Props) {
   );
 }
 
+/** Renders an action's input as a text field, or as a menu if it has options. `problem` is the validation message. */
 export function ActionField({ field, problem }: { readonly field: Field; readonly problem: string | undefined }) {
   const control = { id: 'value', name: 'value', autofocus: true, 'aria-describedby': 'problem' };
   return (
@@ -117,7 +127,10 @@ export function ActionField({ field, problem }: { readonly field: Field; readonl
   );
 }
 
-/** All actions of the dashboard need the operator role. The hub enforces that; this only decides what to show. */
+/**
+ * Returns whether the session's role may perform actions, all of which need the role `operator` or `admin`. The hub
+ * enforces this itself, so the result only decides what to show.
+ */
 export function mayAct({ role }: Session): boolean {
   return role === 'operator' || role === 'admin';
 }

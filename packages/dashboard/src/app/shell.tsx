@@ -1,3 +1,7 @@
+/**
+ * The root of the dashboard. `App` handles sign-in, and `Shell` renders the top bar and the page that the current
+ * address selects.
+ */
 import { useErrorBoundary, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { ActionHost } from '../actions/action-host.tsx';
 import { AuditPage } from '../audit/audit-page.tsx';
@@ -24,6 +28,7 @@ import { Live, useLostAtMs } from './live.tsx';
 import { ServicesContext } from './services.ts';
 import { TopBar } from './top-bar.tsx';
 
+/** Renders the frame of the signed-in dashboard: the top bar, a warning if the hub is unreachable, and the page. */
 export function Shell({ onSignOut }: { readonly onSignOut: () => Promise<void> }) {
   const address = useAddress();
   const path = address.path.join('/');
@@ -49,6 +54,7 @@ export function Shell({ onSignOut }: { readonly onSignOut: () => Promise<void> }
   );
 }
 
+/** Renders the page for an address. An unknown address or a rendering error shows a message instead. */
 function CurrentPage({ path: [section = 'secrets', id], filters }: Address) {
   const [error] = useErrorBoundary();
   if (error !== undefined) {
@@ -91,6 +97,10 @@ function LostConnection() {
   );
 }
 
+/**
+ * Renders nothing while the session is being checked, the sign-in page without a session, and otherwise the dashboard
+ * with its hub client, live updates and action dialogs.
+ */
 export function App({ browser }: { readonly browser: Browser }) {
   const { hub, state, signOut } = useSignIn(browser);
   const services = useMemo(

@@ -1,3 +1,4 @@
+/** The dashboard's page for the audit log, in which the hub records every change to credentials and access. */
 import type { AuditQuery } from '@rollcall/protocol';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { useQuery } from '../api/use-query.ts';
@@ -18,6 +19,10 @@ const outcomes = { '': 'Any outcome', done: 'Done', refused: 'Refused' };
 
 const PAGE_RECORDS = 50;
 
+/**
+ * Shows the audit records that match the filters in the address, newest first and 50 per page. The filter `before` is
+ * the sequence number at which an older page begins. While "Follow" is checked, new records appear automatically.
+ */
 export function AuditPage({ filters }: { readonly filters: Filters }) {
   const [isFollowing, setIsFollowing] = useState(true);
   const { before = '', ...selection } = filters;
@@ -66,12 +71,14 @@ export function AuditPage({ filters }: { readonly filters: Filters }) {
   );
 }
 
-/** The hub rejects an unknown outcome in a link. */
+/**
+ * Converts the filters in the address to a query. `outcome` is not validated, because the hub rejects unknown values.
+ */
 function toAuditQuery({ action = '', target = '', actor = '', outcome = '' }: Filters): AuditQuery {
   return { action, target, actor, outcome: outcome as NonNullable<AuditQuery['outcome']> };
 }
 
-/** The hub matches whole values, so the filters apply on Enter and not with each key. */
+/** The form for the filters. The hub matches whole values, so text filters apply on Enter and not while typing. */
 function AuditFilters({ filters }: { readonly filters: Filters }) {
   const [draft, setDraft] = useState(filters);
   useLayoutEffect(() => setDraft(filters), [JSON.stringify(filters)]);

@@ -1,3 +1,7 @@
+/**
+ * The dashboard's calendar, which lists the scheduled rotations and rehearsals. A rehearsal is a trial rotation that
+ * always rolls back.
+ */
 import {
   bySoonest,
   describeDelay,
@@ -20,6 +24,7 @@ import { Prose, Untrusted } from '../ui/prose.tsx';
 import { SecretLink } from '../ui/secret-link.tsx';
 import { Table } from '../ui/table.tsx';
 
+/** A schedule, with `kind` as the label that says whether it starts rotations or rehearsals. */
 type Run = RotationScheduleRow & { readonly kind: string };
 
 const states: Readonly<Record<ScheduleStateWord, readonly [Tone, string]>> = {
@@ -28,6 +33,7 @@ const states: Readonly<Record<ScheduleStateWord, readonly [Tone, string]>> = {
   scheduled: ['neutral', 'Scheduled'],
 };
 
+/** Shows all schedules in one table, with the overdue ones first and the others by due time. */
 export function CalendarPage(): JSX.Element {
   const query = useQuery('listSchedules', 'rotations');
   return (

@@ -32,7 +32,7 @@ it('counts certificates in the last quarter of their lifetime as overdue', () =>
   expect(columns.slice(0, 3).map(({ label }) => label)).toEqual(['Expired', 'Under 1 h left', '1 h to 2 h left']);
 });
 
-it('omits an auth method that no agent has used, but not one that the last agent has left', () => {
+it('omits an auth method that no agent has used, but keeps one that agents have stopped using', () => {
   const history = points.map((point, at) => ({ ...point, authMethods: { mtls: 2, 'host-token': at === 0 ? 1 : 0 } }));
   expect(authMethodData(history).series.map(({ label, figure }) => `${label} ${figure}`)).toEqual([
     'mTLS 2',

@@ -1,27 +1,29 @@
-/** Turns the hub's responses into what the charts draw. */
+/** Converts the hub's history and fleet totals into `ChartData`, from which the dashboard draws a chart or a table. */
 import type { FleetTotals, HistoryPoint } from '@rollcall/protocol';
 import { durationTicks, formatDuration, formatNumber, formatTime, type Tick, timeTicks } from './axes.ts';
 
 export interface Series {
   readonly label: string;
-  /** The number below the label. */
+  /** The summary value that is shown below the label, such as the latest value or the total. */
   readonly figure: string;
   readonly color: 'series-1' | 'series-2' | 'series-3' | 'warn' | 'bad';
-  /** Tells the series apart without color. */
+  /** The fill pattern, which distinguishes the series without color. */
   readonly texture: 'solid' | 'stripes' | 'dots';
-  /** One for each column. */
+  /** One value for each column of the chart. */
   readonly values: readonly number[];
 }
 
 export interface ChartData {
-  /** `lines` are rates. `stack` and `bars` are counts, which add up. */
+  /** `lines` show rates, each from zero. `stack` and `bars` show counts, which are stacked. */
   readonly shape: 'lines' | 'stack' | 'bars';
-  /** In ascending order of `x`. A bar is centered on its `x`. */
+  /** The data points, in ascending order of `x`. A bar is centered on its `x`. */
   readonly columns: readonly { readonly x: number; readonly label: string }[];
   readonly columnHeading: string;
+  /** The range of `x` that the chart covers. */
   readonly domain: readonly [from: number, to: number];
+  /** Returns the marks of the horizontal axis for a plot of this width in pixels. */
   readonly ticks: (width: number) => readonly Tick[];
-  /** From the bottom of a stack to its top. */
+  /** The series, from the bottom of a stack to its top. */
   readonly series: readonly Series[];
   /** A range of `x` that is shaded and labeled as a warning. */
   readonly zone?: {
@@ -33,6 +35,7 @@ export interface ChartData {
 
 type SeriesStyle = Pick<Series, 'label' | 'color' | 'texture'>;
 
+/** Returns the rates of accepted and refused heartbeats over time. */
 export function heartbeatData(points: readonly HistoryPoint[]): ChartData {
   return overTime('lines', points, [
     [{ label: 'Accepted', color: 'series-1', texture: 'solid' }, ({ accepted }) => accepted],
@@ -40,7 +43,10 @@ export function heartbeatData(points: readonly HistoryPoint[]): ChartData {
   ]);
 }
 
-/** Omits methods that no agent has used, because "Shared token 0" would seem to count the hosts that have such a secret. */
+/**
+ * Returns the number of hosts that use each auth method over time. It omits a method that no agent has used in the
+ * period, because "Shared token 0" would seem to count the hosts that have such a secret.
+ */
 export function authMethodData(points: readonly HistoryPoint[]): ChartData {
   const hosts = (method: string) => (point: HistoryPoint) => point.authMethods[method] ?? 0;
   const data = overTime('stack', points, [
@@ -52,8 +58,12 @@ export function authMethodData(points: readonly HistoryPoint[]): ChartData {
 }
 
 /**
- * Leaves out the time in which the hub recorded no uses, because a zero there would be a guess. Never marks a period as
- * unused, because the history does not say which verifiers reported. `gap`: see `describeUsageGap`.
+ * Returns the requests per minute that use the old version of a secret. It omits the times for which the hub has no
+ * count, because a zero there would be a guess. It never marks a period as unused, because the history does not say
+ * which verifiers reported.
+ *
+ * `gap` is the result of `describeUsageGap`: a warning that usage data is missing, or `null`. With a warning, the whole
+ * chart is shaded and the latest value is shown as a lower bound, or as "unknown" if it is zero.
  */
 export function oldVersionData(points: readonly HistoryPoint[], secret: string, gap: string | null): ChartData {
   const recorded = points.filter(({ oldUses }) => Object.hasOwn(oldUses, secret));
@@ -86,7 +96,10 @@ function overTime(
   };
 }
 
-/** A renewal is overdue in the last quarter of a certificate's lifetime. */
+/**
+ * Returns a histogram of the hosts' certificates by the time left until they expire, with a first bar for expired ones.
+ * A renewal is overdue in the last quarter of a certificate's lifetime.
+ */
 export function certificateData({ lifetimeMs, expired, expiring }: FleetTotals['certificates']): ChartData {
   const stepMs = lifetimeMs / expiring.length;
   const counts = [expired, ...expiring];

@@ -1,4 +1,7 @@
-/** The SVG of a chart, in pixels, so that text keeps its size at any width. */
+/**
+ * Draws a chart as SVG. Coordinates are in pixels and the SVG is not scaled, so text keeps its size at any width.
+ * `plot.tsx` measures the width, and adds the interaction and the description for screen readers.
+ */
 import { useId } from 'preact/hooks';
 import { spreadLabels, valueTicks } from './axes.ts';
 import type { ChartData, Series } from './chart-data.ts';
@@ -10,18 +13,20 @@ const TOP = 10;
 const BOTTOM = HEIGHT - 24;
 const LABEL_HEIGHT = 36;
 
-/** Returns the function from an `x` of the data to pixels. */
+/** Returns a function that converts an `x` of the data to a position in pixels, for a chart of this width. */
 export function scaleX({ domain: [from, to] }: ChartData, width: number): (x: number) => number {
   return (x) => LEFT + ((x - from) / (to - from)) * (width - LEFT - RIGHT);
 }
 
+/** One series, laid out for drawing. */
 interface Layer {
   readonly series: Series;
   readonly fill: string;
-  /** In pixels, for each column. */
+  /** For each column, its horizontal position and the upper and lower edge of this series, in pixels. */
   readonly points: readonly { readonly x: number; readonly top: number; readonly base: number }[];
 }
 
+/** Renders the axes, series and labels of a chart. `cursor` is the index of the highlighted column, or `null`. */
 export function Drawing({ data, width, cursor }: { data: ChartData; width: number; cursor: number | null }) {
   const id = useId();
   const { shape, columns, series, zone } = data;
@@ -113,7 +118,7 @@ function Area({ series, fill, points, cursor, isStacked }: Layer & { cursor: num
   );
 }
 
-/** A bar is at least 2 pixels high, so that one expired certificate shows among 100,000. */
+/** Renders one bar per nonzero value, at least 2 pixels high, so that one expired certificate among 100,000 shows. */
 function Bars({ series, fill, points, step }: Layer & { step: number }) {
   const width = 0.7 * step;
   return points.map(({ x, top, base }, at) => {
@@ -134,7 +139,7 @@ function Bars({ series, fill, points, step }: Layer & { step: number }) {
   });
 }
 
-/** Each label is next to the end of its series, as far as there is room. */
+/** Renders each label next to the end of its series, shifted as needed to keep labels from overlapping. */
 function Labels({ layers, shape, x }: { layers: readonly Layer[]; shape: ChartData['shape']; x: number }) {
   const wantedY = ({ points }: Layer) => {
     const { top = 0, base = 0 } = points.at(-1) ?? {};

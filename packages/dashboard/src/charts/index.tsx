@@ -1,4 +1,7 @@
-/** The charts. Each is a card that fetches its own data. Load this module on demand. */
+/**
+ * The charts of the dashboard. Each one is a card that fetches its own data from the hub. Import this module
+ * dynamically, as `WithCharts` does, so that pages without charts do not load it.
+ */
 import { describeUsageGap } from '@rollcall/core/wording';
 import type { HistoryAnswer, RotationStatus } from '@rollcall/protocol';
 import type { ComponentChildren } from 'preact';
@@ -13,6 +16,7 @@ import { Plot, ValueTable } from './plot.tsx';
 
 import './charts.css';
 
+/** Shows the accepted and refused heartbeats per second. With several hub replicas, it covers only one of them. */
 export function HeartbeatChart() {
   const [seconds, control] = useRange('Time range of heartbeats');
   const content = contentOf(useHistory(seconds), (history) => ({
@@ -22,6 +26,7 @@ export function HeartbeatChart() {
   return <ChartCard title="Heartbeats per second" control={control} {...content} />;
 }
 
+/** Shows how many hosts authenticate with each method over time. */
 export function AuthMethodChart() {
   const [seconds, control] = useRange('Time range of auth methods');
   const content = contentOf(useHistory(seconds), (history) => {
@@ -32,15 +37,16 @@ export function AuthMethodChart() {
   return <ChartCard title="How agents authenticate" control={control} {...content} />;
 }
 
+/** Shows the requests per minute that still use the old version, from the start of this rotation. */
 export function OldVersionChart({ status }: { readonly status: RotationStatus }) {
   const { secret, startedAt: since } = status.rotation;
   const sinceMs = Date.parse(since);
-  // The history knows only the secret, so the chart must end where the secret's next rotation begins.
+  // The history counts uses per secret and not per rotation, so the chart must end where the next rotation begins.
   const later = useQuery('listRotations', 'audit').data?.rotations.findLast(
     (one) => one.secret === secret && one.startedAt > since,
   );
   const isDuring = (at: string) => at > since && (later === undefined || at <= later.startedAt);
-  // Grows in steps, because each new value causes a request.
+  // The range grows in powers of two, because each new value causes a request.
   const seconds = 2 ** Math.ceil(Math.log2(Math.max(0, useNowMs() - sinceMs) / 1_000 + 60));
   const content = contentOf(useHistory(seconds), ({ points, startedAt }) => {
     const data = oldVersionData(
@@ -57,6 +63,7 @@ export function OldVersionChart({ status }: { readonly status: RotationStatus })
   return <ChartCard title="Requests per minute with the old version" {...content} />;
 }
 
+/** Shows a histogram of the time left on the client certificates of active hosts. */
 export function CertificateExpiryChart() {
   const content = contentOf(useQuery('fleet', 'hosts', { query: { limit: '0' } }), ({ totals: { certificates } }) => ({
     body:
@@ -74,6 +81,7 @@ const noUses = {
 };
 const noCertificates = { empty: 'No client certificates', detail: 'Hosts appear here once they use mTLS.' };
 
+/** Returns the selected time range in seconds, and the menu that selects it. */
 function useRange(label: string) {
   const [seconds, setSeconds] = useState('3600');
   const options = { 3600: '1 hour', 86400: '24 hours', 604800: '7 days' };
@@ -81,18 +89,22 @@ function useRange(label: string) {
   return [Number(seconds), control] as const;
 }
 
-/** The hub names each topic as often as it adds a point, and `audit` is the quietest. */
+/**
+ * Fetches the hub's history for the last `seconds`. The hub announces every topic at least as often as it adds a point,
+ * so any topic would keep the query current. `audit` causes the fewest additional reloads.
+ */
 function useHistory(seconds: number) {
   return useQuery('history', 'audit', { query: { seconds: String(seconds) } });
 }
 
+/** Returns the caption that says when the chart's data begins. */
 function coverage({ time, startedAt }: HistoryAnswer, seconds: number): string {
   const startedMs = Date.parse(startedAt);
   if (Date.parse(time) - startedMs < 1_000 * seconds) return `Since the hub started: ${formatTime(startedMs)}.`;
   return `Since ${formatTime(Date.parse(time) - 1_000 * seconds)}.`;
 }
 
-/** Keeps the last data if an update fails. */
+/** Returns what a card shows for a query: its data, a loading text or an error. Data stays if an update fails. */
 function contentOf<Data>({ data, error }: Query<Data>, describe: (data: Data) => ChartContent): ChartContent {
   if (data !== undefined) return describe(data);
   if (error === undefined) return { body: { empty: '', detail: 'Loading…' }, caption: '' };

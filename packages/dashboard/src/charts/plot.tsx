@@ -1,10 +1,13 @@
-/** A drawing with a cursor for pointer and keyboard, and the same values as a table. */
+/** The two views of a chart's data: an interactive drawing, and a table of the same values. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { formatNumber } from './axes.ts';
 import type { ChartData } from './chart-data.ts';
 import { Drawing, scaleX } from './drawing.tsx';
 
-/** To a screen reader, the plot is a slider that announces the values of each column. */
+/**
+ * Renders a chart with a cursor, which the pointer or the keyboard moves to show the values of one column. For a screen
+ * reader, the plot is a slider that announces those values.
+ */
 export function Plot({ title, data }: { title: string; data: ChartData }) {
   const [element, width] = useWidth();
   const [chosen, setChosen] = useState<number | null>(null);
@@ -19,12 +22,12 @@ export function Plot({ title, data }: { title: string; data: ChartData }) {
   const shown = shape === 'bars' ? [{ label: 'Hosts', value: Math.max(...rows.map(({ value }) => value)) }] : rows;
   const values = shown.map(({ label, value }) => `${label} ${formatNumber(value)}`).join(', ');
 
-  const point = ({ clientX }: PointerEvent) => {
+  const onPointerMove = ({ clientX }: PointerEvent) => {
     const x = clientX - (element.current?.getBoundingClientRect().left ?? 0);
     const distances = positions.map((position) => Math.abs(position - x));
     setChosen(distances.indexOf(Math.min(...distances)));
   };
-  const press = (event: KeyboardEvent) => {
+  const onKeyDown = (event: KeyboardEvent) => {
     const moves = {
       ArrowLeft: -1,
       ArrowDown: -1,
@@ -54,11 +57,11 @@ export function Plot({ title, data }: { title: string; data: ChartData }) {
       aria-valuemax={last}
       aria-valuenow={at}
       aria-valuetext={`${columns[at]?.label}: ${values}`}
-      onPointerMove={point}
+      onPointerMove={onPointerMove}
       onPointerLeave={() => setChosen(null)}
       onFocus={() => setChosen(at)}
       onBlur={() => setChosen(null)}
-      onKeyDown={press}
+      onKeyDown={onKeyDown}
     >
       {width > 0 && <Drawing data={data} width={width} cursor={chosen === null ? null : at} />}
       {chosen !== null && (
@@ -75,6 +78,7 @@ export function Plot({ title, data }: { title: string; data: ChartData }) {
   );
 }
 
+/** Renders a chart's values as a table with one row per column. A time series lists the newest row first. */
 export function ValueTable({
   title,
   data: { columns, columnHeading, series, shape },
@@ -109,6 +113,7 @@ export function ValueTable({
   );
 }
 
+/** Returns a ref to attach to an element, and that element's current width in pixels, which is 0 until measured. */
 function useWidth() {
   const element = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);

@@ -1,3 +1,4 @@
+/** Shows whether the fleet is healthy and, if not, which problems need an operator. `issues.ts` finds the problems. */
 import type { FleetAnswer, FleetTotals } from '@rollcall/protocol';
 import { Fragment, type JSX } from 'preact';
 import { allOf, type Query, useQuery } from '../api/use-query.ts';
@@ -11,7 +12,10 @@ import { Notice } from '../ui/notice.tsx';
 import { Prose } from '../ui/prose.tsx';
 import { findIssues, type Issue } from './issues.ts';
 
-/** Is the fleet healthy? If not, what is wrong, and where to go next. */
+/**
+ * The health card: an overall verdict, followed by every problem with a link to its details. The verdict is "Health is
+ * unknown" while the connection to the hub is lost or an update has failed.
+ */
 export function Health({ fleet }: { readonly fleet: Query<FleetAnswer> }) {
   const query = allOf(fleet, useQuery('hubStatus', 'rotations'), useQuery('listSecrets', 'rotations'));
   const isCurrent = useLostAtMs() === null && query.error === undefined;
@@ -21,7 +25,9 @@ export function Health({ fleet }: { readonly fleet: Query<FleetAnswer> }) {
         {([answer, status, { secrets }]) => {
           const { totals } = answer;
           const issues = findIssues(answer, status, secrets);
-          const [tone, verdict] = isCurrent ? judge(totals, issues) : (['neutral', 'Health is unknown'] as const);
+          const [tone, verdict] = isCurrent
+            ? summarizeHealth(totals, issues)
+            : (['neutral', 'Health is unknown'] as const);
           return (
             <>
               <div class={`verdict ${tone}`}>
@@ -49,7 +55,10 @@ export function Health({ fleet }: { readonly fleet: Query<FleetAnswer> }) {
 
 const SHOWN_ISSUES = 3;
 
-/** The most urgent problems of the hub and its hosts, for the page of secrets. Shows nothing while there are none. */
+/**
+ * Shows the three most urgent problems of the hub and its hosts, on the page that lists the secrets. It renders nothing
+ * while there are no problems, unless the query has failed for a reason other than a lost connection.
+ */
 export function FleetTrouble(): JSX.Element | null {
   const fleet = useQuery('fleet', 'hosts', { query: { attention: 'any', limit: '50' } });
   const query = allOf(fleet, useQuery('hubStatus', 'rotations'));
@@ -76,7 +85,8 @@ export function FleetTrouble(): JSX.Element | null {
   );
 }
 
-function judge({ hosts, liveness }: FleetTotals, issues: readonly Issue[]): readonly [Tone, string] {
+/** Returns the tone and the text of the overall verdict. `issues` must have the most urgent problem first. */
+function summarizeHealth({ hosts, liveness }: FleetTotals, issues: readonly Issue[]): readonly [Tone, string] {
   const [worst] = issues;
   if (worst !== undefined) {
     return [worst.tone, `${counted(issues.length, 'problem')} ${issues.length === 1 ? 'needs' : 'need'} attention`];
@@ -88,7 +98,7 @@ function judge({ hosts, liveness }: FleetTotals, issues: readonly Issue[]): read
 }
 
 function IssueItem({ issue: { tone, title, text, hosts = [], link } }: { readonly issue: Issue }) {
-  // On the fleet's page, the filtered table is further down.
+  // If the link only filters the table further down on the fleet's page, move the focus there so that it is seen.
   const reveal = () => link?.href.startsWith(`${links.fleet()}?`) && document.getElementById('host-state')?.focus();
   const action = link && (
     <a class="button" href={link.href} onClick={reveal}>

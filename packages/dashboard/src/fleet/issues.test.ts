@@ -16,7 +16,7 @@ it('finds nothing in a healthy fleet, and otherwise the most urgent first', () =
 it.each([
   [10, 'warn'],
   [11, 'bad'],
-])('judges %i offline hosts beside 10 that are online', (stale, tone) => {
+])('rates the severity of %i offline hosts beside 10 that are online', (stale, tone) => {
   expect(findIssues(fleetWith({ stale }), hubWith(true), [])).toMatchObject([{ id: 'stale', tone }]);
 });
 
@@ -25,7 +25,7 @@ it.each([
   ['last night', '2026-11-29T02:00:00Z', 'disabled', ['warn']],
   ['two days ago', '2026-11-27T12:00:00Z', 'disabled', []],
   ['before its version was enabled again', '2026-11-29T11:59:00Z', 'enabled', []],
-])('judges a caller that was refused %s', (_, lastAt, state, tones) => {
+])('rates the severity of a caller that was refused %s', (_, lastAt, state, tones) => {
   const secret = { name: 'api', versions: [{ version: 1, state }], refusedCallers: [{ version: 1, lastAt }] };
   expect(findIssues(fleetWith({}), hubWith(true), [secret as SecretRow]).map(({ tone }) => tone)).toEqual(tones);
 });

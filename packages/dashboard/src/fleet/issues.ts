@@ -1,3 +1,7 @@
+/**
+ * Derives the dashboard's list of problems that need an operator from the status of the hub, its hosts and its secrets.
+ * `health.tsx` displays the list.
+ */
 import { describeDependent } from '@rollcall/core/internal/dependents';
 import { hasOwnSection, isWrongAnswer, nameGroup } from '@rollcall/core/internal/faults';
 import { formatSpan, printable } from '@rollcall/core/wording';
@@ -12,7 +16,7 @@ export interface Issue {
   readonly tone: 'warn' | 'bad';
   readonly title: string;
   readonly text: string;
-  /** The hosts to name after the title. */
+  /** The hosts to list after the title. */
   readonly hosts?: readonly string[];
   readonly link?: { readonly label: string; readonly href: string };
 }
@@ -21,7 +25,11 @@ const HOUR_MS = 3_600_000;
 const NAMED_HOSTS = 5;
 const FAULTS_PER_SECRET = 10;
 
-/** The most urgent first. */
+/**
+ * Returns all problems, with those of tone `bad` before the warnings. They cover failed hub checks, silent replicas,
+ * refused callers, faults of dependents (the services and stores that rely on a secret), problems of issuers (which
+ * manage database logins and API keys), and hosts that need attention.
+ */
 export function findIssues(fleet: FleetAnswer, status: HubStatusAnswer, secrets: readonly SecretRow[]): Issue[] {
   const refusals = secrets.flatMap((secret) => callerIssues(secret, Date.parse(fleet.time)));
   const issues = [
@@ -50,7 +58,11 @@ function hubIssues({ checks, replicas = [] }: HubStatusAnswer): Issue[] {
   ];
 }
 
-/** The hub lists a refused caller for 30 days, even if it was fixed. It is an issue until a daily job has run again. */
+/**
+ * Returns one issue for a secret if callers were refused in the last 25 hours, unless their version is enabled again.
+ * It is `bad` for the first hour. The hub lists a refused caller for 30 days even if it was fixed, but 25 hours are
+ * enough to show whether a daily job is refused again.
+ */
 function callerIssues({ name, versions, refusedCallers = [] }: SecretRow, nowMs: number): Issue[] {
   const enabled = versions.filter(({ state }) => state === 'enabled').map(({ version }) => version);
   const agesMs = refusedCallers
@@ -97,6 +109,7 @@ function issuerIssues({ name, issuer }: SecretRow): Issue[] {
   ];
 }
 
+/** Returns one issue per reason for which hosts need attention. It lists the hosts if there are at most five. */
 function hostIssues({ totals, hosts: rows }: FleetAnswer): Issue[] {
   return attentionReasons.flatMap((reason) => {
     const count = totals.attention[reason];
@@ -109,7 +122,7 @@ function hostIssues({ totals, hosts: rows }: FleetAnswer): Issue[] {
         : { label: 'Show hosts', href: links.fleet({ state: reason }) };
     const isFew = count === hosts.length && count <= NAMED_HOSTS;
     const title = isFew ? `${label}:` : `${label}: ${counted(count, 'host')}`;
-    // Like the alert RollcallMostHostsSilent: the cause is then probably the hub or the network.
+    // If most hosts are offline, the cause is probably the hub or the network, as in the alert RollcallMostHostsSilent.
     const isOutage =
       reason === 'stale' && count > (totals.liveness['fresh'] ?? 0) + (totals.liveness['unconfirmed'] ?? 0);
     const text = isOutage ? 'Most hosts are offline. Check that they can reach the hub.' : meaning;

@@ -1,3 +1,7 @@
+/**
+ * The dashboard's page for one host: its problems, pending key changes, secrets, dependents, refused requests,
+ * connection, identity and audit history.
+ */
 import type { RefusedRequest, ShowHostAnswer } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
 import { allOf, useQuery } from '../api/use-query.ts';
@@ -30,6 +34,7 @@ const reasons: Readonly<Record<RefusedRequest['reason'], string>> = {
   invalid_credential: 'The credential was wrong or outdated.',
 };
 
+/** Shows the host with this id, with the buttons that its status allows: suspend or resume, and evict. */
 export function HostPage({ id }: { readonly id: string }) {
   const input = { params: { host: id } };
   const host = useQuery('showHost', 'hosts', input);
@@ -81,6 +86,7 @@ function Actions({ answer }: { readonly answer: ShowHostAnswer }) {
   );
 }
 
+/** Shows the ten newest audit records whose target is `id`, with a link to all of them. */
 export function HostHistory({ id }: { readonly id: string }) {
   const query = useQuery('listAudit', 'audit', { query: { target: id, order: 'newest', limit: '10' } });
   return (
@@ -90,6 +96,7 @@ export function HostHistory({ id }: { readonly id: string }) {
   );
 }
 
+/** Lists the requests in this host's name that the hub has refused. They need not have come from the host. */
 function RefusedRequests({ requests }: { readonly requests: readonly RefusedRequest[] }) {
   if (requests.length === 0) return null;
   return (

@@ -1,4 +1,9 @@
-/** Nodes are HTML lists, which screen readers can read and a narrow window can stack. Only the edges are SVG. */
+/**
+ * Draws the map of a secret. From left to right, it shows the callers that send the secret, the services that check it,
+ * the secret with its valid versions, and the locations where it is stored.
+ *
+ * The nodes are HTML lists, which screen readers can read and a narrow window can stack. Only the edges are SVG.
+ */
 import { printable } from '@rollcall/core/wording';
 import type { MapAnswer, MapNodeRow } from '@rollcall/protocol/internal/map';
 import { useRef } from 'preact/hooks';
@@ -19,6 +24,7 @@ const titles: Readonly<Record<MapNodeRow['column'], string>> = {
   places: 'Stored in',
 };
 
+/** Renders the map. Each layout starts from the previous one. The last column is omitted if it would be empty. */
 export function MapDrawing({ map }: Pick<Props, 'map'>) {
   const last = useRef<Layout | undefined>(undefined);
   const layout = layOut(map.nodes, last.current);
@@ -122,17 +128,17 @@ function Secret({ map }: Pick<Props, 'map'>) {
   );
 }
 
-/** The edges of a column's nodes: to the services that they call, or else to the secret. */
+/** Draws the edges of one column: from callers to the services that they call, and for other nodes to the secret. */
 function Edges({ map, layout: { centers, secretCenter, height }, column }: Props & Pick<MapNodeRow, 'column'>) {
   const paths = map.nodes
     .filter((node) => node.column === column)
     .flatMap(({ id, calls, shares, state }) => {
-      const own = centers.get(id) ?? 0;
+      const nodeCenter = centers.get(id) ?? 0;
       const versions = new Set(shares.flatMap((share) => share.versions));
       const color = colorOf(map, versions.size === 1 && state !== 'unseen' ? [...versions][0] : undefined);
       return (column === 'callers' ? calls : ['']).map((target) => {
         const other = centers.get(target) ?? secretCenter;
-        const [from, to] = column === 'places' ? [other, own] : [own, other];
+        const [from, to] = column === 'places' ? [other, nodeCenter] : [nodeCenter, other];
         return <path key={id + target} class={`${color} ${state}`} d={`M0 ${from}C50 ${from} 40 ${to} 90 ${to}H100`} />;
       });
     });

@@ -1,3 +1,7 @@
+/**
+ * The dashboard's page for revoked certificates. It also lists the hosts that lack the current revocation list, and so
+ * may still accept those certificates.
+ */
 import {
   describeLacking,
   describeListGaps,
@@ -23,8 +27,9 @@ interface Props {
 
 const LISTED_ROWS = 50;
 
+/** Shows the revoked certificates that have not expired, and the hosts without the list, up to 50 rows each. */
 export function RevocationsPage(): JSX.Element {
-  // The response reads every certificate, so it does not follow the frequent changes of hosts.
+  // The hub reads every certificate to answer this, so reload on audit events and not on the frequent host changes.
   const query = useQuery('showRevocations', 'audit');
   return (
     <Page title="Revocations" subtitle="Revoked certificates, and the hosts that may still accept them.">

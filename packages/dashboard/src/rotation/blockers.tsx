@@ -1,3 +1,8 @@
+/**
+ * Lists the blockers or the unverified items of a rotation, each with its cause, its remedy and, where the dashboard
+ * can apply the remedy, a button. A blocker keeps the current phase from finishing. An unverified item is something
+ * that Rollcall cannot observe, and that an operator must confirm.
+ */
 import { withPathOf } from '@rollcall/core/internal/dependents';
 import { hostOf } from '@rollcall/core/internal/fixes';
 import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
@@ -25,14 +30,18 @@ interface Props {
 interface ListProps {
   readonly status: RotationStatus;
   readonly list?: 'blockers' | 'unverified';
-  /** Precedes each title, where no heading says what the list is. */
+  /** Text before each title, for use where no heading says what the list contains. */
   readonly prefix?: string;
   /** How many groups of blockers to show. */
   readonly most: number;
-  /** Where to find the others. */
+  /** Tells the operator where to find the groups that are not shown. */
   readonly rest: ComponentChildren;
 }
 
+/**
+ * Renders the first `most` groups of the chosen list, and the number of remaining groups. Each group is one problem
+ * with all the hosts that it affects. Renders nothing if the list is empty.
+ */
 export function Blockers({ status, list = 'blockers', prefix = '', most, rest }: ListProps) {
   const { groups, total } = groupsOf(status, list);
   if (total === 0) return null;
@@ -66,7 +75,10 @@ function hasSameFix(a: Problem, b: Problem, secret: string): boolean {
   return describeProblem(a, secret).advice === describeProblem(b, secret).advice;
 }
 
-/** Copies differ only in their place, so the place is the title, and only the first copy has the fix. */
+/**
+ * Renders a copy of the secret that a scan has found, with its location as the title. `isExplained` means that an
+ * earlier copy already shows the same fix, so it is not repeated.
+ */
 function Copy({ problem, status, isExplained }: Props & { readonly isExplained: boolean }) {
   const { rotation } = status;
   const nowMs = useNowMs();
@@ -127,6 +139,7 @@ function Blocker({ problem, status, prefix }: Props & { readonly prefix: string 
   );
 }
 
+/** Lists the first affected hosts and services, each with a link to its host if it has one. */
 function Names({ problem: { names, size }, status: { rotation, managedFiles } }: Props) {
   return (
     <>
@@ -154,7 +167,7 @@ function Names({ problem: { names, size }, status: { rotation, managedFiles } }:
   );
 }
 
-/** The button for a fix that needs no work on a host. */
+/** Renders the buttons for a fix that needs no work on a host, or nothing if the problem has no such fix. */
 function Remedy({ problem, status }: Props) {
   const { rotation } = status;
   const { code, names } = problem;

@@ -1,3 +1,7 @@
+/**
+ * Shows the callers that are refused because they send a disabled version of a secret, or cannot log in with it. It
+ * offers to enable that version again for a limited time, and to disable it early.
+ */
 import { MAY_BE_INTRUDER } from '@rollcall/core/internal/leak-wording';
 import { nameOf } from '@rollcall/core/wording';
 import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
@@ -15,7 +19,10 @@ type Version = SecretRow['versions'][number];
 
 const HOUR_MS = 3_600_000;
 
-/** Callers that send a disabled version of a shared token, and the way to let them back in. */
+/**
+ * Renders a notice for each version that has refused callers or is enabled again, and a table of the callers. Renders
+ * nothing if there is no such version.
+ */
 export function RefusedCallers({ secret }: { readonly secret: SecretRow }) {
   const { name, versions, refusedCallers = [] } = secret;
   const callersOf = ({ version }: Version) => refusedCallers.filter((caller) => caller.version === version);
@@ -53,9 +60,11 @@ interface Props {
   readonly secret: string;
   readonly version: Version;
   readonly callers: readonly RefusedCallerRow[];
+  /** Set if programs must temporarily move to a second database login so that an old password can work again. */
   readonly detour?: SecretRow['detour'];
 }
 
+/** Explains the state of one version, with the applicable button. A leaked or destroyed version has no button. */
 function VersionNotice(props: Props) {
   const { version, state, verifyUntil } = props.version;
   const { detour } = props;
@@ -102,6 +111,7 @@ function VersionNotice(props: Props) {
   );
 }
 
+/** Returns the action that accepts a disabled version again, for a time that the operator chooses. */
 function enable({ secret, callers }: Props, version: number): Action<'enableVersion'> {
   return {
     label: 'Let them back in',
@@ -125,6 +135,7 @@ function enable({ secret, callers }: Props, version: number): Action<'enableVers
   };
 }
 
+/** Returns the action that disables an enabled version before its time is up. */
 function disable({ secret, version: { version }, callers }: Props): Action<'disableVersion'> {
   return {
     label: 'Disable now',

@@ -1,3 +1,7 @@
+/**
+ * The actions that an operator can take on a rotation in the dashboard. Each function returns an `Action`, which
+ * describes a confirmation dialog and the request that it sends. Nothing is sent until the operator confirms.
+ */
 import { withPathOf } from '@rollcall/core/internal/dependents';
 import { describeProblem, fillFacts } from '@rollcall/core/internal/remedies';
 import { nameOf, type Problem } from '@rollcall/core/wording';
@@ -13,6 +17,11 @@ import { CallerList, keyOfCaller } from './caller.tsx';
 import { oldOf, type Step, titleOf } from './describe-rotation.ts';
 import { callersAt, fewBlockers, groupsOf } from './group-blockers.ts';
 
+/**
+ * Returns the action that begins the phase `next`. The dialog lists the unverified items (what Rollcall cannot observe)
+ * that nobody has accepted and, before the disable phase, everyone who may be locked out. Nothing is sent if a new risk
+ * has appeared since the dialog opened.
+ */
 export function advance(status: RotationStatus, next: Step): Action<'advanceRotation'> {
   const { rotation, progress, callersBehind, unassignedHosts } = status;
   const phase = next.name.toLowerCase();
@@ -53,7 +62,7 @@ export function advance(status: RotationStatus, next: Step): Action<'advanceRota
     isOutdated: async (hub) => {
       const shown = new Set(atRiskIn(status));
       const current = await readAgain(hub, rotation);
-      // If the phase has changed, the hub's refusal says so.
+      // If the phase has changed, send the request anyway, because the hub's refusal explains that better.
       return current.rotation.phase === rotation.phase && atRiskIn(current).some((who) => !shown.has(who));
     },
     route: 'advanceRotation',
@@ -72,13 +81,16 @@ function Risk({ risk, secret }: { readonly risk: Problem; readonly secret: strin
   );
 }
 
-/** A service or declared verifier only receives the token. A host sends it, and may also have a listener. */
+/**
+ * Returns the subject of "… may be locked out". A service or declared verifier only receives the token, so only its
+ * callers are at risk. A host also sends the token itself.
+ */
 function whoIsAtRisk(names: readonly string[]): string {
   const isVerifier = (name: string) => name.includes('/') || name.startsWith('verifier:');
   return names.every(isVerifier) ? 'Their callers' : 'They, and any programs that call them,';
 }
 
-/** Everyone who may be locked out when the phase ends. */
+/** Returns a key for each unverified item and, in `observe`, for everyone who may be locked out afterward. */
 function atRiskIn({ rotation, callersBehind, unverified = [] }: RotationStatus): string[] {
   const items = unverified.map(({ code, who }) => `${code} ${who}`);
   return rotation.phase === 'observe' ? [...items, ...rotation.excluded, ...callersBehind.map(keyOfCaller)] : items;
@@ -88,6 +100,7 @@ function readAgain(hub: HubClient, { id }: RotationRow): Promise<RotationStatus>
   return hub.call('showRotation', { params: { id }, query: fewBlockers });
 }
 
+/** Returns the action that pauses a rotation. A deadline still applies while it is paused. */
 export function pause(rotation: RotationRow): Action<'pauseRotation'> {
   return {
     label: 'Pause',
@@ -100,6 +113,7 @@ export function pause(rotation: RotationRow): Action<'pauseRotation'> {
   };
 }
 
+/** Returns the action that resumes a rotation. Nothing is sent if the pause has changed since the dialog opened. */
 export function resume(rotation: RotationRow): Action<'resumeRotation'> {
   return {
     label: 'Resume',
@@ -115,6 +129,7 @@ export function resume(rotation: RotationRow): Action<'resumeRotation'> {
   };
 }
 
+/** Returns the action that moves all callers back to the old version and then discards the new one. */
 export function rollBack({ rotation, progress }: RotationStatus): Action<'rollBackRotation'> {
   return {
     label: 'Roll back',
@@ -140,6 +155,7 @@ export function rollBack({ rotation, progress }: RotationStatus): Action<'rollBa
   };
 }
 
+/** Returns the action that continues without some hosts or services. The operator can choose one of them or all. */
 export function exclude(status: RotationStatus, names: readonly string[]): Action<'excludeRotation'> {
   const { rotation, callersBehind } = status;
   const callers = callersAt(names, callersBehind);
@@ -179,6 +195,10 @@ export function exclude(status: RotationStatus, names: readonly string[]): Actio
   };
 }
 
+/**
+ * Returns the action that stops a copy or an unreadable path from blocking the rotation. It applies to one host, which
+ * the operator chooses if the problem affects several.
+ */
 export function dismiss(rotation: RotationRow, { names, place = '', pid }: Problem): Action<'dismissCopy'> {
   const only = names.length === 1 ? names[0] : undefined;
   return {
@@ -204,6 +224,7 @@ export function dismiss(rotation: RotationRow, { names, place = '', pid }: Probl
   };
 }
 
+/** Returns the action that makes hosts scan their files and processes for copies of the secret again. */
 export function scan({ secret }: RotationRow): Action<'scanHosts'> {
   return {
     label: 'Search again',

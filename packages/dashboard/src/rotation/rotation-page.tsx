@@ -1,3 +1,7 @@
+/**
+ * The dashboard's page for one rotation: its phases and progress, the next step, its blockers, what Rollcall could not
+ * verify, and who still uses the old version.
+ */
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { chooseProfile } from '@rollcall/core/internal/kind-profiles';
 import { describePass } from '@rollcall/core/internal/pass-wording';
@@ -27,7 +31,7 @@ import { VerificationNotice } from './verification-notice.tsx';
 
 const LISTED_BLOCKERS = 25;
 
-/** `id` may be the name of a secret, which selects its newest rotation. */
+/** Shows a rotation. `id` is the rotation's id, or the name of a secret, which selects its newest rotation. */
 export function RotationPage({ id }: { readonly id: string }) {
   const query = useQuery('showRotation', 'rotations', { params: { id }, query: fewBlockers });
   const secrets = useQuery('listSecrets', 'rotations');
@@ -43,7 +47,7 @@ export function RotationPage({ id }: { readonly id: string }) {
             <LeftBehind status={loaded} />
             <div class="card">
               <Timeline rotation={loaded.rotation} />
-              <Leg status={loaded} />
+              <PassNote status={loaded} />
               {isRunning(loaded.rotation) && <Progress status={loaded} />}
               {isRunning(loaded.rotation) && <NextStep status={loaded} />}
               <ReportHint rotation={loaded.rotation} />
@@ -64,7 +68,11 @@ export function RotationPage({ id }: { readonly id: string }) {
   );
 }
 
-function Leg({ status: { rotation, leg } }: { readonly status: RotationStatus }) {
+/**
+ * For a database rotation in two passes (to a temporary login, then back to the original one), says which pass this is
+ * and links to the other. The status calls a pass `leg`.
+ */
+function PassNote({ status: { rotation, leg } }: { readonly status: RotationStatus }) {
   if (leg === undefined) return null;
   const { number, other, login } = leg;
   const text = describePass({ rotation, leg: { ...leg, login: '{login}' } });
@@ -111,6 +119,7 @@ function Unverified({ status }: { readonly status: RotationStatus }) {
   );
 }
 
+/** For a running rotation, shows its blockers, its unverified items and the use of the old version. */
 function Evidence({ status }: { readonly status: RotationStatus }) {
   const { rotation, blockers } = status;
   const [first] = blockers;
@@ -144,6 +153,7 @@ function Evidence({ status }: { readonly status: RotationStatus }) {
   );
 }
 
+/** Shows two progress bars: the hosts that were told or allowed to switch, and those seen with the new credential. */
 export function Progress({ status: { rotation, progress } }: { readonly status: RotationStatus }) {
   const { accepting, switched, proven, total } = progress;
   return (

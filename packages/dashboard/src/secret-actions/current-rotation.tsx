@@ -1,3 +1,7 @@
+/**
+ * The summary of a secret's newest rotation or rehearsal (a trial rotation that always rolls back), on the secret's
+ * page.
+ */
 import { resultOf } from '@rollcall/core/internal/plan-wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { type Query, useQuery } from '../api/use-query.ts';
@@ -20,7 +24,10 @@ import { Findings } from './findings.tsx';
 
 const LISTED_BLOCKERS = 5;
 
-/** The running rotation of the secret `id` with all that an operator needs to finish it, or the result of the last one. */
+/**
+ * Shows the running rotation of the secret `id` with everything that an operator needs to finish it, or else the result
+ * of the last rotation or rehearsal. Renders nothing if there has been none.
+ */
 export function CurrentRotation({ id }: { readonly id: string }) {
   return (
     <Loaded query={useNewestRotation(id)}>
@@ -104,7 +111,7 @@ function Rehearsed({ rotation: { id, secret, startedAt } }: { readonly rotation:
   );
 }
 
-/** The data is `null` for a secret that was never rotated or rehearsed. */
+/** Fetches the status of a secret's newest rotation. The data is `null` if it was never rotated or rehearsed. */
 export function useNewestRotation(secret: string): Query<RotationStatus | null> {
   const query = useQuery('showRotation', 'rotations', { params: { id: secret }, query: fewBlockers });
   return query.error?.code === 'rotation_unknown' ? { data: null, reload: query.reload } : query;

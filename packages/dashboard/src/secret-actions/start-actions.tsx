@@ -1,3 +1,8 @@
+/**
+ * The dashboard's actions that start a rotation or a rehearsal, which is a trial rotation that always rolls back. Each
+ * function takes the hub's plan, its prediction of the rotation, and returns an `Action` that describes the
+ * confirmation dialog and its request.
+ */
 import { describeOutcome, describePlan, startOf } from '@rollcall/core/internal/plan-wording';
 import { sessionMayManage } from '@rollcall/core/internal/session-changes';
 import { adviseDeclaring } from '@rollcall/core/internal/summary';
@@ -13,11 +18,16 @@ import { Findings } from './findings.tsx';
 
 const LISTED_NAMES = 6;
 
+/** The points at which the rotation waits for the operator. The dashboard does not offer a fully automatic rotation. */
 const paces = [
   ['to_disable', 'Before disabling the old version'],
   ['off', 'Before each phase'],
 ] as const;
 
+/**
+ * Returns the action that shows the plan and starts the rotation. It cannot be confirmed if the hub would refuse the
+ * rotation, if a dashboard session may not manage this secret, or if an operator must supply the new value.
+ */
 export function start(plan: PlanAnswer): Action<'startRotation'> {
   const { secret, kind, refusal } = plan;
   const needsTerminal = !sessionMayManage(secret) || kind === 'issued_by_hand';
@@ -42,8 +52,13 @@ export function start(plan: PlanAnswer): Action<'startRotation'> {
   };
 }
 
+/** The times for which a rehearsal can watch for callers of the old version, instead of the whole quiet window. */
 const SHORT_WATCHES_MS = [3_600_000, 600_000];
 
+/**
+ * Returns the action that starts a rehearsal. It cannot be confirmed if the hub would refuse the rotation, or if an
+ * operator must create each version by hand.
+ */
 export function rehearse(plan: PlanAnswer): Action<'startRehearsal'> {
   const { secret, kind, refusal, duration } = plan;
   const isByHand = kind === 'issued_by_hand';
@@ -76,7 +91,7 @@ export function rehearse(plan: PlanAnswer): Action<'startRehearsal'> {
   };
 }
 
-/** What `rollcall rotation plan` prints. */
+/** Renders the same information that `rollcall rotation plan` prints. */
 function Plan({ plan }: { readonly plan: PlanAnswer }) {
   const { secret, blockers, unverified, issuer } = plan;
   return (
@@ -98,6 +113,7 @@ function Plan({ plan }: { readonly plan: PlanAnswer }) {
   );
 }
 
+/** Warns that the secret looks like a signing or encryption key, although it has no declared use. */
 function LikelyKey({ plan: { secret, likelyUse } }: { readonly plan: PlanAnswer }) {
   return likelyUse === undefined ? null : (
     <Notice tone="warn" title={<Prose text={adviseDeclaring(secret, likelyUse)} />} />

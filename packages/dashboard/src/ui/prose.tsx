@@ -1,17 +1,22 @@
+/** Components that safely display text which may contain commands, or names that hosts and callers have chosen. */
 import { printable } from '@rollcall/core/wording';
 import { useState } from 'preact/hooks';
 import { Icon } from './icon.tsx';
 
 interface Props {
-  /** Written by us or by the hub. Commands are in backticks. */
+  /** Trusted text from the dashboard or the hub. Commands are in backticks. */
   readonly text: string;
-  /** Inserts facts after the text was split, so that a backtick in a user agent cannot begin a command. */
+  /**
+   * Fills in placeholders with untrusted values. It runs after the text is split at backticks, so a backtick in a value
+   * such as a user agent cannot begin a command.
+   */
   readonly fill?: (part: string) => string;
 }
 
-/** One `rollcall` command, without any character that means something to a shell. */
+/** Matches a single `rollcall` command without any character that is special to a shell. */
 const COPYABLE = /^rollcall [\w ./:-]+$/;
 
+/** Renders text, with the parts in backticks as code. A part that matches `COPYABLE` also gets a copy button. */
 export function Prose({ text, fill = (part) => part }: Props) {
   return (
     <>
@@ -24,7 +29,7 @@ export function Prose({ text, fill = (part) => part }: Props) {
   );
 }
 
-/** Text from a host, a caller or another operator. It cannot hide or reorder the text around it. */
+/** Renders text from a host, a caller or another operator so that it cannot hide or reorder the text around it. */
 export function Untrusted({ text }: { readonly text: string }) {
   return <bdi>{printable(text)}</bdi>;
 }
