@@ -1,4 +1,8 @@
-/** Defines commands. In `rollcall host add`, `host` is the noun and `add` is the verb. */
+/**
+ * The types and helpers with which every CLI command is defined, and the code that registers a command with Commander.
+ * In `rollcall host add`, `host` is the "noun" and `add` is the "verb". A verb's `run` function receives a `Context`
+ * and returns a `Result`, which `perform.ts` prints as text or JSON.
+ */
 
 import type { RollcallError } from '@rollcall/core/errors';
 import { type Command, Option } from 'commander';
@@ -6,7 +10,7 @@ import type { HubClient } from './hub/client.ts';
 import type { View } from './output/page.ts';
 import type { Io } from './ports.ts';
 
-/** Options that every verb takes. */
+/** Options that every verb accepts. */
 export interface GlobalOptions {
   readonly json?: boolean;
   readonly hub?: string;
@@ -16,30 +20,35 @@ export interface GlobalOptions {
   readonly quiet?: boolean;
 }
 
+/** What a running command can use. */
 export interface Context {
   readonly io: Io;
   readonly global: GlobalOptions;
-  /** The words of the command line, for what the options do not tell. */
+  /** The raw command line, for information that the parsed options do not preserve. */
   readonly argv?: readonly string[];
   /** Formatting settings for standard output. */
   readonly view: View;
+  /** Returns a client for the hub's operator API. */
   readonly hub: (where?: { readonly dir?: string | undefined }) => HubClient;
   /** Fetches the hub's time, which can differ from the wall clock even on the hub's machine. */
   readonly hubTimeMs: () => Promise<number>;
   /** Writes a progress line to standard error, unless --quiet is given. */
   readonly progress: (line: string) => void;
-  /** Set in a pod: see `pod-hints.ts`. */
+  /** Rewrites suggested commands for use with Kubernetes. Set only when running in a pod: see `pod-hints.ts`. */
   readonly adaptHints?: (lines: readonly string[]) => Promise<readonly string[]>;
   /** Throws unless the user confirms or passed --yes. */
   readonly confirm: (question: string, options: { readonly yes?: boolean }) => Promise<void>;
 }
 
+/** What a command returns for printing. */
 export interface Result {
   /** The output for --json, or `undefined` if the command wrote its own output. */
   readonly json: unknown;
   /** The human-readable output. */
   readonly text: readonly string[];
-  /** Written to standard error before the text, so that a redirection gets only the text: a token, for example. */
+  /**
+   * Lines for standard error, written before `text`. Redirected output then contains only the text, such as a token.
+   */
   readonly notes?: readonly string[];
   readonly exit?: number;
   /** An error to report along with the output. */
@@ -49,23 +58,28 @@ export interface Result {
 /** The human-readable part of a result. */
 export type Shown = Pick<Result, 'text' | 'notes'>;
 
+/** The declaration of one flag of a verb. */
 export interface VerbOptions {
   readonly flags: string;
   readonly description: string;
   readonly choices?: readonly string[];
   readonly required?: boolean;
-  /** Gives a list. Unlike `<value...>`, each flag takes one word, so an argument may follow it. */
+  /**
+   * Whether the flag can be repeated to build a list. Unlike with `<value...>`, each occurrence consumes one word, so a
+   * positional argument may follow it.
+   */
   readonly repeats?: boolean;
-  /** The flag works, but the help, the reference and completion leave it out. */
+  /** Whether to omit the flag from the help, the reference and shell completion. The flag still works. */
   readonly hidden?: boolean;
 }
 
+/** One command. */
 export interface Verb {
   /** In Commander syntax, such as `add <host>`. */
   readonly usage: string;
   /** One line in the list of commands. */
   readonly summary: string;
-  /** Follows the summary in the help for this command. */
+  /** Text that follows the summary in this command's help. */
   readonly details?: string;
   readonly examples: readonly string[];
   readonly options: readonly VerbOptions[];
@@ -74,12 +88,15 @@ export interface Verb {
   readonly run: (context: Context, args: readonly string[], options: unknown) => Promise<Result>;
 }
 
-/** Its name and summary are in `commands/index.ts`. */
+/** A group of commands. Its name and summary are declared in `commands/index.ts`. */
 export interface Noun {
   readonly verbs: readonly Verb[];
 }
 
-/** Ties the options that a verb declares to the type in which it receives them. */
+/**
+ * Creates a verb whose `run` receives its options as the type `Options`. That type is asserted, and not checked against
+ * the declared flags.
+ */
 export function defineVerb<Options = object>(
   verb: Omit<Verb, 'options' | 'run'> & {
     readonly options?: readonly VerbOptions[];
@@ -93,12 +110,12 @@ export function defineVerb<Options = object>(
   };
 }
 
-/** The key under which a verb gets the option: `drainTimeout` for `--drain-timeout`. */
+/** Returns the property under which a verb receives the option, such as `drainTimeout` for `--drain-timeout`. */
 export function optionKeyOf({ flags }: Pick<VerbOptions, 'flags'>): string {
   return new Option(flags).attributeName();
 }
 
-/** For verbs that cannot be undone. */
+/** The `--yes` flag, for verbs that ask for confirmation because they cannot be undone. */
 export const yesOption: VerbOptions = { flags: '--yes', description: 'skip the confirmation prompt' };
 
 /** Returns the options in the order of their groups, each with its heading. Those without a group come last. */
@@ -129,7 +146,8 @@ export function addVerb(
     if (repeats) option.argParser((text, earlier: string[] | undefined) => [...(earlier ?? []), text]);
     command.addOption(choices === undefined ? option : option.choices(choices));
   }
-  // So a script can pass it to every command. `run` leaves unknown flags to its program.
+  // Every command accepts `--yes`, so that a script can always pass it. `run` is the exception, because it leaves
+  // unknown flags to its program.
   const ignoresYes = !verb.usage.startsWith('run ') && !verb.options.some(({ flags }) => flags.includes('--yes'));
   if (ignoresYes) command.addOption(new Option('--yes').hideHelp());
   // Otherwise --help would be alone under a heading of its own.
@@ -150,7 +168,10 @@ export function addVerb(
 
 const HOSTS = '<host...>';
 
-/** `a,b` means the same as `a b`. An empty argument stays, so that an unset shell variable is an error. */
+/**
+ * Splits a list of hosts at commas and line breaks, so that `a,b` means the same as `a b`. An empty argument is kept,
+ * so that an unset shell variable causes an error.
+ */
 function splitHosts(text: string): string[] {
   const hosts = text
     .split(/[,\n]/)

@@ -1,6 +1,7 @@
 /**
- * Strict JSON for untrusted input: no duplicate keys, limited depth, only integers below 2^53, only valid Unicode. Also
- * canonical JSON (RFC 8785), so that signed data has only one form.
+ * A strict JSON parser for untrusted input. It rejects duplicate keys, deep nesting, invalid Unicode, and any number
+ * that is not an integer below 2^53. This file also writes canonical JSON (RFC 8785), so that signed data has only one
+ * form.
  */
 import { decodeBase64url, decodeUtf8, utf8 } from './bytes.ts';
 import { RollcallError } from './errors.ts';
@@ -31,40 +32,46 @@ export function parseJson(source: string | Uint8Array): JsonValue {
   return value;
 }
 
-/** Canonical JSON (RFC 8785); throws `malformed_json` for values that `parseJson` refuses. */
+/** Returns the value as canonical JSON (RFC 8785). Throws `malformed_json` for values that `parseJson` would reject. */
 export function canonicalJson(value: JsonValue): string {
   return writeCanonical(value, 0);
 }
 
-// The released readers for parsed values. Our own code uses them only through `decode.ts`.
+// The readers below are public API. Rollcall's own code uses them only through `decode.ts`. `what` is the field's name
+// for the error.
 
+/** Returns the value if it is an object. Otherwise throws `malformed_json`. */
 export function readObject(value: JsonValue | undefined, what: string): JsonObject {
   if (!isObject(value)) throw malformed(what);
   return value;
 }
 
-/** An own member of the object. Inherited ones such as `constructor` count as absent. */
+/** Returns the object's own member, or `undefined`. Inherited members such as `constructor` count as absent. */
 export function readMember(object: JsonObject, name: string): JsonValue | undefined {
   return Object.hasOwn(object, name) ? object[name] : undefined;
 }
 
+/** Returns the value if it is an array of at most `maxItems`. Otherwise throws `malformed_json`. */
 export function readArray(value: JsonValue | undefined, what: string, maxItems: number): readonly JsonValue[] {
   if (!isArray(value) || value.length > maxItems) throw malformed(what);
   return value;
 }
 
+/** Returns the value if it is a string of at most `maxCharacters`. Otherwise throws `malformed_json`. */
 export function readText(value: JsonValue | undefined, what: string, maxCharacters: number): string {
   if (typeof value !== 'string' || value.length > maxCharacters) throw malformed(what);
   return value;
 }
 
-/** An integer that is not below `least`. */
+/** Returns the value if it is a safe integer of at least `least`. Otherwise throws `malformed_json`. */
 export function readInteger(value: JsonValue | undefined, what: string, least = 1): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < least) throw malformed(what);
   return value;
 }
 
-/** Bytes in base64url: exactly `length` of them, or at least one and at most `maxBytes`. */
+/**
+ * Decodes base64url of exactly `size` bytes, or of 1 to `maxBytes` bytes. Throws `malformed_json` for anything else.
+ */
 export function readBytes(
   value: JsonValue | undefined,
   what: string,
@@ -127,7 +134,7 @@ function countWrittenMembers(bytes: Uint8Array): number {
   return members;
 }
 
-/** The position of the closing quote of the string that starts at `open`. */
+/** Returns the position of the closing quote of the string that starts at `open`. */
 function endOfString(bytes: Uint8Array, open: number): number {
   let at = open + 1;
   while (bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1;
@@ -162,7 +169,10 @@ function assertInteger(value: number): void {
   if (!Number.isSafeInteger(value) || Object.is(value, -0)) throw malformed('number');
 }
 
-/** UTF-8 replaces every lone surrogate by the same character, so two different texts would have the same signature. */
+/**
+ * Throws for a lone surrogate. UTF-8 encodes all of them as the same character, so two different texts would have the
+ * same signature.
+ */
 function assertWellFormed(text: string): void {
   if (!text.isWellFormed()) throw malformed('encoding');
 }

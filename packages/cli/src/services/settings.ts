@@ -1,4 +1,7 @@
-/** Turns the flags of `service add` into the settings of a token file. */
+/**
+ * Turns the flags of `rollcall service add` into the settings of a "token file", which is an entry in the agent's
+ * configuration that says where to write a secret, and how to probe and reload the program that reads it.
+ */
 
 import { resolve } from 'node:path';
 import { isUserUnit } from '@rollcall/core/internal/units';
@@ -6,10 +9,10 @@ import { parseYamlData, tokenFileList } from '@rollcall/protocol';
 import { usageError } from '../usage-error.ts';
 import { optionKeyOf, type VerbOptions } from '../verb.ts';
 
-/** By configuration key. */
+/** The values of a token file's settings, by their key in the agent's configuration. */
 export type Settings = Readonly<Record<string, unknown>>;
 
-/** The common settings have a flag. `--set` reaches all of them. */
+/** The flags for the common settings, by key. Any setting can also be given with `--set KEY=VALUE`. */
 export const settingFlags: Readonly<Record<string, VerbOptions>> = {
   secret: { flags: '--secret <name>', description: 'name of the shared token', required: true },
   probe_url: {
@@ -47,19 +50,23 @@ export const settingFlags: Readonly<Record<string, VerbOptions>> = {
   restart_unit: { flags: '--restart-unit <unit>', description: 'restart this systemd unit when the token changes' },
 };
 
-/** How the user names a setting on the command line. */
+/** Returns how error messages refer to a setting: by its flag, or as `--set KEY` if it has none. */
 export function flagOf(key: string): string {
   if (key === 'name') return 'the name';
   return settingFlags[key]?.flags.split(' ')[0] ?? `--set ${key}`;
 }
 
+/**
+ * Returns the settings from the flags and the `--set` assignments. The paths in flags are made absolute. Throws `usage`
+ * for an unknown key, an invalid value, or a key that `--set` repeats.
+ */
 export function readSettingFlags(options: Readonly<Record<string, unknown>>, assignments: readonly string[]): Settings {
   const settings = new Map<string, unknown>();
   for (const [key, { flags }] of Object.entries(settingFlags)) {
     const given = options[optionKeyOf({ flags })];
     if (given === true) settings.set(key, true);
     if (typeof given !== 'string') continue;
-    // systemctl adds the suffix to a unit of the system, but Rollcall recognizes a user unit only with it.
+    // systemctl adds `.service` to a system unit by itself, but Rollcall recognizes a user unit only with that suffix.
     const isShortUserUnit = flags.endsWith('<unit>') && !isUserUnit(given) && isUserUnit(`${given}.service`);
     if (isShortUserUnit) settings.set(key, `${given}.service`);
     else settings.set(key, parseSetting(key, flags.endsWith('<file>') && given !== '' ? resolve(given) : given));
@@ -72,7 +79,10 @@ export function readSettingFlags(options: Readonly<Record<string, unknown>>, ass
   return Object.fromEntries(settings);
 }
 
-/** Text stays text wherever the setting takes text. Otherwise it is JSON, a YAML list, or words. */
+/**
+ * Parses the text as the value of a setting. Returns the first interpretation that the setting accepts: plain text,
+ * JSON, a YAML list, or words separated by spaces. Throws `usage` for an unknown key, or if no interpretation is valid.
+ */
 export function parseSetting(key: string, text: string): unknown {
   const rows = Object.values(tokenFileList.items);
   const kind = rows.find((row) => row.key === key)?.kind;

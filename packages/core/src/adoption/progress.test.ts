@@ -10,7 +10,7 @@ function describe(holding?: readonly HoldingItem[]): string[] {
   );
 }
 
-it('names what is in the namespace, and nothing beyond it', () => {
+it('describes the problems in the Secret’s namespace, and none outside it', () => {
   const itemsIn = (namespace: string): HoldingItem[] => [
     { who: 'k8s', code: 'copy_found', place: `kubernetes://${namespace}/cronjobs/report#spec` },
     { who: 'k8s/shop-api', code: 'caller_not_switched', address: `${namespace}/cronjob/report` },
@@ -28,7 +28,7 @@ it('names what is in the namespace, and nothing beyond it', () => {
   expect(notes.join()).not.toContain('shopping');
 });
 
-it('calls for a person only if one is needed, with a bounded list', () => {
+it('asks for an operator only if one is needed, and limits the number of notes', () => {
   expect(describe()).toHaveLength(1);
   expect(describe([])[1]).toContain('rotation advance api');
   const many = Array.from({ length: 50 }, (_, n) => ({

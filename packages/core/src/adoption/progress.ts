@@ -1,4 +1,8 @@
-/** What the team of an adopted Secret may learn about a rotation. Everyone who reads the namespace's Events sees it. */
+/**
+ * Builds the notes about a rotation that the agent publishes as Kubernetes Events on an "adopted" Secret, which is one
+ * whose value the hub has taken over and rotates. Everyone who can read the namespace's Events sees them, so the notes
+ * give details only about problems that concern this Secret or its namespace.
+ */
 
 import { formatText } from '../remedies/fill.ts';
 import { type Text, text } from '../remedies/remedy.ts';
@@ -8,27 +12,32 @@ import type { Problem } from '../wording/problem.ts';
 import { describeProblem, fillFacts } from '../wording/problems.ts';
 import { splitUri, tokenFileNameOf } from './places.ts';
 
-/** Becomes an Event. */
+/** The content of one Kubernetes Event. */
 export interface Note {
   readonly reason: string;
-  /** The same as long as the situation lasts, although the text may name a time. */
+  /** Identifies the situation. It stays the same while the situation lasts, even if a time in `text` changes. */
   readonly key: string;
   readonly text: string;
-  /** Makes it a warning, which is due once the situation has lasted this long. */
+  /** If set, the Event is a warning, and is published only after the situation has lasted this long. */
   readonly warnAfterMs?: number;
 }
 
+/** A problem that keeps the rotation from advancing. `who` is the affected host or service. */
 export type HoldingItem = Omit<Problem, 'names'> & { readonly who: string };
 
 export interface Progress {
   readonly rotation: Pick<Rotation, 'id' | 'secret' | 'phase' | 'from' | 'to'>;
-  /** What needs a person. Empty if the rotation only waits to be advanced, and absent if it needs no one. */
+  /**
+   * The problems that need an operator. Empty if the rotation only waits for an operator to advance it, and absent if
+   * it needs no operator.
+   */
   readonly holding?: readonly HoldingItem[] | undefined;
 }
 
+/** The maximum number of notes for one Secret. */
 export const NOTES_PER_STORE = 6;
 export const NOTE_CHARACTERS = 1_000;
-/** Probes fail for a moment while pods are replaced. */
+/** How many heartbeats a blocker must last before it is reported. Probes fail briefly while pods are replaced. */
 const SETTLE_HEARTBEATS = 6;
 
 const meanings: Readonly<Record<Phase, string>> = {
@@ -47,7 +56,10 @@ const ADD_PROBE =
   'If pods check the token, annotate their Secret with rollcall/accept=KEY:SEPARATOR and rollcall/probe=SERVICE/PATH.';
 const ONE_TOKEN = 'A program that accepts only one token needs a wrapper: see docs/guides/run-in-a-pod.md.';
 
-/** Where the usual fix is an edit of the agent's configuration. */
+/**
+ * Advice for Kubernetes, by problem code. It replaces the standard advice, which is usually to edit the agent's
+ * configuration.
+ */
 const fixes: Readonly<Record<string, Text>> = {
   no_service: text`${ADD_PROBE} ${ONE_TOKEN}`,
   probe_missing: text`${ADD_PROBE} Each such Service needs its own Secret. If the unprobed pods only send the token, say so with rollcall/send=KEY. ${ONE_TOKEN}`,
@@ -56,7 +68,11 @@ const fixes: Readonly<Record<string, Text>> = {
   usage_unreported: text`To report callers, wrap the program: see docs/guides/run-in-a-pod.md. To rely on the scan for copies of the secret instead, an operator runs ${onHub('rotation accept', SECRET, 'usage_unreported', '--for', 'all', ...WITH_REASON)}.`,
 };
 
-/** `writers` has the id of the agent's host, and its `pool:NAME`. */
+/**
+ * Returns the notes for the Secret at `uri`: one for the rotation's phase or result, and a warning for each problem
+ * that concerns this Secret, up to `NOTES_PER_STORE` in total. All other problems share one warning without details.
+ * `writers` contains the id of the agent's host, and its `pool:NAME`.
+ */
 export function describeProgress(
   { rotation, holding }: Progress,
   { uri, writers }: { readonly uri: string; readonly writers: readonly string[] },
@@ -96,6 +112,9 @@ export function describeProgress(
   return [...notes, blocked('elsewhere', elsewhere)];
 }
 
+/**
+ * Returns a test for whether a problem concerns this Secret or its namespace, and so may be described in its Events.
+ */
 function concerns(uri: string, writers: readonly string[]): (item: HoldingItem) => boolean {
   const { namespace } = splitUri(uri);
   const name = tokenFileNameOf(uri);

@@ -1,4 +1,10 @@
-/** An export of the audit log: a header line with an audit checkpoint, then one line for each leaf of the tree. */
+/**
+ * Encodes and verifies exports of the hub's audit log, for `rollcall audit export` and `rollcall audit verify`.
+ * The log's records are the leaves of a Merkle tree. An export is a header line with an "audit checkpoint" (the hub's
+ * signature over the tree's size and root hash), followed by one line per record. Verification rebuilds the tree and
+ * compares it with that checkpoint, and with the checkpoints that hosts received earlier, which exposes a hub that has
+ * rewritten its log.
+ */
 
 import { encodeBase64url, equalBytes, utf8 } from '../bytes.ts';
 import * as decode from '../decode.ts';
@@ -16,7 +22,7 @@ import {
 } from './checkpoint.ts';
 import { GrowingTree, type TreeHead } from './tree.ts';
 
-/** An audit checkpoint that was taken from a host. */
+/** The size and root hash of the audit log, as a host last received them from the hub. */
 export interface HostCheckpoint extends TreeHead {
   readonly host: string;
   /** When the hub last told the host that this is the whole log, by the hub's clock. */
@@ -25,12 +31,12 @@ export interface HostCheckpoint extends TreeHead {
 
 export interface ExpectedExport {
   readonly trust: AuditTrust;
-  /** The number of records that the export may omit at its start. */
+  /** The number of records that the export must omit at its start. */
   readonly after: number;
   readonly hosts: readonly HostCheckpoint[];
   /** The archives that precede the export, oldest first. `after` then applies to the first of them. */
   readonly archives?: readonly Chunks[];
-  /** Gets each record in order. None of them is verified before the whole export is. */
+  /** Called with each record in order. No record is verified until `verifyAuditExport` has resolved. */
   readonly onRecord?: (line: Uint8Array) => void;
 }
 
@@ -38,7 +44,10 @@ type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 const CLOSING_BRACE = 0x7d;
 
-/** `subtrees` are the hashes over the first `after` records, which the export omits. */
+/**
+ * Returns the first line of an export. `subtrees` are the hashes that cover the first `after` records, which the export
+ * omits.
+ */
 export function encodeExportHeader(
   { note, hubKey: { kid, public: key, serial, rootSig } }: SignedAuditCheckpoint,
   after: number,
@@ -47,19 +56,29 @@ export function encodeExportHeader(
   return JSON.stringify({ v: 1, checkpoint: { note, hubKey: { kid, public: key, serial, rootSig } }, after, subtrees });
 }
 
-/** Reads the export once, in constant memory. Returns its audit checkpoint. */
+/**
+ * Verifies the export and any archives before it, and returns the export's audit checkpoint. Reads each once, in
+ * constant memory.
+ * Throws `audit_export_unrecognized` if the input is not an export, `audit_export_invalid` if records are missing or
+ * changed, and `audit_log_differs` if the log contradicts a host's checkpoint. Also throws if the hub's signature is
+ * invalid.
+ */
 export async function verifyAuditExport(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   expected: ExpectedExport,
 ): Promise<AuditCheckpoint> {
-  // An archive may be older than the hub key. The signature of the export covers its records too.
+  // An archive may have been signed with an earlier hub key, so any serial is allowed. That is safe because the
+  // export's signature covers the archive's records too.
   const ofArchive = { ...expected, trust: { ...expected.trust, hubKeySerial: 0 } };
   let previous: RecordReader | undefined;
   for (const archive of expected.archives ?? []) previous = await readPart(archive, ofArchive, previous);
   return (await readPart(chunks, expected, previous)).end();
 }
 
-/** How many records an export omits at its start, by its own header. */
+/**
+ * Returns how many records the export omits at its start, according to its unverified header. Throws
+ * `audit_export_unrecognized` if there is no valid header.
+ */
 export async function readExportStart(chunks: Chunks): Promise<number> {
   for await (const lines of readLines(chunks, limits.auditLineBytes)) {
     const header = lines.find(({ length }) => length > 0);
@@ -68,6 +87,10 @@ export async function readExportStart(chunks: Chunks): Promise<number> {
   throw new RollcallError('audit_export_unrecognized');
 }
 
+/**
+ * Reads one archive or export, and checks it against its own checkpoint. `previous` is the reader of the file before
+ * it.
+ */
 async function readPart(chunks: Chunks, expected: ExpectedExport, previous?: RecordReader): Promise<RecordReader> {
   let reader: RecordReader | undefined;
   try {
@@ -89,10 +112,14 @@ async function readPart(chunks: Chunks, expected: ExpectedExport, previous?: Rec
   return reader;
 }
 
+/**
+ * Rebuilds the Merkle tree from the lines of one file, and compares it with each host's checkpoint on reaching that
+ * size.
+ */
 class RecordReader {
   readonly #checkpoint: AuditCheckpoint;
   readonly #tree: GrowingTree;
-  /** The hosts that are not compared yet, smallest log last. */
+  /** The hosts' checkpoints that have not been compared yet, with the smallest size last. */
   readonly #hosts: HostCheckpoint[];
 
   constructor(header: Uint8Array, { trust, after, hosts }: ExpectedExport, previous?: RecordReader) {
@@ -119,6 +146,7 @@ class RecordReader {
     if (early !== undefined) throw invalid(`the export starts after the audit checkpoint of ${early.host}`);
   }
 
+  /** Adds the next record to the tree. Throws if it is out of order or incomplete, or if the log contradicts a host. */
   read(line: Buffer): void {
     const seq = this.#tree.size + 1;
     const start = `{"seq":${seq},`;
@@ -128,12 +156,17 @@ class RecordReader {
     this.#tree.append(line);
   }
 
+  /** Throws `audit_export_invalid` unless the records read are exactly those that the hub signed. */
   assertSigned(): void {
     const { size, root } = this.#checkpoint;
     if (this.#tree.size !== size) throw invalid(`it ends with record ${this.#tree.size}, but the hub signed ${size}`);
     if (!equalBytes(this.#tree.root, root)) throw invalid('a record was changed');
   }
 
+  /**
+   * Compares the remaining hosts and returns the checkpoint. Throws `audit_log_differs` if a host has seen a different
+   * or longer log.
+   */
   end(): AuditCheckpoint {
     const { size } = this.#checkpoint;
     this.#compareHosts();
@@ -149,7 +182,8 @@ class RecordReader {
       const host = this.#hosts.pop() as HostCheckpoint;
       if (!equalBytes(host.root, this.#tree.root))
         throw differs(host, 'the records differ from those that the host saw');
-      // A hub could show hosts the same old log forever, and stay free to rewrite everything after it.
+      // Detect records that existed long before the hub told the host that the log ended here. Otherwise a hub could
+      // show hosts the same old log forever, and remain free to rewrite everything after it.
       const nextAtMs = Date.parse(/"at":"([^"]+)"/.exec(String(nextRecord))?.[1] ?? '');
       if (nextAtMs + limits.auditHiddenMs < (host.checkedAtMs ?? 0)) {
         throw differs(host, 'the hub hid later records from the host');

@@ -1,8 +1,13 @@
-/** The Merkle tree of RFC 6962 §2.1, with SHA-256. Sizes can exceed 32 bits, so this file uses no bitwise operators. */
+/**
+ * The Merkle tree that makes the hub's audit log tamper-evident, as in RFC 6962 §2.1 with SHA-256. Each record is a
+ * leaf. The hub produces "consistency proofs", with which hosts verify that the log has only grown since they last saw
+ * it. Sizes can exceed 32 bits, so this file uses no bitwise operators.
+ */
 import { hash } from 'node:crypto';
 import { equalBytes } from '../bytes.ts';
 import { RollcallError } from '../errors.ts';
 
+/** The state of a tree: its number of leaves and its root hash. */
 export interface TreeHead {
   readonly size: number;
   readonly root: Uint8Array;
@@ -17,7 +22,10 @@ export interface Subtree {
 const LEAF_PREFIX = Uint8Array.of(0);
 const NODE_PREFIX = Uint8Array.of(1);
 
-/** A digest as text is much faster than one as a buffer, which Node allocates outside its pool. */
+/**
+ * Hashes the concatenated parts. Requesting the digest as text is much faster than requesting a buffer, which Node
+ * allocates outside its pool.
+ */
 function sha256(...parts: Uint8Array[]): Uint8Array {
   return Buffer.from(hash('sha256', Buffer.concat(parts), 'binary'), 'binary');
 }
@@ -26,17 +34,27 @@ function hashNode(left: Uint8Array, right: Uint8Array): Uint8Array {
   return sha256(NODE_PREFIX, left, right);
 }
 
-/** The root over adjacent perfect subtrees, largest first. */
+/**
+ * Returns the root hash over adjacent perfect subtrees, given largest first. For none, returns the hash of the empty
+ * tree.
+ */
 export function joinSubtrees(hashes: readonly Uint8Array[]): Uint8Array {
   return hashes.length === 0 ? sha256() : hashes.reduceRight((right, left) => hashNode(left, right));
 }
 
-/** A tree that can only grow. It keeps one hash for each binary digit of its size that is 1. */
+/**
+ * An append-only tree that does not store its leaves. It keeps one subtree hash for each 1 in the binary form of its
+ * size.
+ */
 export class GrowingTree implements TreeHead {
   size: number;
   /** The hashes of `subtreesOf(0, size)`. */
   readonly subtrees: Uint8Array[];
 
+  /**
+   * Creates an empty tree, or continues one from its subtrees. Throws `malformed_json` if their number does not fit
+   * `size`.
+   */
   constructor(size = 0, subtrees: readonly Uint8Array[] = []) {
     if (subtrees.length !== subtreesOf(0, size).length) throw new RollcallError('malformed_json', { what: 'subtrees' });
     this.size = size;
@@ -47,7 +65,10 @@ export class GrowingTree implements TreeHead {
     return joinSubtrees(this.subtrees);
   }
 
-  /** Returns the hashes of the subtrees that end with this leaf, by level. */
+  /**
+   * Adds a leaf. Returns the hashes of the perfect subtrees that it completes, indexed by level, starting with the
+   * leaf's own hash.
+   */
   append(leaf: Uint8Array): Uint8Array[] {
     let top = sha256(LEAF_PREFIX, leaf);
     const completed = [top];
@@ -77,7 +98,10 @@ interface ProofNode {
   readonly end: number;
 }
 
-/** RFC 6962 §2.1.2. The first node ends the old tree; each further node is the sibling of all those before it. */
+/**
+ * Returns the leaf ranges of a consistency proof (RFC 6962 §2.1.2). The first node contains the old tree's last leaf,
+ * and each further node is the sibling of all those before it.
+ */
 function proofNodes(oldSize: number, start: number, end: number): ProofNode[] {
   if (oldSize === end) return [{ start, end }];
   const middle = start + 2 ** levelAtMost(end - start - 1);
@@ -86,7 +110,10 @@ function proofNodes(oldSize: number, start: number, end: number): ProofNode[] {
     : [...proofNodes(oldSize, middle, end), { start, end: middle }];
 }
 
-/** For each hash of the consistency proof, the subtrees to join. Needs 0 < `oldSize` <= `newSize`. */
+/**
+ * Returns, for each hash of the consistency proof, the subtrees from which `joinSubtrees` computes it. Requires 0 <
+ * `oldSize` <= `newSize`.
+ */
 export function planConsistencyProof(oldSize: number, newSize: number): Subtree[][] {
   // A proof omits the old root, which the verifier has.
   return proofNodes(oldSize, 0, newSize)
@@ -94,7 +121,7 @@ export function planConsistencyProof(oldSize: number, newSize: number): Subtree[
     .map(({ start, end }) => subtreesOf(start, end));
 }
 
-/** Returns `next` if it begins with the leaves of `old`. Otherwise throws `audit_log_differs`. */
+/** Returns `next` if `proof` shows that it begins with the leaves of `old`. Otherwise throws `audit_log_differs`. */
 export function verifyConsistency<Head extends TreeHead>(
   old: TreeHead,
   next: Head,

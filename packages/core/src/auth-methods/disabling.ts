@@ -1,6 +1,10 @@
 /**
- * Disables an auth method in phases, like a rotation, but without deliveries to hosts. The hub refuses the method when
- * every host has used a stronger one, and no request has relied on it for the quiet window.
+ * The rules for disabling an "auth method" (the way hosts authenticate to the hub) for the whole fleet. The hub runs
+ * this as a rotation, but delivers nothing to hosts. Each phase finishes when its requirement is met:
+ * - accept: every affected host is allowed to use a stronger method.
+ * - switch: every such host has used a stronger method.
+ * - observe: no request has relied on the old method for the "quiet window", a configured length of time.
+ * - disable: the hub refuses the method, and a test of its own listener confirms that.
  */
 import { RollcallError } from '../errors.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../rotation/evidence/evidence.ts';
@@ -20,7 +24,10 @@ import type { HubTime } from '../rotation/time/hub-time.ts';
 import { type AuthMethodPolicy, ruleOf } from './policy.ts';
 import { type AuthMethodHost, hostsNeeding, isAffected, replacementsOf } from './standing.ts';
 
-/** The names of such rotations, used instead of a secret. Names of secrets cannot contain a colon. */
+/**
+ * The name that takes the place of a secret in the rotation that disables each method. It cannot collide with a
+ * secret's name, which cannot contain a colon.
+ */
 export const disablingOf = {
   'shared-token': 'auth-method:shared-token',
   'host-token': 'auth-method:host-token',
@@ -28,11 +35,12 @@ export const disablingOf = {
 
 export const disablings: readonly string[] = Object.values(disablingOf);
 
+/** Returns whether a rotation with this secret name disables an auth method. */
 export function isDisabling(secret: string): boolean {
   return disablings.includes(secret);
 }
 
-/** The auth method that this rotation disables. */
+/** Returns the auth method that this rotation disables. */
 export function disabledBy({ secret }: Pick<Rotation, 'secret'>): keyof typeof disablingOf {
   return secret === disablingOf['host-token'] ? 'host-token' : 'shared-token';
 }
@@ -52,26 +60,31 @@ const blockerCodes = {
   },
 } as const;
 
+/** What the hub knows when it evaluates a phase. */
 export interface DisablingObservations {
   readonly fleet: AuthMethodPolicy;
-  /** All hosts of the registry. */
+  /** All hosts that have been added to the hub and not removed. */
   readonly hosts: readonly AuthMethodHost[];
   /** What this hub recorded about uses of the auth method. */
   readonly evidence: Evidence;
-  /** The latest test of the hub's own listener since it should refuse the method; `null`: none yet. */
+  /** The latest test of the hub's own listener since it began to refuse the method, or `null` if none has run. */
   readonly probe: DisablingProbe | null;
 }
 
 export interface DisablingProbe {
-  /** The listener refused a request with only this method. */
+  /** Whether the listener refused a request that used only this method. */
   readonly isRefused: boolean;
-  /** The control: the token of that request is valid, and the listener responds to others. */
+  /** Whether the control test passed: that request's token is valid, and the listener responds to other requests. */
   readonly isControlled: boolean;
 }
 
 export type DisablingRequest = Omit<TokenStartRequest, 'batch'>;
 
-/** Throws `rotation_running`, `auth_method_disabled`, `deadline_missing` or `window_out_of_bounds`. */
+/**
+ * Returns a new rotation, in the accept phase, that disables the method. `latest` is the previous such rotation, if
+ * any. Throws `rotation_running`, `auth_method_disabled` (it is already disabled), `deadline_missing` or
+ * `window_out_of_bounds`.
+ */
 export function decideDisabling(
   latest: Rotation | null,
   request: DisablingRequest,
@@ -101,7 +114,11 @@ export function decideDisabling(
   };
 }
 
-/** Sets an earlier deadline. Throws with the names of hosts that would still need the method then. */
+/**
+ * Returns the rotation with an earlier deadline. Throws `would_strand` with the hosts that still need the method,
+ * unless they are excluded. Throws `window_not_shortened` if the deadline is not earlier, and `rotation_moved_on` from
+ * the disable phase on.
+ */
 export function decideDisablingDeadline(
   rotation: Rotation,
   request: TokenDeadlineRequest,
@@ -117,7 +134,10 @@ export function decideDisablingDeadline(
   );
 }
 
-/** The phase ends when there are no blockers. After a leak, the deadline ends the wait for hosts. */
+/**
+ * Returns what keeps the current phase from finishing, ignoring excluded hosts. An empty list means that it can finish.
+ * After a leak, hosts no longer block the rotation once its deadline has passed.
+ */
 export function findDisablingBlockers(
   rotation: Rotation,
   observations: DisablingObservations,
@@ -133,6 +153,7 @@ export function findDisablingBlockers(
   return sortBlockers(found.filter(({ who }) => !excluded.has(who)));
 }
 
+/** Returns the blockers for one condition of a phase, or none if the condition is met. */
 type Requirement = (
   rotation: Rotation,
   seen: DisablingObservations,
@@ -148,7 +169,7 @@ const disablingPhases: Readonly<Partial<Record<Phase, readonly Requirement[]>>> 
   disable: [methodRefused],
 };
 
-/** An empty registry proves nothing. */
+/** Blocks while the hub has no hosts, because every other requirement would then pass without evidence. */
 function registryNotEmpty(
   { phaseStartedAtMs: sinceMs }: Rotation,
   { hosts }: DisablingObservations,
@@ -156,6 +177,7 @@ function registryNotEmpty(
   return hosts.length > 0 ? [] : [{ who: 'registry', code: 'empty_registry', sinceMs }];
 }
 
+/** Blocks on each affected host that is not allowed to use any stronger method. */
 function replacementAllowed(rotation: Rotation, { fleet, hosts }: DisablingObservations): readonly Blocker[] {
   const method = disabledBy(rotation);
   return hosts
@@ -163,6 +185,7 @@ function replacementAllowed(rotation: Rotation, { fleet, hosts }: DisablingObser
     .map(({ id }) => ({ who: id, code: blockerCodes[method].denied, sinceMs: rotation.phaseStartedAtMs }));
 }
 
+/** Blocks on each host that still needs the method. */
 function replacementUsed(rotation: Rotation, { fleet, hosts }: DisablingObservations): readonly Blocker[] {
   const { phaseStartedAtMs: sinceMs } = rotation;
   return hostsNeeding(disabledBy(rotation), fleet, hosts).map((who) => {
@@ -189,7 +212,7 @@ function methodUnused(
   });
 }
 
-/** The hub's listener refuses a request with only this method, and the control shows that the test is valid. */
+/** Requires that the hub's listener refuses a request with only this method, and that the control test passed. */
 function methodRefused(
   { secret, phaseStartedAtMs: sinceMs }: Rotation,
   { probe }: DisablingObservations,

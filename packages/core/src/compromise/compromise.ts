@@ -1,46 +1,61 @@
-/** What the hub stores about a compromised host, and the facts from which it decides. */
+/**
+ * The data model behind `rollcall host compromised`. When an operator reports that an intruder took over a host, the
+ * hub stores a `Compromise`: a checklist of `Item`s, each of which is something to revoke, rotate or decide. An item is
+ * "open" until it has an `Outcome`. `plan.ts` updates the checklist from the `Facts` that the hub observes.
+ */
 import type { Rotation } from '../rotation/model/phases.ts';
 
 export interface Compromise {
   readonly host: string;
-  /** The incarnation that was banned. A higher one belongs to a machine that an operator has let in since. */
+  /**
+   * The banned "incarnation", a counter that increases when a host joins again. A higher one belongs to a machine that
+   * an operator has admitted since.
+   */
   readonly incarnation: number;
   readonly reportedAtMs: number;
-  /** From when the intruder may have had the host. */
+  /** The earliest time at which the intruder may have controlled the host. */
   readonly sinceMs: number;
-  /** How long a secret keeps its old version once it can be rotated. */
+  /** How long a secret's old version stays valid once the secret can be rotated. */
   readonly windowMs: number;
   readonly ways: readonly WayIn[];
   readonly items: readonly Item[];
 }
 
-/** A way to join that the host had. The rows of one join token share their expiry. */
+/**
+ * A credential for joining the hub that the host had, and that the intruder could use to add other hosts. The rows of
+ * one join token share their expiry.
+ */
 export type WayIn =
   | {
       readonly method: 'pool-token' | 'jwt';
       readonly pool: string;
-      /** When the pool got a token that the host cannot have. */
+      /** When the pool was given a new token, which the host cannot have. */
       readonly closedAtMs?: number | undefined;
     }
   | { readonly method: 'join-token'; readonly hosts: readonly string[]; readonly expiresAtMs: number };
 
+/** The record that a host joined the hub. */
 export interface Join {
   readonly host: string;
   readonly atMs: number;
-  /** Absent, like `address`, if the audit log no longer has the join. */
+  /** How the host joined. Absent, like `address`, if the audit log no longer contains the join. */
   readonly method?: string | undefined;
   readonly pool?: string | undefined;
   readonly address?: string | undefined;
 }
 
+/** How, when and by whom an item was closed. */
 export interface Outcome {
-  /** `seen`: the hub has observed it. `declared`: an operator says so. */
+  /**
+   * `seen`: the hub observed that the item is done. `declared`: an operator marked it as done. `trusted` and `evicted`
+   * are the decisions about a suspect host.
+   */
   readonly how: 'seen' | 'declared' | 'trusted' | 'evicted';
   readonly by: string;
   readonly atMs: number;
 }
 
-/** In the order in which an operator works through them. */
+/** The kinds of items, in the order in which an operator works through them. `describe.ts` explains each kind. */
 export const itemKinds = [
   'report',
   'pool-token',
@@ -69,20 +84,24 @@ export type Item = { readonly name: string; readonly outcome?: Outcome | undefin
       readonly kind: 'secret';
       /** The intruder may know this version, and all before it. */
       readonly upTo: number;
-      /** A rotation that was already running has used half of the window. */
+      /** Whether a rotation that was already running has used up half of `windowMs`. */
       readonly hasWaited?: boolean;
+      /** Whether the hub has started a rotation for this item. */
       readonly wasStarted?: boolean;
       /** The error code with which the last start failed. */
       readonly refusal?: string | undefined;
     }
 );
 
-/** Why a restored hub asks for `host compromised`: it has lost the list, or has admitted the host with a revoked credential. */
+/**
+ * Why a hub that was restored from a backup asks an operator to run `host compromised`: it has lost the checklist, or
+ * it admitted the host with a credential that had been revoked.
+ */
 export type ReportCause = 'lost' | 'revoked_join';
 
 export type SecretItem = Extract<Item, { kind: 'secret' }>;
 
-/** What one host could know or do. */
+/** The secrets and access that an intruder on one host could have obtained. */
 export interface Knowledge {
   readonly host: string;
   readonly secrets: readonly { readonly name: string; readonly upTo: number }[];
@@ -94,40 +113,43 @@ export interface Knowledge {
 }
 
 export interface SecretFacts {
-  /** Data may need the secret, so the hub sets no deadline for it. */
+  /** Whether the hub sets no deadline for the old version, because stored data may need it. */
   readonly hasNoDeadline?: boolean;
-  /** The hub cannot rotate a fixed value, or a vendor's key. */
+  /** Set if the hub cannot rotate the secret by itself, because it is a fixed value or a vendor's key. */
   readonly needsPerson?: 'fixed' | 'vendor' | undefined;
-  /** It looks like a key and has no declared use, so only a person may end a version. */
+  /** Whether the secret looks like a key and has no declared use. Only an operator may then disable a version. */
   readonly isLikelyKey?: boolean;
+  /** The highest version number. */
   readonly highest: number;
-  /** The versions that have not ended. */
+  /** The versions that are still valid. */
   readonly valid: readonly number[];
-  /** Ended versions that a host, or the system of an issuer, may still accept. */
+  /** Versions that are no longer valid, but that a host, or an issuer's database or service, may still accept. */
   readonly unconfirmed: readonly number[];
   readonly running?: Rotation | undefined;
-  /** Set if the secret's issuer is on a host that the hub accepts. */
+  /** The host of the secret's issuer (the agent that creates its credentials), if the hub accepts that host. */
   readonly issuerHost?: string | undefined;
 }
 
+/** The hub's current state, as far as the checklist depends on it. */
 export interface Facts {
   readonly nowMs: number;
   readonly heartbeatMs: number;
   readonly secrets: ReadonlyMap<string, SecretFacts>;
   /** The ids of each pool's valid tokens. */
   readonly poolTokens: ReadonlyMap<string, readonly string[]>;
-  /** `HOST/NAME` of the listed stores that still depend on a locked-out host. */
+  /** `HOST/NAME` of each secret store on the checklist that still depends on a locked-out host. */
   readonly orphanedStores: ReadonlySet<string>;
   /** Hosts whose key was pinned on first use since the intrusion, or is about to be. */
   readonly firstUseHosts: readonly string[];
-  /** No root from before the last restore is trusted any more. */
+  /** Whether all CA roots from before the last restore have stopped being trusted. */
   readonly isRestoredRootReplaced: boolean;
-  /** Read only while the hub asks for a report. */
+  /** Whether the host is active. It matters only while the checklist has an open `report` item. */
   readonly isHostActive: boolean;
-  /** The hosts in question that are evicted, or that this request evicts. */
+  /** What each relevant host could know, for the hosts that are evicted or that this request evicts. */
   readonly evicted: ReadonlyMap<string, Knowledge>;
 }
 
+/** Returns the item's id, `KIND:NAME`, which operators pass to `--done`. */
 export function idOf({ kind, name }: Pick<Item, 'kind' | 'name'>): string {
   return `${kind}:${name}`;
 }
@@ -136,7 +158,7 @@ export function isOpen({ outcome }: Item): boolean {
   return outcome === undefined;
 }
 
-/** `false` if the hub has only asked for a report, and an operator has found none necessary. */
+/** Returns `false` if the hub only asked for a report and that request was closed without one, and otherwise `true`. */
 export function isReported({ items }: Compromise): boolean {
   return items.every((item) => item.kind !== 'report' || isOpen(item));
 }

@@ -1,4 +1,8 @@
-/** The state of each item of a compromised host, in words. */
+/**
+ * Turns each item of a compromised host's checklist into a state, a description and a next step, which
+ * `rollcall host compromised` shows to the operator. An item is something to revoke, rotate or decide because an
+ * intruder controlled the host.
+ */
 import { type ErrorCode, errorTable } from '../errors.ts';
 import { encodeTime } from '../time.ts';
 import { formatSpan } from '../wording/age.ts';
@@ -8,12 +12,17 @@ import { explainLostCertificates, REPLACE_ROOT } from './describe-revocations.ts
 import { decideSecretStep } from './next-step.ts';
 
 export interface ItemWords {
-  /** `open`: a person must act. `waiting`: for other items. `running`: it ends without a person. */
+  /**
+   * `open`: an operator must act. `waiting`: other items must be closed first. `running`: it finishes without an
+   * operator. `done`: it is closed.
+   */
   readonly state: 'open' | 'waiting' | 'running' | 'done';
   readonly text: string;
+  /** The suggested next step. */
   readonly next?: string;
 }
 
+/** Returns the item's state, its description and, where there is one, the next step. */
 export function describeItem(compromise: Compromise, item: Item, facts: Facts): ItemWords {
   const { name, outcome } = item;
   if (outcome !== undefined) {
@@ -94,6 +103,7 @@ export function describeItem(compromise: Compromise, item: Item, facts: Facts): 
   }
 }
 
+/** Describes the open item of a leaked secret, according to the step that `decideSecretStep` chooses for it. */
 function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts): ItemWords {
   const { name, refusal } = item;
   const step = decideSecretStep(compromise, item, facts);
@@ -163,10 +173,12 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
   }
 }
 
+/** Returns the description of an item on which an operator must act. */
 function open(text: string, next: string): ItemWords {
   return { state: 'open', text, next };
 }
 
+/** Formats a timestamp without its milliseconds. */
 function toSeconds(ms: number): string {
   return encodeTime(ms).replace(/\.\d+Z$/, 'Z');
 }

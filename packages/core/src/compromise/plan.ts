@@ -1,4 +1,9 @@
-/** Builds the list for a compromised host, and applies to it what operators decide and what the hub sees. */
+/**
+ * Builds and updates the checklist for a compromised host, whose items are what must be revoked, rotated or decided.
+ * `openCompromise` lists the credentials with which the intruder could join other hosts. `addSuspects` lists the hosts
+ * that did join that way. `planCompromise` adds the secrets and access of evicted hosts, and closes items according to
+ * operators' decisions and the hub's observations. All functions are pure, and the hub carries out the result.
+ */
 import { RollcallError } from '../errors.ts';
 import {
   type Compromise,
@@ -16,10 +21,11 @@ import {
 
 export const DEFAULT_WINDOW_MS = 7_200_000; // 2 h
 
+/** What an operator decides with `--trust`, `--evict` and `--done`. */
 export interface Decisions {
   readonly trust?: readonly string[] | undefined;
   readonly evict?: readonly string[] | undefined;
-  /** Ids of items. */
+  /** The ids of the items to mark as done. */
   readonly done?: readonly string[] | undefined;
 }
 
@@ -28,8 +34,10 @@ export function hasDecisions({ trust = [], evict = [], done = [] }: Decisions): 
 }
 
 /**
- * `again` says whether the request is about a machine that has joined under the id since the last report. Clients from
- * before 0.6 do not say, and expect that machine to be locked out, unless they work through an open list.
+ * Returns whether a `host compromised` request starts a new report, rather than continuing the stored checklist.
+ * `incarnation` is the host's current one, which increases when a machine joins under the same id.
+ * `again` says whether the request is about a machine that has joined since the last report. Clients before 0.6 omit
+ * it, and expect that machine to be locked out, unless they are sending decisions for a checklist with open items.
  */
 export function isNewReport(
   stored: Compromise | undefined,
@@ -46,7 +54,10 @@ export function isNewReport(
   return incarnation > stored.incarnation && !isFollowUp;
 }
 
-/** A list that asks an operator to report the host. Its incarnation is below all others, so that a report is always new. */
+/**
+ * Returns a checklist that asks an operator to report the host, keeping the open items of `stored`. Its incarnation is
+ * below all others, so that the operator's report always counts as new.
+ */
 export function requestReport(
   host: string,
   cause: ReportCause,
@@ -66,7 +77,11 @@ export function requestReport(
   };
 }
 
-/** Lists the ways in of a new report. `earlier` are the items of the last report about this id. */
+/**
+ * Returns the initial checklist of a new report, with an item for each pool token and platform identity that the
+ * intruder could use to join. `earlier` are the items of the last report about this host id, and the open ones are
+ * kept.
+ */
 export function openCompromise(
   report: Omit<Compromise, 'items'>,
   earlier: readonly Item[],
@@ -82,10 +97,13 @@ export function openCompromise(
   return { ...report, items: merge(unfinished, ways) };
 }
 
-/** Lists the hosts that joined in one of the ways while the intruder could use it. `joins`: oldest first. */
+/**
+ * Adds an item for each host that joined with one of the compromised host's credentials while the intruder could use
+ * it. Hosts that an operator has already decided on keep their outcome. `joins` must be sorted oldest first.
+ */
 export function addSuspects(compromise: Compromise, joins: readonly Join[]): Compromise {
   const { host, ways, items, sinceMs, reportedAtMs } = compromise;
-  // A pool keeps its JWT rule, so that way is open until the platform has ended the machine's identity.
+  // A pool keeps its JWT rule, so the intruder can join until the machine's identity is revoked at the platform.
   const jwtUntilMs = Math.max(
     ...items.filter(({ kind }) => kind === 'platform').map(({ outcome }) => outcome?.atMs ?? Infinity),
   );
@@ -108,8 +126,10 @@ export function addSuspects(compromise: Compromise, joins: readonly Join[]): Com
 }
 
 /**
- * Returns the list as it is after these decisions. Without any, it only adds what the hub sees. Throws
- * `compromise_item_unknown` for a name that is not listed, so that a typing error evicts no healthy host.
+ * Returns the checklist after these decisions, which `by` made. It also adds items for what the evicted hosts knew, and
+ * closes the items that `facts` show to be done.
+ * Throws `compromise_item_unknown` for a name that is not on the checklist, so that a typo cannot evict a healthy host.
+ * Throws `usage` if a host is both trusted and evicted.
  */
 export function planCompromise(before: Compromise, facts: Facts, decisions: Decisions = {}, by = 'hub'): Compromise {
   const trust = new Set(decisions.trust);
@@ -121,13 +141,14 @@ export function planCompromise(before: Compromise, facts: Facts, decisions: Deci
       : [],
   );
   const known = [...facts.evicted.values()].flatMap((knowledge) => itemsOf(knowledge, facts));
-  // With the master key, the intruder can publish a key for any host that has no pin.
+  // With the master key, the intruder can publish a key for any host whose key the hub has not pinned yet.
   const mayHavePin = facts.firstUseHosts.length > 0 && known.some((item) => idOf(item) === 'secret:master');
   const pins: Item[] = mayHavePin ? [{ kind: 'pins', name: 'first-use' }] : [];
   const listed = merge(before.items, [...byJwt, ...pins, ...known]);
   assertListed(listed, [...trust, ...evict], [...done]);
 
-  // Until a login was replaced, the intruder could use it to get each new version.
+  // Until a login was replaced, the intruder could use it to read each new version, so all current versions count as
+  // leaked.
   const readSince = listed.flatMap((item) =>
     (item.kind === 'issuer-login' || item.kind === 'store-login') && isOpen(item) && done.has(idOf(item))
       ? secretItem(item.secret, Infinity, facts)
@@ -144,6 +165,7 @@ export function planCompromise(before: Compromise, facts: Facts, decisions: Deci
   return { ...before, items: merge(listed, readSince).map((item) => ({ ...item, outcome: outcomeOf(item) })) };
 }
 
+/** Returns the items for the secrets, issuers, stores and certificates of one evicted host. */
 function itemsOf(knowledge: Knowledge, facts: Facts): Item[] {
   const { host, secrets, issuers, stores, certificates, lostCertificatesUntilMs: untilMs } = knowledge;
   return [
@@ -163,12 +185,16 @@ function itemsOf(knowledge: Knowledge, facts: Facts): Item[] {
   ];
 }
 
-/** None if those versions have all ended. */
+/**
+ * Returns the item for a secret that leaked up to version `upTo`, or no item if none of those versions is still
+ * accepted.
+ */
 function secretItem(name: string, upTo: number, facts: Facts): Item[] {
   const item: Item = { kind: 'secret', name, upTo: Math.min(upTo, facts.secrets.get(name)?.highest ?? 0) };
   return isSeenDone(item, facts) ? [] : [item];
 }
 
+/** Returns whether the facts show that the item is done, so that no operator has to confirm it. */
 function isSeenDone(
   item: Item,
   { secrets, poolTokens, orphanedStores, firstUseHosts, evicted, isHostActive, nowMs, isRestoredRootReplaced }: Facts,
@@ -199,7 +225,10 @@ function isSeenDone(
   }
 }
 
-/** An added item replaces the one with its id. That of a secret does so only if a later version has leaked. */
+/**
+ * Merges the lists and sorts them by kind. An added item replaces the one with the same id, except that a secret's item
+ * is replaced only if a later version has leaked.
+ */
 function merge(items: readonly Item[], added: readonly Item[]): Item[] {
   const byId = new Map(items.map((item) => [idOf(item), item]));
   for (const item of added) {

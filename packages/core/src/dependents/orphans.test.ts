@@ -15,7 +15,7 @@ import {
 const service = (at: number): Orphan => ({ kind: 'service', name: 'api', host: `web-${at}`, pool: 'web', sinceMs: at });
 const store = (at: number): Orphan => ({ ...service(at), kind: 'store', uri: `vault://secret/${at}` });
 
-it('stays bounded under turnover, and counts what it cannot name', () => {
+it('limits the list when many hosts depart, and counts the omitted orphans', () => {
   let list: Orphan[] = [];
   for (let at = 1; at <= 500; at += 1) list = addOrphans(list, [service(at), store(at)]);
   expect(list).toHaveLength(2 * NAMED_ORPHANS + 2);
@@ -56,7 +56,10 @@ it.each([
   [[3], [2], true, 'version_rejected'],
   [[1, 2], [], true, 'version_accepted'],
   [[2], [], false, 'any_token_accepted'],
-])('judges a service that accepts %j and refuses %j (random value: %s)', (accepts, refuses, randomRefused, problem) => {
-  const seen = { probe: { accepts, refuses, randomRefused }, problem: null, file: HEALTHY };
-  expect(evaluateService(seen, { send: 2, accept: [2, 3] }).problem).toBe(problem);
-});
+])(
+  'evaluates a service that accepts %j and refuses %j (random value: %s)',
+  (accepts, refuses, randomRefused, problem) => {
+    const seen = { probe: { accepts, refuses, randomRefused }, problem: null, file: HEALTHY };
+    expect(evaluateService(seen, { send: 2, accept: [2, 3] }).problem).toBe(problem);
+  },
+);

@@ -1,4 +1,8 @@
-/** The life cycle of the stores and services that no agent reports any more. */
+/**
+ * The rules for "orphans": the stores and services that rely on a secret, but that no agent reports any more, for
+ * example because their host has left. The hub remembers them, because they may still use an old version. These
+ * functions decide when an orphan is added to a secret's list, and when it is removed again.
+ */
 import type { Rotation } from '../rotation/model/phases.ts';
 import { type Dependent, UNLISTED } from './dependent.ts';
 
@@ -8,13 +12,19 @@ export interface Orphan
   readonly sinceMs: number;
 }
 
-/** `left`: the agent said so. `expired`: it fell silent. `ended`: an operator removed or evicted the host. */
+/**
+ * How a host departed. `left`: its agent announced it. `expired`: it stopped sending heartbeats. `ended`: an operator
+ * removed or evicted it.
+ */
 export type Departure = 'left' | 'expired' | 'ended';
 
-/** For each secret, kind and pool. Further ones are counted. */
+/** How many orphans are listed by name for each secret, kind and pool. Further ones are only counted. */
 export const NAMED_ORPHANS = 100;
 
-/** A store is the same whichever agent writes it. Stores at different sites share a key. */
+/**
+ * Returns the key that identifies an orphan. A store is identified by its URI, whichever agent writes it, so stores at
+ * different sites can share a key.
+ */
 export function keyOfOrphan({
   kind,
   uri,
@@ -25,17 +35,24 @@ export function keyOfOrphan({
   return uri === undefined ? `${kind} ${host ?? `pool:${pool ?? ''}`} ${name}` : `${kind} at ${uri}`;
 }
 
-/** Stands for an unknown number of dependents, which may be of any kind. */
+/** Returns a placeholder for an unknown number of dependents, which may be of any kind. */
 export function unknownOrphans(sinceMs: number): Orphan {
   return { kind: 'store', name: UNLISTED, host: null, pool: null, sinceMs };
 }
 
+/**
+ * Returns both lists merged. An added orphan replaces one with the same key and site. Orphans beyond `NAMED_ORPHANS`
+ * are folded into an entry with a count.
+ */
 export function addOrphans(before: readonly Orphan[], added: readonly Orphan[]): Orphan[] {
   const all = new Map([...before, ...added].map((one) => [`${keyOfOrphan(one)} ${one.site}`, one]));
   return [...Map.groupBy(all.values(), ({ kind, pool }) => `${kind} ${pool ?? ''}`).values()].flatMap(limitGroup);
 }
 
-/** New services stay, because their hosts may return. Old stores stay, so that a flood of URIs cannot displace one. */
+/**
+ * Limits the orphans of one kind and pool. The newest services are kept, because their hosts may return. The oldest
+ * stores are kept, so that a flood of new URIs cannot displace one.
+ */
 function limitGroup(group: readonly Orphan[]): readonly Orphan[] {
   const named = group.filter(({ host }) => host !== null);
   const [first] = named;
@@ -48,16 +65,21 @@ function limitGroup(group: readonly Orphan[]): readonly Orphan[] {
   return [{ kind, name: UNLISTED, host: null, pool, count, sinceMs }, ...kept];
 }
 
-/** The registered host with the id of a vanished one. */
+/** The host that is currently registered under the id of a vanished one. */
 export interface Successor {
   readonly isEvicted: boolean;
   readonly joinedAtMs: number;
-  /** The last heartbeat whose report the hub has taken. */
+  /** The time of the last heartbeat whose report the hub has processed. */
   readonly reportedAtMs: number | null;
+  /** The host's heartbeat interval. */
   readonly intervalMs: number;
 }
 
-/** Whether the host's own report now says if the service exists. The first heartbeat of an agent may lack its services. */
+/**
+ * Returns whether the successor's state supersedes the orphan: the host is evicted, or its own report now shows whether
+ * the service exists. An agent's first heartbeat may lack its services, so the report must be more than one interval
+ * newer than both the join and the orphan.
+ */
 export function isSettledBy({ sinceMs }: Orphan, host: Successor | undefined): boolean {
   if (host === undefined) return false;
   return host.isEvicted || (host.reportedAtMs ?? 0) > Math.max(sinceMs, host.joinedAtMs) + host.intervalMs;
@@ -70,11 +92,15 @@ export interface DepartingHost {
   readonly registered: Successor | undefined;
   /** The stores and services in its last report. */
   readonly reported: readonly Orphan[];
-  /** The names of the services that outlive an orderly leave. */
+  /** The names of the services that keep running after the agent has left in an orderly way. */
   readonly stillRunning: readonly string[];
 }
 
-/** Stores outlive their host in every case. Services do unless the agent or an operator has said otherwise. */
+/**
+ * Returns the orphans after a host has departed. Its stores always become orphans. Its services do if the host merely
+ * expired, or if they are in `stillRunning`. The host's earlier orphaned services are removed, unless it expired before
+ * its reports superseded them.
+ */
 export function decideDeparture(before: readonly Orphan[], host: DepartingHost): Orphan[] {
   const { id, departure, registered, reported, stillRunning } = host;
   const isSettled = (one: Orphan) =>
@@ -86,8 +112,10 @@ export function decideDeparture(before: readonly Orphan[], host: DepartingHost):
 }
 
 /**
- * Whether a finished rotation has ended a vanished service: it was named and passed, and no caller has its version any
- * more. A deadline passes it without anyone's decision, and after a leak it may still let the intruder in.
+ * Returns whether a finished rotation lets the hub forget a vanished service: the rotation listed the service and still
+ * continued, and no caller has the service's version any more.
+ * Only planned rotations without a deadline count. A deadline continues without anyone's decision, and after a leak the
+ * service may still admit the intruder.
  */
 export function isEndedBy({ kind, sinceMs, version }: Orphan, rotation: Rotation): boolean {
   const { phase, reason, terms, startedAtMs, to } = rotation;
@@ -95,12 +123,13 @@ export function isEndedBy({ kind, sinceMs, version }: Orphan, rotation: Rotation
   return version === undefined ? sinceMs <= startedAtMs : version < to;
 }
 
+/** Returns the orphan as a dependent with the health `orphaned` and the matching problem code. */
 export function toDependent(secret: string, orphan: Orphan): Dependent {
   const ofStore = orphan.host === null ? 'dependents_forgotten' : 'store_orphaned';
   return { ...orphan, secret, health: 'orphaned', problem: orphan.kind === 'service' ? 'service_vanished' : ofStore };
 }
 
-/** Lists each orphan once, and none that an agent has taken over. Of equal orphans, the newest counts. */
+/** Removes the orphans that an agent reports again. Of several orphans with the same key and site, keeps the newest. */
 export function withoutTakenOver(dependents: readonly Dependent[]): readonly Dependent[] {
   const keyOf = (one: Dependent) => `${one.secret} ${keyOfOrphan(one)}`;
   const byAge = dependents

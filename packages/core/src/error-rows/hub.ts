@@ -1,4 +1,8 @@
-/** Errors of the hub's database, its configuration and its start. */
+/**
+ * The error codes for the hub's database, configuration and startup. Each row is
+ * `[HTTP status, exit code, message, hint]`. `index.ts` merges the rows into the table behind `RollcallError`, and
+ * docs/reference/errors.md is generated from them.
+ */
 // biome-ignore format: one row, one line
 export const hubRows = {
   // --- Hub: database and startup

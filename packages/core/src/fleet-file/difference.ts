@@ -1,22 +1,30 @@
-/** What must change on a hub, so that it matches a fleet file. */
+/**
+ * Computes the changes that `rollcall apply` must make so that a hub matches a "fleet file", which declares the hub's
+ * hosts, pools, secrets and operators. The hub's current state is expressed as a fleet file too, and both are compared
+ * as flat lists of entries (see `entries.ts`). "Pruning" removes what the hub has but the file does not declare.
+ */
 import { canonicalJson, type JsonValue } from '../json.ts';
 import { POOL_PREFIX } from '../keys/participant.ts';
 import { normalizePolicy } from '../policy/policy.ts';
 import { type Entry, idOf, listEntries, referencesOf, sectionOf } from './entries.ts';
 import { camelKeys, type DeclaredOperator, type FleetFile, findNamed } from './file.ts';
 
+/** The hub's current state. */
 export interface HubSetup {
-  /** Omits what the hosts of a pool have through that pool, and the members that joined by themselves. */
+  /**
+   * The state as a fleet file. It omits what hosts have only through their pool, and pool members that joined by
+   * themselves.
+   */
   readonly file: FleetFile;
   readonly hosts: ReadonlyMap<string, KnownHost>;
   /** Secrets that have no value until a Kubernetes Secret is adopted. */
   readonly waiting?: readonly string[];
-  /** What pruning resets the settings of a pool to. */
+  /** The values to which pruning resets a pool's settings. */
   readonly poolDefaults: Readonly<Record<string, unknown>>;
 }
 
 export interface KnownHost {
-  /** `away`: it may return to its pool, so it must not be registered anew. */
+  /** The host's status. An `away` host may return to its pool, so it must not be registered again. */
   readonly status: string;
   readonly pool: string | undefined;
   readonly identities: readonly string[];
@@ -24,21 +32,26 @@ export interface KnownHost {
 
 export interface Change extends Entry {
   readonly action: 'add' | 'change' | 'remove';
+  /** The entry's current value on the hub. */
   readonly before?: unknown;
-  /** For a new member: the pool that it leaves. */
+  /** For a host that is added to a pool: the pool that it leaves. */
   readonly leaves?: string;
-  /** For an operator who loses access. */
+  /** Whether the change reduces an operator's access, which revokes their token. */
   readonly revokesToken?: boolean;
-  /** The change cannot happen until these hosts have answered. */
+  /** The change cannot be made until these hosts have responded. */
   readonly waitsFor?: readonly string[];
 }
 
 export interface Difference {
   readonly changes: readonly Change[];
-  /** What only `prune` would remove. */
+  /** The removals that are not made, because they require `prune`. */
   readonly kept: readonly Change[];
 }
 
+/**
+ * Returns the additions, changes and removals that make the hub match `wanted`. Without `prune`, an undeclared entry is
+ * removed only if the file replaces it (see `isReplaced`). Nothing is removed from a section that the file omits.
+ */
 export function findDifference(wanted: FleetFile, hub: HubSetup, prune: boolean): Difference {
   const declared = byId(wanted);
   const present = byId(hub.file);
@@ -70,7 +83,7 @@ function isSame(a: unknown = null, b: unknown = null): boolean {
   return canonicalJson(a as JsonValue) === canonicalJson(b as JsonValue);
 }
 
-/** Whether it is true on the hub, although the hub's file does not say so. */
+/** Returns whether the entry is already true on the hub, although the hub's own fleet file does not list it. */
 function isImplied({ kind, name, key, value }: Entry, { hosts }: HubSetup): boolean {
   if (kind === 'host') return hosts.has(name);
   if (kind === 'declaration') return value === 'none';
@@ -85,18 +98,24 @@ function toAddition(entry: Entry, { hosts }: HubSetup): Change {
   return { ...entry, action: 'add', ...(leaves !== undefined && { leaves }), ...(away && { waitsFor: [away.name] }) };
 }
 
+/**
+ * Returns whether pruning may remove this undeclared entry. Hosts, declarations and the master key are never pruned.
+ */
 function isPrunable(entry: Entry, wanted: FleetFile, { poolDefaults }: HubSetup): boolean {
   const { kind, name, key, value } = entry;
   if (kind === 'host' || wanted[sectionOf(entry)] === undefined) return false;
-  // An older file must never undeclare an encryption key.
+  // An outdated file must never remove the declaration that a secret is an encryption key.
   if (kind === 'declaration') return false;
-  // Settings and issuers end with their pool or secret.
+  // Settings and issuers are deleted along with their pool or secret, so they need no removal of their own then.
   if (kind === 'setting') return findNamed(wanted.pools, name) !== undefined && poolDefaults[key] !== value;
   if (kind === 'issuer') return findNamed(wanted.secrets, name) !== undefined;
   return kind !== 'secret' || name !== 'master';
 }
 
-/** A period replaces a schedule, and the reverse. A permission that an admin has struck from its list must not stay. */
+/**
+ * Returns whether an undeclared entry is removed even without pruning. A policy's `every` replaces its `schedule`, and
+ * the reverse. A permission to adopt that an admin has deleted from an `adopt_from` list must not stay in effect.
+ */
 function isReplaced({ kind, name, key }: Entry, { secrets }: FleetFile): boolean {
   if (kind === 'adoption') return findNamed(secrets, name)?.adopt_from !== undefined;
   const { every, schedule } = findNamed(secrets, name)?.policy ?? {};
@@ -110,7 +129,10 @@ const ranks: Readonly<Record<DeclaredOperator['role'], number>> = {
   admin: 3,
 };
 
-/** Dropping the name of a pool or secret that ends anyway is no loss. */
+/**
+ * Returns whether an operator gets a lower role or a narrower scope. Dropping a pool or secret that is being removed
+ * anyway does not count.
+ */
 function losesAccess(before: Entry, after: Entry, stays: (entry: Entry) => boolean): boolean {
   const [old, next] = [before.value, after.value] as [DeclaredOperator, DeclaredOperator];
   if (ranks[next.role] < ranks[old.role]) return true;
@@ -119,12 +141,12 @@ function losesAccess(before: Entry, after: Entry, stays: (entry: Entry) => boole
   return old.pools === undefined || referencesOf(before).some((entry) => stays(entry) && !kept.has(idOf(entry)));
 }
 
-/** Whether the operator must confirm it. */
+/** Returns whether the change takes something away, so that the operator must confirm it. */
 export function isRemoval(change: Change): boolean {
   return change.action === 'remove' || describeHiddenRemoval(change) !== undefined;
 }
 
-/** What an addition or a change takes away. */
+/** Describes what an addition or a change takes away as a side effect. Returns `undefined` if there is nothing. */
 export function describeHiddenRemoval({
   kind,
   action,

@@ -1,4 +1,8 @@
-/** A fleet file as a flat list of facts. Two spellings of one fact give equal entries. */
+/**
+ * Flattens a "fleet file", which declares a hub's setup for `rollcall apply`, into a list of entries. Each entry is one
+ * fact, such as "this host is a member of that pool". Values are normalized, so that two spellings of the same fact
+ * give equal entries, and a file can be compared with the hub entry by entry.
+ */
 import { presets } from '../jwt/index.ts';
 import { ALL_HOSTS, poolNamedBy } from '../keys/participant.ts';
 import { parseDuration } from '../time.ts';
@@ -12,8 +16,8 @@ import {
   type FleetFile,
 } from './file.ts';
 
-/** Where each kind stands in the file: its section, and its field below the name. */
-const places = {
+/** The location of each kind of entry in the file: its section, and the field below the name, if there is one. */
+const locations = {
   host: ['hosts'],
   pool: ['pools'],
   setting: ['pools'],
@@ -31,30 +35,34 @@ const places = {
   operator: ['operators'],
 } as const;
 
-export type EntryKind = keyof typeof places;
+export type EntryKind = keyof typeof locations;
 
 export interface Entry {
   readonly kind: EntryKind;
+  /** The name directly below the section, such as that of a pool or secret. */
   readonly name: string;
-  /** The setting or list item below the name, or empty. */
+  /** The setting or list item below the name, or the empty string. */
   readonly key: string;
   readonly value?: unknown;
 }
 
+/** Returns the top-level section of the file that contains the entry. */
 export function sectionOf({ kind }: Entry): Exclude<keyof FleetFile, 'version'> {
-  return places[kind][0];
+  return locations[kind][0];
 }
 
+/** Returns the keys that lead from the top of the file to the entry. */
 export function pathOf({ kind, name, key }: Entry): string[] {
-  const [section, ...field] = places[kind];
+  const [section, ...field] = locations[kind];
   return [section, name, ...field, ...(key === '' ? [] : [key])];
 }
 
+/** Returns the entry's identity, which does not include its value. */
 export function idOf({ kind, name, key }: Entry): string {
   return `${kind} ${name} ${key}`;
 }
 
-/** The file must have passed `checkFleetFile`. */
+/** Returns all entries of the file. The file must have passed `checkFleetFile`. */
 export function listEntries(file: FleetFile): Entry[] {
   const { hosts = [], pools = {}, secrets = {}, identities = {}, names = {}, operators = {} } = file;
   return [
@@ -88,7 +96,7 @@ function ofPool(name: string, { members, jwt, expire_after, ...plain }: Declared
   ];
 }
 
-/** Adds what follows from the platform, and sorts the claims. */
+/** Returns a pool's JWT rule in normal form, with its platform's defaults filled in and its claims sorted. */
 export function completeRule(rule: DeclaredRule): DeclaredRule & { issuer: string; instance_claims: string[] } {
   const preset = rule.platform && presets[rule.platform];
   return {
@@ -118,6 +126,7 @@ function ofSecret(name: string, secret: DeclaredSecret): Entry[] {
   ];
 }
 
+/** Returns the entry key of an accepted risk, `CODE for SCOPE`. */
 export function keyOfRisk(risk: { readonly code: string; readonly for: string }): string {
   return `${risk.code} for ${risk.for}`;
 }
@@ -126,12 +135,14 @@ function ofOperator(name: string, operator: DeclaredOperator): Entry {
   return { kind: 'operator', name, key: '', value: { role: operator.role, ...scopeOf(operator) } };
 }
 
-/** `undefined` for an operator without limits. */
+/**
+ * Returns the sorted pools and secrets to which an operator is limited, or `undefined` for an operator without limits.
+ */
 export function scopeOf({ pools, secrets }: DeclaredOperator): { pools: string[]; secrets: string[] } | undefined {
   return (pools ?? secrets) && { pools: [...new Set(pools)].sort(), secrets: [...new Set(secrets)].sort() };
 }
 
-/** The hosts, pools and secrets that must exist for this entry. */
+/** Returns the hosts, pools and secrets that the entry refers to, and that must therefore exist. */
 export function referencesOf({ kind, name, key, value }: Entry): Entry[] {
   const to = (target: EntryKind, names: readonly string[] = []): Entry[] =>
     names.map((one) => ({ kind: target, name: one, key: '' }));

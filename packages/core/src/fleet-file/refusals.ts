@@ -1,4 +1,8 @@
-/** Why the changes of a fleet file cannot be made. */
+/**
+ * Finds the reasons why the hub must refuse the changes of a "fleet file", which declares its setup for
+ * `rollcall apply`. A "mistake" requires an edit of the file or the command. An "obstacle", such as a running rotation,
+ * can go away without one.
+ */
 
 import { ALL_HOSTS, poolNamedBy } from '../keys/participant.ts';
 import { chooseProfile } from '../secret-kinds/profiles.ts';
@@ -7,21 +11,29 @@ import { type Change, describeHiddenRemoval, foreseeHolders, type HubSetup } fro
 import { idOf, listEntries, pathOf, referencesOf, sectionOf } from './entries.ts';
 import { type DeclaredOperator, type FileProblem, type FleetFile, findNamed } from './file.ts';
 
+/** One request to apply a fleet file. */
 export interface Attempt {
   readonly wanted: FleetFile;
   readonly hub: HubSetup;
   readonly changes: readonly Change[];
   readonly prune: boolean;
+  /** Returns whether stored data may need a secret, for example because it is an encryption key. */
   readonly dataNeedOf: (secret: string) => DataNeed;
   /** The operator whose token applies the file. */
   readonly self: string | undefined;
 }
 
-/** One transaction holds up all other writes. Hosts are written in batches, and cost far less than changes. */
+/**
+ * The limits for one request, which runs in one transaction and so blocks all other writes. Hosts are written in
+ * batches, and cost far less than changes.
+ */
 const MAX_CHANGES = 2_000;
 const MAX_REACHED_HOSTS = 25_000;
 
-/** Mistakes that only an edit of the file or the command corrects. */
+/**
+ * Returns the problems that only an edit of the file or the command can correct: broken references, forbidden changes,
+ * and too many changes.
+ */
 export function findMistakes(attempt: Attempt): FileProblem[] {
   return [
     ...findBrokenReferences(attempt),
@@ -36,7 +48,10 @@ function problemOf(change: Change, text: string | undefined): FileProblem[] {
   return text === undefined ? [] : [{ path: pathOf(change), text }];
 }
 
-/** An entry that the hub already has may name something that is gone, or an export could not be applied. */
+/**
+ * Finds references to hosts, pools and secrets that do not exist or would be pruned. An unchanged entry may refer to
+ * something that no longer exists, because otherwise the hub's own export could not be applied.
+ */
 function findBrokenReferences({ wanted, hub, changes }: Attempt): FileProblem[] {
   const declared = listEntries(wanted);
   const known = new Set([...declared, ...listEntries(hub.file)].map(idOf));
@@ -53,6 +68,7 @@ function findBrokenReferences({ wanted, hub, changes }: Attempt): FileProblem[] 
   );
 }
 
+/** Returns why the change is forbidden, or `undefined` if it is allowed. */
 function findMistake(change: Change, attempt: Attempt): string | undefined {
   const { kind, action, name, key, before } = change;
   if (kind === 'operator' && (action === 'remove' || change.revokesToken)) {
@@ -68,14 +84,17 @@ function findMistake(change: Change, attempt: Attempt): string | undefined {
   return removal === undefined || attempt.prune ? undefined : `${removal}; this needs --prune`;
 }
 
-/** Only an explicit command may lead to the loss of a version that stored data may need. */
+/**
+ * Returns a refusal if the change could lose a version that stored data may need. Only an explicit command may do that.
+ */
 function findDataLoss({ kind, action, name, key }: Change, { wanted, dataNeedOf }: Attempt): string | undefined {
   if (kind === 'secret' && action === 'remove' && !mayLoseKey(dataNeedOf(name), { by: 'prune' }))
     return `is never pruned, because stored data may need it; add it to the file, or run \`rollcall secret delete ${name}\``;
   const next = findNamed(wanted.secrets, name) ?? {};
   if (kind !== 'declaration' || key !== 'use' || dataNeedOf(name) !== 'declared' || chooseProfile(next).keepsVersions)
     return undefined;
-  // The hub refuses a key that signs without these. A fleet file may come from others, so only plain words enter a command.
+  // The hub refuses to declare a signing key without these flags. A fleet file may come from someone else, so only
+  // plain words are copied into the suggested command.
   const needed = chooseProfile(next).takes.includes('lifetime') ? (['lifetime', 'format'] as const) : [];
   const flags = needed.map((flag) => (/^[\w:+.-]+$/.test(next[flag] ?? '') ? ` --${flag} ${next[flag]}` : ''));
   return `stored data may need this secret; if it does not, first run \`rollcall secret declare ${name} --use ${next.use}${flags.join('')}\``;
@@ -85,7 +104,10 @@ function isAdmin(operator: unknown): boolean {
   return (operator as DeclaredOperator | undefined)?.role === 'admin';
 }
 
-/** An admin that this file adds has no token yet. */
+/**
+ * Returns whether an existing admin remains. An admin that this file adds does not count, because they have no token
+ * yet.
+ */
 function keepsAdmin({ hub, changes }: Attempt): boolean {
   const changed = new Map(changes.filter(({ kind }) => kind === 'operator').map(({ name, value }) => [name, value]));
   return Object.entries(hub.file.operators ?? {}).some(([name, now]) =>
@@ -93,6 +115,7 @@ function keepsAdmin({ hub, changes }: Attempt): boolean {
   );
 }
 
+/** Reports if the request has too many changes, or affects too many hosts. */
 function findExcess({ hub, changes }: Attempt): FileProblem[] {
   const members = Map.groupBy(hub.hosts.values(), ({ pool }) => pool);
   const newHosts = changes.filter(({ kind }) => kind === 'host').length;
@@ -112,7 +135,10 @@ function findExcess({ hub, changes }: Attempt): FileProblem[] {
     }));
 }
 
-/** What stands in the way now, and may pass. `rotating` has the secrets with a running rotation. */
+/**
+ * Returns the changes that cannot be made at the moment: those that would disturb a running rotation, and the removal
+ * of a pool that still has hosts. `rotating` lists the secrets that have a running rotation.
+ */
 export function findObstacles({ hub, changes }: Attempt, rotating: readonly string[]): FileProblem[] {
   const has = foreseeHolders(hub, []);
   const willHave = foreseeHolders(hub, changes);
@@ -121,7 +147,7 @@ export function findObstacles({ hub, changes }: Attempt, rotating: readonly stri
     const { kind, action, name, key } = change;
     if (kind === 'declaration') return name === secret && changesRules(change);
     if (kind === 'member') return has(secret, key) && !willHave(secret, key);
-    // A rotation may be waiting for its issuer to be replaced.
+    // Replacing an issuer is allowed, because a rotation may be waiting for that.
     if (kind === 'issuer') return name === secret && action === 'add';
     return name === secret && action === 'remove' && (kind === 'assignment' || kind === 'secret');
   };
@@ -138,7 +164,10 @@ export function findObstacles({ hub, changes }: Attempt, rotating: readonly stri
   return changes.flatMap((change) => problemOf(change, findObstacle(change)));
 }
 
-/** Whether this field of a declaration changes how a rotation works. A first list only helps it. */
+/**
+ * Returns whether changing this field of a declaration changes how a rotation works. Adding a first `list` only helps a
+ * running rotation.
+ */
 function changesRules({ key, before, value }: Change): boolean {
   return key === 'use' ? value !== (before ?? 'sent') : key === 'list' && before !== undefined;
 }

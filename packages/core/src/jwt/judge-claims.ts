@@ -1,4 +1,8 @@
-/** Decides whether the claims of a JWT with a verified signature satisfy a pool's rule, and who the host is. */
+/**
+ * Decides whether a platform's JWT lets a machine join a "pool" (a named group of hosts), and derives the machine's
+ * host id. The pool's rule lists the required issuer, audience and claims. The hub calls this after it has verified the
+ * JWT's signature.
+ */
 import { hash } from 'node:crypto';
 import { presets, resolveClaim } from './presets.ts';
 import { type ClaimRule, selectsAzurePrincipals } from './rule.ts';
@@ -8,13 +12,17 @@ const CLOCK_TOLERANCE_MS = 60_000;
 const NAME_CHARACTERS = 50;
 const SHOWN_CHARACTERS = 120;
 
+/** The identity of an admitted machine. */
 export interface Instance {
+  /** The host id, `POOL.NAME-HASH`. */
   readonly host: string;
-  /** SHA-256 in hex. It is the same for all JWTs of one machine. */
+  /**
+   * The SHA-256, in hex, of the issuer and the claims that identify the machine. It is the same for all of its JWTs.
+   */
   readonly instance: string;
 }
 
-/** Only operators see it. */
+/** Why a JWT was refused. It is shown only to operators, and never to the machine that tried to join. */
 export interface JwtRefusal {
   readonly cause:
     | 'malformed_jwt'
@@ -33,10 +41,17 @@ export interface JwtRefusal {
 
 type Claims = Readonly<Record<string, unknown>>;
 
+/** Returns the audience that a rule requires if it specifies none. */
 export function defaultAudience(trustDomain: string): string {
   return `rollcall:${trustDomain}`;
 }
 
+/**
+ * Returns the machine's identity if the claims satisfy the rule, and otherwise the first reason for refusing them.
+ * The issuer and audience must match, and the JWT must be valid now, within `CLOCK_TOLERANCE_MS`. Each claim in the
+ * rule must match one of its values, in which `*` is a wildcard. Each claim that identifies the machine must have
+ * exactly one value.
+ */
 export function judgeClaims(
   rule: ClaimRule,
   claims: Claims,
@@ -63,7 +78,8 @@ export function judgeClaims(
         .map((each) => readClaim(claims, each))
         .find((value) => value !== undefined),
     ).map(fold);
-  // Entra ID names the VM only for Microsoft's own audiences. For others, `oid` alone identifies the managed identity.
+  // Entra ID includes the VM's resource id only for Microsoft's own audiences. For others, `oid` alone identifies the
+  // managed identity.
   const isPrincipal = selectsAzurePrincipals(rule) && read('resource').length === 0;
   // A user can have an application role too. Only the JWTs of service principals repeat `oid` in `sub`.
   if (isPrincipal && (claims['oid'] === undefined || claims['sub'] !== claims['oid']))
@@ -79,10 +95,11 @@ export function judgeClaims(
   if (absent !== undefined) return missing(absent, hintFor(absent));
   const parts = instanceClaims.flatMap(read);
   const instance = hash('sha256', JSON.stringify([issuer, ...parts]), 'hex');
-  // A pool's name has no dot, so a machine cannot name itself like a member of another pool.
+  // A pool's name contains no dot, so a machine cannot obtain an id that looks like a member of another pool.
   return { host: `${pool}.${readableName(parts[0] ?? '')}-${instance.slice(0, 10)}`, instance };
 }
 
+/** Returns a claim by its name, or by a JSON Pointer if the name starts with `/`. */
 function readClaim(claims: Claims, name: string): unknown {
   const steps = name.startsWith('/')
     ? name
@@ -98,14 +115,20 @@ function readClaim(claims: Claims, name: string): unknown {
   return value;
 }
 
-/** Drops numbers that JSON parsing may have rounded, because two ids could then look the same. */
+/**
+ * Returns a claim's values as strings. Drops numbers that JSON parsing may have rounded, because two ids could then
+ * look the same.
+ */
 function textsOf(value: unknown): string[] {
   const isText = (item: unknown) =>
     typeof item === 'string' ? item !== '' : typeof item === 'boolean' || Number.isSafeInteger(item);
   return [value].flat().filter(isText).map(String);
 }
 
-/** Not a regular expression, which could backtrack for a long time. */
+/**
+ * Matches a pattern in which `*` stands for any text. It avoids regular expressions, which could backtrack for a long
+ * time.
+ */
 function matches(pattern: string, text: string): boolean {
   const [first = '', ...middle] = pattern.split('*');
   const last = middle.pop();
@@ -119,7 +142,7 @@ function matches(pattern: string, text: string): boolean {
   return text.startsWith(first) && text.slice(at).endsWith(last);
 }
 
-/** The last part of an ARN, a resource id or a subject. */
+/** Returns the last part of an ARN, a resource id or a subject, in a form that is valid in a host id. */
 function readableName(text: string): string {
   const last = text.split(/[/:]/).at(-1) ?? '';
   return (

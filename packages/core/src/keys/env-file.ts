@@ -1,11 +1,12 @@
 /**
- * Files with environment variables for shells, systemd and Docker. These programs read some lines differently, and a wrong secret would
- * lock out the fleet. So a variable whose value is in doubt has a problem instead of a value.
+ * Parses environment files (`NAME=value`), from which operators import secrets. Shells, systemd and Docker read some
+ * lines differently, and importing a wrong value would lock out the fleet. A variable whose value is ambiguous is
+ * therefore returned with a problem instead of a value.
  */
 import { RollcallError } from '../errors.ts';
 import { decodeLossyText, decodeText, UNDECODED, whyNotText } from '../text.ts';
 
-/** Neither `problem` nor `note` repeats a part of the file. */
+/** A variable's value, or `null` and the reason why it is ambiguous. Neither `problem` nor `note` quotes the file. */
 type Reading =
   | { readonly value: string; readonly note?: string | undefined }
   | { readonly value: null; readonly problem: string };
@@ -15,7 +16,7 @@ export type EnvVariable = Reading & { readonly line: number };
 interface Assignment {
   readonly name: string;
   readonly reading: Reading;
-  /** `NAME = value`, which systemd reads and a shell does not. */
+  /** Whether it is written as `NAME = value`, which systemd reads and a shell does not. */
   readonly isSpaced: boolean;
   /** The offset of the end of its last line. */
   readonly end: number;
@@ -23,16 +24,16 @@ interface Assignment {
 
 const NAME =
   /[ \t]*((?:export|readonly|declare|typeset)[ \t]+(?:-[grx]+[ \t]+)*)?([A-Za-z_]\w*)([ \t]*)=([ \t]+(?=[^\s#]))?/y;
-/** A quoted value may have several lines, which contain no assignments. */
+/** Matches a value. A quoted value may span several lines, which then do not count as assignments. */
 const VALUE = /'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"|[^\s'"\\$`]*/y;
 const AFTER_VALUE = /([ \t]*;)?(?:[ \t]+(?:#[^\n]*)?)?(?=\n|$)/y;
 const COMMENT = /[ \t]*(?:[#;][^\n]*)?(?=\n|$)/y;
-/** Includes the lines that a backslash joins to it. */
+/** Matches a shell command, including its backslash continuation lines. */
 const COMMAND = /(?:[^\\\n]|\\[\s\S]?)*/y;
 const CHANGED_NAMES = /(?<![^\s;({"'])([A-Za-z_]\w*)[+:]?=|\b(?:unset|read)[ \t]([\w \t-]*)/g;
 const INCLUDE = /(?:^|[\s;])(?:\.|source)[ \t]/;
 
-/** The variables by name. Throws `malformed_file` for a file that is not text. */
+/** Returns the variables by name, each with its line number. Throws `malformed_file` if the file is not text. */
 export function readEnvVariables(bytes: Uint8Array): ReadonlyMap<string, EnvVariable> {
   const text = decodeLossyText(bytes);
   if (text === undefined) {
@@ -52,7 +53,8 @@ export function readEnvVariables(bytes: Uint8Array): ReadonlyMap<string, EnvVari
       // A quote in a line that we cannot read may continue in the next lines.
       hasCommands ||= assignment === undefined || /['"`(]/.test(whole);
       if (INCLUDE.test(whole)) lastInclude = line;
-      for (const name of changedNames(whole)) variables.set(name, { ...doubt('a shell command changes it'), line });
+      for (const name of changedNames(whole))
+        variables.set(name, { ...ambiguousReading('a shell command changes it'), line });
     }
     if (assignment !== undefined) {
       variables.set(assignment.name, { ...override(variables.get(assignment.name), assignment, hasCommands), line });
@@ -64,14 +66,14 @@ export function readEnvVariables(bytes: Uint8Array): ReadonlyMap<string, EnvVari
   return new Map([...variables].map(([name, read]) => [name, read.line < lastInclude ? { ...read, note } : read]));
 }
 
-/** The values by name, with `null` for one that is in doubt. Throws `malformed_file` for a file that is not text. */
+/** Returns the values by name, with `null` for an ambiguous one. Throws `malformed_file` if the file is not text. */
 export function parseEnvFile(bytes: Uint8Array): ReadonlyMap<string, string | null> {
   return new Map([...readEnvVariables(bytes)].map(([name, { value }]) => [name, value]));
 }
 
 /**
- * Whether a file that should only contain a secret has `NAME=value` instead. Base64 padding does not count as an
- * assignment.
+ * Returns whether a file that should contain only a secret has a `NAME=value` line instead. Base64 padding does not
+ * count as an assignment.
  */
 export function isEnvFile(bytes: Uint8Array): boolean {
   // A master key may be any bytes, but an environment file is text.
@@ -81,14 +83,20 @@ export function isEnvFile(bytes: Uint8Array): boolean {
   });
 }
 
-/** The last assignment wins, unless it may not take effect. */
+/**
+ * Returns a variable's reading after another assignment. The last assignment wins, but the value becomes ambiguous if
+ * that assignment may not take effect.
+ */
 function override(earlier: EnvVariable | undefined, { reading, isSpaced }: Assignment, hasCommands: boolean): Reading {
   if (earlier === undefined || reading.value === null || earlier.value === reading.value) return reading;
-  if (isSpaced) return doubt(`systemd allows spaces around =, but a shell keeps the value from line ${earlier.line}`);
-  if (hasCommands) return doubt(`line ${earlier.line} sets another value, and the script may use either value`);
+  if (isSpaced)
+    return ambiguousReading(`systemd allows spaces around =, but a shell keeps the value from line ${earlier.line}`);
+  if (hasCommands)
+    return ambiguousReading(`line ${earlier.line} sets another value, and the script may use either value`);
   return reading;
 }
 
+/** Parses the assignment at offset `at`. Returns `undefined` if the line is not an assignment. */
 function readAssignment(text: string, at: number): Assignment | undefined {
   const [start, keyword, name = '', before, after] = matchAt(NAME, text, at) ?? [];
   if (start === undefined) return undefined;
@@ -100,15 +108,17 @@ function readAssignment(text: string, at: number): Assignment | undefined {
   // Only a shell reads a line that starts with a keyword such as `export`.
   const isShell = keyword !== undefined;
   const found = { name, isSpaced, end: valueEnd + rest.length };
-  if (written.includes(UNDECODED)) return { ...found, reading: doubt('the value is not UTF-8') };
+  if (written.includes(UNDECODED)) return { ...found, reading: ambiguousReading('the value is not UTF-8') };
   if (!isShell && (semicolon !== undefined || written.endsWith(';'))) {
-    return { ...found, reading: doubt('a shell drops the final semicolon, but systemd and Docker keep it') };
+    return { ...found, reading: ambiguousReading('a shell drops the final semicolon, but systemd and Docker keep it') };
   }
   const isQuoted = (single ?? double) !== undefined;
   return { ...found, reading: isQuoted ? readQuoted(single, double, isShell) : readUnquoted(written, isShell) };
 }
 
-const READ_DIFFERENTLY = doubt('shells, systemd and Docker read its spaces, quotes or special characters differently');
+const READ_DIFFERENTLY = ambiguousReading(
+  'shells, systemd and Docker read its spaces, quotes or special characters differently',
+);
 
 function readUnquoted(written: string, isShell: boolean): Reading {
   const value = written.replace(/;$/, '');
@@ -127,6 +137,7 @@ function readQuoted(single: string | undefined, double = '', isShell = false): R
   return { value: single ?? double.replaceAll(/\\(.)/g, '$1'), note: isShell ? undefined : note };
 }
 
+/** Returns the variables that a shell command may assign, read or unset. */
 function changedNames(command: string): string[] {
   return [...command.matchAll(CHANGED_NAMES)].flatMap(([, name, names]) => name ?? names?.match(/\w+/g) ?? []);
 }
@@ -140,6 +151,6 @@ function matchAt(sticky: RegExp, text: string, at: number): RegExpExecArray | nu
   return sticky.exec(text);
 }
 
-function doubt(problem: string): Reading {
+function ambiguousReading(problem: string): Reading {
   return { value: null, problem };
 }

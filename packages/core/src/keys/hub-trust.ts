@@ -1,6 +1,8 @@
 /**
- * What a host needs to verify the hub at first contact. A new host gets it in a join token, a host of an imported fleet
- * in a hub-root file. Both contain the hub root, never the hub key.
+ * Encodes and parses what a host needs to verify the hub at first contact. A new host receives it in a "join token",
+ * which also lets the host register. A host of an imported fleet receives it in a hub-root file (`hub-root.json`). Both
+ * contain the public "hub root", the offline key that certifies the hub's signing key, and never that signing key
+ * itself.
  */
 
 import { encodeBase64url, utf8 } from '../bytes.ts';
@@ -21,19 +23,22 @@ import { encodeToken, parseToken } from './token.ts';
 /** The addresses of a hub, and the keys that identify it. */
 export interface HubRootFile {
   readonly trustDomain: string;
-  /** Public hub root: Ed25519, raw. */
+  /** The public key of the hub root, as raw Ed25519 bytes. */
   readonly root: Uint8Array;
   /** SHA-256 of the SPKI of each TLS key that the hub may use at first contact. */
   readonly spki: readonly Uint8Array[];
-  /** Hub keys with a lower serial were replaced, and may be stolen. Absent before the first rotation. */
+  /**
+   * The lowest valid serial of the hub's keys. Keys with a lower one were replaced, and may be stolen. Absent before
+   * the first rotation of those keys.
+   */
   readonly serial?: number;
-  /** Base addresses. Agents try them in this order. */
+  /** The hub's base URLs. Agents try them in this order. */
   readonly hubs: readonly string[];
-  /** The suite of a new host key. Absent if the hub is of release 0.1.0, which accepts only X25519. */
+  /** The algorithm for a new host key. Absent for a hub of release 0.1.0, which accepts only X25519. */
   readonly suite?: 'x-wing';
 }
 
-/** The value of an `rce_` token. Each host that it names can join once. */
+/** The content of an `rce_` token. Each host that it lists can join once. */
 export interface JoinToken extends HubRootFile {
   /** A host pattern; usually one host. The pattern of a pool token ends with `*`. */
   readonly hosts: string;
@@ -53,7 +58,8 @@ const hubTrust = decode.object({
     decode.list(decode.where(decode.text(limits.hubAddressCharacters), isHubAddress), limits.hubAddresses),
   ),
   serial: decode.optional(decode.integer()),
-  // A later release may name a newer suite. It must not make this agent fall back to X25519.
+  // A later release may specify a newer suite. Any value is read as X-Wing, so that this agent does not fall back to
+  // X25519.
   suite: decode.optional(() => 'x-wing' as const),
 });
 
@@ -63,6 +69,7 @@ const invitation = decode.object({
   expiresAt: decode.map(decode.text(40), parseInstant),
 });
 
+/** Returns the token as `rce_` text. Throws `malformed_token` if an agent could not parse the result. */
 export function encodeJoinToken(token: JoinToken): string {
   const value = {
     ...hubTrustJson(token),
@@ -75,7 +82,7 @@ export function encodeJoinToken(token: JoinToken): string {
   return text;
 }
 
-/** Throws `malformed_token`. The caller checks the expiry. */
+/** Parses an `rce_` token, or throws `malformed_token`. The caller must check the expiry. */
 export function parseJoinToken(text: unknown): JoinToken {
   return withErrorCode('malformed_token', () => {
     const value = withHostPattern(decode.anyObject(parseJson(parseToken('rce', text)), 'token'));
@@ -85,18 +92,20 @@ export function parseJoinToken(text: unknown): JoinToken {
   });
 }
 
+/** Returns the host pattern unchanged, and throws if it is invalid. */
 function parseHosts(pattern: string): string {
   if (!isPoolPattern(pattern)) expandHostPattern(pattern);
   return pattern;
 }
 
+/** Returns the text of a hub-root file. Throws `malformed_file` if an agent could not parse the result. */
 export function encodeHubRootFile(file: HubRootFile): string {
   const text = `${JSON.stringify(hubTrustJson(file), undefined, 2)}\n`;
   parseHubRootFile(text); // fail here, not at the agent
   return text;
 }
 
-/** Throws `malformed_file`. */
+/** Parses a hub-root file, or throws `malformed_file`. */
 export function parseHubRootFile(source: string | Uint8Array): HubRootFile {
   const text = decodeText(typeof source === 'string' ? utf8(source) : source);
   return withErrorCode('malformed_file', () => parseHubTrust(parseJson(text ?? '')));
@@ -119,7 +128,10 @@ function parseHubTrust(value: JsonValue): HubRootFile {
   return trust;
 }
 
-/** Addresses are extended with paths and shown to people, so they have no user, password, query or fragment. */
+/**
+ * Returns whether the text is an HTTPS URL without a user, password, query or fragment. Paths are appended to these
+ * addresses, and they are shown to users.
+ */
 function isHubAddress(text: string): boolean {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   return url?.protocol === 'https:' && url.username === '' && url.password === '' && !/[?#\s]/.test(text);

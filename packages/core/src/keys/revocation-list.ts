@@ -1,27 +1,43 @@
+/**
+ * The list of revoked certificates that the hub signs and distributes to hosts. This file has its format, the hub's
+ * rules for which certificates are listed, and the rule by which a host merges a new list with the one that it has. A
+ * "final" revocation is permanent, whereas others, such as that of a suspended host, can be lifted.
+ */
 import * as decode from '../decode.ts';
 import type { JsonValue } from '../json.ts';
 import { limits } from '../limits.ts';
 
-/** With this many, `crl.pem` stays below `limits.tokenFileMaxBytes`, and a response below half of its limit. */
+/**
+ * The maximum number of entries that the hub lists. It keeps `crl.pem` below `limits.tokenFileMaxBytes`, and a response
+ * below half of its size limit.
+ */
 export const REVOKED_MAX = 4_000;
-/** The kind of the statement that signs a list. */
+/** The kind of the hub's signed statement that carries a list. */
 export const REVOCATIONS = 'revocations';
-/** A verifier whose clock is behind still accepts an expired certificate. */
+/**
+ * How long an entry stays after its certificate has expired. A verifier whose clock is behind would still accept it.
+ */
 export const REVOKED_KEPT_MS: number = limits.certificateBackdateMaxMs;
 
-/** A final revocation is never lifted, so a host keeps it even if a restored hub has forgotten it. */
+/** One entry of the list. A final revocation is never lifted, so a host keeps it even if a restored hub has lost it. */
 export type Revoked = readonly [serial: string, notAfterMs: number, isFinal: boolean];
 
-/** DER in base64url. `anchor` and `crl` are empty until the intermediate's key has signed them. */
+/**
+ * An intermediate CA and its CRL, as DER in base64url. `anchor` and `crl` are empty until the intermediate's key has
+ * signed them.
+ */
 export type ListedIssuer = {
   readonly certificate: string;
   readonly anchor: string;
   readonly crl: string;
-  /** The public key of JWT-SVIDs, if it is not that of the certificate. */
+  /** The public key for verifying JWT-SVIDs, if it differs from the certificate's key. */
   readonly jwtKey?: string;
-  /** Absent before 0.4. */
+  /** The CA root's certificate. Absent in lists from hubs before 0.4. */
   readonly root?: string;
-  /** A restore has lost its key. While it is `in_use`, some host may not trust the restored authority yet. */
+  /**
+   * Set if the intermediate's key was lost in a restore. While it is `in_use`, some host may not trust the restored
+   * authority yet.
+   */
   readonly lost?: 'in_use' | 'replaced';
 };
 
@@ -34,14 +50,21 @@ export type RevocationList = {
   readonly revoked: readonly Revoked[];
 };
 
-/** `left`: an ephemeral host has left its pool. `replaced`: the host has a newer incarnation. */
+/**
+ * `left`: an ephemeral host has left its pool. `replaced`: the host has a higher incarnation, the counter that
+ * invalidates its earlier credentials.
+ */
 export type RevocationReason = 'suspended' | 'evicted' | 'removed' | 'unassigned' | 'left' | 'replaced';
 
-/** A healthy fleet causes these all the time, so they are added in batches, and only where there is room. */
+/**
+ * Returns whether a healthy fleet causes this kind of revocation all the time. Such revocations are added in batches,
+ * and only if the list has room.
+ */
 export function isRoutineRevocation({ reason }: Revocation): boolean {
   return reason === 'left' || reason === 'replaced';
 }
 
+/** The hub's record of an issued certificate. */
 export interface IssuedTo {
   readonly serial: string;
   readonly host: string;
@@ -56,16 +79,23 @@ export interface Revocation extends IssuedTo {
   readonly isFinal: boolean;
 }
 
+/** The current state of the host to which a certificate was issued. */
 export interface CertificateHolder {
   readonly status: string;
   readonly incarnation: number;
-  /** `undefined` while the database may be an older copy, which can lack an assignment. */
+  /**
+   * The service identities assigned to the host. `undefined` while the database may be an older copy, which can lack an
+   * assignment.
+   */
   readonly identities: readonly string[] | undefined;
-  /** The agent replaces a certificate that it finds on the list. */
+  /** Whether the host's agent replaces a certificate that it finds on the list. */
   readonly readsList: boolean;
 }
 
-/** `listed` is the certificate's entry in the current list. Returns its entry in the next one. */
+/**
+ * Decides whether a certificate is revoked, given the state of its host. `listed` is the certificate's entry in the
+ * current list. Returns its entry in the next list, or `undefined` if it is not revoked or its revocation is lifted.
+ */
 export function judgeRevocation(
   certificate: IssuedTo,
   holder: CertificateHolder | 'removed' | 'left',
@@ -89,7 +119,10 @@ export function judgeRevocation(
   return incarnation === certificate.incarnation ? undefined : listed;
 }
 
-/** Over the limit, routine revocations make room first, and then the certificates that expire soonest. */
+/**
+ * Splits the revocations into the `REVOKED_MAX` that are listed and the rest. Routine revocations are omitted first,
+ * and then those whose certificates expire soonest.
+ */
 export function boundRevocations(all: Iterable<Revocation>): { listed: Revocation[]; omitted: Revocation[] } {
   const isRoutine = (one: Revocation) => Number(isRoutineRevocation(one));
   const sorted = [...all].sort(
@@ -98,14 +131,17 @@ export function boundRevocations(all: Iterable<Revocation>): { listed: Revocatio
   return { listed: sorted.slice(0, REVOKED_MAX), omitted: sorted.slice(REVOKED_MAX) };
 }
 
-/** What a host refuses after it has received a newer list. */
+/**
+ * Returns the certificates that a host refuses after it has received the list `next`: those in that list, and the final
+ * revocations in its earlier list `held` that have not expired.
+ */
 export function mergeRevoked(held: readonly Revoked[], next: readonly Revoked[], nowMs: number): readonly Revoked[] {
   const final = held.filter(([, notAfterMs, isFinal]) => isFinal && notAfterMs + REVOKED_KEPT_MS > nowMs);
   const bySerial = new Map([...next, ...final].map((entry) => [entry[0], entry]));
   return [...bySerial.values()].slice(0, HELD_MAX);
 }
 
-/** The file `revoked` stays below `limits.tokenFileMaxBytes`. */
+/** The maximum number of entries that a host keeps. It keeps the file `revoked` below `limits.tokenFileMaxBytes`. */
 const HELD_MAX = 7_000;
 
 const der = decode.text(limits.tokenFileMaxBytes);
@@ -131,11 +167,12 @@ const revocationList = decode.object({
   revoked: decode.list(revokedEntry, HELD_MAX),
 });
 
-/** Throws `malformed_json`. */
+/** Validates the content of a list, without checking its signature. Throws `malformed_json`. */
 export function parseRevocationList(value: JsonValue | undefined): RevocationList {
   return revocationList(value, REVOCATIONS);
 }
 
+/** Returns whether the value is a certificate's serial number in lowercase hex. */
 export function isSerial(value: unknown): value is string {
   return typeof value === 'string' && /^[0-9a-f]{2,32}$/.test(value);
 }
