@@ -1,13 +1,17 @@
 /**
- * Connects one program, in five steps. Each has a folder, which calls only the steps before it, and `records`.
+ * The steps of `rollcall service connect` for one program. Connecting makes the agent replace the secrets in the
+ * program's files, and restart or reload the program in each rotation. A unit may also get a front (a proxy beside it
+ * that holds requests during a restart, and can check their tokens) or a wrapper (`rollcall run`, which starts it).
  *
- * 1. find: the unit, its secrets, and the files that have them.
- * 2. plan: the places in those files, and whether the unit needs a front or a wrapper.
- * 3. change: the settings of the agent, and the front.
- * 4. prove: the unit restarts if it must, and stays up.
- * 5. undo: after a failure, the host is as before. After a success, what the unit no longer needs ends.
+ * Each step has a folder, which calls only the steps before it and `records`, the formats of the files on disk:
+ * 1. find: reads the unit, its secrets, and the files that contain them.
+ * 2. plan: selects the settings to update in those files, and decides whether the unit needs a front or a wrapper.
+ * 3. change: writes the agent's configuration, and starts the front.
+ * 4. prove: restarts the unit if necessary, and verifies that it stays up.
+ * 5. undo: after a failure, restores the host. After a success, removes what the unit no longer needs.
  *
- * Between `planConnection` and `connectUnit` or `connectFiles`, the command shows the plan and asks.
+ * The command calls `planConnection`, shows the plan, asks for confirmation, and then calls `connectUnit` or
+ * `connectFiles`.
  */
 
 import { isComposeUnit, needsRestart } from '@rollcall/core/internal/units';
@@ -63,16 +67,19 @@ import { releaseFormerFront } from './undo/remove-front.ts';
 import { undoChange, undoFiles } from './undo/undo-change.ts';
 
 export interface Connected extends Proven {
-  /** The plan that was carried out. It is newer than the given one if the unit has waited for its turn. */
+  /** The plan that was carried out. It is newer than the given plan if the unit was planned again before the change. */
   readonly plan: Plan<UnitPlan>;
   readonly isRunning: boolean;
   /** The ports at which a wrapped program can be reached without its wrapper. */
   readonly exposed: readonly number[];
-  /** About data that still needs an old key. */
+  /** Warnings about data that still needs an old encryption key. */
   readonly warnings: readonly string[];
 }
 
-/** Finds and plans. Changes nothing, and throws if the program cannot be connected. */
+/**
+ * Finds the program and returns the plan for connecting it. Changes no files or settings, but runs a `--check` command
+ * to test it. Throws an error that says why if the program is paused or cannot be connected.
+ */
 export async function planConnection(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {
   const { paths } = request.target;
   const options = optionsOf(request);
@@ -88,11 +95,13 @@ export async function planConnection(context: Context, setup: AgentSetup, reques
   const planned = plan.files.map(({ path }) => path);
   // The plan may have found a file that belongs to a paused program.
   await assertNotPaused(context, setup, planned);
-  // A link may have changed since the files were found. The agent follows none in these paths.
+  // For a user unit, validate the paths again, because a symbolic link may have changed since the files were found. The
+  // agent follows no links in these paths.
   await assertUserFiles(unit, planned, [...paths, ...tokenFilesOf(setup).map(({ path }) => path)]);
   return plan;
 }
 
+/** Plans a unit or a set of files, without regard to `--check`. */
 async function planProgram(context: Context, setup: AgentSetup, request: Request): Promise<Plan> {
   const { unit, paths } = request.target;
   if (unit !== undefined) return planUnit(context, setup, unit, request);
@@ -100,6 +109,7 @@ async function planProgram(context: Context, setup: AgentSetup, request: Request
   return { ...(await planFiles(context, setup, primaries, optionsOf(request))), request, setup };
 }
 
+/** Plans a systemd unit or a Compose service. */
 async function planUnit(context: Context, setup: AgentSetup, id: string, request: Request): Promise<Plan> {
   const wanted = { paths: request.target.paths, options: optionsOf(request) };
   assertOnDemand(wanted.options);
@@ -115,14 +125,15 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   await assertNoTlsServer(context.io.machine, found, wanted.paths);
   await assertNoTlsBehindFront(context, setup, found);
   const { sources, reloadedFiles = [], isOnlyChecked } = found;
-  // The unit gets all its secrets by a reload or a set command, so there is nothing to restart it for.
+  // The unit receives all its secrets through a reload or a set command, so it never needs a restart.
   if (sources.length === 0 && (reloadedFiles.length > 0 || isOnlyChecked))
     return { ...(await planFiles(context, setup, reloadedFiles, {})), request, setup };
 
   const survey = await planPlaces(context, setup, found);
   const lines = await planListLines(context, survey);
   const way = await chooseWay(context, setup, { ...survey, lines }, request.ifWrapped);
-  // A unit that is connected already has its old key only until its turn in a rotation.
+  // Look for old keys only in a unit that is not connected yet. A connected unit keeps its old key only until its
+  // restart slot in the rotation.
   const lateKeys = survey.from === undefined ? await findLateKeys(context, survey) : [];
   if (way.kind === 'wrapper')
     return { ...(await planWrapper(context, setup, survey, way.reason, request.runFlags)), lateKeys, request, setup };
@@ -136,7 +147,10 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   return { ...(await withoutRunningFront(plain)), killedChildren, tiedUnits, lateKeys, request, setup };
 }
 
-/** Plans the same request for the host as it is now. It refuses a wrapper that the first plan did not have. */
+/**
+ * Plans the same request again, for the current state of the host. Throws like `planConnection`, and also if the unit
+ * now needs a wrapper that the first plan did not have, or if a user unit has gained a file or secret.
+ */
 export async function planAgain(context: Context, plan: Plan<UnitPlan>): Promise<Plan<UnitPlan>>;
 export async function planAgain(context: Context, plan: Plan): Promise<Plan>;
 export async function planAgain(context: Context, { kind, request, setup, files }: Plan): Promise<Plan> {
@@ -146,32 +160,41 @@ export async function planAgain(context: Context, { kind, request, setup, files 
   return plan;
 }
 
-/** Connects a unit or a Compose service. A restart waits for its turn among the hosts of the service. */
+/**
+ * Carries out the plan for a unit or Compose service, and returns the outcome. If the unit may restart, first waits for
+ * a restart slot, the hub's permission to restart one instance of the service. Throws `unit_turn_held` if that wait
+ * times out. After a failed change, undoes it and throws, with `unit_down` if the unit then still fails.
+ */
 export async function connectUnit(context: Context, plan: Plan<UnitPlan>): Promise<Connected> {
   const addsLines = linesOf(plan).length > 0;
-  // The wait for a turn can be long, and someone may stop or edit the unit meanwhile. An added line is a new place.
-  const changeAsItIsNow = async (): Promise<Connected> =>
+  // Plan again just before the change, because someone may stop or edit the unit during a long wait for the slot. Plan
+  // once more after adding lines to its files, because each added line is a new setting to manage.
+  const replanAndChange = async (): Promise<Connected> =>
     withListLines(context, addsLines ? linesOf(await planAgain(context, plan)) : [], async (undoLines) =>
       changeUnit(context, await planAgain(context, plan), undoLines),
     );
   const connected = await (restartOf(plan) !== 'no'
-    ? inTurn(context, plan.setup, plan.to, plan.options.maxUnavailable, changeAsItIsNow)
+    ? inTurn(context, plan.setup, plan.to, plan.options.maxUnavailable, replanAndChange)
     : addsLines
-      ? changeAsItIsNow()
+      ? replanAndChange()
       : changeUnit(context, plan));
   const warnings: string[] = [];
   for (const key of plan.lateKeys ?? []) warnings.push((await moveOldData(context, plan, key)) ?? '');
   return { ...connected, warnings: warnings.filter(Boolean) };
 }
 
-/** Changes, proves, and undoes after a failure. Throws `unit_down` if the unit does not work even then. */
+/**
+ * Makes the planned changes and verifies them. After a failure, undoes them and rethrows. Throws `unit_down` if the
+ * unit does not work even after that. `undoLines` removes the lines that were added to its environment files.
+ */
 async function changeUnit(context: Context, plan: Plan<UnitPlan>, undoLines?: () => Promise<void>): Promise<Connected> {
   const { setup, unit, from, to } = plan;
   const unchanged = { plan, hasRestarted: false, isRunning: needsRestart(unit.properties), exposed: [], warnings: [] };
   if (!changesProgram(plan)) return unchanged;
-  using _held = context.io.machine.holdInterrupts();
+  using _interruptGuard = context.io.machine.holdInterrupts();
   if (plan.kind !== 'wrapper') {
-    // --drop-token-check only says that the program checks the token itself.
+    // --drop-token-check only says that the program checks the token itself, not that it accepts two versions. So the
+    // wrapper still cannot be removed during a rotation.
     if (from?.isWrapped && plan.restart !== undefined) await assertNotRotating(context, setup, from);
     await guardPlainKeys(context, setup, plan);
   }
@@ -196,6 +219,7 @@ async function changeUnit(context: Context, plan: Plan<UnitPlan>, undoLines?: ()
   return { ...unchanged, ...proven, isRunning: needsRestart(await readProperties(context, unit.id)) };
 }
 
+/** Connects a unit without a wrapper: hands its files to the agent, starts its front, and verifies the unit. */
 async function changeAndProvePlain(
   context: Context,
   plan: Plan<PlainPlan | ComposePlan>,
@@ -210,16 +234,17 @@ async function changeAndProvePlain(
     await undoFiles(context, setup, plan, added);
     await undoLines?.();
   });
-  // A unit that has just lost its wrapper cannot get it back here.
+  // Skip these tests for a unit whose wrapper was just removed, because a failure here could not restore the wrapper.
   if (proven.hasRestarted && !plan.from?.isWrapped) {
     await proveFiles(context, setup, plan.unit.id, [...added.keys()]);
     await assertNoHashRewritten();
   }
-  // Only a proven unit may take part in a rotation.
+  // Register the unit with the agent last, because only a verified unit may take part in a rotation.
   await putConnection(context, setup, to);
   return proven;
 }
 
+/** Connects a unit with a wrapper: grants it its secrets, hands its files to the agent, and restarts it wrapped. */
 async function changeAndProveWrapper(
   context: Context,
   plan: Plan<WrapperPlan>,
@@ -230,20 +255,21 @@ async function changeAndProveWrapper(
   await grantSecrets(context, setup, plan);
   await manageFiles(context, setup, files, added);
   await assertOwnVariables(context, setup, plan);
-  // The wrapper restarts the program from now on.
+  // The wrapper restarts the program from now on, so the agent must no longer do that.
   if (from?.isWrapped === false) await replacePlain(context, setup, from, undefined);
   return proveWrapper(context, setup, plan, baseline);
 }
 
 /**
- * Connects files without a unit, and resolves to warnings about their reload. Nothing stops, so the reload is the only
- * proof, and it comes first. A file that fails undoes itself, and those before it stay connected.
+ * Hands the planned files to the agent, and returns warnings about their reload. Nothing is restarted, so running the
+ * reload is the only test, and it happens before any change. If a file fails, its own change is undone and the error is
+ * thrown, but the files before it stay connected.
  */
 export async function connectFiles(context: Context, plan: Plan<FilesPlan>): Promise<string[]> {
   const { setup, files, to, replaced } = plan;
   const isReloadProven = plan.request.provenSecondary !== undefined;
   const warnings = isReloadProven ? [] : await tryReload(context, setup, plan.settings, plan.reconfigured);
-  using _held = context.io.machine.holdInterrupts();
+  using _interruptGuard = context.io.machine.holdInterrupts();
   for (const file of files) {
     await manageFile(context, setup, file);
     await detachFile(context, setup, file.path, ({ unit }) => replaced.includes(unit));

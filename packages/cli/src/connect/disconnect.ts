@@ -1,4 +1,8 @@
-/** `rollcall service remove` for whatever `rollcall service connect` has connected. */
+/**
+ * The part of `rollcall service remove` that undoes `rollcall service connect`. It removes a unit's front (the proxy
+ * beside it) or wrapper (`rollcall run`), and its checks. It also stops the agent from managing the files, and removes
+ * the grants of secrets, that no other unit needs. A file keeps the secret that it contains.
+ */
 
 import { resolve } from 'node:path';
 import { needsRestart } from '@rollcall/core/internal/units';
@@ -18,7 +22,7 @@ import { detachFile, releaseFile, releaseUnneeded, replacePlain } from './undo/r
 import { releaseReloaded, removeChecks } from './undo/remove-checks.ts';
 import { removeFront } from './undo/remove-front.ts';
 
-/** systemd's own default. */
+/** How long the unit may take to start without its wrapper. This is systemd's own default. */
 const PLAIN_START_MS = 90_000;
 
 export interface RemoveOptions extends AgentChoice {
@@ -30,11 +34,11 @@ export interface UnitRemoved {
   readonly connection: Connection;
   readonly front: FrontPlan | undefined;
   readonly restarted: boolean;
-  /** Names of grants, and paths of files. */
+  /** The names of the grants and the paths of the managed files that were removed with the unit. */
   readonly released: readonly string[];
 }
 
-/** A unit that got its secrets only by a reload. */
+/** The result for a unit that received its secrets only through a reload. */
 export interface ReloadedRemoved {
   readonly kind: 'reloaded';
   readonly unit: string;
@@ -44,7 +48,13 @@ export interface ReloadedRemoved {
 
 export type Removed = UnitRemoved | ReloadedRemoved | Exclude<Removal, { readonly kind: 'unit' }>;
 
-/** Resolves to `undefined`, and changes nothing, if `name` is neither a unit nor a file. */
+/**
+ * Disconnects the unit or file `name`, and returns what was removed. Returns `undefined` without changing anything if
+ * `name` is neither, for example a service from `service add`. Restarts a running unit that has a wrapper.
+ *
+ * Without `--force`, throws if the removal is unsafe, for example `unit_rotating` if the program would lose a version
+ * during a rotation.
+ */
 export async function disconnect(
   context: Context,
   setup: AgentSetup,
@@ -89,13 +99,14 @@ async function carryOutRemoval(
   }
 }
 
+/** Decides what `name` refers to. Returns `undefined` if `service connect` did not set it up. */
 async function findRemoval(
   context: Context,
   setup: AgentSetup,
   name: string,
   options: RemoveOptions,
 ): Promise<Removal | undefined> {
-  // A service from `service add` may have the name of a unit.
+  // A service from `service add` takes precedence over a unit of the same name.
   const added = setup.dropIns.find(({ file }) => file.endsWith(`/${name}.yaml`));
   if (readAgentConfig(added, {}).tokenFiles?.some(({ run }) => run === undefined)) return undefined;
   const connections = await readConnections(context, setup);
@@ -118,7 +129,7 @@ async function disconnectUnit(
   const isRunning = needsRestart(await readProperties(context, unit));
   const restarts = isWrapped && isRunning;
   if (isRunning && !force) await assertNotRotating(context, setup, from);
-  using _held = context.io.machine.holdInterrupts();
+  using _interruptGuard = context.io.machine.holdInterrupts();
   await (isWrapped
     ? switchUnit(context, {
         setup,

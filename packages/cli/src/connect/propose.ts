@@ -1,4 +1,8 @@
-/** Plans a program for which the command has no flags, and finds out itself whether it needs a front or a check. */
+/**
+ * Plans the connection of a program for which the operator gave no flags, and detects what it needs. A server that
+ * checks a token gets a front (a proxy that accepts both versions for it during a rotation) or a check (a command that
+ * tests one value against it).
+ */
 
 import { formatFix } from '@rollcall/core/internal/fixes';
 import type { AgentSetup } from '../services/local-agent.ts';
@@ -13,7 +17,11 @@ import { readCheckEntries } from './records/check-entries.ts';
 import { hasFront } from './records/connection.ts';
 import { readFront } from './records/front-files.ts';
 
-/** Never proposes a wrapper, because that changes how the program runs. */
+/**
+ * Returns the plan for the program, with a front or a check if it needs one. `ask` puts questions to the operator, and
+ * is `undefined` if that is not possible. Throws `unit_needs_wrapper` instead of proposing a wrapper, because a wrapper
+ * changes how the program runs. Also throws like `withFrontIfChecking`.
+ */
 export async function proposeConnection(
   context: Context,
   setup: AgentSetup,
@@ -23,7 +31,10 @@ export async function proposeConnection(
   return withFrontIfChecking(context, await planConnection(context, setup, refusingWrapper(request)), ask);
 }
 
-/** Plans again with a front or a check if the program turns out to check a token. Throws `unit_check_unclear`. */
+/**
+ * Returns a new plan with a front or a check if the program turns out to check a token, and otherwise `plan` itself.
+ * Throws `unit_check_unclear` if it cannot determine how the program checks the token.
+ */
 export async function withFrontIfChecking(
   context: Context,
   plan: Plan,
@@ -49,15 +60,17 @@ export async function withFrontIfChecking(
   return withFront || planWith(proposal.flags);
 }
 
-/** Resolves to the secrets that the unit's front and checks test, or to `undefined` if it has neither. */
+/** Returns the secrets that the unit's front and checks already test, or `undefined` if it has neither. */
 async function listTestedSecrets(context: Context, { setup, to }: Plan<UnitPlan>): Promise<string[] | undefined> {
   const checked = readCheckEntries(setup).flatMap(({ config }) => (config.unit === to.unit ? config.secret : []));
   if (!hasFront(to)) return checked.length > 0 ? checked : undefined;
   const atFront = (await readFront(context, setup, to.unit))?.check?.secret;
-  // An operator who has chosen --hold has said that the program only sends its secrets.
+  // A front that checks no token comes from --hold, with which the operator said that the program only sends its
+  // secrets.
   return atFront === undefined ? [...to.secrets] : [...checked, atFront];
 }
 
+/** Returns the request, changed so that planning fails if the unit needs a wrapper. */
 function refusingWrapper(request: Request): Request {
   const command = formatFix(fixOf(request.target, request.options));
   return { ...request, ifWrapped: `To see what a wrapper would change, run \`${command}\`.` };

@@ -26,7 +26,7 @@ async function connect(answerAt: (minutes: number) => object, change = async () 
   return { result, minutes: changedAtMs && changedAtMs / MINUTE_MS, last: steps.at(-1), said };
 }
 
-it('changes the unit at once in its turn, and gives the turn back', async () => {
+it('changes the unit as soon as it has the restart slot, and then releases the slot', async () => {
   expect(await connect(() => ({ hasTurn: true }))).toEqual({ result: 'changed', minutes: 0, last: 'done', said: [] });
 });
 
@@ -36,12 +36,12 @@ it('waits as long as the queue moves, and names each host once', async () => {
   expect(run.said).toEqual(['a', 'b'].map((host) => `Waiting for the restart of web.service on ${host}.`));
 });
 
-it('changes nothing behind an instance that does not come back, also if the hub then falls silent', async () => {
+it('changes nothing while another instance keeps the slot, even if the hub then stops answering', async () => {
   const run = await connect((at) => (at < 1 ? { holder: 'a' } : {}));
   expect(run).toMatchObject({ result: { code: 'unit_turn_held', host: 'a' }, minutes: undefined, last: 'done' });
 });
 
-it('goes on with a warning without the hub', async () => {
+it('continues with a warning if the hub does not answer', async () => {
   expect(await connect(() => ({}))).toMatchObject({ result: 'changed', said: [expect.stringMatching(/^Warning/)] });
 });
 

@@ -1,4 +1,8 @@
-/** Hands a file of the user to the agent, which then replaces the secrets in it. */
+/**
+ * Makes an operator's file a managed file, in which the agent replaces the secrets and leaves the rest unchanged. This
+ * step of `rollcall service connect` writes the planned drop-ins of the agent's configuration, reloads the agent, and
+ * waits until it has taken over the file.
+ */
 
 import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
 import { loadAgent } from '../../optional-package.ts';
@@ -9,12 +13,16 @@ import type { ManagedFilePlan } from '../plan/managed-file.ts';
 import { allowWrites, forbidWrites } from '../records/agent-sandbox.ts';
 import { entriesOf } from '../records/managed-entries.ts';
 
+/** How long to wait for the agent to report a version of one secret in the file. */
 const WAIT_MS = 15_000;
 
-/** The files that were not managed before, each with the content that it had then. */
+/** The original content of each file that was not managed before this command, by path. */
 export type AddedFiles = Map<string, Buffer>;
 
-/** Notes each new file in `added` at once, so that the caller can undo those before a failure. */
+/**
+ * Calls `manageFile` for each plan. Records each newly managed file in `added` immediately, so that the caller can undo
+ * the earlier files if a later one fails.
+ */
 export async function manageFiles(
   context: Context,
   setup: AgentSetup,
@@ -27,7 +35,11 @@ export async function manageFiles(
   }
 }
 
-/** Resolves to whether the file was not managed before. After a failure, the former settings return. */
+/**
+ * Hands one file to the agent, and returns true if it was not managed before. After a failure, restores the agent's
+ * former configuration and rethrows. Throws `drop_in_ignored` if the agent does not load the drop-in, the agent's own
+ * error code if it cannot update the file, and `token_file_missing` on a timeout.
+ */
 export async function manageFile(context: Context, given: AgentSetup, plan: ManagedFilePlan): Promise<boolean> {
   const { configFiles } = context.io;
   const setup = await reread(context, given);
@@ -52,6 +64,7 @@ export async function manageFile(context: Context, given: AgentSetup, plan: Mana
   }
 }
 
+/** Waits until the agent reports a version of `secret` in the file. */
 async function awaitAgent(context: Context, { stateDir }: AgentSetup, path: string, secret: string): Promise<void> {
   const { clock } = context.io;
   for (const endMs = clock.monotonic() + WAIT_MS; clock.monotonic() < endMs; await clock.sleep(50)) {

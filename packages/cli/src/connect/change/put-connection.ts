@@ -1,4 +1,7 @@
-/** Tells the agent about a unit without a wrapper, which it restarts from then on. */
+/**
+ * Registers a unit without a wrapper with the agent, which from then on restarts the unit when it changes a secret in
+ * the unit's files. This is the last change of `rollcall service connect` for such a unit.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { loadAgent } from '../../optional-package.ts';
@@ -6,7 +9,10 @@ import { type AgentSetup, readStatus } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
 import type { Connection } from '../records/connection.ts';
 
-/** Gives the agent a unit. After a failure, its former entry returns. */
+/**
+ * Writes the unit's drop-in of the agent's configuration, and reloads the agent. Throws `drop_in_ignored` if the agent
+ * does not list the unit afterwards. After any failure, restores the former drop-in.
+ */
 export async function putConnection(context: Context, setup: AgentSetup, to: Connection): Promise<void> {
   const { configFiles } = context.io;
   const former = await configFiles.read(to.path);

@@ -1,4 +1,8 @@
-/** Proves that a new front works with its server. */
+/**
+ * Verifies that a newly started front works with its server, during `rollcall service connect`. A front is a proxy to
+ * which the kernel diverts the connections for the server's port. With `--listen` it also checks tokens, and probes the
+ * server with test requests.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { isComposeUnit, needsRestart, type Properties } from '@rollcall/core/internal/units';
@@ -16,6 +20,7 @@ const POLL_MS = 200;
 const READY_MS = 60_000;
 const CHECK_MS = 15_000;
 
+/** The explanation for each reason why a front reports that it cannot serve. */
 const OBSTACLES = {
   silent:
     'The server does not answer. --listen needs HTTP at that port, or HTTPS with the key in --tls-key. --hold works with any protocol.',
@@ -25,13 +30,19 @@ const OBSTACLES = {
 } as const;
 
 export interface Started {
-  /** A probe tells which version the server has. */
+  /** The front's probe shows which version the server has loaded, because the server rejects a wrong token. */
   readonly isProven: boolean;
-  /** Earlier connections still reach the server directly. */
+  /** Connections that were opened before the front started still reach the server directly. */
   readonly isBypassed: boolean;
 }
 
-/** Throws `front_failed`. `renew` restarts a server that may not have loaded its token yet. */
+/**
+ * Waits until the front serves a running server, and tests its token check if it has one. For a systemd unit whose
+ * front requires a token, also installs the drop-in that keeps the server from starting without the front. Throws
+ * `front_failed`, or another error of `awaitServing`.
+ *
+ * `renew` restarts a server that may not have loaded its token yet. It is called if the server rejects the token.
+ */
 export async function proveFront(
   context: Context,
   setup: AgentSetup,
@@ -40,7 +51,7 @@ export async function proveFront(
 ): Promise<Started> {
   const isRunning = needsRestart(await readProperties(context, to.unit));
   const { isProven = false } = isRunning ? await awaitServing(context, to, renew) : {};
-  if (isRunning) await nameOwnConnections(context, to, await readProperties(context, to.unit));
+  if (isRunning) await reportOwnConnections(context, to, await readProperties(context, to.unit));
   if (isComposeUnit(to.unit)) await proveInContainer(to, { isRunning, isProven });
   else if (guards(to)) await putGuard(context, setup, to, isProven);
   if (!isRunning || wanted?.service === undefined) return { isProven, isBypassed: false };
@@ -55,7 +66,11 @@ export async function proveFront(
   return { isProven, isBypassed: checked !== undefined && isBypassed(checked) };
 }
 
-/** Starts a front on demand, also after one that is just ending. Throws `front_failed` or `start_failed`. */
+/**
+ * Waits up to a minute until the port is diverted and the front serves, and returns the front's state. Starts an
+ * on-demand front, even if its previous run is just exiting. If the server rejects the token, calls `renew` once and
+ * waits again. Throws `front_failed`, `run_port_unguarded` or `start_failed`.
+ */
 export async function awaitServing(
   context: Context,
   plan: Pick<FrontPlan, 'front' | 'isOnDemand'>,
@@ -75,8 +90,11 @@ export async function awaitServing(
   throw new RollcallError('front_failed', { cause: 'No connection to the server has passed through the front.' });
 }
 
-/** Such a connection, as etcd has for its HTTP gateway, would hold every switch until somebody restarts the server. */
-async function nameOwnConnections(context: Context, { front, ports }: FrontPlan, server: Properties): Promise<void> {
+/**
+ * Tells the front which connections the server has opened to its own port, as etcd does for its HTTP gateway. Such a
+ * connection bypasses the front, and would otherwise block every switch until the server is restarted.
+ */
+async function reportOwnConnections(context: Context, { front, ports }: FrontPlan, server: Properties): Promise<void> {
   const { ControlGroup: group = '', ContainerPID: pid } = server;
   const found = await Promise.all(ports.map(({ port }) => context.io.machine.listOwnConnections(group, port, pid)));
   await sendOrder(front, {
@@ -88,7 +106,10 @@ async function nameOwnConnections(context: Context, { front, ports }: FrontPlan,
   });
 }
 
-/** Throws `front_failed`. `isProven`: the server has refused a wrong token. */
+/**
+ * Throws `front_failed` if a Compose service fails its health check behind the front, or if the front requires a token
+ * and the server has not rejected a wrong token itself (`isProven`).
+ */
 async function proveInContainer(
   plan: FrontPlan,
   { isRunning, isProven }: Readonly<Record<'isRunning' | 'isProven', boolean>>,

@@ -1,4 +1,8 @@
-/** Proves that a unit without a wrapper works with its managed files and its front. It restarts the unit at most once for that. */
+/**
+ * Verifies that a unit without a wrapper works after `rollcall service connect` has handed its files to the agent, and
+ * has started its front (the proxy that holds its requests during a restart), if it has one. The test restarts the unit
+ * at most once. If that restart fails, the files are restored and the unit is restarted again.
+ */
 
 import { type AgentSetup, reread } from '../../services/local-agent.ts';
 import type { Openers } from '../../setup/machine.ts';
@@ -16,15 +20,19 @@ import { switchUnit } from './switch-unit.ts';
 
 export interface Proven {
   readonly hasRestarted: boolean;
-  /** It has not restarted, because that could have cut a request. */
+  /** A planned restart was skipped, because it could have interrupted a request that bypasses the front. */
   readonly isSpared?: boolean;
-  /** Connections from before its front still reach the server directly. */
+  /** Connections that were opened before the front started still reach the server directly. */
   readonly isBypassed?: boolean;
-  /** Who has opened the watched files, if that could be seen. */
+  /** The processes that opened the watched files during the restart, if that could be observed. */
   readonly openers?: Openers | undefined;
 }
 
-/** Throws `front_failed`, `unit_change_undone` or `unit_down`. `undoFiles` runs before the unit starts again after a failure. */
+/**
+ * Tests the unit's new front, restarts the unit if the plan requires it, and returns the outcome. Throws
+ * `front_failed`, `unit_change_undone` if the unit failed but works again after the undo, or `unit_down` if it does
+ * not. After a failed restart, calls `undoFiles` before the unit starts again.
+ */
 export async function provePlain(
   context: Context,
   setup: AgentSetup,
@@ -32,14 +40,15 @@ export async function provePlain(
   undoFiles: () => Promise<void>,
 ): Promise<Proven> {
   const { front, onDemand } = configOf(plan.to);
-  // Otherwise the agent may be using the front.
+  // Start and stop an on-demand front only if this command changes the front or restarts the unit. At other times, the
+  // agent may be using it.
   if (!onDemand || front === undefined || (plan.front ?? plan.restart) === undefined)
     return proveUnit(context, setup, plan, undoFiles);
   try {
     if (plan.front === undefined) await awaitServing(context, { front, isOnDemand: true });
     return await proveUnit(context, setup, plan, undoFiles);
   } finally {
-    // The outcome of the proof matters more, and a front without orders ends by itself.
+    // Ignore a failure to stop it: the test's outcome matters more, and a front exits once it receives no instructions.
     await dismissFront(context, front).catch(() => undefined);
   }
 }
@@ -52,13 +61,15 @@ async function proveUnit(
 ): Promise<Proven> {
   const { unit, from, to, front, isStale, startTimeoutMs } = plan;
   const restarts = plan.restart !== undefined;
-  let [hasRestarted, openers]: [boolean, Openers?] = [false];
-  const restartOnce = async (holder?: string): Promise<void> => {
+  let hasRestarted = false;
+  let openers: Openers | undefined;
+  const restartOnce = async (holdingFront?: string): Promise<void> => {
     if (hasRestarted) return;
     hasRestarted = true;
-    openers = await restart(context, setup, plan, holder, undoFiles);
+    openers = await restart(context, setup, plan, holdingFront, undoFiles);
   };
   const started = front && (await proveFront(context, setup, front, isStale ? restartOnce : undefined));
+  // The planned restart is unnecessary if the front's probe has already shown that the server uses the token.
   const isDue = restarts && !(plan.mayProbe && started?.isProven);
   const isSpared = isDue && !isStale && front !== undefined && (await staysBypassed(context, front.to));
   if (from?.isWrapped) {
@@ -66,11 +77,14 @@ async function proveUnit(
     await switchUnit(context, { ...proof, from, to: undefined, restarts });
     hasRestarted = restarts;
   } else if (isDue && !isSpared) await restartOnce(configOf(to).front);
-  // A restart ends the connections from before.
+  // A restart closes the connections that bypassed the front.
   return { hasRestarted, isSpared, isBypassed: !hasRestarted && started?.isBypassed === true, openers };
 }
 
-/** `front` is the unit that holds the requests meanwhile. */
+/**
+ * Restarts the unit and tests its health, while watching who opens its files. After a failure, undoes the files,
+ * restarts it again, and throws. `front` is the unit that holds the requests during the restart, if any.
+ */
 async function restart(
   context: Context,
   setup: AgentSetup,

@@ -1,6 +1,10 @@
 /**
- * Proves that a server accepts a second token from its secondary, and drops it again. The trial token is random, and the
- * primary stays as it is, so the proof rejects no caller. It also proves the reload, and the usage metric.
+ * Tests a new secondary, the file or setting from which a server reads a second accepted token. The test uses the
+ * operator's check command and a random trial token. The primary, which contains the server's first token, does not
+ * change, so callers keep working.
+ * 1. Write the trial token to the secondary, and make the server load it. The server must accept both tokens.
+ * 2. With `--usage-metric`, the counter must rise with the trial token, and not with the current one.
+ * 3. Remove the trial token, and make the server load its files again. The server must now reject that token.
  */
 
 import type { RunCheck, TrialContents } from '@rollcall/agent/internal/checks';
@@ -20,21 +24,26 @@ export interface TrialResult extends ProvenSecondary {
   readonly acceptedEmptyToken: boolean;
 }
 
-/** A reload signal returns before the server has read its files. Each entry is one attempt. */
+/** The wait before each attempt of the check. A reload signal returns before the server has read its files. */
 const WAITS_MS = [1_000, 4_000];
 
-/** What the steps of one proof share. */
+/** The state and functions that the steps of one trial share. */
 interface Steps {
   readonly context: Context;
+  /** Runs the check command with one value. */
   readonly run: RunCheck;
+  /** The token in the primary. */
   readonly current: string;
-  /** Writes the file of the trial, and makes the server load it. Throws `secondary_unproven` if the load fails. */
+  /**
+   * Writes the file that contains the secondary, and makes the server load it. Throws `secondary_unproven` on failure.
+   */
   readonly apply: (content: Buffer) => Promise<void>;
 }
 
 /**
- * Leaves the secondary as the agent will keep it between rotations. After a failure, it restores the file, loads it
- * again, and throws `secondary_unproven` or `usage_metric_unproven`. It throws `unit_down` if the server then fails.
+ * Runs the trial, and leaves the secondary in the state in which the agent keeps it between rotations. Returns whether
+ * that state is empty. After a failure, restores the file, makes the server load it, and throws `secondary_unproven` or
+ * `usage_metric_unproven`. Throws `unit_down` instead if the server then does not work.
  */
 export async function proveSecondary(
   context: Context,
@@ -85,7 +94,10 @@ function unproven(cause: string): RollcallError {
   return new RollcallError('secondary_unproven', { cause });
 }
 
-/** Throws unless the server gives this answer to the trial token, while it keeps accepting the current one. */
+/**
+ * Throws `secondary_unproven` unless the server gives the wanted answer to the trial token, and still accepts the
+ * current token.
+ */
 async function expectAnswer(steps: Steps, token: string, wanted: 'accepted' | 'rejected'): Promise<void> {
   const { testValues } = await import('@rollcall/agent/internal/checks');
   for (const waitMs of WAITS_MS) {
@@ -100,9 +112,13 @@ async function expectAnswer(steps: Steps, token: string, wanted: 'accepted' | 'r
   );
 }
 
+/** The `cause` of `secondary_unproven` if the server never accepted the trial token. */
 export const TRIAL_REJECTED = 'the server rejected the trial token';
 
-/** Nobody else knows the trial token, so the counter must rise with it, and must not rise with the current token. */
+/**
+ * Tests the usage metric, if there is one. Nobody else knows the trial token, so the counter must rise for a request
+ * with that token, and must not rise for one with the current token. Otherwise throws `usage_metric_unproven`.
+ */
 async function proveMetric({ context, run, current }: Steps, { entry }: CheckPlan, token: string): Promise<void> {
   const { metricsUrl, usageMetric } = entry.config;
   if (metricsUrl === undefined || usageMetric === undefined) return;
@@ -122,7 +138,11 @@ async function proveMetric({ context, run, current }: Steps, { entry }: CheckPla
   throw new RollcallError('usage_metric_unproven', { cause });
 }
 
-/** Only a secondary that was empty becomes empty again, so the test of an empty token opens nothing that was closed. */
+/**
+ * Removes the trial token, and decides what the secondary contains between rotations. It becomes empty only if it was
+ * empty before and the server rejects an empty token. Otherwise it repeats the primary's token. An empty secondary is
+ * tried only if it was empty before, so that the test cannot newly admit callers without a token.
+ */
 async function endTrial(steps: Steps, contents: TrialContents, token: string, wasEmpty: boolean): Promise<TrialResult> {
   await steps.apply(wasEmpty ? contents.empty : contents.repeated);
   await expectAnswer(steps, token, 'rejected');
@@ -146,7 +166,7 @@ async function askWithEmptyToken({ run, current }: Steps): Promise<'accepted' | 
   return result.accepted.includes('') ? 'accepted' : 'rejected';
 }
 
-/** Resolves to the problem if the server does not accept the current token. */
+/** Returns a description of the problem if the server does not accept the current token, and otherwise `undefined`. */
 async function findOutage({ context, run, current }: Steps): Promise<string | undefined> {
   const { isSuccess } = await import('@rollcall/agent/internal/checks');
   for (const waitMs of WAITS_MS) {

@@ -1,4 +1,7 @@
-/** The rule for every restart that follows a change: if the unit does not come back, undo the change and restart it again. */
+/**
+ * The recovery that `rollcall service connect` and `service remove` use after a restart: if the unit does not become
+ * healthy after a change, undo the change and restart the unit again.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { journalctlWords } from '@rollcall/core/internal/units';
@@ -6,8 +9,9 @@ import { shellWord } from '@rollcall/protocol';
 import type { Context } from '../../verb.ts';
 
 /**
- * Resolves to the error to throw: `unit_change_undone` if the unit works again, and `unit_down` if it does not.
- * `undoAndRestart` resolves to the problem of that restart, if there is one. `cause` is that of the first.
+ * Runs `undoAndRestart`, and returns the error for the caller to throw: `unit_change_undone` if the unit works again,
+ * and `unit_down` if it does not. `cause` describes the failure of the first restart. `undoAndRestart` returns the
+ * problem of the second restart, or `undefined` if there is none.
  */
 export async function recover(
   context: Context,
@@ -23,11 +27,12 @@ export async function recover(
     : new RollcallError('unit_down', { cause, now, log });
 }
 
+/** Prints the progress line that precedes a restart. */
 export function announceRestart(context: Context, unit: string): void {
   context.progress(`Restarting ${unit}, and checking that it stays up.`);
 }
 
-/** The command that shows why a unit has failed. */
+/** Returns the `journalctl` command that shows why the unit failed. */
 export function logOf(unit: string): string {
   return journalctlWords(unit).map(shellWord).join(' ');
 }

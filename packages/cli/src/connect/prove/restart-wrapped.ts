@@ -1,4 +1,8 @@
-/** Restarts a unit whose wrapper has changed, through the engine. The wrapper's own report is part of the health test. */
+/**
+ * Restarts a unit whose wrapper (`rollcall run`) was added, changed or removed, and tests its health. It uses the same
+ * restart engine as the agent, and extends the engine's observations with the unit's ports and the wrapper's own
+ * report. In this file, `record` describes the unit's wrapper, and is `undefined` for a restart without one.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { STAY_UP_MS } from '@rollcall/core/internal/units';
@@ -21,14 +25,16 @@ import { checksToken, type UnitRecord } from '../records/connection.ts';
 import type { MoveGuard } from './guard-move.ts';
 import { prepareDriver } from './unit-driver.ts';
 
+/** The settings for one restart and its health test. */
 export interface Proof {
   readonly setup: AgentSetup;
   readonly unit: string;
-  /** Where the unit listens without Rollcall. */
+  /** The ports at which the unit listens without a wrapper. */
   readonly ports: readonly number[];
-  /** For an undo: where the program has listened behind its wrapper, for each of those ports. */
+  /** When a wrapper is removed: for each of `ports`, the address at which the program listened behind the wrapper. */
   readonly movedTo?: readonly string[];
   readonly startTimeoutMs: number;
+  /** Detects whether moving the program behind its wrapper has admitted callers that it refused, or lost a socket. */
   readonly guard?: MoveGuard | undefined;
 }
 
@@ -40,10 +46,16 @@ const WRAPPER_START_MS = 60_000;
 const REFUSAL =
   'The program rejects the token. Specify the file that it reads, and where requests carry the token, such as --header NAME.';
 
-/** Resolves to the problem, if there is one, and throws the errors of the guard. `record` is set for a wrapped unit. */
+/**
+ * Restarts the unit, and returns a description of the problem, or `undefined` if the unit is healthy. Throws the errors
+ * of `proof.guard`, and `unit_port_moved`.
+ */
 export type RestartAndProve = (proof: Proof, record: UnitRecord | undefined) => Promise<string | undefined>;
 
-/** Call while the unit still works. Each call of the result restarts it. */
+/**
+ * Records how the unit runs now, and returns a function that restarts it and compares the result. Call this before the
+ * change, while the unit still works.
+ */
 export async function prepareWrappedRestart(context: Context, { setup, unit }: Proof): Promise<RestartAndProve> {
   const { driver: bySystemd, expected: before } = await prepareDriver(context, setup, unit, undefined);
   return async (proof, record) => {
@@ -54,7 +66,7 @@ export async function prepareWrappedRestart(context: Context, { setup, unit }: P
       },
       apply: (state, request) => bySystemd.apply(state, request),
     };
-    // A wrapper moves the addresses of its program, so only the ports count.
+    // A wrapper changes the addresses at which its program listens, so compare only the ports.
     const activity = { addresses: (record ?? proof).ports.map((port) => `:${port}`), hasProcesses: false };
     const run = { driver, clock: context.io.clock, pollMs: POLL_MS, timings: timingsOf(proof) };
     const outcome = await runRestart({ expected: { ...before, activity } }, run);
@@ -79,7 +91,7 @@ export function findWrapperLimitMs(startTimeoutMs: number, hasPort: boolean): nu
   return startTimeoutMs + (hasPort ? STAY_UP_MS : WRAPPER_START_MS);
 }
 
-/** Resolves to the observation with the unit's ports, whoever listens there, and with what its wrapper reports. */
+/** Returns the observation, extended with the unit's ports that any process listens at, and the wrapper's report. */
 async function withWrapper(
   context: Context,
   proof: Proof,
@@ -91,7 +103,7 @@ async function withWrapper(
   if (step === undefined) return observation;
   const { facts, nowMs } = observation;
   const readyForMs = step.name === 'verifying' && step.readyAtMs !== undefined ? nowMs - step.readyAtMs : undefined;
-  // Strangers may be getting in already, so this must not wait for the end of the health test.
+  // The unit may already be admitting callers that it refused before, so test that before the health test ends.
   if (readyForMs !== undefined) await proof.guard?.checkStrangers();
   if (record === undefined && step.name === 'verifying') await assertMovedBack(context, proof);
   const addresses = (record ?? proof).ports.map((port) => `:${port}`);
@@ -99,7 +111,7 @@ async function withWrapper(
   const isOverdue = (readyForMs ?? 0) > findWrapperLimitMs(proof.startTimeoutMs, addresses.length > 0);
   return {
     ...observation,
-    // The unit's own limit for a start may be much longer than --start-timeout.
+    // Count the whole start as hanging time, because the unit's own start timeout may far exceed --start-timeout.
     facts: { ...facts, hangsForMs: facts.state === 'starting' ? nowMs - step.askedAtMs : 0 },
     activity: { addresses: addresses.filter((_, at) => listeners[at]?.length !== 0), hasProcesses: true },
     front: { serving: facts.invocation, isWorse: await isRefusing(context, proof, record) },
@@ -107,7 +119,10 @@ async function withWrapper(
   };
 }
 
-/** Throws `unit_port_moved` if the program stays at its inner port without the wrapper. Its callers fail meanwhile, so this does not wait. */
+/**
+ * Throws `unit_port_moved` if the program, now without its wrapper, listens at its inner port and not at the original
+ * one. Its callers fail in that state, so this check does not wait.
+ */
 export async function assertMovedBack(
   { io: { machine } }: Context,
   { ports, movedTo = [] }: Pick<Proof, 'ports' | 'movedTo'>,
@@ -123,13 +138,17 @@ export async function assertMovedBack(
   }
 }
 
+/** Converts the wrapper's report to a check result, which stays `running` until the program is up or overdue. */
 async function readWrapper({ setup }: Proof, { name }: UnitRecord, isOverdue: boolean): Promise<CommandResult> {
   const states = await readWrapperStates(setup, name);
   if (states.includes('up') && !states.includes('starting')) return { is: 'succeeded' };
   return isOverdue ? { is: 'failed', cause: 'it was not ready within --start-timeout' } : { is: 'running' };
 }
 
-/** Resolves to the problem that the guard or `rollcall service check` finds at a unit that has stayed up, if any. */
+/**
+ * Runs the guard's socket check, which may throw, and the tests of `rollcall service check` if the wrapper checks
+ * tokens. Returns the problem that those tests find, or `undefined`.
+ */
 async function checkService(
   context: Context,
   proof: Proof,
@@ -146,13 +165,19 @@ async function checkService(
   return failed ? `${failed.text} ${failed.hint}` : undefined;
 }
 
-/** A program that listens beyond loopback works, and a rotation asks about that risk. */
+/**
+ * Whether the service works. A program that may listen beyond loopback passes too, because a rotation asks the operator
+ * about that risk.
+ */
 function passes({ check }: Checked): boolean {
   const isRisk = ['run_backend_exposed', 'run_backend_unknown'].includes(check.problem?.code ?? '');
   return check.ok || (isRisk && [check.acceptsToken, check.rejectsWrongToken, check.reportsCallers].every(Boolean));
 }
 
-/** Callers fail meanwhile, so this must not wait for the final check. */
+/**
+ * Whether the agent reports that the program rejects the wrapper's token. Callers fail in that state, so the health
+ * test polls this instead of waiting for the final check.
+ */
 async function isRefusing(context: Context, { setup }: Proof, record: UnitRecord | undefined): Promise<boolean> {
   if (record === undefined || !checksToken(record)) return false;
   const { services = [], tokenFiles = [] } = await readStatus(context, setup.stateDir);

@@ -1,4 +1,11 @@
-/** The drop-in that connects a unit: for the agent, or for systemd if it has a wrapper. One of its comments records what the undo needs. */
+/**
+ * Formats and reads the configuration file that connects a unit. Without a wrapper (`rollcall run`), that file is a
+ * drop-in of the agent's configuration, and the agent restarts the unit. With a wrapper, it is a systemd drop-in that
+ * replaces `ExecStart`. Both contain a `# Record:` comment with the JSON that is needed to undo the connection.
+ *
+ * A unit depends on managed files, in which the agent replaces the secret, and with a wrapper also on grants, which let
+ * its user read a secret.
+ */
 
 import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
@@ -10,32 +17,38 @@ import { toServiceName } from '../../run/read-options.ts';
 import { type AgentSetup, tokenFilesOf } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
 
+/** The contents of the `# Record:` comment. */
 export interface UnitRecord {
-  /** Of the service. */
+  /** The name of the service that the unit is an instance of. */
   readonly name: string;
   readonly secrets: readonly string[];
-  /** The names of its grants, and the paths of its managed files. */
+  /** The names of the unit's grants, and the paths of its managed files. */
   readonly needs: readonly string[];
-  /** Those of them that existed without any unit, and outlast it. */
+  /** The entries of `needs` that exist independently of any unit, and stay when this unit is disconnected. */
   readonly keeps: readonly string[];
+  /** The program's original ports, at which its wrapper listens. Empty without a wrapper. */
   readonly ports: readonly number[];
-  /** For each port, where the program has moved. */
+  /** For each entry of `ports`, the address at which the program listens behind its wrapper. */
   readonly to: readonly string[];
 }
 
+/** A unit's record, with the path and text of the drop-in that contains it. */
 export interface Connection extends UnitRecord {
   readonly unit: string;
   readonly path: string;
   readonly text: string;
   readonly isWrapped: boolean;
-  /** `--restart-unit` has connected it, and no command has named it since. */
+  /** The unit was connected only through `--restart-unit` on a file, and never by its own name. */
   readonly isByFile?: boolean;
 }
 
 const UNITS = '/etc/systemd/system';
 const RECORD = '# Record: ';
 
-/** `settings` keep what a wrapper would otherwise change. */
+/**
+ * Returns the systemd drop-in that starts the unit with `commands`. `settings` are additional `[Service]` lines, which
+ * preserve behavior that the wrapper would otherwise change. Writes nothing.
+ */
 export function wrappedConnection(
   unit: string,
   record: UnitRecord,
@@ -54,6 +67,7 @@ export function wrappedConnection(
   return { ...record, unit, path: wrapperDropInOf(unit), text: `${lines.join('\n')}\n`, isWrapped: true };
 }
 
+/** Returns the agent drop-in for a unit without a wrapper. Writes nothing. */
 export function plainConnection(
   { main }: AgentSetup,
   config: UnitConfig,
@@ -81,10 +95,15 @@ export function plainConnection(
   };
 }
 
-/** As long as `restart_unit` watches a unit. */
+/**
+ * The settings of a unit connected by `--restart-unit`. It is watched for as long as with the setting `restart_unit`.
+ */
 const BY_FILE = { startTimeoutMs: 5_000 };
 
-/** The connection after `--restart-unit` has given these files to the unit. They outlast it. */
+/**
+ * Returns the unit's connection with the files that `--restart-unit` adds, or a new connection if `from` is
+ * `undefined`. These files stay managed when the unit is disconnected.
+ */
 export function withMoreFiles(
   setup: AgentSetup,
   unit: string,
@@ -102,20 +121,26 @@ export function withMoreFiles(
   return plainConnection(setup, config, { secrets, keeps: join(from?.keeps, paths) });
 }
 
-/** `undefined` if the unit has no other file. */
+/** Returns the connection without this file, or `undefined` if the unit has no other file. */
 export function withoutFile(setup: AgentSetup, from: Connection, path: string): Connection | undefined {
   const [files = [], keeps = []] = [from.needs, from.keeps].map((all) => all.filter((one) => one !== path));
   return files.length === 0 ? undefined : plainConnection(setup, { ...configOf(from), files }, { ...from, keeps });
 }
 
+/** Parses the agent's settings for the unit. The connection must not have a wrapper. */
 export function configOf({ path: file, text }: Connection): UnitConfig {
   return readAgentConfig({ file, text }, {}).units?.[0] as UnitConfig;
 }
 
+/** Whether the unit has a front, the proxy that receives the connections for its port. */
 export function hasFront(connection: Connection): boolean {
   return !connection.isWrapped && configOf(connection).front !== undefined;
 }
 
+/**
+ * Returns all connected units on this host, or an empty list unless the command runs as root. Throws `malformed_file`
+ * for a damaged record.
+ */
 export async function readConnections({ io }: Context, { dropIns }: AgentSetup): Promise<Connection[]> {
   if (io.configFiles.uid !== 0) return [];
   const connections: Connection[] = [];
@@ -133,7 +158,7 @@ export async function readConnections({ io }: Context, { dropIns }: AgentSetup):
   return connections;
 }
 
-/** Those of these grants and files that a person has set up apart from any unit. */
+/** Returns the grants and files in `needs` that an operator has set up independently of any unit. */
 export function findKept(setup: AgentSetup, needs: readonly string[], connections: readonly Connection[]): string[] {
   return needs.filter((need) => {
     const user = connections.find((one) => one.needs.includes(need));
@@ -141,6 +166,7 @@ export function findKept(setup: AgentSetup, needs: readonly string[], connection
   });
 }
 
+/** Parses the `# Record:` comment of a drop-in. Throws `malformed_file` if it is missing or damaged. */
 export function parseRecord(file: string, text: string): UnitRecord {
   try {
     const record = JSON.parse(text.split(RECORD)[1]?.split('\n')[0] ?? '') as UnitRecord;
@@ -152,14 +178,14 @@ export function parseRecord(file: string, text: string): UnitRecord {
   throw new RollcallError('malformed_file', { reason: 'its record is damaged', file, hint });
 }
 
-/** The grants and files that end with `record`. */
+/** Returns the grants and files of `record` that it does not keep, and that no unit in `remaining` needs. */
 export function unneeded(record: UnitRecord, remaining: readonly UnitRecord[]): string[] {
   return record.needs.filter(
     (one) => !record.keeps.includes(one) && !remaining.some(({ needs }) => needs.includes(one)),
   );
 }
 
-/** Throws `config_invalid`, as the agent would. */
+/** Throws `config_invalid` if the agent would reject its configuration with this drop-in. */
 export function assertValid(
   { main, stateDir, dropIns }: AgentSetup,
   { path, text }: Pick<Connection, 'path' | 'text'>,
@@ -170,12 +196,18 @@ export function assertValid(
   ]);
 }
 
-/** Only with `--listen` does a grant have the name of the service. */
+/**
+ * Whether the unit's wrapper checks the token of incoming requests (`--listen`). Only then does the unit have a grant
+ * with the name of its service.
+ */
 export function checksToken({ name, needs }: UnitRecord): boolean {
   return needs.includes(name);
 }
 
-/** During a change, it has the drop-in to return to. It is empty for none, and systemd ignores it. */
+/**
+ * Returns the path of the file that stores the last working wrapper drop-in during a change, for the rollback. The file
+ * is empty if the unit had no such drop-in. systemd ignores it because of its suffix.
+ */
 export function provenPathOf(unit: string): string {
   return `${wrapperDropInOf(unit)}.former`;
 }

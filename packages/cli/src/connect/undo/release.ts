@@ -1,4 +1,8 @@
-/** Takes units, files and grants away from the agent. */
+/**
+ * Removes units, managed files and grants from the agent's configuration, for `rollcall service remove` and after a
+ * change of a connection. A managed file is an operator's file in which the agent replaces a secret. A grant lets the
+ * user of a wrapper (`rollcall run`) read a secret.
+ */
 
 import { resolve } from 'node:path';
 import { isRollcallError } from '@rollcall/core/errors';
@@ -17,7 +21,10 @@ import { entriesOf, hasReload } from '../records/managed-entries.ts';
 import { isUnitFile } from '../records/unit-names.ts';
 import { removeFront } from './remove-front.ts';
 
-/** Takes a file from the chosen units without a wrapper. A unit without another file is no longer connected. */
+/**
+ * Removes a file from each connection without a wrapper for which `isChosen` is true. A unit that has no other file is
+ * disconnected. The file itself stays managed.
+ */
 export async function detachFile(
   context: Context,
   setup: AgentSetup,
@@ -29,7 +36,10 @@ export async function detachFile(
       await replacePlain(context, setup, one, withoutFile(setup, one, path));
 }
 
-/** Without `to`, the unit is no longer connected, and its front ends. */
+/**
+ * Replaces the connection of a unit without a wrapper, and reloads the agent if it is running. If `to` is `undefined`,
+ * disconnects the unit and removes its front.
+ */
 export async function replacePlain(
   context: Context,
   setup: AgentSetup,
@@ -46,14 +56,17 @@ export async function replacePlain(
   if (front !== undefined) await removeFront(context, setup, front);
 }
 
-/** Ends the grants and files that no unit needs any more, and returns them. */
+/**
+ * Removes the grants and managed files of the connection `ended` that nothing needs anymore, and returns their names
+ * and paths. Keeps those that another unit needs, that a running wrapper uses, or that reload another program.
+ */
 export async function releaseUnneeded(context: Context, setup: AgentSetup, ended: Connection): Promise<string[]> {
   const claims = await readRunClaims(setup);
-  // Other programs of the same user share a grant.
-  const isHeld = (name: string): boolean => claims.get(name)?.some(({ kind }) => kind === 'holds') === true;
+  // Other programs of the same user share a grant, so keep it while any process uses it.
+  const isInUse = (name: string): boolean => claims.get(name)?.some(({ kind }) => kind === 'holds') === true;
   const reloadsAnother = (file: string): boolean => !isUnitFile(file) && hasReload(setup, file);
   const released = unneeded(ended, await readConnections(context, await reread(context, setup))).filter(
-    (one) => !isHeld(one) && !reloadsAnother(one),
+    (one) => !isInUse(one) && !reloadsAnother(one),
   );
   for (const one of released)
     await (one.includes('/') ? releaseFile : removeService)(context, await reread(context, setup), one);
@@ -61,7 +74,7 @@ export async function releaseUnneeded(context: Context, setup: AgentSetup, ended
   return released;
 }
 
-/** The file keeps the version that it has. Resolves to whether it was managed. */
+/** Stops the agent from managing a file, which keeps the version that it contains. Returns whether it was managed. */
 export async function releaseFile(context: Context, given: AgentSetup, path: string): Promise<boolean> {
   const setup = await reread(context, given);
   const named = entriesOf(setup, resolve(path));

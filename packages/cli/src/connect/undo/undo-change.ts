@@ -1,4 +1,8 @@
-/** Takes back what a failed `service connect` has changed. */
+/**
+ * Undoes the changes of a failed `rollcall service connect`. `undoFiles` restores the program's files before the unit
+ * is restarted to recover. `undoChange` runs last, and restores the front and the agent's configuration. In both,
+ * `before` is the agent's configuration from before the command.
+ */
 
 import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
 import { loadAgent } from '../../optional-package.ts';
@@ -11,7 +15,10 @@ import type { UnitPlan } from '../plan/plan.ts';
 import { releaseFile } from './release.ts';
 import { undoFront } from './remove-front.ts';
 
-/** Restores the settings of the agent and the front. The proof has already restored what the unit loads at its start. */
+/**
+ * Restores the agent's configuration and the unit's front. The prove step has already restored what the unit loads when
+ * it starts.
+ */
 export async function undoChange(
   context: Context,
   before: AgentSetup,
@@ -26,7 +33,10 @@ export async function undoChange(
   if (plan.kind === 'wrapper') await deleteTokenFiles(context, before, to.needs);
 }
 
-/** Gives each added file its former content. The agent wrote the current version at once, with which the program may have failed. */
+/**
+ * Stops managing the newly added files, and restores their original content. The agent wrote the current version of the
+ * secret to them immediately, and that version may be why the program failed.
+ */
 export async function undoFiles(
   context: Context,
   before: AgentSetup,
@@ -44,7 +54,7 @@ async function releaseAdded(context: Context, before: AgentSetup, added: AddedFi
   for (const path of added.keys()) await releaseFile(context, before, path).catch(() => undefined);
 }
 
-/** Gives these grants and files the settings of `before`. */
+/** Restores the drop-ins of these grants and files to their state in `before`, and reloads the agent. */
 async function restoreAgent(context: Context, before: AgentSetup, needs: readonly string[]): Promise<void> {
   const { configFiles } = context.io;
   const isNeeded = (source: ConfigSource): boolean =>
@@ -55,6 +65,6 @@ async function restoreAgent(context: Context, before: AgentSetup, needs: readonl
     if (former === undefined) await configFiles.remove(file);
     else if (former.text !== text) await configFiles.put({ path: file, text: former.text });
   }
-  // The error that led here matters more, and a stopped agent reads the files when it starts.
+  // Ignore a failed reload: the original error matters more, and a stopped agent reads the files when it starts.
   await (await loadAgent(context.io)).reloadAgent(before.stateDir).catch(() => undefined);
 }
