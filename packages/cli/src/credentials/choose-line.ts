@@ -1,4 +1,7 @@
-/** Selects a value of a file by its line or its key, or lets the operator choose. Nothing here shows a part of a value. */
+/**
+ * Selects the value to import from a configuration file, for `rollcall secret import`. The operator specifies a line
+ * number or key with `--variable`, or chooses from a list. No listing or error here shows any part of a value.
+ */
 import { isPlainName } from '@rollcall/core/internal/credentials';
 import { countOf } from '@rollcall/core/wording';
 import { isPasswordHash } from '../proposal/password-hashes.ts';
@@ -8,14 +11,17 @@ import type { Context } from '../verb.ts';
 import { isSecretKey, type LineValue } from './line-values.ts';
 
 export interface Choice extends LineValue {
-  /** What selects it after --variable: `LINE`, or `LINE:N` for one of several values in a line. */
+  /** The text that selects this value in `--variable`: `LINE`, or `LINE:N` for one of several values in a line. */
   readonly selector: string;
 }
 
 const LISTED_CHOICES = 20;
 const LISTED_COMMANDS = 3;
 
-/** Returns the values, each with the line number that selects it. */
+/**
+ * Returns the values with their selectors. The line number alone selects a line's only value, or its only likely
+ * secret.
+ */
 export function toChoices(values: readonly LineValue[]): Choice[] {
   return [...Map.groupBy(values, ({ reading }) => reading.line)].flatMap(([line, inLine]) => {
     const likely = inLine.filter(({ isLikely }) => isLikely);
@@ -27,7 +33,10 @@ export function toChoices(values: readonly LineValue[]): Choice[] {
   });
 }
 
-/** Returns the choices that a line number or a key stands for. Several with one value count as one. */
+/**
+ * Returns the choices that a line number or key selects, which may be none or several. If all matches of a key have the
+ * same value, returns only the first.
+ */
 export function findChoices(choices: readonly Choice[], selector: string): Choice[] {
   const exact = choices.filter((choice) => choice.selector === selector);
   if (exact.length > 0) return exact;
@@ -38,17 +47,20 @@ export function findChoices(choices: readonly Choice[], selector: string): Choic
   return first && named.every(({ reading }) => reading.value === first.reading.value) ? [first] : named;
 }
 
-/** Returns the choices that look like a secret, those that can be imported first. */
+/** Returns the choices that look like a secret, beginning with those that can be imported. */
 export function listLikely(choices: readonly Choice[]): Choice[] {
   return choices.filter(({ isLikely }) => isLikely).toSorted((a, b) => Number(isUsable(b)) - Number(isUsable(a)));
 }
 
-/** Returns whether the choice can be imported: its value is unambiguous, and is no password hash. */
+/** Whether the choice can be imported: its value is unambiguous, and is not a password hash. */
 export function isUsable({ reading: { value } }: Choice): boolean {
   return value !== null && !isPasswordHash(value);
 }
 
-/** Returns the name of an environment variable for the value, if its key is safe to show. */
+/**
+ * Returns the key as the name of an environment variable, or `undefined` unless it is a secret's key that is safe to
+ * show.
+ */
 export function variableOf({ key, isKeyPrivate }: LineValue): string | undefined {
   const name = toVariable(key);
   return isSecretKey(key) && !isKeyPrivate && isPlainName(name) ? name : undefined;
@@ -62,13 +74,13 @@ export function describeChoice(choice: Choice): string {
   return `${start} (${isPasswordHash(reading.value) ? 'a password hash' : countOf(reading.value.length, 'character')})`;
 }
 
-/** Returns the error that lists these choices. `commandWith` puts a selector into the user's command. */
+/** Returns a `usage` error that lists these choices. `commandWith` returns the user's command with a given selector. */
 export function chooseOneError(
   reason: string,
   choices: readonly Choice[],
   commandWith: (selector: string) => string,
 ): Error {
-  // A single example would be pasted, even if another line is the right one.
+  // Suggest several commands, because an operator would paste a single one even if another line is the right one.
   const commands = choices
     .filter(isUsable)
     .slice(0, LISTED_COMMANDS)
@@ -80,7 +92,9 @@ export function chooseOneError(
 
 const TYPE_IT = 'Use the configuration file of a client, or type the value: `rollcall secret import NAME --ask`.';
 
-/** Asks for a line. The operator may also choose one that is not listed. */
+/**
+ * Lists the likely lines, asks the operator for one, and returns that choice. It may also be a line that is not listed.
+ */
 export function askForLine(context: Context, choices: readonly Choice[]): Promise<Choice> {
   const likely = listLikely(choices).slice(0, LISTED_CHOICES);
   const heading = likely.length > 0 ? 'These lines may contain a secret:' : 'No line looks like a secret.';

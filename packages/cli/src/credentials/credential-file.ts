@@ -1,4 +1,10 @@
-/** Reads a credential that another system checks, from a file, an environment file or a store. */
+/**
+ * Reads a credential that another system checks, such as a database login or an API key, from a file, an environment
+ * file or a secret store. A credential can have several fields, for example a user and a password.
+ *
+ * Opening a source reads it once. Its `read` function then parses the credential, using `Answers`: the operator's
+ * choices of which field is the secret, which kind of database it is for, or that the text is one literal value.
+ */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import {
@@ -39,9 +45,15 @@ export interface IssuedImport extends CredentialSource {
   readonly weak?: boolean;
 }
 
+/** Parses the source's content with these answers, and returns the credential as text for the hub. */
 type Parse = (answers: Answers) => string;
+/** A source that has been read. `asBefore` is how release 0.3.0 would have read it. */
 type Opened = Pick<OpenedCredential, 'asBefore'> & { readonly parse: Parse };
 
+/**
+ * Opens the credential for `rollcall secret import --issuer`, like `openCredential`. Its `read` function also throws
+ * `usage` if the hub is version 0.3 or older, and cannot store a credential of this shape.
+ */
 export async function openImportedCredential(
   context: Context,
   secret: string,
@@ -61,7 +73,11 @@ export async function openImportedCredential(
   return { ...opened, read };
 }
 
-/** `commandOf` puts the flags of the source into the user's command. */
+/**
+ * Reads the source, and returns an object whose `read` function parses the credential, asking the operator where it is
+ * ambiguous. Throws `usage` unless there is exactly one source, or if the options conflict. `commandOf` returns the
+ * user's command with the given source flags, for the hints in errors.
+ */
 export async function openCredential(
   context: Context,
   secret: string,
@@ -76,12 +92,16 @@ export async function openCredential(
   const { parse, asBefore } = await openSource(context, secret, source, commandWith);
   const read = (assumed?: Answers): Promise<string> =>
     withAnswers(context, { secretField, database, literal, ...assumed }, commandWith, (answers) =>
-      offeringOneWord(parse, answers, commandWith),
+      parseOrSuggestLiteral(parse, answers, commandWith),
     );
   return { read, asBefore: (secretField ?? database) === undefined ? asBefore : undefined };
 }
 
-/** The next version of a secret. The hub reads it in the shape of the current one; a hub of 0.3 gets what it knows. */
+/**
+ * Reads the next version of a secret from a file. Throws `credential_malformed` if the value is empty, quoted or too
+ * long. The hub interprets the value in the shape of the current version. A value in a format that a hub of version 0.3
+ * knows is sent in that format.
+ */
 export async function readCredentialFile(context: Context, file: string): Promise<string> {
   const text = textOf(await readSecretFile(context, file));
   const refuse = (cause: string): RollcallError => new RollcallError('credential_malformed', { cause });
@@ -92,6 +112,7 @@ export async function readCredentialFile(context: Context, file: string): Promis
   return value;
 }
 
+/** Reads the file, environment file or store, and selects the parser for its content. */
 async function openSource(
   context: Context,
   secret: string,
@@ -122,6 +143,7 @@ async function openSource(
       parse: (answers) =>
         answers.literal ? parseUnshaped(textOf(whole)) : parseJsonCredential(textOf(whole), answers),
     };
+  // The credential consists of several entries of the store: all of them, or those listed in --key A,B.
   if (key === undefined ? keys.length > 1 : key.includes(',') && !entries.has(key)) {
     const texts = new Map(keys.map((one) => [one, decodeText(chooseEntry(entries, one))?.trim() ?? '']));
     return { parse: (answers) => parseVariables(texts, key?.split(','), answers) };
@@ -135,12 +157,16 @@ async function openSource(
   return { parse, asBefore: readAsBefore(text, 'store') };
 }
 
-/** Returns whether the command names a login of which the file has only some parts: one password with `--database`, or a list. */
+/**
+ * Whether the environment file may have only some parts of the requested login, so that the rest must come from its
+ * running project. That is so for one password with `--database`, or a list with a missing or empty variable.
+ */
 function needsProject({ named, isConfig }: FileVariables, variable: string, { database }: CredentialSource): boolean {
   if (isConfig) return false;
   return variable.includes(',') ? variable.split(',').some((name) => !named.get(name)?.value) : database !== undefined;
 }
 
+/** Selects the parser for all variables of a file, for a list of them, or for the one that `variable` specifies. */
 function openVariables(
   context: Context,
   bytes: Uint8Array,
@@ -181,7 +207,10 @@ function openVariables(
   return { parse: (answers) => parseValue(text, answers, variable), asBefore: readAsBefore(text, 'variable') };
 }
 
-/** A file that also reads as an environment file, such as my.cnf, keeps those names for its fields. */
+/**
+ * Parses a whole configuration file. If it is also valid as an environment file, as my.cnf can be, the fields keep the
+ * names from that reading.
+ */
 function parseConfig({ asEnvironment, listed }: FileVariables, answers: Answers): string {
   try {
     return parseVariables(valuesOf(asEnvironment), undefined, answers);
@@ -191,7 +220,8 @@ function parseConfig({ asEnvironment, listed }: FileVariables, answers: Answers)
   }
 }
 
-function offeringOneWord(parse: Parse, answers: Answers, commandWith: CommandWith): string {
+/** Parses the credential. If it is malformed but would be valid as a literal value, the error suggests `--literal`. */
+function parseOrSuggestLiteral(parse: Parse, answers: Answers, commandWith: CommandWith): string {
   try {
     return parse(answers);
   } catch (error) {
@@ -218,7 +248,7 @@ function flagsOf({ file, envFile, store, key, variable, secretField, database, l
   return [...given, ...(literal ? ['--literal'] : [])].join(' ');
 }
 
-/** `parseTokenFile` says why a file is not text. */
+/** Decodes and trims the text. For bytes that are not text, calls `parseTokenFile`, whose error says why. */
 function textOf(bytes: Uint8Array): string {
   assertNotBinary(bytes);
   return decodeText(bytes)?.trim() ?? parseTokenFile(bytes);

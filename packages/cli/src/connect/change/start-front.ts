@@ -22,8 +22,8 @@ export async function startFront(
 ): Promise<void> {
   await context.io.machine.addUser(to.user);
   if (wanted !== undefined) await register(context, await reread(context, setup), wanted, { owner: to.user });
-  // Remove the former diversion, so that the new front starts with a trial of the server. Keep it if the former front
-  // requires a token, because the port would be open during that trial.
+  // Remove the former diversion, so that the new front starts with a trial, during which callers reach the server
+  // directly. Keep it if the former front requires a token, because the port would be open during that trial.
   if (from !== undefined && !guards(from)) await endDiversion(context, from);
   await installFront(context, setup, to);
 }

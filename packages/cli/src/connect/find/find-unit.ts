@@ -1,4 +1,7 @@
-/** Finds everything about a unit that a plan needs: its earlier connection, its secrets, and the files that have them. */
+/**
+ * The first step of `rollcall service connect` for a unit. It collects what the plan needs: the unit's existing
+ * connection, the secrets of this host that apply to it, and the files that contain them. It changes nothing.
+ */
 
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
 import { RollcallError } from '@rollcall/core/errors';
@@ -37,11 +40,11 @@ export type Options = RunOptions & {
   readonly setCommand?: string | undefined;
   readonly secondary?: string | undefined;
   readonly usageMetric?: string | undefined;
-  /** No flag: the meaning of `--secondary` for the files of this program. */
+  /** Not a flag: the result of resolving `--secondary` against this program's files. */
   readonly plannedSecondary?: PlannedSecondary | undefined;
 };
 
-/** The secondary that one secret of one managed file gets. */
+/** Where a server reads its second accepted token, for the secret whose first token is in the file `path`. */
 export interface PlannedSecondary {
   readonly path: string;
   readonly secret: string;
@@ -50,26 +53,33 @@ export interface PlannedSecondary {
 
 export interface FoundUnit {
   readonly unit: Unit;
-  /** Those of the command, and those that an earlier one has set. */
+  /** The command's options, merged over those that an earlier command has set. */
   readonly options: Options;
-  /** Of all units. */
+  /** The connections of all units on this host. */
   readonly connections: readonly Connection[];
+  /** This unit's existing connection, if any. */
   readonly from: Connection | undefined;
-  /** The secrets that `--secret` names. */
+  /** The secrets that `--secret` specifies, or `undefined` without that flag. */
   readonly chosen: readonly string[] | undefined;
-  /** The secrets of this host, and those of them that the command is about. */
+  /** All secrets of this host. */
   readonly all: readonly HeldSecret[];
+  /** The secrets of this host that the command applies to. */
   readonly held: readonly HeldSecret[];
+  /** The files from which the unit receives its secrets. */
   readonly sources: readonly FoundFile[];
-  /** The files with a secret that may contain data, and stay as they are. */
+  /** The files that contain a secret, but stay unchanged because they may be the program's data. */
   readonly leftOut?: readonly string[];
-  /** The managed files from which it gets secrets by a reload. Those secrets are left out above. */
+  /** The managed files from which the unit receives secrets through a reload. Those secrets are not in `held`. */
   readonly reloadedFiles?: readonly string[];
-  /** A set command gives it each secret that the command is about, without a file. */
+  /** The unit is connected only through checks, as with a set command, and they cover every secret in `chosen`. */
   readonly isOnlyChecked?: boolean;
 }
 
-/** `paths` are the files that the command names. A Compose service has its own `findSources`. */
+/**
+ * Returns the unit with its connection, secrets and files. `paths` are the files that the command lists. A Compose
+ * service passes its own `findSources`. Throws if a secret in `--secret` is not assigned to this host, and
+ * `unit_file_may_be_data` if the only file with a wanted secret may be the program's data.
+ */
 export async function findUnit(
   context: Context,
   setup: AgentSetup,
@@ -82,7 +92,7 @@ export async function findUnit(
 ): Promise<FoundUnit> {
   const connections = await readConnections(context, setup);
   const from = connections.find((one) => one.unit === unit.id);
-  // The flags of a wrapper are replaced as a whole, unless it is about to go.
+  // Earlier flags carry over, except those of a wrapper, which each command replaces as a whole unless it has --unwrap.
   const keepsFlags = from !== undefined && (!from.isWrapped || given.unwrap);
   const options = { ...(keepsFlags && readEarlierOptions(from)), ...given };
   const chosen = options.secret && readSecrets({ ...options, restart: true }).map(({ secret }) => secret);
@@ -91,7 +101,7 @@ export async function findUnit(
   const reloaded = listReloadedChecks(setup, unit.id, connections);
   const isReloaded = (secret: string): boolean => reloaded.some((check) => check.secret === secret);
   const held = all.filter(({ secret }) => (chosen?.includes(secret) ?? true) && !isReloaded(secret));
-  // A file that an earlier command named must not go stale because this one only changes a flag.
+  // Keep the files of an earlier command, so that they are still updated if this command only changes a flag.
   const earlier = from?.needs.filter((one) => one.includes('/')) ?? [];
   const reloadedFiles = reloaded.flatMap(({ tokenFiles }) => tokenFiles);
   const planned = options.plannedSecondary?.secondary;

@@ -54,7 +54,7 @@ describe('the findings of a host', () => {
     expect([othersWith({}).length, othersWith({ isUnconnected: true }).length]).toEqual([0, 1]);
   });
 
-  it('take no name that could pass for a flag, or that the search has shortened', () => {
+  it('ignore a name that could pass for a flag, or that the search has shortened', () => {
     const odd = [
       { place: '/etc/a', readers: [unit('--force.service', 'file')] },
       { place: '/etc/…/b', readers: [cron] },

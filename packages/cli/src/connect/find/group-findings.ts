@@ -1,4 +1,8 @@
-/** Turns the copies of all secrets on one host into the programs that have them. */
+/**
+ * Groups the results of a scan of one host by program, so that `rollcall secret scan` and `service connect` can propose
+ * one command for each. A copy is a file or process that contains a secret, and its readers are the units, cron jobs
+ * and processes that use it.
+ */
 
 import { parseComposeUnit, parseContainerPlace } from '@rollcall/core/internal/units';
 import { printable } from '@rollcall/core/wording';
@@ -10,20 +14,26 @@ export type Reader = NonNullable<Copy['readers']>[number];
 
 export interface FoundProgram extends Target {
   readonly secrets: readonly string[];
-  /** It cannot be connected until its Compose project runs detached. */
+  /** The program cannot be connected until its Compose project runs detached. */
   readonly isAttached?: true;
 }
 
 export interface Findings {
   readonly programs: readonly FoundProgram[];
-  /** Files without a running reader. One may be a backup, which must keep its value. */
+  /** The files that no known program reads. Such a file may be a backup, which must keep its value. */
   readonly unread: readonly FoundProgram[];
-  /** What `service connect` cannot keep up to date, or only for an operator who names the file because it may be data. */
+  /**
+   * The copies that `service connect` cannot update, or updates only if an operator lists the file, as it may be data.
+   */
   readonly others: readonly Copy[];
 }
 
 const POSTFIX_MAP = /^(\/(?:[\w.@+-]+\/)*postfix[\w.-]*\/[\w./@+-]+)\.(db|lmdb|cdb)$/;
 
+/**
+ * Groups the copies into programs that can be connected (units, files of cron jobs, and Postfix maps), files without a
+ * reader, and the rest. Ignores inner tokens, the fixed tokens that proxies send to their services.
+ */
 export function groupFindings(all: readonly Copy[]): Findings {
   const copies = all.filter(({ innerOf }) => innerOf === undefined);
   const maps = copies.flatMap(toPostfixMap);
@@ -36,7 +46,8 @@ export function groupFindings(all: readonly Copy[]): Findings {
   const uses = plain.flatMap((copy) => (copy.readers ?? []).map((reader) => ({ copy, reader })));
   const ofUnits = uses.filter(({ reader }) => isUnit(reader));
   const units = [...Map.groupBy(ofUnits, ({ reader }) => reader.name)].map(([unit, same]): FoundProgram => {
-    // The command finds the files of a unit's variables and of a Compose project itself.
+    // List only the files that the program opens itself. `service connect` finds a unit's environment files and a
+    // Compose project's files without help.
     const opened = same.filter(
       ({ reader }) => reader.source === 'file' && (!parseComposeUnit(unit) || reader.hasFiles),
     );
@@ -50,7 +61,7 @@ export function groupFindings(all: readonly Copy[]): Findings {
   const files = plain.filter((copy) => copy.pid === undefined && pathOf(copy) !== undefined);
   const ofJobs = files.filter(({ readers = [] }) => readers.length > 0 && readers.every(({ kind }) => kind === 'cron'));
   const unread = files.filter(({ readers = [] }) => readers.length === 0);
-  // A child of a proposed unit, unless it is a daemon of its own.
+  // Connecting a unit also covers its child processes, except one that is a separate daemon.
   const isChild = ({ kind, name, isUnconnected }: Reader): boolean =>
     kind === 'process' && !isUnconnected && units.some(({ unit }) => name.endsWith(` in ${unit}`));
   const isCovered = (copy: Copy): boolean =>
@@ -68,24 +79,33 @@ export function groupFindings(all: readonly Copy[]): Findings {
   };
 }
 
-/** Hosts choose these names, and one must not pass for a flag. */
+/**
+ * Whether the reader is a systemd service or Compose service whose name is safe to put in a command. Hosts report these
+ * names, so a name must not be able to pass for a flag.
+ */
 export function isUnit({ kind, name }: Reader): boolean {
   const isNamed = parseComposeUnit(name) !== undefined || /^\w[^/]*\.service$/.test(name);
   return (kind === 'unit' || kind === 'unwrappable') && isNamed && isExact(name);
 }
 
-/** A search shortens and redacts names. */
+/** Whether a name from a scan is printable and intact. A scan may shorten or redact names. */
 export function isExact(text: string): boolean {
   return printable(text) === text && !/…|\uFFFD|\[redacted\]/.test(text);
 }
 
-/** The file that has the copy, or from which a daemon has read it. */
+/**
+ * Returns the file that contains the copy, or from which a process has read it. Returns `undefined` if that is unknown,
+ * or if the file is generated at run time.
+ */
 export function pathOf({ pid, place, readers, fileKind }: Copy): string | undefined {
   const path = pid === undefined && parseContainerPlace(place) === undefined ? place : readers?.[0]?.file;
   return fileKind !== 'runtime' && path?.startsWith('/') ? path : undefined;
 }
 
-/** Postfix notices a new map by itself. */
+/**
+ * Returns the source file of a compiled Postfix map, with `postmap` as its reload command, or an empty list for any
+ * other copy. Postfix notices the rebuilt map by itself.
+ */
 function toPostfixMap({ fileKind, place, secret }: Copy): FoundProgram[] {
   const [, source, type] = (fileKind === 'map' && POSTFIX_MAP.exec(place)) || [];
   const reloadCommand = `/usr/sbin/postmap ${type === 'db' ? '' : `${type}:`}${source}`;
@@ -96,6 +116,7 @@ function byFile(copies: readonly Copy[]): FoundProgram[] {
   return merge(copies.map(({ place, secret }) => ({ unit: undefined, paths: [place], secrets: [secret] })));
 }
 
+/** Combines the entries that have the same paths, and sorts them by path. */
 function merge(files: readonly FoundProgram[]): FoundProgram[] {
   return [...Map.groupBy(files, ({ paths }) => paths.join())]
     .sort(([a], [b]) => a.localeCompare(b, 'en'))

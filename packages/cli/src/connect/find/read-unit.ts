@@ -1,4 +1,8 @@
-/** Reads a service from systemd, as it is without Rollcall's drop-in. */
+/**
+ * Reads a systemd service for `rollcall service connect`: its properties, commands, variables and files. It ignores
+ * Rollcall's wrapper drop-in, so the result describes the unit as the operator wrote it. Also contains the helpers with
+ * which the other steps read a unit's files.
+ */
 
 import { basename, dirname, join, matchesGlob } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
@@ -29,16 +33,16 @@ import { readOwner, readUserFile } from './user-files.ts';
 
 export interface Unit {
   readonly id: string;
-  /** The user of a user unit. */
+  /** The account that runs a user unit. Absent for a system unit. */
   readonly owner?: Account | undefined;
   readonly properties: Properties;
   readonly commands: readonly Command[];
   readonly variables: Variables;
-  /** The lines of `[Service]` in its own files. */
+  /** The `[Service]` settings in the unit's own files. */
   readonly settings: readonly (readonly [key: string, value: string])[];
   readonly unitFiles: readonly string[];
   readonly environmentFiles: readonly string[];
-  /** A drop-in whose ExecStart would replace Rollcall's. */
+  /** The path of a drop-in that sorts after Rollcall's, and whose `ExecStart` would replace the wrapper's. */
   readonly overriddenBy: string | undefined;
 }
 
@@ -46,8 +50,8 @@ const MAX_FILE_BYTES = 1_048_576;
 const SEARCH_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /**
- * Resolves to the content of a small, regular file, and is empty for anything else, so `path` may be any argument of a
- * program. With the `owner` of a user unit, it is also empty for a file that this user may not read.
+ * Returns the content of a regular file of up to 1 MiB, and an empty buffer for anything else, so `path` may be any
+ * argument of a program. With the `owner` of a user unit, it is also empty if that user may not read the file.
  */
 export async function readIfFile({ io }: Context, path: string, owner?: Account): Promise<Buffer> {
   if (owner !== undefined) return readUserFile(owner, path);
@@ -56,6 +60,7 @@ export async function readIfFile({ io }: Context, path: string, owner?: Account)
   return Buffer.from(isSmall ? await io.files.read(path, MAX_FILE_BYTES) : []);
 }
 
+/** Reads the unit from systemd and from its files. Throws `unit_unknown` if it does not exist, or is a template. */
 export async function readUnit(context: Context, name: string): Promise<Unit> {
   const given = unitIdOf(name);
   if (given.endsWith('@.service'))
@@ -73,9 +78,10 @@ export async function readUnit(context: Context, name: string): Promise<Unit> {
   const { Id: id = given, Environment = '' } = properties;
   const read = (paths: readonly string[]): Promise<string[]> =>
     Promise.all(paths.map(async (path) => (await readIfFile(context, path, owner)).toString()));
-  const own = wrapperDropInOf(id);
-  // `systemctl show` drops the quotes of ExecStart, and knows only the wrapped command of a connected unit.
-  const unitFiles = unitFilesOf(properties).filter((path) => path !== own);
+  const wrapperDropIn = wrapperDropInOf(id);
+  // Parse the unit files, because `systemctl show` drops the quotes in ExecStart, and reports only the wrapped command
+  // of a connected unit.
+  const unitFiles = unitFilesOf(properties).filter((path) => path !== wrapperDropIn);
   const texts = await read(unitFiles);
   const patterns = environmentFilesOf(properties).map(({ pattern }) => pattern);
   const environmentFiles = (await Promise.all(patterns.map((pattern) => listMatches(context, pattern)))).flat();
@@ -85,20 +91,24 @@ export async function readUnit(context: Context, name: string): Promise<Unit> {
   ]);
   const commands = await Promise.all(parseCommands(texts).map((one) => withFullPath(context, one, properties)));
   const overriddenBy = unitFiles.find(
-    (path, at) => at > 0 && basename(path) > basename(own) && execStartsOf(texts[at] ?? '').length > 0,
+    (path, at) => at > 0 && basename(path) > basename(wrapperDropIn) && execStartsOf(texts[at] ?? '').length > 0,
   );
   const settings = texts.flatMap(serviceSettingsOf);
-  const sources = sourceFilesOf(properties).filter((path) => path !== own);
+  const sources = sourceFilesOf(properties).filter((path) => path !== wrapperDropIn);
   return { id, owner, properties, commands, variables, settings, unitFiles: sources, environmentFiles, overriddenBy };
 }
 
+/** Expands a wildcard in the file name of an `EnvironmentFile`. */
 async function listMatches({ io }: Context, pattern: string): Promise<string[]> {
   if (!/[*?[]/.test(pattern)) return [pattern];
   const paths = (await io.configFiles.list(dirname(pattern))).map((name) => join(dirname(pattern), name));
   return paths.filter((path) => matchesGlob(path, pattern)).sort();
 }
 
-/** systemd ignores the unit's PATH, in which `rollcall run` could find another program. */
+/**
+ * Resolves the command's program to a full path as systemd does, which ignores the unit's PATH. `rollcall run` would
+ * search that PATH, and could find another program.
+ */
 async function withFullPath(
   { io }: Context,
   command: Command,
@@ -111,6 +121,7 @@ async function withFullPath(
   return command;
 }
 
+/** Returns the words of a command, with its variables and systemd specifiers expanded. */
 export function argumentsOf(
   { id, variables, owner }: Pick<Unit, 'id' | 'variables' | 'owner'>,
   { prefix, words }: Command,
@@ -118,12 +129,12 @@ export function argumentsOf(
   return words.flatMap((word) => expandWord(word, prefix, id, variables, owner));
 }
 
-/** The path without links, or `path` itself if it does not exist. */
+/** Returns the path with symbolic links resolved, or `path` itself if it cannot be resolved. */
 export function realPathOf({ io }: Context, path: string): Promise<string> {
   return io.configFiles.realPath(path).catch(() => path);
 }
 
-/** Those of `paths` that have changed since the present run of the unit began. */
+/** Returns the `paths` that were modified since the unit last started, or whose modification time is unknown. */
 export async function listChangedSinceStart({ io }: Context, unit: Unit, paths: readonly string[]): Promise<string[]> {
   const { systemd } = await import('@rollcall/agent/internal/units');
   const startedAtMs = startOf(unit.properties, io.clock.now(), systemd.uptimeMs());
@@ -131,7 +142,10 @@ export async function listChangedSinceStart({ io }: Context, unit: Unit, paths: 
   return paths.filter((_, at) => (times[at] ?? startedAtMs) >= startedAtMs);
 }
 
-/** Throws `unit_unsupported` for a unit that no way of connecting fits. */
+/**
+ * Throws `unit_unsupported` if the unit cannot be connected at all: it is not loaded, its files have changed since
+ * systemd read them, or it already runs `rollcall`.
+ */
 export function assertConnectable({ id, owner, properties: { LoadState, NeedDaemonReload }, commands }: Unit): void {
   const systemctl = (action: string): string => systemctlWords(action, id).map(shellWord).join(' ');
   const obstacles: [applies: boolean, reason: string, hint: string][] = [

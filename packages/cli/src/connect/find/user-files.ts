@@ -1,6 +1,7 @@
 /**
- * Limits the files of a user unit. Its user chooses the paths in the unit and the targets of links, and must not make root
- * read or rewrite another user's file through them.
+ * Restricts which files `rollcall service connect` accepts for a systemd user unit. The command runs as root, but the
+ * unit's user controls the paths in the unit and the targets of links. That user must not be able to make root read or
+ * rewrite another user's file.
  */
 
 import { RollcallError } from '@rollcall/core/errors';
@@ -8,16 +9,19 @@ import { citeCommand } from '@rollcall/core/internal/fixes';
 import { type Account, isUserUnit } from '@rollcall/core/internal/units';
 import { printable } from '@rollcall/core/wording';
 
-/** A file as the user of a unit can reach it. */
+/** A file that the user of a unit can read. */
 export interface ReachedFile {
-  /** Without links. */
+  /** The real path, without symbolic links. */
   readonly path: string;
   readonly uid: number;
 }
 
 const MAX_FILE_BYTES = 1_048_576;
 
-/** Resolves to the user of a user unit, and to `undefined` for any other unit. Throws `unit_unknown` if there is no such user. */
+/**
+ * Returns the account of a user unit, or `undefined` for any other unit. Throws `unit_unknown` if there is no such
+ * user.
+ */
 export async function readOwner(unit: string | undefined): Promise<Account | undefined> {
   if (unit === undefined || !isUserUnit(unit)) return undefined;
   const owner = (await import('@rollcall/agent/internal/units')).findOwner(unit);
@@ -25,15 +29,15 @@ export async function readOwner(unit: string | undefined): Promise<Account | und
   throw new RollcallError('unit_unknown', { hint: 'This host has no such user. Write a user unit as user:USER:NAME.' });
 }
 
-/** Resolves to the content of a small, regular file that the user may read. It is empty for anything else. */
+/** Returns the content of a regular file of up to 1 MiB that the user may read, and otherwise an empty buffer. */
 export async function readUserFile(owner: Account, path: string): Promise<Buffer> {
   const { readAsUser } = await import('@rollcall/agent/internal/units');
   return readAsUser(owner, path, MAX_FILE_BYTES)?.content ?? Buffer.alloc(0);
 }
 
 /**
- * Throws `unit_file_foreign` unless the unit may have each of these files. `named` are the paths that root has chosen, in
- * this command or an earlier one. Does nothing for a unit of the system.
+ * Throws `unit_file_foreign` if `findFileRefusal` refuses one of these files. `named` are the paths that root has
+ * specified, in this command or an earlier one. Does nothing for a system unit.
  */
 export async function assertUserFiles(
   unit: string | undefined,
@@ -51,8 +55,8 @@ export async function assertUserFiles(
 }
 
 /**
- * Returns why a user unit may not have this file, or `undefined` if it may. `file` is absent if the user cannot read it.
- * The file must belong to the user, unless root has named it by a path without links.
+ * Returns why a user unit may not use this file, or `undefined` if it may. The user must be able to read the file, and
+ * must own it unless root has specified its real path in `named`. `file` is `undefined` if the user cannot read it.
  */
 export function findFileRefusal(
   unit: string,

@@ -1,4 +1,9 @@
-/** Chooses how a unit is connected: as it is, with a front beside it, or through a wrapper. */
+/**
+ * Chooses how `rollcall service connect` connects a unit:
+ * - as it is, with the agent updating its files and restarting it.
+ * - with a front, a separate proxy that holds its requests during a restart, and can check their tokens.
+ * - with a wrapper, which means that the unit starts through `rollcall run`.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { shellWord } from '@rollcall/protocol';
@@ -15,11 +20,16 @@ import { unsupportedError } from './plan-server-tls.ts';
 import { chooseWrapper } from './wrapper/choose-wrapper.ts';
 import { findObstacle } from './wrapper/evaluate-unit.ts';
 
+/** `plain` means without a wrapper, and with or without a front. `reason` says why the unit needs a wrapper. */
 export type Way =
   | { readonly kind: 'plain'; readonly front: FrontChange | undefined }
   | { readonly kind: 'wrapper'; readonly reason: string };
 
-/** Throws `unit_needs_wrapper` or `unit_unsupported` if the unit needs a wrapper, and cannot or must not have one. */
+/**
+ * Returns how to connect the unit. Chooses a wrapper if the unit needs one, or if it has `--listen` or `--hold` and
+ * cannot have a front. If the unit then cannot or must not have a wrapper, throws `unit_needs_wrapper`,
+ * `unit_unsupported` or `unit_tls_unsupported`. `ifWrapped` forbids a wrapper, and is the hint of that error.
+ */
 export async function chooseWay(
   context: Context,
   setup: AgentSetup,
@@ -28,6 +38,7 @@ export async function chooseWay(
 ): Promise<Way> {
   const { unit, options } = survey;
   const need = chooseWrapper(survey);
+  // `planFront` returns a string with the reason if the unit cannot have a front.
   const front =
     need === undefined && (options.listen ?? options.hold) ? await planFront(context, setup, survey) : undefined;
   assertOnDemand(options, typeof front === 'object' ? { from: front.from } : { wrapperReason: need ?? front });

@@ -84,7 +84,7 @@ describe('connecting a unit', () => {
         variables: { NOTE: "it's $x" },
       },
     ],
-  ])('goes on %s', async (_when, given) => {
+  ])('is allowed %s', async (_when, given) => {
     await expect(connect(given)).resolves.toBeUndefined();
   });
 });

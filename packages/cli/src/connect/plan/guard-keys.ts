@@ -1,4 +1,9 @@
-/** Keeps `service connect` from taking an encryption key away, as from a host that has missed a rotation. */
+/**
+ * Keeps `rollcall service connect` from removing an encryption key that a program's data may still need. Connecting
+ * replaces the program's key with the host's current versions, so a host that has missed a rotation could lose its only
+ * copy of an old key. That is allowed only if the operator's `--verify` command shows that the data is readable without
+ * the key, or if the operator passes `--drop-old-key`.
+ */
 
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
 import { RollcallError } from '@rollcall/core/errors';
@@ -19,18 +24,21 @@ export interface KeyOptions {
   readonly dropOldKey?: boolean | undefined;
 }
 
-/** A secret that a unit is about to get in `variable`. */
+/** A secret that a unit is about to receive in the environment variable `variable`. */
 export interface UnitKey extends HeldSecret {
   readonly variable: string;
 }
 
 interface OldKey {
   readonly token: string;
-  /** Absent if the host knows no such version. */
+  /** The key's version number. Absent if the value matches no version that the host knows. */
   readonly version?: number;
 }
 
-/** Throws `key_still_needed`. A file has no `--verify`, so only a person can give its key up. */
+/**
+ * Throws `key_still_needed` if the agent would replace a key in one of these files that data may still need. A file has
+ * no `--verify` command, so only `--drop-old-key` overrides this.
+ */
 export async function guardFileKeys(
   context: Context,
   setup: AgentSetup,
@@ -47,7 +55,13 @@ export async function guardFileKeys(
   }
 }
 
-/** Throws `key_still_needed`. `paths` are the unit's files. Changes nothing. */
+/**
+ * Throws `key_still_needed` if the unit would lose a key that its data may need. `paths` are the unit's files.
+ *
+ * If a key would be lost, runs `--verify` as the unit. The command must pass with only the remaining keys, and must
+ * fail with a random key. Even then, a running program that may still encrypt with the old key must be stopped first.
+ * Changes no files or settings.
+ */
 export async function guardUnitKey(
   context: Context,
   unit: Unit,
@@ -61,17 +75,19 @@ export async function guardUnitKey(
   const files = await Promise.all(paths.map((path) => readIfFile(context, path)));
   const variables = { ...readDotenv(files.map(String)), ...Object.fromEntries(unit.variables) };
   const listed = list ? splitKeys(list, variables[list.variable ?? key.variable] ?? '') : [];
-  const own = list && (list.variable ?? key.variable) === key.variable ? listed.shift() : variables[key.variable];
+  const currentKey =
+    list && (list.variable ?? key.variable) === key.variable ? listed.shift() : variables[key.variable];
+  // Whether the value matches none of the versions that this host knows.
   const isForeign = (text: string): boolean => key.versions.every(({ token }) => token !== text.trim());
-  // A file may spell a version in a way that dotenv reads differently.
+  // A value from a file is uncertain if the files contain a known version, which dotenv may merely parse differently.
   const isCertain = unit.variables.has(key.variable) || listPresent(key, files).length === 0;
   const contents = [...files, ...[...unit.variables].map((pair) => Buffer.from(pair.join('=')))];
   const lost = [
-    ...(own && isCertain && isForeign(own) ? [{ token: own }] : []),
+    ...(currentKey && isCertain && isForeign(currentKey) ? [{ token: currentKey }] : []),
     ...findLost(key, contents, list !== undefined),
   ];
   const kept = listKept(key, list !== undefined).map(({ token }) => token);
-  const staying = [...kept, ...listed.filter((one) => isForeign(one) && one !== own)];
+  const staying = [...kept, ...listed.filter((one) => isForeign(one) && one !== currentKey)];
   const run = (script: string, [token = '', ...others]: readonly string[]): Promise<number | null> => {
     const set = list ? keyVariables(list, key.variable, token, others) : [[key.variable, token] as const];
     const hide = (text: string): string => lost.reduce((rest, old) => rest.replaceAll(old.token, () => token), text);
@@ -81,7 +97,7 @@ export async function guardUnitKey(
     ]);
   };
   const [first] = lost;
-  const isSeen = Boolean(own) || listPresent(key, contents).length > 0;
+  const isSeen = Boolean(currentKey) || listPresent(key, contents).length > 0;
   if (!isSeen && verify !== undefined) return guardUnseenKey(context, unit, key, verify, () => run(verify, staying));
   if (first === undefined) return;
   if (verify === undefined)
@@ -89,7 +105,8 @@ export async function guardUnitKey(
 
   context.progress(`Running --verify without ${nameOf(key, first)}.`);
   const status = await run(verify, staying);
-  // The control. A command that passes with a random key reads no data, or gets its keys from somewhere else.
+  // Repeat a successful run with a random key, as a control. A command that still passes reads no data, or gets its
+  // keys from somewhere else.
   const proof =
     status !== 0
       ? 'incomplete'
@@ -97,13 +114,16 @@ export async function guardUnitKey(
         ? 'passed'
         : 'unproven';
   if (!mayLose(key, { proof })) throw refusal(key, first, describeVerify(status));
-  if (needsRestart(unit.properties) && !kept.includes(own ?? '')) {
+  if (needsRestart(unit.properties) && !kept.includes(currentKey ?? '')) {
     const hint = `--verify passes now. Run \`systemctl stop ${unit.id}\`, repeat this command, and start the unit.`;
     throw refusal(key, first, 'the running program may still encrypt with that key', hint);
   }
 }
 
-/** The program may get a key from a file that Rollcall does not know, and the wrapper's variable would hide it. */
+/**
+ * Handles a unit in which no key was found. The program may read one from a file that Rollcall does not know, and the
+ * wrapper's variable would override it. Throws `key_still_needed` if `--verify` passes only without that variable.
+ */
 async function guardUnseenKey(
   context: Context,
   unit: Unit,
@@ -113,7 +133,8 @@ async function guardUnseenKey(
 ): Promise<void> {
   context.progress(`Running --verify, because Rollcall finds no version of ${key.secret} in the unit.`);
   if (mayLose(key, { proof: (await runConnected()) === 0 ? 'passed' : 'incomplete' })) return;
-  // A new host has no data yet, and its command may need another secret that only the wrapper supplies.
+  // Only warn if the command fails both ways. A new host has no data yet, and the command may need another secret that
+  // only the wrapper supplies.
   if ((await runInUnit(context, unit, verify, [...unit.variables])) !== 0) {
     context.progress(
       `warning: --verify fails with and without ${key.secret}, so check that the program reads its data`,
@@ -124,10 +145,12 @@ async function guardUnseenKey(
   throw refusal(key, { token: '' }, `--verify passes only without Rollcall's ${key.variable}`, hint);
 }
 
+/** Whether the program may lose a version: the secret cannot encrypt data, or `grounds` justify the loss. */
 function mayLose({ assignment }: HeldSecret, grounds: Omit<ProgramLoss, 'by'>): boolean {
   return mayLoseKey((assignment.mayEncrypt ?? assignment.isKey) ? 'likely' : 'none', { by: 'connect', ...grounds });
 }
 
+/** Runs a script as the unit with these variables, and returns its exit status, or null if that is unknown. */
 function runInUnit(
   { io }: Context,
   { id: unit }: Unit,
@@ -159,6 +182,7 @@ function refusal(
   return new RollcallError('key_still_needed', { cause: `it uses ${nameOf(held, lost)}, and ${because}`, hint });
 }
 
+/** Returns what the operator can do so that the program keeps the old key. */
 function adviseKeeping({ secret, assignment: { list, accept } }: HeldSecret, { version }: OldKey): string {
   if (list === undefined)
     return `The program needs a list of keys. On the hub, run \`rollcall secret declare ${secret} --use encrypts --list VARIABLE=FORMAT\`.`;
@@ -169,7 +193,11 @@ function adviseKeeping({ secret, assignment: { list, accept } }: HeldSecret, { v
   return `On the hub, run \`rollcall secret enable ${secret} --version ${version} --for 1d\`, and connect the unit with --reencrypt and --verify, which re-encrypts its data. Otherwise, re-encrypt the data yourself within that day.`;
 }
 
-/** Throws `key_still_needed` for a unit without a wrapper. Call it before the agent manages the unit's files. */
+/**
+ * Throws `key_still_needed` if a unit without a wrapper would lose a key that its data may need. `--verify` applies
+ * only to keys that the unit receives in a variable, and other keys are treated as in `guardFileKeys`. Call it before
+ * the agent manages the unit's files.
+ */
 export async function guardPlainKeys(
   context: Context,
   setup: AgentSetup,

@@ -41,16 +41,16 @@ function plan({ held = ['api'], status = { honorsPlaces: true }, after, ...wante
 
 const verdictsOf = ({ copies }: ManagedFilePlan): string[] => copies.map(({ verdict }) => verdict);
 
-describe('an agent that ignores places', () => {
+describe('an old agent that ignores approved locations', () => {
   it.each<[string, Case]>([
     ['skipped', { skip: ['ENCRYPTION_KEY'] }],
     ['undecided', {}],
-  ])('gets no file with a copy that is %s', async (verdict, choices) => {
+  ])('is not given a file with a copy that is %s', async (verdict, choices) => {
     await expect(plan({ ...choices, status: {} })).rejects.toMatchObject({ code: 'managed_file_agent_too_old' });
     expect(verdictsOf(await plan(choices))).toEqual(['place', verdict]);
   });
 
-  it('gets a file in which each copy is a place', async () => {
+  it('is given a file in which every copy is approved', async () => {
     expect(verdictsOf(await plan({ place: ['ENCRYPTION_KEY'], status: {} }))).toEqual(['place', 'place']);
   });
 });
@@ -64,12 +64,12 @@ describe('two secrets with one value', () => {
   const held = ['api', 'enc'];
   const refusal = { code: 'managed_file_ambiguous', details: { cause: 'two secrets match the value of API_TOKEN' } };
 
-  it('cannot get the same place in one command', async () => {
+  it('cannot be approved for the same setting in one command', async () => {
     await expect(plan({ held })).rejects.toMatchObject(refusal);
     expect((await plan({ held, secrets: ['api'] })).secrets).toEqual(['api']);
   });
 
-  it('can get only different places in two commands', async () => {
+  it('can be approved only for different settings in two commands', async () => {
     const after = await plan({ held, secrets: ['api'], skip: ['ENCRYPTION_KEY'] });
     await expect(plan({ held, after, secrets: ['enc'] })).rejects.toMatchObject(refusal);
     expect(verdictsOf(await plan({ held, after, secrets: ['enc'], skip: ['API_TOKEN'] }))).toEqual([
@@ -83,14 +83,14 @@ describe('a file with only a hash', () => {
   const hashed = `${home}/users`;
   writeFileSync(hashed, `prom:${hash('sha256', TOKEN)}\n`, { mode: 0o600 });
 
-  it('has a place, unless the agent is too old', async () => {
+  it('has its hash approved, unless the agent is too old', async () => {
     expect(describeManagedFile(await plan({ path: hashed }))).toContain(
       '  line 1: prom (hash) = ****  gets a SHA-256 hash of api',
     );
     await expect(plan({ path: hashed, status: {} })).rejects.toMatchObject({ code: 'managed_file_agent_too_old' });
   });
 
-  it('gets that place if 0.5.0 has connected it', async () => {
+  it('has its hash approved even if 0.5.0 connected it', async () => {
     const first = await plan({ path: hashed });
     const after = { ...first, dropIns: first.dropIns.map((one) => ({ ...one, text: withoutApproval(one.text) })) };
     expect((await plan({ path: hashed, after })).dropIns).toEqual(first.dropIns);

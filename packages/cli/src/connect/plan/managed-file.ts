@@ -1,4 +1,11 @@
-/** Plans how the agent takes over a file of the user: at which places it replaces which secret. */
+/**
+ * Plans how the agent takes over one of the operator's files, for `rollcall service connect`. In such a managed file,
+ * the agent replaces the secret only in approved settings, which the code calls places.
+ *
+ * Each copy of a secret in the file gets a verdict: `place` (the agent updates it), `skipped` (left unchanged), or
+ * `undecided` (the operator must choose with `--place` or `--skip`). The plan contains the drop-ins of the agent's
+ * configuration that record these decisions. Nothing here writes a file.
+ */
 
 import { resolve } from 'node:path';
 import type { Choices, EvaluatedCopy, HeldSecret, Proposal } from '@rollcall/agent/internal/managed-files';
@@ -21,38 +28,45 @@ import { entriesOf, entryNameOf, withSecondary } from '../records/managed-entrie
 
 export interface WantedFile extends Omit<Choices, 'former'> {
   readonly path: string;
-  /** By default, each secret of this host that the file has. */
+  /** The secrets to manage. Defaults to each of this host's secrets that the file contains. */
   readonly secrets?: readonly string[] | undefined;
   readonly allowTrackedFile?: boolean | undefined;
-  /** How to reload its program. Without any, a file that is already managed keeps its own. */
+  /** How to reload the file's program. Without any settings, a file that is already managed keeps its current ones. */
   readonly settings?: Settings | undefined;
-  /** Without it, a file that is already managed keeps its own. */
+  /** A new location for the server's second token. Without it, a file that is already managed keeps its current one. */
   readonly plannedSecondary?: PlannedSecondary | undefined;
 }
 
 export interface ManagedFilePlan {
-  /** Without links. */
+  /** The file's real path, without symbolic links. */
   readonly path: string;
-  /** Empty if each copy is skipped. */
+  /** The secrets that the agent will update in the file. Empty if every copy is skipped. */
   readonly secrets: readonly string[];
   readonly copies: readonly (Pick<EvaluatedCopy, 'name' | 'line' | 'verdict'> & { readonly secret: string })[];
-  /** The secrets whose list has a place of its own. */
+  /** The secrets for which the file has a separate setting for the list of versions. */
   readonly withList: readonly string[];
-  /** Also those that no longer have a version of the secret. */
+  /** The names of the skipped settings, including those that no longer contain a version of the secret. */
   readonly skipped: readonly string[];
-  /** `copies` with all that is known about each. They have the values, so never print them whole. */
+  /** `copies` with all their details. They include the secret values, so never print them whole. */
   readonly judged: readonly (EvaluatedCopy & { readonly secret: string })[];
-  /** How to decide the copies that are still undecided. */
+  /** The hint that tells the operator how to decide the undecided copies, or `undefined` if there are none. */
   readonly question: string | undefined;
-  /** What a person should know before agreeing. */
+  /** Which notices to show the operator with the plan. */
   readonly remarks: Readonly<Record<'maySkip' | 'changesPlaces' | 'isBehindLink' | 'restartsAgent', boolean>>;
-  /** The places of each secret that has any. */
+  /** The approved settings of each secret that has any. */
   readonly approvals: ReadonlyMap<string, Approval>;
-  /** Only those that change. */
+  /** The drop-ins that must be written. Those that are already up to date are omitted. */
   readonly dropIns: readonly ConfigFile[];
 }
 
-/** Changes nothing. */
+/**
+ * Returns the plan for one file, without changing anything. Throws `usage` for conflicting options, or:
+ * - `managed_file_no_copy` if the file contains none of the secrets outside comments.
+ * - `managed_file_ambiguous` if a secret has undecided copies and no approved one, or two secrets match one setting.
+ * - `managed_file_tracked` if Git tracks the file, or may do so, and `allowTrackedFile` is not set.
+ * - `managed_file_agent_too_old` or `managed_file_in_use` if the running agent or a wrapper would not follow the plan.
+ * - any error that the agent would report when it edits the file.
+ */
 export async function planManagedFile(
   context: Context,
   setup: AgentSetup,
@@ -61,7 +75,7 @@ export async function planManagedFile(
   return planForSecrets(context, setup, wanted, await readHeldSecrets(context, setup));
 }
 
-/** `all` has each secret of this host. */
+/** Like `planManagedFile`, for a caller that already has `all`, the secrets of this host. */
 export async function planForSecrets(
   context: Context,
   setup: AgentSetup,
@@ -99,10 +113,11 @@ export async function planForSecrets(
   const managed = entriesOf(setup, path).map(({ secret }) => secret);
   const placed = [...found].filter(([, proposal]) => hasPlace(proposal));
   assertOneSecretEach(setup, path, all, found);
-  // After an upgrade of the package, the former agent may still run.
+  // After a package upgrade, the older agent may still be running.
   if ([...found.values()].some(needsPlaces) && !(await readStatus(context, setup.stateDir)).honorsPlaces)
     throw new RollcallError('managed_file_agent_too_old', { file: path });
-  // A user is no secret, and the agent repairs one that a checkout brings back.
+  // A tracked file is allowed if only a login's user name is managed in it. That is not a secret, and the agent repairs
+  // it if a checkout restores the old name.
   const hasSecret = placed.some(([, { approval }]) => !hasOnlyUsers(approval.places));
   const git =
     allowTrackedFile || !hasSecret || entriesOf(setup, path).some((one) => !hasOnlyUsers(one.approval?.places))
@@ -141,16 +156,21 @@ export async function planForSecrets(
   };
 }
 
+/** Returns where the server reads its second token for this file and secret: as planned, or else as configured. */
 function secondaryOf(setup: AgentSetup, { path, plannedSecondary }: WantedFile, secret: string): Secondary | undefined {
   if (plannedSecondary?.path === path && plannedSecondary.secret === secret) return plannedSecondary.secondary;
   return entriesOf(setup, path).find((entry) => entry.secret === secret)?.secondary;
 }
 
+/** Whether the file has an approved setting that contains the secret now, outside a comment. */
 function hasPlace({ copies }: Proposal): boolean {
   return copies.some(({ verdict, isComment, opening }) => verdict === 'place' && !isComment && !opening);
 }
 
-/** An agent of 0.5.0 replaces every copy, and no hash or lone user. */
+/**
+ * Whether the plan needs an agent that honors approved settings. An agent of version 0.5.0 replaces every copy, and
+ * replaces no hash and no user name that stands alone.
+ */
 function needsPlaces({ copies, approval }: Proposal): boolean {
   return (
     approval.skipped.length > 0 ||
@@ -158,6 +178,10 @@ function needsPlaces({ copies, approval }: Proposal): boolean {
   );
 }
 
+/**
+ * Throws `managed_file_in_use` if the file has skipped or undecided copies or a hash, and a running wrapper
+ * (`rollcall run`) would not follow those decisions.
+ */
 async function assertWrappersLeave(
   setup: AgentSetup,
   path: string,
@@ -174,7 +198,10 @@ async function assertWrappersLeave(
   throw new RollcallError('managed_file_in_use', { file: path, hint });
 }
 
-/** Two secrets can have one value, and the rotation of either would overwrite the other. */
+/**
+ * Throws `managed_file_ambiguous` if two secrets claim the same setting. That happens if they have the same value, and
+ * rotating either would then overwrite the other.
+ */
 function assertOneSecretEach(
   setup: AgentSetup,
   file: string,
@@ -201,6 +228,10 @@ function assertOneSecretEach(
   });
 }
 
+/**
+ * Validates a secret that has no approved setting in the file. Throws `managed_file_ambiguous` if it has undecided
+ * copies, and `usage` if the agent already manages it in this file.
+ */
 function assertLeftOut(file: string, { copies }: Proposal, isManaged: boolean): void {
   const hint = askForChoice(copies);
   const cause = copies.flatMap(({ line, name, doubt }) => (doubt ? `line ${line}, ${name}: ${doubt}` : [])).join('; ');
@@ -212,7 +243,10 @@ function assertLeftOut(file: string, { copies }: Proposal, isManaged: boolean): 
     );
 }
 
-/** A misspelled --skip would let a rotation overwrite what it was meant to keep. */
+/**
+ * Throws `usage` if a name in `--place` or `--skip` matches no copy in these files, or appears in both. A misspelled
+ * `--skip` would let a rotation overwrite the setting that it was meant to protect.
+ */
 export function assertChoicesUsed({ place = [], skip = [] }: Choices, plans: readonly ManagedFilePlan[]): void {
   const names = [...new Set(plans.flatMap(({ copies, skipped }) => [...copies.map(({ name }) => name), ...skipped]))];
   const hint = names.length > 0 ? `The copies are: ${printable(names.join(', '))}.` : undefined;
@@ -221,6 +255,7 @@ export function assertChoicesUsed({ place = [], skip = [] }: Choices, plans: rea
   if (place.some((name) => skip.includes(name))) throw usageError('--place and --skip specify the same copy');
 }
 
+/** Returns the drop-in for one secret of the file, or an empty list if the existing drop-in can stay. */
 async function planDropIn(
   context: Context,
   setup: AgentSetup,
@@ -232,7 +267,8 @@ async function planDropIn(
   const secondary = secondaryOf(setup, wanted, secret);
   const entry = entriesOf(setup, path).find((one) => one.secret === secret);
   const keepsSettings = entry !== undefined && Object.keys(settings).length === 0;
-  // Repeating a command of 0.5.0 changes nothing, unless the agent needs a decision, or the file has a hash.
+  // A drop-in from version 0.5.0 lists no approved settings, so the agent infers them. Repeating the command keeps it
+  // that way, unless the agent needs a decision or the file contains a hash.
   const staysInferred =
     entry &&
     !approval.places.some(({ name }) => namesHash(name)) &&
@@ -248,11 +284,13 @@ async function planDropIn(
   return text === existing?.text ? [] : [{ path: file, text }];
 }
 
+/** Whether the agent reports that it cannot determine which copies in the file to update. */
 async function needsDecision(context: Context, { stateDir }: AgentSetup, name: string): Promise<boolean> {
   const problem = (await readStatus(context, stateDir)).tokenFiles?.find((one) => one.name === name)?.problem;
   return ['managed_file_ambiguous', 'managed_file_no_copy', 'managed_file_copy_undecided'].includes(problem ?? '');
 }
 
+/** Throws `usage` if the settings restart or reload a unit for a unit file, or for a file that has another unit. */
 function assertRestartable(setup: AgentSetup, path: string, settings: Settings): void {
   const unit = settings['restart_unit'] ?? settings['reload_unit'];
   if (unit === undefined) return;
@@ -268,7 +306,7 @@ function assertRestartable(setup: AgentSetup, path: string, settings: Settings):
     );
 }
 
-/** `undefined` if each copy is decided. */
+/** Returns the hint that tells the operator how to decide the undecided copies, or `undefined` if there are none. */
 function askForChoice(copies: readonly EvaluatedCopy[]): string | undefined {
   const names = new Set(
     copies.flatMap(({ verdict, isComment, name }) => (verdict === 'undecided' && !isComment ? name : [])),

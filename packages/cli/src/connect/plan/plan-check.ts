@@ -1,6 +1,9 @@
 /**
- * Plans a program that has `--check`. The program itself is planned like any other, either as files with a reload or as
- * a unit that restarts. This chooses between the two, and adds the check.
+ * Plans `rollcall service connect --check`. A check is the operator's command that tests one value against the server.
+ * A secondary is the file or setting from which the server reads a second accepted token.
+ *
+ * The program itself is planned like any other, either as files with a reload or as a unit that restarts. This file
+ * chooses between the two, and adds the check, its secondary, its set command and its usage metric to the plan.
  */
 
 import { basename } from 'node:path';
@@ -32,10 +35,14 @@ import {
   planWithoutFiles,
 } from './plan-set-command.ts';
 
-/** The program rereads its file by itself, or reads it for each request. */
+/** The reload command for a program that rereads its file by itself, or reads it for each request. */
 export const NO_RELOAD = '/bin/true';
 
-/** `planProgram` plans a request without regard to its check. Throws `check_unusable` if the command does not work. */
+/**
+ * Returns the program's plan with its check. `planProgram` plans a request without regard to the check. Runs the check
+ * command once to test it, unless its result is already known. Throws `check_unusable` if the command does not work,
+ * and `check_unsupported` or `usage` if the options do not fit the program.
+ */
 export async function planChecked(
   context: Context,
   setup: AgentSetup,
@@ -46,8 +53,8 @@ export async function planChecked(
   const subject = await findCheckSubject(context, setup, given.target, options);
   const { held, unitId, sources } = subject;
   const setCommand = await chooseSetCommand(setup, subject, options);
-  const named = await locateSecondary(context, setup, subject, options);
-  const present = findPresentSecondary(setup, subject);
+  const requestedSecondary = await locateSecondary(context, setup, subject, options);
+  const existingSecondary = findPresentSecondary(setup, subject);
   const runner = await runnerOf(
     context,
     unitId,
@@ -56,14 +63,15 @@ export async function planChecked(
   const command = { command: options.check ?? '', ...runner };
   const triedCheck =
     given.target.triedCheck ?? findEarlierResult(subject, options) ?? (await tryCheck(context, command, held));
-  if (setCommand !== undefined) assertVerifiable(subject, triedCheck, (named ?? present) !== undefined);
-  if (triedCheck.isHealthOnly && (named ?? present) !== undefined)
+  if (setCommand !== undefined)
+    assertVerifiable(subject, triedCheck, (requestedSecondary ?? existingSecondary) !== undefined);
+  if (triedCheck.isHealthOnly && (requestedSecondary ?? existingSecondary) !== undefined)
     throw refuseCheck(
       'the check command also succeeds with a wrong value, so it cannot show that the server accepts a second token',
       'Choose a request that needs the token. With curl, add -f.',
     );
   const request = { ...given, target: { ...given.target, triedCheck } };
-  const added = present === undefined ? named : undefined;
+  const added = existingSecondary === undefined ? requestedSecondary : undefined;
   const planned = added && { ...added, secondary: { ...added.secondary, ...given.provenSecondary } };
   const programOptions = { ...options, plannedSecondary: planned };
   const reload = chooseReload(setup, subject, options, added !== undefined);
@@ -77,7 +85,7 @@ export async function planChecked(
       'Remove that cause, or leave out --secondary.',
     );
 
-  const secondary = present ?? planned;
+  const secondary = existingSecondary ?? planned;
   const config: CheckConfig = {
     ...{ name: nameCheck(setup, subject, plan), secret: held.secret, ...command },
     tokenFiles:
@@ -101,6 +109,7 @@ export async function planChecked(
   return { ...plan, request, check };
 }
 
+/** Returns the secondary that an earlier command has configured for this secret in the program's files, if any. */
 function findPresentSecondary(
   setup: AgentSetup,
   { sources, held: { secret } }: CheckSubject,
@@ -110,8 +119,11 @@ function findPresentSecondary(
 }
 
 /**
- * Returns the flags of the reload if the program gets its secret without a restart, and otherwise `undefined`. Rollcall
- * chooses a reload only for a new secondary, because only that lets it prove the reload without rejecting a caller.
+ * Returns `undefined` if the program is to be restarted for a new version. Otherwise returns the reload flags to add,
+ * which are empty if the command or an earlier connection already specifies the reload.
+ *
+ * Rollcall chooses a reload by itself only for a new secondary, because only the trial of that secondary can test the
+ * reload without rejecting a caller.
  */
 function chooseReload(
   setup: AgentSetup,
@@ -141,7 +153,10 @@ function chooseReload(
   return unit?.properties['CanReload'] === 'yes' ? { reloadUnit: unit.id } : { reloadCommand: NO_RELOAD };
 }
 
-/** Plans only the checked secret. The trial proves nothing about how the program loads another one. */
+/**
+ * Plans the files of a program that is reloaded. Covers only the checked secret, because the trial shows nothing about
+ * how the program loads any other.
+ */
 async function planReloaded(
   context: Context,
   setup: AgentSetup,
@@ -161,6 +176,7 @@ async function planReloaded(
   return planFiles(context, setup, paths, { ...options, secret: [held.secret] }, restarted);
 }
 
+/** Returns the name of the existing check, or else the first unused name derived from the service or file. */
 function nameCheck(setup: AgentSetup, { earlier, unitId, sources, held }: CheckSubject, plan: Plan): string {
   if (earlier !== undefined) return earlier.name;
   const ofFile = toServiceName(basename(sources[0]?.path ?? ''));
@@ -172,7 +188,10 @@ function nameCheck(setup: AgentSetup, { earlier, unitId, sources, held }: CheckS
     .find((name) => !taken.has(name)) as string;
 }
 
-/** Without `--usage-metric`, the metric of an earlier command stays. */
+/**
+ * Returns the page and counter of `--usage-metric`, or those of the existing check if the flag is absent. Without a URL
+ * in the flag, searches the program's ports, and throws `usage_metric_unproven` if none serves metrics.
+ */
 async function planMetric(
   context: Context,
   { unitId, earlier }: CheckSubject,

@@ -1,4 +1,8 @@
-/** Works out what connecting a Compose service changes, and refuses one that a rotation could not recreate as it is. */
+/**
+ * Plans the connection of a Docker Compose service, without changing anything. To give the service a new secret, a
+ * rotation restarts or recreates its container. The plan therefore refuses a service that Compose would not recreate as
+ * it runs now, and lists the data inside the container that recreating it would discard.
+ */
 
 import type { Target as ComposeTarget, ServerCopy, ServiceFile } from '@rollcall/agent/internal/compose';
 import { RollcallError } from '@rollcall/core/errors';
@@ -15,20 +19,24 @@ import { type PlainPlan, planPlain } from './plan-plain.ts';
 
 export interface ComposePlan extends Omit<PlainPlan, 'kind'> {
   readonly kind: 'compose';
-  /** The data in its container that needs a new consent. */
+  /** The paths inside the container that recreating it would discard, and that the operator has not agreed to yet. */
   readonly losses: readonly string[];
-  /** Its settings have a secret, so a restart is not enough. */
+  /** The service's Compose settings contain a secret, so the container must be recreated, not only restarted. */
   readonly isRecreated: boolean;
+  /** The container's settings or one of its files lack the current version of a secret. */
   readonly isBehind: boolean;
   readonly containers: readonly Container[];
-  /** Its secrets in variables that only the first start of a database reads. Those of a connected database are left out. */
+  /** Copies of its secrets in variables that a database reads only at its first start. Omits connected databases. */
   readonly serverCopies: readonly ServerCopy[];
 }
 
-/** As many as the agent's settings take. */
+/** The maximum length of the list `discards` in the agent's configuration. */
 const MAX_DISCARDS = 64;
 
-/** Throws a `compose_` error if a rotation could not recreate the service as it is. */
+/**
+ * Returns the plan for the service. Throws an error whose code begins with `compose_` if a rotation could not recreate
+ * the service as it is.
+ */
 export async function planCompose(context: Context, setup: AgentSetup, found: FoundService): Promise<ComposePlan> {
   const { findObstacle, listLayerData, readService } = await import('@rollcall/agent/internal/compose');
   const target = found.service;
@@ -58,12 +66,13 @@ export async function planCompose(context: Context, setup: AgentSetup, found: Fo
   const to = plainConnection(setup, config, plain.to);
   assertValid(setup, to);
   const isBehind = reading.outdated.length > 0 || survey.files.some(({ isCurrent }) => !isCurrent);
-  // The agent restarts it in its turn, where a restart now could meet that of another instance.
-  const later = { restart: undefined, isStale: false, watched: [] };
+  // Plan no restart now, because it could coincide with that of another instance. The agent restarts the service later,
+  // in a restart slot from the hub.
+  const withoutRestart = { restart: undefined, isStale: false, watched: [] };
   const about = { containers: target.containers, serverCopies: await listUnmanagedCopies(found, files) };
   return {
     ...plain,
-    ...later,
+    ...withoutRestart,
     ...about,
     kind: 'compose',
     to,
@@ -83,6 +92,9 @@ async function listUnmanagedCopies(
   );
 }
 
+/**
+ * Plans the token-checking proxy for `--listen`, if given. Throws `compose_unusable` if the service cannot have one.
+ */
 async function planOwnFront(
   context: Context,
   setup: AgentSetup,
@@ -111,7 +123,10 @@ async function listServiceFiles({ files, held }: UnitSurvey): Promise<ServiceFil
   );
 }
 
-/** The refusal for a command that nobody watches, if rotations would discard data without consent. */
+/**
+ * Returns `compose_data_at_risk` if rotations would discard container data without the operator's consent, and
+ * otherwise `undefined`. The caller throws it unless an operator has seen the plan.
+ */
 export function findDataRisk({ losses, options }: ComposePlan): RollcallError | undefined {
   if (losses.length === 0 || options.discardContainerData) return undefined;
   return new RollcallError('compose_data_at_risk', {

@@ -1,4 +1,8 @@
-/** Plans the connection of files that the command names without a unit. */
+/**
+ * Plans `rollcall service connect` for files that are given without a unit, and for a program that is reloaded instead
+ * of restarted. The agent replaces the secrets in such managed files, and then runs the reload that the flags specify,
+ * if any. Nothing here changes a file.
+ */
 
 import { needsRestart } from '@rollcall/core/internal/units';
 import { readAgentConfig } from '@rollcall/protocol';
@@ -20,18 +24,24 @@ import { assertChoicesUsed, type ManagedFilePlan, planManagedFile } from './mana
 export interface FilesPlan {
   readonly kind: 'files';
   readonly files: readonly ManagedFilePlan[];
-  /** How the agent reloads their program. */
+  /** The settings with which the agent reloads the files' program. */
   readonly settings: Settings;
-  /** The files whose settings change, and not only their places. */
+  /** The files whose agent configuration changes in more than the list of approved locations. */
   readonly reconfigured: readonly string[];
-  /** The connection of the daemon that `--restart-unit` names, before and after. */
+  /** The current connection of the daemon that `--restart-unit` specifies. `to` is its new connection. */
   readonly from: Connection | undefined;
   readonly to: Connection | undefined;
-  /** The units whose restart gives way to the reload. */
+  /** The units that are no longer restarted for these files, because the reload replaces their restart. */
   readonly replaced: readonly string[];
 }
 
-/** `reloadedUnit` is the unit that the reload in `options` is for, if `--reload-unit` does not name it. */
+/**
+ * Returns the plan for the files. `reloadedUnit` is the unit that the reload in `options` applies to, if
+ * `--reload-unit` does not specify it.
+ *
+ * Throws `usage` for a unit file without a reload command, if `--skip` leaves a file nothing to update, or if an
+ * existing reload would be replaced without `--replace-reload`. Also throws like `planManagedFile` and `guardFileKeys`.
+ */
 export async function planFiles(
   context: Context,
   setup: AgentSetup,
@@ -107,8 +117,9 @@ export async function planFiles(
 }
 
 /**
- * The daemon of --restart-unit, which is then connected like any other unit. For a target, a job or a stopped unit, and for
- * a file that already has a setting, --restart-unit stays a setting of the file.
+ * Returns the unit of `--restart-unit` if it is a daemon that can be connected like any other unit. Otherwise returns
+ * `undefined`, and `--restart-unit` stays a setting of the file. That applies to a wrapped unit, to an unconnected
+ * target, job or stopped unit, and to a file that already has a reload setting.
  */
 async function findDaemon(
   context: Context,

@@ -1,4 +1,7 @@
-/** Plans the places in each file from which a unit gets its secrets. */
+/**
+ * Plans every file from which a unit receives its secrets, for `rollcall service connect`. The plan of a file lists its
+ * places: the settings in which the agent will replace a secret.
+ */
 import { userDaemonReloadOf } from '@rollcall/core/internal/units';
 import type { AgentSetup } from '../../services/local-agent.ts';
 import type { Context } from '../../verb.ts';
@@ -10,14 +13,18 @@ type UnitFile = ManagedFilePlan & FileUse;
 
 const DAEMON_RELOAD = ['/bin/systemctl', 'daemon-reload'];
 
-/** A unit with the plans of its files. Each way of connecting begins with it. */
+/** A unit with the plans of its files. The plans with and without a wrapper are both built from it. */
 export interface UnitSurvey extends FoundUnit {
   readonly files: readonly UnitFile[];
 }
 
+/**
+ * Returns the unit with a plan for each file that has a setting to update. If such a file is a unit file, the agent
+ * reloads systemd after changing it. Throws like `planManagedFile` and `assertChoicesUsed`.
+ */
 export async function planPlaces(context: Context, setup: AgentSetup, found: FoundUnit): Promise<UnitSurvey> {
   const { unit, options, chosen, sources } = found;
-  const ofUnitFile = { settings: { reload_command: unit.owner ? userDaemonReloadOf(unit.owner) : DAEMON_RELOAD } };
+  const unitFileOptions = { settings: { reload_command: unit.owner ? userDaemonReloadOf(unit.owner) : DAEMON_RELOAD } };
   const { allowTrackedFile, place, skip, plannedSecondary } = options;
   const plans: UnitFile[] = [];
   for (const { path, secrets, pairings, isUnitFile, isLoaded, isCurrent } of sources) {
@@ -26,7 +33,7 @@ export async function planPlaces(context: Context, setup: AgentSetup, found: Fou
       secrets: secrets.length > 0 ? secrets : chosen,
       ...{ allowTrackedFile, place, skip, pairings, plannedSecondary },
       beside: sources.flatMap((other) => (other.path === path ? [] : [other.content])),
-      ...(isUnitFile && ofUnitFile),
+      ...(isUnitFile && unitFileOptions),
     });
     plans.push({ ...file, isUnitFile, isLoaded, isCurrent });
   }

@@ -1,4 +1,8 @@
-/** Works out what connecting a unit without a wrapper changes, and changes nothing. */
+/**
+ * Plans the connection of a "plain" unit, which means one without a wrapper (`rollcall run`). The agent updates the
+ * unit's files and restarts it in each rotation. The unit may have a front, a proxy that holds its requests during a
+ * restart. Nothing here changes a file.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { isJob, needsRestart } from '@rollcall/core/internal/units';
@@ -14,19 +18,20 @@ import type { UnitSurvey } from './plan-places.ts';
 
 export interface PlainPlan extends UnitSurvey {
   readonly kind: 'plain';
-  /** What its environment files gain. */
+  /** The lines to add to the unit's environment files, for lists of keys. */
   readonly lines: readonly ListLine[];
+  /** The unit's new connection, with the drop-in for the agent's configuration. */
   readonly to: Connection;
   readonly startTimeoutMs: number;
-  /** Set if the command has --listen or --hold. */
+  /** The front to start or change, for a command with `--listen` or `--hold`. */
   readonly front: FrontChange | undefined;
-  /** The files that the program must be seen to open. */
+  /** The new files that the program reads itself. The restart observes whether it opens them. */
   readonly watched: readonly string[];
-  /** Why the unit restarts now, if it does. */
+  /** Why connecting restarts the unit, or `undefined` if it does not. */
   readonly restart: string | undefined;
-  /** A probe of the front can show the same as that restart. */
+  /** The restart can be skipped if the front's probe shows that the server has loaded the token. */
   readonly mayProbe: boolean;
-  /** A file has changed since the unit started. */
+  /** A newly connected file has changed since the unit started, or is about to change. */
   readonly isStale: boolean;
   /** The names of the processes that a restart kills besides the main one. */
   readonly killedChildren?: readonly string[];
@@ -42,6 +47,11 @@ interface Circumstances {
   readonly front?: FrontChange | undefined;
 }
 
+/**
+ * Returns the plan for the unit. Throws `unit_secret_missing` if none of its files contains a secret,
+ * `unit_needs_wrapper` if removing its wrapper would lose a secret, `unit_unsupported` if systemd refuses to restart it
+ * manually, and `usage` for flags that do not fit.
+ */
 export function planPlain(
   setup: AgentSetup,
   survey: UnitSurvey,
@@ -64,6 +74,7 @@ export function planPlain(
   }
   const { name = serviceNameOf(unit), maxUnavailable, startTimeout, reencrypt, verify } = options;
   if (isJob(unit.properties) && options.restart) throw usageError(`${unit.id} is a job`, 'Leave out --restart.');
+  // Validate the flags as `rollcall run` would. The three calls below only throw, and their results are not needed.
   const checked = { ...options, secret: secrets, ...(!isJob(unit.properties) && { name, restart: true }) };
   readSecrets(checked);
   readService(checked, '');
@@ -93,7 +104,8 @@ export function planPlain(
     stale && `to load ${stale.path}`,
     watched.length > 0 && `to verify that it reads ${watched.join(' and ')}`,
   ];
-  // The proof of a secondary restarts the unit itself, and shows more than this restart would.
+  // A new secondary (the server's second token) needs no restart here, unless lines are added. Its trial restarts the
+  // unit anyway, and shows more than this restart would.
   const mayRestart = needsRestart(unit.properties) && (options.plannedSecondary === undefined || lines.length > 0);
   const restart = mayRestart ? reasons.find(Boolean) || undefined : undefined;
   const mayProbe = !stale && files.length === 1 && secrets.join() === front?.to.check?.secret;
@@ -101,6 +113,7 @@ export function planPlain(
   return { ...survey, kind: 'plain', to, lines, startTimeoutMs, front, watched, restart, mayProbe, isStale };
 }
 
+/** Returns the settings for `--drain` and `--drain-timeout`. Throws `usage` for a job, which is never restarted. */
 function planDrain({
   unit,
   options: { drain, drainTimeout },

@@ -1,4 +1,8 @@
-/** Plans the secondary of a server: where its second token goes, and how the server loads it. Changes nothing. */
+/**
+ * Plans `--secondary` for `rollcall service connect`, without changing anything. A secondary is the file, variable or
+ * list entry from which a server reads a second accepted token. The primary is the setting that contains its first
+ * token. A new secondary must pass a trial, in which the server has to accept a random token from it.
+ */
 
 import { basename, dirname, join, resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
@@ -20,20 +24,26 @@ import { readIfFile, realPathOf } from '../find/read-unit.ts';
 import { entriesOf, primaryFileOf } from '../records/managed-entries.ts';
 import type { ManagedFilePlan } from './managed-file.ts';
 
-/** The proof that a server accepts a trial token from its secondary. */
+/** The plan of the trial, which tests that the server accepts a random token from its secondary. */
 export interface SecondaryTrial extends PlannedSecondary {
   /** The version in the primary file. */
   readonly version: number;
   /** The file that the trial writes: the secondary file, or else the primary. */
   readonly trialPath: string;
+  /** The secondary is an existing file or a variable, and is empty before the trial. */
   readonly isEmptyNow: boolean;
 }
 
+/** Returns a `check_unsupported` error for the caller to throw. */
 export function refuseCheck(cause: string, hint: string): RollcallError {
   return new RollcallError('check_unsupported', { cause, hint });
 }
 
-/** Returns the secondary that `--secondary` names, with its primary file. Throws if this program cannot have one. */
+/**
+ * Returns the secondary that `--secondary` specifies, with the path of its primary file, or `undefined` without that
+ * flag. Throws `check_unsupported` if this program cannot have that secondary, `usage` if the flag is malformed, and
+ * `unit_secret_missing` if there is no primary file.
+ */
 export async function locateSecondary(
   context: Context,
   setup: AgentSetup,
@@ -43,7 +53,7 @@ export async function locateSecondary(
   if (options.secondary === undefined) return undefined;
   const secondary = await readSecondaryFlag(context, options.secondary);
   assertMayHaveSecondary(subject, options);
-  // The file gets the owner of the primary, and the user of a user unit could have pointed its folder anywhere.
+  // The file is given the owner of the primary, and the user of a user unit could have linked its folder to any other.
   if (isUserUnit(subject.unitId ?? '') && secondary.kind === 'file' && secondary.path !== resolve(options.secondary))
     throw refuseCheck(
       `the path ${resolve(options.secondary)} contains a symbolic link`,
@@ -66,6 +76,7 @@ export async function locateSecondary(
   return { path, secret, secondary: present ?? secondary };
 }
 
+/** Parses `--secondary`. For a file, resolves links in its folder, and refuses a file that is itself a link. */
 async function readSecondaryFlag(context: Context, text: string): Promise<Secondary> {
   const isPath = text.includes('/') && !text.startsWith('list:');
   const secondary = parseSecondary(isPath ? resolve(text) : text);
@@ -73,7 +84,7 @@ async function readSecondaryFlag(context: Context, text: string): Promise<Second
   if (secondary.kind !== 'file') return secondary;
   // The file need not exist yet.
   const inRealFolder = join(await realPathOf(context, dirname(secondary.path)), basename(secondary.path));
-  // The service's user could have pointed a link at any file, which would then get the owner of the primary.
+  // The service's user could have linked it to any file, which would then be given the owner of the primary.
   if ((await realPathOf(context, inRealFolder)) !== inRealFolder)
     throw refuseCheck(`${secondary.path} is a symbolic link`, 'Check where it points, and specify that file instead.');
   return { kind: 'file', path: inRealFolder };
@@ -108,7 +119,10 @@ function assertMayHaveSecondary({ unitId, unit, connection, held }: CheckSubject
   if (cause !== undefined) throw refuseCheck(cause, hint);
 }
 
-/** The primary of a variable is the file that mentions it. Otherwise it is the first file, which the command names first. */
+/**
+ * Selects the file that contains the primary. For a variable, that is the first file that mentions the variable.
+ * Otherwise it is the first file other than the secondary, in the order in which the command lists them.
+ */
 function choosePrimary(sources: readonly Source[], secondary: Secondary): Source {
   const candidates = sources.filter(({ path, content }) =>
     secondary.kind === 'variable'
@@ -123,7 +137,10 @@ function choosePrimary(sources: readonly Source[], secondary: Secondary): Source
   );
 }
 
-/** Plans the trial. Throws `check_unsupported` if the secondary is in use, because the trial would displace its token. */
+/**
+ * Returns the plan of the trial. Throws `check_unsupported` if the secondary contains a token that may be in use,
+ * because the trial would overwrite it. Throws `managed_file_no_copy` if the primary contains no known version.
+ */
 export async function planTrial(
   context: Context,
   { held }: CheckSubject,
@@ -151,7 +168,7 @@ export async function planTrial(
   return { ...planned, version, trialPath, isEmptyNow: second === '' && secondary.kind !== 'list' };
 }
 
-/** Resolves to the token that the secondary contains now, to an empty text, or to `undefined` if its file is missing. */
+/** Returns the token in the secondary, an empty string if it has none, or `undefined` if its file is missing. */
 async function readSecondToken(
   context: Context,
   { path, secondary }: PlannedSecondary,

@@ -1,4 +1,8 @@
-/** Plans TLS for the ports of a front whose server terminates TLS itself, or refuses that server. Changes nothing. */
+/**
+ * Plans a front (the proxy before a server's port) for a server that terminates TLS itself, or refuses that server. The
+ * front answers callers with the server's own private key, from `--tls-key`. So the server must use that one key for
+ * all callers, and must not ask for client certificates. Nothing here changes a file.
+ */
 
 import type { KeyObject } from 'node:crypto';
 import { resolve } from 'node:path';
@@ -23,8 +27,9 @@ const OBSTACLES = {
 } as const;
 
 /**
- * Resolves to the plan with the server's key, and with `tls` at each port that answers a handshake.
- * Throws `unit_client_certificates`, `unit_tls_unsupported`, `run_tls_unusable`, or `usage` if no port has TLS.
+ * Returns the front's plan `to` with the path of the server's key, and with `tls` set for each port that answers a
+ * handshake. `from` is the current front, if any. Throws `unit_client_certificates`, `unit_tls_unsupported`,
+ * `run_tls_unusable` for a wrong key, or `usage` if no port uses TLS.
  */
 export async function withServerTls(
   context: Context,
@@ -41,7 +46,8 @@ export async function withServerTls(
   for (const port of to.ports) {
     const survey = await surveyPort(context, subject, port, words);
     const known = from?.ports.find((one) => one.port === port.port)?.tls;
-    // The server is stopped, or its present front lacks the key. The proof of the new front then decides.
+    // Keep the known setting if the port shows no TLS now, because the server is stopped or its current front lacks the
+    // key. The test of the new front then decides.
     const isHidden = known !== undefined && (survey === undefined || survey.kind === 'no_handshake');
     ports.push({ ...port, tls: isHidden ? known : survey && toTls(subject, port.port, survey, key) });
   }
@@ -55,7 +61,7 @@ export async function withServerTls(
   return { ...to, ports, tlsKey };
 }
 
-/** Resolves to `undefined` for a port without TLS. */
+/** Tests the TLS of one port with handshakes. Returns `undefined` if the unit does not listen there with TLS. */
 export async function surveyPort(
   { io: { machine } }: Context,
   { unit }: Pick<Subject, 'unit'>,
@@ -67,13 +73,14 @@ export async function surveyPort(
   const hosts = [...new Set([address, ...listHosts(listeners, machine.ownAddresses())])];
   const speaksTls = await Promise.all(hosts.map((host) => machine.speaksTls({ host, port })));
   if (!speaksTls.includes(true)) return undefined;
-  // The kernel diverts only TCP.
+  // The kernel diverts only TCP to the front, so callers with HTTP/3 would bypass it.
   const { udp } = await machine.socketsOf(unit.id, []);
   if (udp.some((one) => one.port === port)) return { kind: 'http3' };
   const asked = hosts.filter((host, at) => host === address || speaksTls[at]);
   return surveyTls((host, offer) => machine.askHandshake({ host, port }, offer), asked, words);
 }
 
+/** Returns the front's TLS setting for the port. Throws if the survey found an obstacle, or the key does not match. */
 function toTls(subject: Subject, port: number, survey: Survey, key: KeyObject): FrontPort['tls'] {
   if (survey.kind !== 'usable') throw obstacleError(subject, port, survey);
   if (!survey.certificate.checkPrivateKey(key))
@@ -81,7 +88,7 @@ function toTls(subject: Subject, port: number, survey: Survey, key: KeyObject): 
   return { name: survey.name };
 }
 
-/** Returns the refusal of a front for a TLS port. */
+/** Returns the error that explains why this TLS port cannot have a front. */
 export function obstacleError(subject: Subject, port: number, obstacle: Obstacle): RollcallError {
   const at = `at port ${port}, ${subject.unit.id}`;
   if (obstacle.kind === 'client_certificate')
@@ -94,6 +101,7 @@ export function obstacleError(subject: Subject, port: number, obstacle: Obstacle
   return unsupportedError(subject, `${at} ${OBSTACLES[obstacle.kind]}`);
 }
 
+/** Returns a `unit_tls_unsupported` error whose hint suggests a cutover, in which all hosts switch at once. */
 export function unsupportedError(subject: Subject, cause: string): RollcallError {
   return new RollcallError('unit_tls_unsupported', { cause, hint: adviseCutover(subject) });
 }

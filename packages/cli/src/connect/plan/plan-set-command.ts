@@ -1,4 +1,9 @@
-/** Decides whether a check can have `--set-command`, and whether the check is all that the command connects. */
+/**
+ * Validates and plans `--set-command` for `rollcall service connect`. A set command makes a server that stores a
+ * password in its own database accept a new value. It requires a check, the operator's command that tests one value
+ * against the server, which alone determines whether the set command has worked. If none of the server's files contains
+ * the secret, only the check and its set command are connected.
+ */
 
 import { citeCommand } from '@rollcall/core/internal/fixes';
 import { secretOf } from '@rollcall/core/issuers';
@@ -19,11 +24,12 @@ const NO_FILES: FilesPlan = {
   ...{ kind: 'files', files: [], settings: {}, reconfigured: [] },
   ...{ from: undefined, to: undefined, replaced: [] },
 };
+/** The options that make no sense for a server that has the secret in none of its files. */
 const FILE_FLAGS = ['drain', 'onDemand', 'unwrap', 'reloadUnit', 'reloadPidFile', 'reloadCommand', 'place', 'skip'];
 
 /**
- * Resolves to the command of `--set-command`, or else to that of an earlier connection. Throws `check_unsupported` or `usage`
- * if this secret can have none.
+ * Returns the command from `--set-command`, or else that of the existing check, or `undefined` if there is neither.
+ * Throws `usage` if the command contains the secret, and `check_unsupported` if the secret is a key or has an issuer.
  */
 export async function chooseSetCommand(
   setup: AgentSetup,
@@ -53,14 +59,18 @@ export async function chooseSetCommand(
 }
 
 /**
- * Returns the result of an unchanged check that already has a set command, or `undefined` if the check must be tried. After a
- * failed set command, the server may accept no current version, and the operator must still be able to replace that command.
+ * Returns the known result of an unchanged check that already has a set command, or `undefined` if the check must be
+ * run. Such a check is not rerun, because the server may accept no current version after a failed set command, and the
+ * operator must still be able to replace that command.
  */
 export function findEarlierResult({ earlier }: CheckSubject, { check }: Options): TriedCheck | undefined {
   return earlier?.setCommand !== undefined && earlier.command === check ? { isHealthOnly: false } : undefined;
 }
 
-/** Throws `check_unsupported` unless the check can tell whether a set command has worked, and none would run now. */
+/**
+ * Throws `check_unsupported` if the check cannot show whether a set command has worked, if the server has a secondary
+ * (a second accepted token), or if a new set command would run immediately.
+ */
 export function assertVerifiable(subject: CheckSubject, tried: TriedCheck, hasSecondary: boolean): void {
   if (tried.isHealthOnly)
     throw refuseCheck(
@@ -75,7 +85,11 @@ export function assertVerifiable(subject: CheckSubject, tried: TriedCheck, hasSe
     );
 }
 
-/** Returns the plan for a server that has the secret in none of its files, or `undefined` for any other program. */
+/**
+ * Returns an empty plan for a server that has the secret in none of its files, and `undefined` for any other program.
+ * Throws `usage` if the command has paths or flags that need a file, and `check_unsupported` for `--listen` or if a
+ * unit that was connected without a file now has one.
+ */
 export function planWithoutFiles(subject: CheckSubject, request: Request): FilesPlan | undefined {
   const { sources, connection, held, earlier, unitId = '' } = subject;
   if (sources.length > 0 && earlier?.tokenFiles.length === 0)
@@ -101,7 +115,7 @@ export function planWithoutFiles(subject: CheckSubject, request: Request): Files
   return NO_FILES;
 }
 
-/** Returns whether a front or a wrapper accepts both versions for the server of this check. */
+/** Whether a front (a proxy before the server) or a wrapper accepts both versions for the server of this check. */
 export function isBehindFront(plan: Plan, check: { readonly name: string; readonly secret: string }): boolean {
   const { listen, secret: [first = check.secret] = [] } = optionsOf(plan.request);
   if (plan.kind === 'wrapper') return checksToken(plan.to) && plan.to.secrets[0] === check.secret;
@@ -112,7 +126,7 @@ export function isBehindFront(plan: Plan, check: { readonly name: string; readon
   );
 }
 
-/** Throws `check_unsupported` if the plan puts a front before a server whose set command is new or stays. */
+/** Throws `check_unsupported` if a server with a new or existing set command would be behind a token-checking front. */
 export function assertNoFrontWithSetCommand(plan: Plan): void {
   const kept = readCheckEntries(plan.setup).filter(({ config }) => plan.to && config.unit === plan.to.unit);
   for (const { config } of plan.check === undefined ? kept : [plan.check.entry]) {

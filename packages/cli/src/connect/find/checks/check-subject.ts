@@ -1,4 +1,7 @@
-/** Finds what the flag `--check` is about: one secret, the files that contain it, and how the program loads them. */
+/**
+ * Finds what `rollcall service connect --check` applies to: one secret, the program's files that contain it, and how
+ * the program loads them. A check is the operator's command that tests one value of that secret against the server.
+ */
 
 import { resolve } from 'node:path';
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
@@ -25,21 +28,25 @@ import { assertUserFiles, readOwner } from '../user-files.ts';
 export type Source = Pick<FoundFile, 'path' | 'content' | 'secrets' | 'isLoaded'>;
 
 export interface CheckSubject {
-  /** The unit or Compose service that the command names, as its program or with a flag such as `--reload-unit`. */
+  /** The unit or Compose service that the command specifies, as its program or in a flag such as `--reload-unit`. */
   readonly unitId: string | undefined;
   /** Set if the program is a systemd unit. */
   readonly unit: Unit | undefined;
   readonly connection: Connection | undefined;
+  /** The secret that the check tests. */
   readonly held: HeldSecret;
   /** The program's files with this secret, by their real paths. */
   readonly sources: readonly Source[];
-  /** Its files with other secrets. */
+  /** The program's files that contain other secrets. A file can be in both lists. */
   readonly otherSources: readonly Source[];
   /** The check that an earlier command has set for this program and secret. */
   readonly earlier: CheckConfig | undefined;
 }
 
-/** Throws `usage` unless exactly one secret is meant, and `check_unsupported` for a database login. */
+/**
+ * Returns the secret and files that the check applies to. Throws `usage` if the program has several secrets and
+ * `--secret` selects none, `unit_secret_missing` if it has no secret, and `check_unsupported` for a database login.
+ */
 export async function findCheckSubject(
   context: Context,
   setup: AgentSetup,
@@ -96,7 +103,7 @@ async function readSources(
   return Promise.all(paths.map(read));
 }
 
-/** The check tests the first secret of `--secret`, as `--listen` does. */
+/** Selects the secret to test: the first one in `--secret`, as for `--listen`, or else the only one in the files. */
 async function chooseSecret(
   context: Context,
   setup: AgentSetup,
@@ -112,7 +119,7 @@ async function chooseSecret(
     );
   const held = all.find(({ secret }) => secret === (named ?? inFiles[0]));
   if (held === undefined) throw new RollcallError('unit_secret_missing');
-  // The issuer would take the check for a caller, and its wrong values for a caller that is locked out.
+  // The login's issuer would count the check as a caller, and its wrong values as a caller that is locked out.
   if (held.versions.some(({ token }) => systemOf(token) !== undefined))
     throw new RollcallError('check_unsupported', {
       cause: `${held.secret} is a database login`,

@@ -1,4 +1,10 @@
-/** Finds out how a server checks a secret, by asking its own ports, and else the operator. The result is a front, a check or both. */
+/**
+ * Finds out how a server checks a secret, for `rollcall service connect`. `searchChecks` sends test requests to the
+ * server's own ports, and `askForChecks` asks the operator for an example.
+ *
+ * The result is a front (a proxy that accepts both versions for the server), a check command (which tests one value
+ * against the server), or both. The type `Checks` here describes where the server itself checks the secret.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { READY_METHODS } from '@rollcall/core/internal/run';
@@ -8,22 +14,24 @@ import { type Candidate, type Check, findCheck, USUAL_PATHS } from './find-check
 import { type Example, readExample } from './read-example.ts';
 import type { Port } from './server-ports.ts';
 
-/** A key is never sent. Requests can only have its signature. */
+/** A secret that the server may check. A signing key (`isKey`) is never sent: requests contain only its signatures. */
 export type Secret = Candidate & { readonly isKey: boolean };
 
 export interface Server {
   readonly name: string;
   /** The ports at which a front could read its requests. */
   readonly ports: readonly Port[];
-  /** Its ports with TLS or another protocol. */
+  /** The ports that cannot have a front, such as those with TLS or another protocol. */
   readonly otherPorts?: readonly Pick<Port, 'port'>[];
   /** None of its ports speaks HTTP or TLS, so no question mentions a request. */
   readonly lacksHttp?: boolean;
-  /** Those that it may check. */
+  /** The secrets that the server may check. */
   readonly secrets: readonly Secret[];
-  /** Returns the start of a URL for one of its ports, or by default for the first. Absent if its address can change. */
+  /** Returns the start of a URL for one of its ports, by default the first. Absent if its address can change. */
   readonly originOf?: ((port?: number) => string) | undefined;
-  /** Runs a command as a check of this secret. Resolves to the problem if it fails with the current value. */
+  /**
+   * Runs a command as a check of this secret. Returns a description of the problem if it fails with the current value.
+   */
   readonly tryCommand: (command: string, secret: string) => Promise<TriedCheck | string>;
 }
 
@@ -33,11 +41,11 @@ export interface WorkingCommand extends TriedCheck {
   readonly secret: string;
 }
 
-/** What the operator's answer has shown. Both parts are empty for a server that checks nothing. */
+/** The result of the operator's answer. It has no `fronts` and no `check` if the server does not check the secret. */
 export interface Answered {
   readonly fronts: Checks;
   readonly check?: WorkingCommand;
-  /** The answer itself. */
+  /** The text that the operator typed. */
   readonly answer?: string;
 }
 
@@ -62,6 +70,11 @@ accepts the value in the file "$SECRET_FILE". Rollcall runs the command now and
 in each rotation, so choose one that changes nothing.`;
 const USES_VARIABLE = /\$\{?SECRET(?:_FILE)?\b/;
 
+/**
+ * Requests `paths` at each of the server's ports, and returns the ports at which the server checks a token. The result
+ * covers only the first secret that is found, and is empty if there is none. `named` specifies where the request
+ * carries the token. Keys are never sent.
+ */
 export function searchChecks(server: Server, paths: readonly string[] = USUAL_PATHS, named?: Places): Promise<Checks> {
   const tokens = server.secrets.filter(({ isKey }) => !isKey);
   const search = async ({ get, listen }: Port): Promise<Checks> => {
@@ -73,7 +86,11 @@ export function searchChecks(server: Server, paths: readonly string[] = USUAL_PA
   );
 }
 
-/** Asks how the server checks a secret. Throws `unit_check_unclear` after several answers that do not fit. */
+/**
+ * Asks the operator for a request or command that shows how the server checks a secret, and tests the answer where it
+ * can. An empty answer or "no" means that the server checks nothing. Throws `unit_check_unclear` after three answers
+ * that do not work.
+ */
 export async function askForChecks(server: Server, ask: Ask): Promise<Answered> {
   const names = server.secrets.map(({ secret }) => secret).join(' or ');
   const ports = [...server.ports, ...(server.otherPorts ?? [])].map(({ port }) => port).join(' or ');
@@ -84,24 +101,27 @@ export async function askForChecks(server: Server, ask: Ask): Promise<Answered> 
   for (let attempt = 1; ; attempt += 1) {
     const answer = (await ask(`${lead}\n${prompt}: `)).trim();
     if (/^(?:|no?)$/i.test(answer)) return { fronts: [] };
-    const result = await followAnswer(server, answer, ask);
+    const result = await evaluateAnswer(server, answer, ask);
     if (typeof result !== 'string') return { ...result, answer };
     if (attempt === ATTEMPTS) throw new RollcallError('unit_check_unclear', { cause: result });
     lead = `${result} Try again, or press Enter if the server does not check the secret.`;
   }
 }
 
-/** Resolves to the problem if the answer does not fit. Any request other than plain HTTP becomes a check. */
-async function followAnswer(server: Server, answer: string, ask: Ask): Promise<Answered | string> {
+/**
+ * Tests the operator's answer, and returns its result or a description of the problem. A plain HTTP request leads to a
+ * front, and any other answer to a check command.
+ */
+async function evaluateAnswer(server: Server, answer: string, ask: Ask): Promise<Answered | string> {
   if (USES_VARIABLE.test(answer)) return tryAsCheck(server, answer, ask);
   if (server.lacksHttp && !answer.startsWith('curl ')) return 'The command must read the value from "$SECRET_FILE".';
   const example = readExample(answer);
   const isOtherPort = typeof example !== 'string' && server.otherPorts?.some(({ port }) => port === example.port);
   if (server.ports.length === 0 || isOtherPort || /\bhttps:\/\//i.test(answer)) return tryExample(server, answer, ask);
   if (typeof example === 'string') return example;
-  const fronts = await follow(server, example, ask);
+  const fronts = await evaluateExample(server, example, ask);
   if (typeof fronts !== 'string') return { fronts };
-  // Some servers check the token only for another method than GET.
+  // Some servers check the token only for methods other than GET, so try the request itself as a check command.
   const [port, ...more] = server.ports.filter((one) => one.port === (example.port ?? one.port));
   const hasOtherMethod = example.isProvable && READY_METHODS.includes(example.method);
   if (!hasOtherMethod || port === undefined || more.length > 0) return fronts;
@@ -112,6 +132,7 @@ async function followAnswer(server: Server, answer: string, ask: Ask): Promise<A
   return { ...tried, fronts: [{ secret: tried.check.secret, path, places: example.places, listen: port.listen }] };
 }
 
+/** Converts an example request to a check command, and runs it. Returns a description of the problem if that fails. */
 async function tryExample(server: Server, example: string, ask: Ask): Promise<Checked | string> {
   if (server.originOf === undefined && !/\bhttps?:\/\//i.test(example))
     return 'Write the whole URL, with the port that reaches the service from this host. Or write any command that reads "$SECRET_FILE".';
@@ -136,14 +157,21 @@ async function chooseSecret(secrets: readonly Secret[], ask: Ask): Promise<strin
   return names.find((name) => name === chosen);
 }
 
-/** Resolves to the problem if the example does not fit. */
-async function follow(server: Server, { port, path, places, isProvable }: Example, ask: Ask): Promise<Checks | string> {
-  // The port of a container may have another number outside.
+/**
+ * Returns where the server checks the secret according to a plain HTTP example, or a description of the problem.
+ * Confirms the example with GET requests if it is provable, and otherwise trusts it.
+ */
+async function evaluateExample(
+  server: Server,
+  { port, path, places, isProvable }: Example,
+  ask: Ask,
+): Promise<Checks | string> {
+  // Try all ports if the example's port matches none, because a container's port may be published under another number.
   const named = server.ports.filter((one) => one.port === port);
   const ports = named.length > 0 ? named : server.ports;
   if (isProvable) {
     const statuses = new Set<number | undefined>();
-    const noting = (one: Port): Port => ({
+    const recordingStatuses = (one: Port): Port => ({
       ...one,
       get: async (...request) => {
         const status = await one.get(...request);
@@ -152,7 +180,7 @@ async function follow(server: Server, { port, path, places, isProvable }: Exampl
       },
     });
     const checks = await searchChecks(
-      { ...server, ports: ports.map(noting) },
+      { ...server, ports: ports.map(recordingStatuses) },
       [path],
       Object.keys(places).length > 0 ? places : undefined,
     );
@@ -171,7 +199,10 @@ async function follow(server: Server, { port, path, places, isProvable }: Exampl
   return [{ secret, path, places, listen: only.listen }];
 }
 
-/** With `--share-port`, the front refuses nothing that the server accepts. `all` are the secrets of the program. */
+/**
+ * Returns the `service connect` flags of a front for these ports, or `undefined` if there are none. `all` are the
+ * program's secrets. The flags include `--share-port`, so that the front rejects no request that the server accepts.
+ */
 export function flagsOf(checks: Checks, all: readonly string[]): Flags | undefined {
   if (checks[0] === undefined) return undefined;
   return {

@@ -14,7 +14,7 @@ function describeWith(protocol: ServerPort['protocol'], isOnlyCheck = false) {
   return describeServer({} as Context, { unit: 'app', paths: [] }, findings);
 }
 
-it('offers no front for the second secret of a server, but still takes a request to its port', () => {
+it('offers no front for the second secret of a server, but still accepts an example request to its port', () => {
   expect(describeWith('http')).toMatchObject({ ports: [{ port: 8000 }], otherPorts: [] });
   expect(describeWith('http', true)).toMatchObject({ ports: [], otherPorts: [{ port: 8000 }], lacksHttp: false });
 });

@@ -1,4 +1,8 @@
-/** Proposes the flags of a front or a check for a server on this host. */
+/**
+ * Proposes the flags for a server that `rollcall service connect` has found on this host. A server that checks a token
+ * needs a front (a proxy that accepts both versions for it) or a check (a command that tests one value against it).
+ * This file first tries common HTTP paths at the server's ports, and then asks the operator.
+ */
 
 import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -19,7 +23,10 @@ import { runnerOf, tryCheck } from './try-check.ts';
 
 type Copies = ManagedFilePlan['copies'];
 
-/** Asks an operator for the secondary of a server. A command that may ask no questions has none. */
+/**
+ * Asks the operator where the server reads a second accepted token, and returns the flags for that. Callers pass
+ * `undefined` instead of this function if the command may not ask any questions.
+ */
 export type AskForSecondary = (context: Context, name: string, ports: readonly ServerPort[]) => Promise<Flags>;
 
 /** The flags for the server, and the result of its check if it gets one. */
@@ -31,14 +38,19 @@ export type Proposal = Pick<Target, 'flags' | 'triedCheck'> & {
 interface Subject {
   /** The secrets of the program. */
   readonly held: readonly HeldSecret[];
-  /** Their places in its files. */
+  /** The copies of those secrets in the program's files. */
   readonly copies: Copies;
-  /** For a program that already has a front or a check: the secrets that those test. Any other one can only get a check. */
+  /**
+   * Set if the program already has a front or a check: the secrets that those test. Any other secret can only get a
+   * check.
+   */
   readonly tested?: readonly string[] | undefined;
 }
 
 /**
- * Resolves to `undefined` if it checks nothing, and throws `unit_check_unclear` if only an operator can tell.
+ * Returns the proposed flags, or `undefined` if there is no secret or port to test, or the operator says that the
+ * program checks nothing. Throws `unit_check_unclear` if only an operator could tell and none can be asked, or if the
+ * operator's answers do not work.
  */
 export async function proposeFront(
   context: Context,
@@ -52,7 +64,8 @@ export async function proposeFront(
     .flatMap((one) => toCheckable(one, copies))
     .filter(({ secret, isKey }) => !isOnlyCheck || !(isKey || tested.includes(secret)));
   const found = secrets.length > 0 ? await listServerPorts(context, program) : [];
-  // Without HTTP, no request contains a key. A script gets no question about a protocol that Rollcall does not know.
+  // Consider ports other than plain HTTP only for tokens, because a key's signatures are recognized only in HTTP. If no
+  // operator can be asked, ignore the ports whose protocol Rollcall does not know.
   const isAskedAbout = ({ protocol }: ServerPort): boolean =>
     protocol === 'http' ||
     (secrets.some(({ isKey }) => !isKey) && (askForSecondary !== undefined || protocol === 'tls'));
@@ -99,11 +112,11 @@ interface Findings {
   readonly secrets: readonly Secret[];
   readonly ports: readonly ServerPort[];
   readonly udpPorts: readonly number[];
-  /** The program gets no new front. */
+  /** The program may get a check, but no new front. */
   readonly isOnlyCheck?: boolean;
 }
 
-/** Returns the program as the questions about its check need it. */
+/** Returns the description of the program that the search and the questions in `choose-front.ts` work with. */
 export function describeServer(
   context: Context,
   program: Target,
@@ -137,7 +150,10 @@ export function describeServer(
   };
 }
 
-/** No front helps with a login, or with a key that encrypts or has a list. */
+/**
+ * Returns the secret as a candidate to test, or an empty list if a front cannot help with it: a login with several
+ * fields, or a key that may encrypt or that has a list.
+ */
 function toCheckable({ secret, versions, assignment }: HeldSecret, copies: Copies): Secret[] {
   const token = versions.find(({ version }) => version === assignment.send)?.token;
   const { isKey = false, list, mayEncrypt } = assignment;
@@ -146,7 +162,7 @@ function toCheckable({ secret, versions, assignment }: HeldSecret, copies: Copie
   return [{ secret, token, wrong: withWrongSecret(token), isKey, users: [...new Set(users)] }];
 }
 
-/** A hash stands beside the name of its user, as in an htpasswd file. */
+/** Extracts the user name from the name of a setting that contains a hash, as in an htpasswd file. */
 function userOfHash(place: string): string | undefined {
   return namesHash(place) ? /([\w@-]+) \S+$/.exec(place)?.[1] : undefined;
 }

@@ -1,4 +1,8 @@
-/** Reads where a request has a secret from a curl command, which is how manuals show it. */
+/**
+ * Parses the example request that an operator types during `rollcall service connect`, to learn where a request carries
+ * the secret. The example is a curl command, as API manuals show it, with a placeholder: TOKEN for the secret, JWT for
+ * a JWT that it signs, or HMAC for a signature of the body.
+ */
 
 import { splitWords } from '@rollcall/core/internal/units';
 import { joinPlaces, type Places } from '../target.ts';
@@ -6,30 +10,35 @@ import { joinPlaces, type Places } from '../target.ts';
 export interface Example {
   readonly port: number | undefined;
   readonly method: string;
-  /** Without a parameter that has the secret. */
+  /** The path and query, without any parameter that contains the secret. */
   readonly path: string;
-  /** Empty if the example is only a path. */
+  /** Where the request carries the secret. Empty if the example is only a path. */
   readonly places: Places;
-  /** A GET with the secret itself shows whether the server takes it. */
+  /** A GET request can test the example, because it has the secret itself only in headers, basic auth or cookies. */
   readonly isProvable: boolean;
 }
 
 type Kind = Exclude<keyof Places, 'jwt'>;
-type Spot = readonly [kind: Kind, name: string, text: string];
+/** A part of the request that could carry the secret, such as one header, with its name and value. */
+type RequestPart = readonly [kind: Kind, name: string, text: string];
 
-/** The words that stand for the secret, for a JWT that it signs, and for a signature of the body. */
+/** Matches a placeholder at the end of a value. */
 const MARK = /\$?\{?\b(TOKEN|JWT|HMAC)\b\}?["']?$/;
 const ADDRESS = /^(?:(?:http:\/\/)?(?:[\w.-]*|\[[\da-f:]+\])(?::(\d+))?)(\/[!-~]*)?$/i;
 const IGNORED = /^(?:-[XxoE]|--(?:request|output|max-time|cacert|capath|cert|key|resolve|connect-to))$/;
 const BODY = /^(?:-[dF]|--(?:data[\w-]*|json|form))$/;
 
-/** Returns what is wrong with it, if it shows no request. That never repeats a part of `text`, which may have a real token. */
+/**
+ * Parses the example, or returns a description of the problem if it is not a usable plain HTTP request. That
+ * description never quotes `text`, which may contain a real token.
+ */
 export function readExample(text: string): Example | string {
   const words = splitCurl(text);
-  const [spots, addresses]: [Spot[], string[]] = [[], []];
+  const parts: RequestPart[] = [];
+  const addresses: string[] = [];
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     const read = READERS.find(([option]) => option.test(word))?.[1];
-    if (read !== undefined) spots.push(...read(words.shift() ?? ''));
+    if (read !== undefined) parts.push(...read(words.shift() ?? ''));
     else if (IGNORED.test(word)) words.shift();
     else if (!word.startsWith('-')) addresses.push(word);
   }
@@ -40,8 +49,8 @@ export function readExample(text: string): Example | string {
     return 'The request needs exactly one path, such as /api/items. A command other than curl must contain "$SECRET_FILE".';
   const [path = '', query = ''] = target.split(/\?(.*)/);
   if (/\b(?:TOKEN|JWT|HMAC)\b/.test(path)) return 'Rollcall cannot replace a secret in the path itself.';
-  const marked = [...spots, ...pairsOf('queryParameter', query, '&')].filter(([, , value]) => MARK.test(value));
-  if (marked.length === 0 && spots.length > 0) return 'Write TOKEN, JWT or HMAC where the request contains the secret.';
+  const marked = [...parts, ...pairsOf('queryParameter', query, '&')].filter(([, , value]) => MARK.test(value));
+  if (marked.length === 0 && parts.length > 0) return 'Write TOKEN, JWT or HMAC where the request contains the secret.';
   const rest = query.split('&').filter((pair) => pair !== '' && !MARK.test(pair));
   return {
     port: port === undefined ? undefined : Number(port),
@@ -66,10 +75,10 @@ export function splitCurl(text: string): string[] {
   return splitWords(text.replace(/^\s*(?:curl|GET)\s/, '')).flatMap(splitOption);
 }
 
-/** A program may log a URL, so the query is not among them. */
+/** Where a test request may carry the real secret. The query is excluded, because a program may log its URLs. */
 const IN_HEAD: readonly Kind[] = ['header', 'basicUser', 'cookie'];
 
-const READERS: readonly (readonly [option: RegExp, read: (value: string) => Spot[]])[] = [
+const READERS: readonly (readonly [option: RegExp, read: (value: string) => RequestPart[]])[] = [
   [/^(?:-H|--header)$/, readHeader],
   [/^(?:-u|--user)$/, (value) => [['basicUser', ...halves(value, ':')]]],
   [/^(?:-b|--cookie)$/, (value) => pairsOf('cookie', value, ';')],
@@ -77,32 +86,33 @@ const READERS: readonly (readonly [option: RegExp, read: (value: string) => Spot
   [BODY, readBody],
 ];
 
+/** Splits combined short options, such as `-sHvalue`, into the switches, the option and its value. */
 function splitOption(word: string): string[] {
   const [, switches, option, value] = /^-([fgikLsSv]*)([HubdFX])(.*)$/s.exec(word) ?? [];
   return option === undefined ? [word] : [switches && `-${switches}`, `-${option}`, value].flatMap((one) => one || []);
 }
 
-function readHeader(line: string): Spot[] {
+function readHeader(line: string): RequestPart[] {
   const [name, value] = halves(line, ':');
   if (/^cookie$/i.test(name)) return pairsOf('cookie', value, ';');
   return [[markOf(value) === 'HMAC' ? 'hmacHeader' : 'header', name, value]];
 }
 
-function readBody(body: string): Spot[] {
-  const walk = (value: unknown, path: readonly string[]): Spot[] =>
+function readBody(body: string): RequestPart[] {
+  const walk = (value: unknown, path: readonly string[]): RequestPart[] =>
     typeof value === 'object' && value !== null
       ? Object.entries(value).flatMap(([key, inner]) => walk(inner, [...path, key]))
       : [['bodyField', path.join('.'), String(value)]];
   try {
     const json: unknown = JSON.parse(body);
-    // The front takes each element of an array at the top for a request.
+    // The front treats each element of a top-level array as a separate request.
     return (Array.isArray(json) ? json : [json]).flatMap((one) => walk(one, []));
   } catch {
     return pairsOf('bodyField', body, '&');
   }
 }
 
-function pairsOf(kind: Kind, text: string, separator: string): Spot[] {
+function pairsOf(kind: Kind, text: string, separator: string): RequestPart[] {
   return text.split(separator).map((pair) => [kind, ...halves(pair, '=')]);
 }
 

@@ -1,4 +1,7 @@
-/** Finds a Compose service, and presents it as a unit. */
+/**
+ * Finds a Docker Compose service for `rollcall service connect`, and describes it in the same form as a systemd unit,
+ * so that the later steps can treat both alike.
+ */
 
 import type { Target as ComposeTarget } from '@rollcall/agent/internal/compose';
 import { RollcallError } from '@rollcall/core/errors';
@@ -12,6 +15,7 @@ import { findFilesOf } from './service-files.ts';
 
 const NO_WRAPPER = 'Rollcall does not change the image, so it cannot start the program through `rollcall run`.';
 
+/** The flags that a Compose service does not support, each with the hint of its error. */
 const REFUSED: readonly (readonly [key: string, flag: string, hint: string])[] = [
   [
     'hold',
@@ -30,7 +34,11 @@ export interface FoundService extends FoundUnit {
   readonly service: ComposeTarget;
 }
 
-/** Throws `compose_unknown`, `compose_unusable`, or `usage` for a flag that needs a wrapper. */
+/**
+ * Returns the service with its secrets and files. Throws `compose_unknown` if Docker or the service is not found,
+ * `compose_unusable` if the service is unhealthy or the agent has no suitable `docker` command, and `usage` for a flag
+ * that Compose services do not support.
+ */
 export async function findService(
   context: Context,
   setup: AgentSetup,
@@ -70,7 +78,10 @@ function assertFlags(options: Options): void {
     );
 }
 
-/** The front is in the container's network, so it has the port behind a published one. */
+/**
+ * Replaces published ports in `--listen` with the container's own ports. The front, the proxy that checks tokens, runs
+ * in the container's network namespace.
+ */
 function withOwnPorts(options: Options, { containers: [{ NetworkSettings }] }: ComposeTarget): Options {
   const published = Object.entries(NetworkSettings.Ports ?? {}).filter(([own]) => own.endsWith('/tcp'));
   const listen = options.listen?.map((text) => {

@@ -1,4 +1,8 @@
-/** Finds the files from which a Compose service gets the secrets of this host. */
+/**
+ * Finds the files from which a Compose service receives this host's secrets, for `rollcall service connect`. It
+ * searches the files that the command or an earlier one lists, the files of the Compose project, and the folders that
+ * the container mounts.
+ */
 
 import { join } from 'node:path';
 import type { Target as ComposeTarget } from '@rollcall/agent/internal/compose';
@@ -14,11 +18,19 @@ import type { FoundFile, findFiles } from '../unit-files.ts';
 import { addUsers } from './add-users.ts';
 import { mayBeServiceData, type ServiceLayout } from './service-data.ts';
 
-/** For each mounted folder. A deeper file can be named in the command. */
+/** The limits of the search in each mounted folder. The operator can list a deeper file in the command. */
 const LIMITS = { depth: 3, entries: 2_000 } as const;
+/** The folders of version control and dependencies, which are not searched. */
 const OF_TOOLS = /\/(?:\.git|node_modules|vendor|__pycache__|\.?venv|site-packages)$/;
 
-/** One `.env` serves a whole project, so it counts only for the secrets that reach this service. */
+/**
+ * Returns the function that finds this service's files, for `findUnit`. One `.env` serves a whole project, so a file
+ * that is not mounted counts only for the secrets in this service's settings. A file that may be the program's data is
+ * marked `isLeftOut`.
+ *
+ * The function throws `compose_unusable` if a listed file is unrelated to the service, or if no file contains a secret
+ * that the service's settings use.
+ */
 export function findFilesOf(target: ComposeTarget): typeof findFiles {
   return async (context, setup, _unit, { given, earlier }, held) => {
     const { home, stateDir } = setup;
@@ -26,7 +38,10 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
     const { isSharedFolder, readProjectFiles } = await import('@rollcall/agent/internal/readers');
     const reading = await readService(target, [], true);
     const settings = [...settingsOf(target.containers[0]), ...('problem' in reading ? [] : reading.wanted)];
-    const set = secretsIn(Buffer.from(settings.map((pair) => pair.join('=').replace(/^\w+\./, '')).join('\n')), held);
+    const secretsInSettings = secretsIn(
+      Buffer.from(settings.map((pair) => pair.join('=').replace(/^\w+\./, '')).join('\n')),
+      held,
+    );
     const mounted = (await listMounted(target.containers[0])).filter(
       (path) => !isSharedFolder(path) && !isWithin(path, home) && !isWithin(path, stateDir),
     );
@@ -40,7 +55,7 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
       const isGiven = given.includes(path);
       if (files.has(real) || (!isGiven && (kindOfFile(path, content) || isWithin(real, home)))) continue;
       const isMounted = mounted.some((one) => isWithin(real, one));
-      const secrets = secretsIn(content, held).filter((one) => isMounted || set.includes(one));
+      const secrets = secretsIn(content, held).filter((one) => isMounted || secretsInSettings.includes(one));
       if (isGiven && !isMounted && secrets.length === 0)
         throw new RollcallError('compose_unusable', {
           cause: `it does not mount ${path}, and uses no secret from that file`,
@@ -50,7 +65,7 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
         files.set(real, { path, content, secrets, isUnitFile: false, isLoaded: true, isCurrent });
     }
     const layout = await readLayout(context, target, own, new Map(settings));
-    const everywhere = [...set, ...[...files.values()].flatMap(({ secrets }) => secrets)];
+    const everywhere = [...secretsInSettings, ...[...files.values()].flatMap(({ secrets }) => secrets)];
     const hasOneSource = (secret: string): boolean => everywhere.indexOf(secret) === everywhere.lastIndexOf(secret);
     const data = [...files].filter(([real, { path, content, secrets }]) => {
       const isChosen = given.includes(path) || entriesOf(setup, real).length > 0;
@@ -58,7 +73,9 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
     });
     for (const [real] of data) files.delete(real);
     const leftOut = data.map(([, file]): FoundFile => ({ ...file, isLeftOut: true }));
-    const lost = set.find((secret) => ![...files.values()].some(({ secrets }) => secrets.includes(secret)));
+    const lost = secretsInSettings.find(
+      (secret) => ![...files.values()].some(({ secrets }) => secrets.includes(secret)),
+    );
     if (lost !== undefined)
       throw new RollcallError('compose_unusable', {
         cause: `it uses ${lost}, but Rollcall found no file in its project that contains this secret`,
@@ -70,6 +87,7 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
   };
 }
 
+/** Collects the service's mounts and the files that it loads, which help to tell its configuration from its data. */
 async function readLayout(
   context: Context,
   { containers: [{ Mounts }] }: ComposeTarget,
@@ -85,7 +103,7 @@ async function readLayout(
   return { loaded: [...own, ...(await Promise.all(attached))], mounts: await Promise.all(mounts), settings };
 }
 
-/** The nearest first. The result includes folders. */
+/** Returns the real paths of `top` and of the files and folders below it, the shallowest first, within `LIMITS`. */
 async function listBelow({ io }: Context, top: string): Promise<string[]> {
   const found = [top];
   let level = [top];
@@ -99,7 +117,7 @@ async function listBelow({ io }: Context, top: string): Promise<string[]> {
     level = (await Promise.all(below)).flat();
     found.push(...level.slice(0, LIMITS.entries));
   }
-  // A container can write a link that leads to any file of the host.
+  // Drop paths that lead outside the mount, because a container can create a link to any file on the host.
   const real = await Promise.all(found.map((path) => io.configFiles.realPath(path).catch(() => '')));
   return real.filter((path) => path !== '' && isWithin(path, top));
 }

@@ -1,4 +1,8 @@
-/** Tests with handshakes whether a front could serve every caller of a server's TLS port with one private key. */
+/**
+ * Tests whether a front, the proxy before a server's port, could answer every caller of a TLS port with one private
+ * key. It makes handshakes with different server names, TLS versions and signature algorithms, and compares the
+ * certificates. `rollcall service connect` runs it before it connects a server that terminates TLS itself.
+ */
 
 import type { X509Certificate } from 'node:crypto';
 import type { Handshake, Offer } from '@rollcall/run/internal/tls';
@@ -7,7 +11,10 @@ import type { ConfigWords } from './config-words.ts';
 /** Completes a handshake with the server's port at one of its addresses. */
 export type Shake = (host: string, offer: Offer) => Promise<Handshake>;
 
-/** `name` is the server name for the front's own requests. `callers` says which handshake has shown the obstacle. */
+/**
+ * The result for one port. `name` is the server name that the front sends in its own requests. `callers` describes the
+ * handshake that revealed the obstacle.
+ */
 export type Survey =
   | { readonly kind: 'usable'; readonly certificate: X509Certificate; readonly name: string | undefined }
   | { readonly kind: 'client_certificate' | 'several_keys'; readonly callers: string }
@@ -23,14 +30,20 @@ interface Result {
 const PROTOCOLS = ['h2', 'http/1.1'];
 const UNKNOWN_NAME = 'rollcall.invalid';
 const AT_ONCE = 8;
-/** A server can have a certificate for each type of key, and other settings for each version. */
+/**
+ * Further offers to try. A server can have a certificate for each key type, and other settings for each TLS version.
+ */
 const VARIANTS: readonly Omit<Offer, 'protocols'>[] = [
   { maxVersion: 'TLSv1.2' },
   { signatures: ['rsa_pss_rsae_sha256', 'rsa_pkcs1_sha256'] },
   { signatures: ['ecdsa_secp256r1_sha256', 'ecdsa_secp384r1_sha384', 'ecdsa_secp521r1_sha512'] },
 ];
 
-/** The first of `hosts` gets the front's own requests. */
+/**
+ * Returns `usable` if every completed handshake presents the same public key, and otherwise the obstacle. Tries each of
+ * `hosts` without a server name, with an unknown name, and with the names in the server's configuration and
+ * certificates. The first of `hosts` is the address to which the front sends its own requests.
+ */
 export async function surveyTls(
   shake: Shake,
   hosts: readonly string[],
@@ -57,7 +70,10 @@ export async function surveyTls(
   return evaluateResults(results, own);
 }
 
-/** Prefers a name that the certificate covers and that stands beside the secret, because that site checks the token. */
+/**
+ * Selects the handshake that the front's own requests will imitate. Prefers a name that the certificate covers and that
+ * appears beside the secret in the configuration, because that site is the one that checks the token.
+ */
 function chooseOwn(results: readonly Result[], ownNames: readonly string[]): Result | undefined {
   const agreed = results.filter((result) => certificateOf(result) !== undefined);
   const covered = agreed.filter((one) => one.offer.name && certificateOf(one)?.checkHost(one.offer.name));
@@ -83,6 +99,7 @@ function certificateOf({ handshake }: Result): X509Certificate | undefined {
   return handshake.kind === 'agreed' ? handshake.terms.chain[0] : undefined;
 }
 
+/** Returns the certificate's DNS names, with a concrete label in place of each wildcard. */
 function listNames(certificate: X509Certificate | undefined): string[] {
   const names = certificate?.subjectAltName?.match(/(?<=(?:^|, )DNS:)[\w*.-]{1,253}(?=,|$)/g) ?? [];
   return names.map((name) => name.replace('*', 'any'));

@@ -54,7 +54,7 @@ it.each<[Case, string]>([
   [{ list: 'missing' }, 'add the line OLD_KEYS= to /etc/a.env'],
   [{ list: 'present', options: { verify: 'true' }, variables: [] }, '--verify'],
   [{ from: { isWrapped: true } }, 'already'],
-])('keeps what only a wrapper gives: %j', (given, reason) => {
+])('chooses a wrapper for what only a wrapper provides: %j', (given, reason) => {
   expect(choose(given)).toContain(reason);
 });
 

@@ -1,4 +1,8 @@
-/** Decides whether a unit must start through `rollcall run`. Otherwise connecting leaves its command alone. */
+/**
+ * Decides whether `rollcall service connect` must give a unit a wrapper, which means starting it through
+ * `rollcall run`. Without a wrapper, the unit's command stays unchanged. Each `find` function below returns one reason
+ * why the unit needs a wrapper, or `undefined` if that reason does not apply.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { readSecrets } from '../../../run/read-options.ts';
@@ -11,19 +15,23 @@ import { findObstacle } from './evaluate-unit.ts';
 import { variableFor } from './secret-values.ts';
 
 interface Choice extends Pick<UnitSurvey, 'unit' | 'options' | 'from' | 'held' | 'files'> {
-  /** What connecting adds to the files. */
+  /** The lines that connecting will add to the unit's files. */
   readonly lines?: readonly Pick<ListLine, 'path' | 'secret'>[];
 }
 
-/** Something that the program gets only from a wrapper, and how it could do without. */
+/** Something that only a wrapper gives the program, and how the operator could do without it. */
 interface Need {
   readonly reason: string;
   readonly remedy: string;
 }
 
+/** The flags that need a wrapper, by option key. `--tls-key` alone is an exception, which a front supports. */
 const FLAGS = { to: '--to', tlsCert: '--tls-cert', tlsKey: '--tls-key', tlsIdentity: '--tls-identity' } as const;
 
-/** Returns the reason for a wrapper, or `undefined`. With `--unwrap`, throws `unit_needs_wrapper` instead. */
+/**
+ * Returns the reason why the unit gets a wrapper, or `undefined` if it gets none. A unit that has a wrapper keeps it,
+ * unless `--unwrap` is given. With `--unwrap`, throws `unit_needs_wrapper` if the unit cannot do without one.
+ */
 export function chooseWrapper(choice: Choice): string | undefined {
   const { unit, options, from } = choice;
   const need = findFlag(choice) ?? findPort(choice) ?? findMissingVariable(choice);
@@ -38,22 +46,28 @@ export function chooseWrapper(choice: Choice): string | undefined {
   }
   if (need !== undefined) return `${need.reason}. ${need.remedy}`;
   if (from?.isWrapped) return 'it already has one.';
-  // Without these, the unit works as it always has. So they never change how it is connected, and refuse no unit.
+  // The remaining reasons are only benefits, without which the unit works as before. So they apply only to a unit that
+  // is not connected yet and can be wrapped.
   if (from !== undefined || findObstacle(unit) !== undefined) return undefined;
-  const gift = findMissingList(choice) ?? findCommandVariable(choice);
-  return gift && `${gift.reason}. ${gift.remedy}`;
+  const benefit = findMissingList(choice) ?? findCommandVariable(choice);
+  return benefit && `${benefit.reason}. ${benefit.remedy}`;
 }
 
+/** Finds a flag that only a wrapper supports. */
 function findFlag({ options }: Choice): Need | undefined {
-  const isIdle = options.drainTimeout !== undefined && (options.listen ?? options.hold ?? options.drain) === undefined;
+  const hasLoneDrainTimeout =
+    options.drainTimeout !== undefined && (options.listen ?? options.hold ?? options.drain) === undefined;
   const given = usesServerKey(options) ? undefined : Object.entries(FLAGS).find(([key]) => key in options);
-  const [, flag = isIdle ? '--drain-timeout' : undefined] = given ?? [];
+  const [, flag = hasLoneDrainTimeout ? '--drain-timeout' : undefined] = given ?? [];
   if (flag === '--tls-cert')
     return { reason: `${flag} needs one`, remedy: 'For a server that terminates TLS itself, pass only --tls-key.' };
   return flag && { reason: `${flag} needs one`, remedy: `Without ${flag}, the unit starts as it does now.` };
 }
 
-/** Where a program listens without its wrapper shows only after that has gone. */
+/**
+ * Applies to `--unwrap` together with `--listen` or `--hold`. A front needs to know where the program listens without
+ * its wrapper, which shows only after the wrapper is removed.
+ */
 function findPort({ options, from }: Choice): Need | undefined {
   if (!options.unwrap || !from?.isWrapped || (options.listen ?? options.hold) === undefined) return undefined;
   const flag = options.listen ? '--listen' : '--hold';
@@ -63,6 +77,7 @@ function findPort({ options, from }: Choice): Need | undefined {
   };
 }
 
+/** Finds a secret from `--secret` that is in none of the unit's files, or not in the requested variable. */
 function findMissingVariable({ unit, options, files }: Choice): Need | undefined {
   for (const { secret, variable } of options.secret ? readSecrets({ ...options, restart: true }) : []) {
     const places = placesOf(files, secret);
@@ -74,6 +89,7 @@ function findMissingVariable({ unit, options, files }: Choice): Need | undefined
   return undefined;
 }
 
+/** Applies if the current wrapper checks the tokens of requests, unless `--drop-token-check` is given. */
 function findLostCheck({ unit, options }: Choice, from: Connection): Need | undefined {
   if (options.dropTokenCheck || readWrapperFlag(from, '--listen').length === 0) return undefined;
   return {
@@ -83,7 +99,10 @@ function findLostCheck({ unit, options }: Choice, from: Connection): Need | unde
   };
 }
 
-/** A variable that exists only for a placeholder in the arguments goes together with that. */
+/**
+ * Finds a secret or variable that only the current wrapper supplies. Ignores a variable that exists only for a
+ * placeholder in the arguments, because both disappear together.
+ */
 function findLostVariable(choice: Choice, from: Connection): Need | undefined {
   const secret = readWrapperFlag(from, '--secret').filter((text) => {
     const [variable, name = ''] = text.split('=');
@@ -92,6 +111,7 @@ function findLostVariable(choice: Choice, from: Connection): Need | undefined {
   return findMissingVariable({ ...choice, options: { secret } });
 }
 
+/** Finds a key whose list variable, which carries its other version, is missing from a file and will not be added. */
 function findMissingList({ held, files, lines = [] }: Choice): Need | undefined {
   for (const { secret, assignment } of held) {
     const variable = assignment.list?.variable;
@@ -107,6 +127,7 @@ function findMissingList({ held, files, lines = [] }: Choice): Need | undefined 
   return undefined;
 }
 
+/** Finds a key that `--reencrypt` and `--verify` need in a variable, but that the unit reads only from a file. */
 function findCommandVariable({ unit, options, held, files }: Choice): Need | undefined {
   const keys = held.filter(({ assignment }) => options.verify !== undefined && assignment.isKey);
   const lacking = keys.find(({ secret }) => {
@@ -121,13 +142,17 @@ function findCommandVariable({ unit, options, held, files }: Choice): Need | und
   );
 }
 
+/** Returns the names of the settings in which the agent will replace this secret. */
 export function placesOf(files: UnitSurvey['files'], secret: string): string[] {
   return files.flatMap(({ copies }) =>
     copies.flatMap((copy) => (copy.secret === secret && copy.verdict === 'place' ? copy.name : [])),
   );
 }
 
-/** In a unit file, a place has the name of its section before that of its variable. */
+/**
+ * Whether the unit sets `variable`, and one of the settings in `places` is that variable. In a unit file, a setting's
+ * name has its section before the variable, so the parts of each name are compared.
+ */
 export function isVariable({ variables }: Choice['unit'], places: readonly string[], variable: string): boolean {
   return variables.has(variable) && places.some((name) => name.split(/[. ]/).includes(variable));
 }

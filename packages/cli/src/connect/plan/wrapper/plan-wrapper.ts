@@ -1,4 +1,8 @@
-/** Works out everything that connecting a unit with a wrapper changes, and changes nothing. */
+/**
+ * Plans the connection of a unit with a wrapper, without changing anything. A systemd drop-in then starts the program
+ * through `rollcall run`, which passes it the current secrets and can take over its ports. Each secret needs a grant,
+ * which lets the unit's user read it.
+ */
 
 import { basename, resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
@@ -24,19 +28,25 @@ import { movesPort, placeholderOf, rewriteCommand, wrapCommand } from './wrap-co
 
 export interface WrapperPlan extends UnitSurvey {
   readonly kind: 'wrapper';
-  /** Why the unit needs one. */
+  /** Why the unit needs a wrapper. */
   readonly reason: string;
-  /** The drop-in is proven, and its grants and its wrapper exist. */
+  /** The plan is already in effect: the same drop-in has passed its test, and its grants and wrapper exist. */
   readonly isApplied: boolean;
   readonly to: Connection;
   readonly wanted: readonly WantedSecret[];
   readonly grant: Grant;
   readonly startTimeoutMs: number;
-  /** The ports that the operator has moved to `--to` in the program's own configuration. An undo cannot move them back. */
+  /**
+   * The ports that the operator has changed to `--to` in the program's own configuration. An undo cannot change them
+   * back.
+   */
   readonly movedByHand: readonly number[];
 }
 
-/** `flags` are those that go to `rollcall run`. */
+/**
+ * Returns the plan, including the drop-in with the wrapped commands. `flags` are the options that are passed on to
+ * `rollcall run`. Throws `unit_unsupported` if the unit cannot be wrapped, and other errors if its options conflict.
+ */
 export async function planWrapper(
   context: Context,
   setup: AgentSetup,
@@ -77,19 +87,21 @@ export async function planWrapper(
   const grant = ['root', '0'].includes(User) ? {} : readGrant(User);
   const name = options.name ?? serviceNameOf(unit);
   if (options.listen && !from?.needs.includes(name)) await assertNameFree(context, setup, name);
+  // Called only because it throws if an existing token file conflicts with the grant.
   for (const one of wanted) isRegistered(setup, one, grant);
   const needs = [...wanted.map((one) => tokenFileNameOf(one, grant)), ...files.map(({ path }) => path)].sort();
   const keeps = findKept(setup, needs, connections);
   const record: UnitRecord = { name, secrets: wanted.map((one) => one.secret), needs, keeps, ports, to };
   const startTimeoutMs = readTimeout('--start-timeout', options.startTimeout);
-  // Repeating a command of 0.5.0 restarts nothing.
+  // Keep a drop-in from version 0.5.0, which has no additional settings, so that repeating its command restarts
+  // nothing.
   const bare = wrappedConnection(unit.id, record, commands, []);
   const kept = bare.text === from?.text ? bare : wrappedConnection(unit.id, record, commands, listKeptSettings(unit));
   const isApplied = await isInEffect(context, setup, survey, kept);
   return { ...survey, kind: 'wrapper', reason, isApplied, to: kept, wanted, grant, startTimeoutMs, movedByHand };
 }
 
-/** A wrapper renews the values in its variables, but no hash. */
+/** Throws `unit_unsupported` if a variable contains a hash of a secret. A wrapper updates values, but not hashes. */
 function assertNoLoadedHash({ files }: UnitSurvey): void {
   const loaded = files.flatMap(({ isLoaded, copies }) => (isLoaded ? copies : []));
   const { name } = loaded.find((copy) => copy.verdict === 'place' && namesHash(copy.name)) ?? {};
@@ -98,7 +110,10 @@ function assertNoLoadedHash({ files }: UnitSurvey): void {
   throw new RollcallError('unit_unsupported', { reason: `\`rollcall run\` cannot update ${name} in a variable`, hint });
 }
 
-/** The journal would name the wrapper, and a pid file would make systemd take its child for the main process. */
+/**
+ * Returns the `[Service]` lines that preserve the unit's behavior. Without them, the journal would show the wrapper's
+ * name, and a PID file would make systemd treat the wrapper's child as the main process.
+ */
 function listKeptSettings({ settings, commands }: Unit): string[] {
   const isSet = (name: string): boolean => Boolean(settings.findLast(([key]) => key === name)?.[1]);
   return [
@@ -107,6 +122,7 @@ function listKeptSettings({ settings, commands }: Unit): string[] {
   ];
 }
 
+/** Converts option values back to command-line arguments, with absolute paths for files. */
 function formatFlags(
   flags: readonly VerbOptions[],
   values: Readonly<Record<string, string | boolean | readonly string[] | undefined>>,
@@ -119,7 +135,10 @@ function formatFlags(
   });
 }
 
-/** An equal drop-in is not enough, because an earlier command may have been interrupted. */
+/**
+ * Whether the connection `to` is already fully in effect. An identical drop-in is not enough, because an earlier
+ * command may have been interrupted.
+ */
 async function isInEffect(
   context: Context,
   setup: AgentSetup,
